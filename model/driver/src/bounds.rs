@@ -1,21 +1,17 @@
 //! The bounds of a search.
 
-use raft_checker::cluster::budget::Members;
-use raft_checker::cluster::rename::Renaming;
-use raft_checker::config::BoundedConfig;
-use raft_core::NodeId;
+pub use raft_checker::cluster::budget::ANY;
 use serde::{Deserialize, Serialize};
 
-pub use raft_checker::cluster::budget::ANY;
-
 /// How much may happen in the explored runs. Messages and heartbeats have no bound.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct Bounds {
-    /// The number of servers.
+    /// The number of servers, 1 to 5.
     pub servers: u64,
-    /// No election timeout leads beyond this term.
+    /// The number of terms after the one in which the servers start.
     pub terms: u64,
-    /// How many commands clients propose.
+    /// How many commands clients propose. They are `a`, `b`, and so on.
     pub commands: u8,
     /// How many processes end and start again, or [`ANY`].
     pub crashes: u8,
@@ -29,10 +25,34 @@ pub struct Bounds {
     pub changes: u8,
     /// The members for which the operator asks.
     pub members: Vec<Members>,
-    /// Whether a leader checks whether it hears a majority.
+    /// Whether leaders check that they hear a majority, and followers notice that their leader is silent.
     pub check_quorum: bool,
     /// Whether calls that wait for an answer can get an error.
     pub failing_calls: bool,
+    /// The states from which the cluster has to recover, and transfers have to end.
+    pub recovery: Recovery,
+}
+
+/// The members of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Members {
+    /// The servers that vote.
+    pub voters: Vec<u64>,
+    /// The servers that only receive the log.
+    pub learners: Vec<u64>,
+}
+
+/// The states from which a recovery is tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Recovery {
+    /// None.
+    None,
+    /// Some dozen, from all over the search.
+    Sample,
+    /// Every state.
+    All,
 }
 
 impl Default for Bounds {
@@ -49,65 +69,23 @@ impl Default for Bounds {
             changes: 0,
             members: Vec::new(),
             check_quorum: false,
-            failing_calls: false,
+            failing_calls: true,
+            recovery: Recovery::Sample,
         }
-    }
-}
-
-impl From<&BoundedConfig> for Bounds {
-    fn from(config: &BoundedConfig) -> Bounds {
-        let bounds = &config.bounds;
-        Bounds {
-            servers: config.settings.servers,
-            terms: bounds.max_term,
-            commands: bounds.proposals,
-            crashes: bounds.crashes,
-            snapshots: bounds.snapshots,
-            reads: bounds.reads,
-            transfers: bounds.transfers,
-            changes: bounds.changes,
-            members: bounds.members.clone(),
-            check_quorum: config.settings.stability.check_quorum,
-            failing_calls: false,
-        }
-    }
-}
-
-/// The part of each bound that a run has used.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Used {
-    pub(crate) commands: u8,
-    pub(crate) crashes: u8,
-    pub(crate) snapshots: u8,
-    pub(crate) reads: u8,
-    pub(crate) transfers: u8,
-    pub(crate) changes: u8,
-}
-
-/// Returns a counter after one more action of its kind; none if the bound is reached. What may happen any number
-/// of times is not counted.
-pub(crate) fn count(used: u8, bound: u8) -> Option<u8> {
-    match bound {
-        ANY => Some(used),
-        _ => (used < bound).then(|| used + 1),
     }
 }
 
 impl Bounds {
-    /// Returns all servers.
-    pub(crate) fn ids(&self) -> Vec<u64> {
-        (1..=self.servers).collect()
+    /// Checks whether a search is possible with these bounds.
+    ///
+    /// # Errors
+    ///
+    /// A sentence about the first bound that is not possible.
+    pub fn validate(&self) -> Result<(), String> {
+        let most = raft_explore::MAX_SERVERS as u64;
+        if !(1..=most).contains(&self.servers) {
+            return Err(format!("servers is {}; 1 to {most} are possible", self.servers));
+        }
+        Ok(())
     }
-
-    /// Returns the renamings that leave each set of members as it is.
-    pub(crate) fn renamings(&self) -> Vec<Renaming> {
-        let sets = || self.members.iter().flat_map(|m| [&m.voters, &m.learners]);
-        let keeps = |renaming: &Renaming| sets().all(|set| renaming.set(set) == *set);
-        Renaming::all(self.servers).into_iter().filter(keeps).collect()
-    }
-}
-
-/// Returns the new number of a server.
-pub(crate) fn renamed(renaming: &Renaming, server: u64) -> u64 {
-    renaming.id(NodeId(server)).0
 }

@@ -1,4 +1,4 @@
-//! The interface between a Raft and the search.
+//! The interface between the search and whatever runs the servers, in this process or in others.
 
 use std::fmt;
 
@@ -8,97 +8,91 @@ use crate::input::Input;
 use crate::output::Output;
 use crate::view::View;
 
-/// A Raft that can be explored: it starts servers.
-pub trait Raft: Send + Sync {
-    /// A server with its disk and its state machine. It need not be cloned, compared or sent to other threads.
-    type Server: Server;
-
-    /// Starts a server for the first time, in a cluster of these servers.
-    fn start(&self, id: u64, servers: &[u64]) -> Self::Server;
+/// Something that runs servers of a Raft.
+pub trait Driver: Sync {
+    /// Opens a connection. A search uses about one for each of its threads.
+    ///
+    /// # Errors
+    ///
+    /// If the driver cannot be started.
+    fn connect(&self) -> Result<Box<dyn Connection + '_>, DriverError>;
 }
 
-/// A server that does nothing by itself: it has no clock, no random numbers and no threads of its own that still
-/// run when it returns.
-pub trait Server {
-    /// Takes an input, and does everything that follows from it, until the server is at rest.
-    fn input(&mut self, input: &Input, out: &mut Output);
+/// A connection to a driver. It runs one server at a time.
+pub trait Connection: Send {
+    /// Returns what the driver says about itself.
+    fn about(&self) -> About;
 
-    /// Returns everything that decides what the server does later.
-    fn view(&self) -> View;
+    /// Gives inputs to the server. The first request starts one, and so does the request after a panic.
+    ///
+    /// # Errors
+    ///
+    /// If the driver cannot answer, for example because its program has ended.
+    fn ask(&mut self, request: &Request) -> Result<Answer, DriverError>;
 }
 
-/// A question to a driver: what does a server do at the last of these inputs, after its first start and the
-/// inputs before?
-#[derive(Clone, Copy, Debug, Serialize)]
-pub struct Question<'q> {
-    /// The server.
-    pub server: u64,
-    /// All servers of the cluster.
-    pub servers: &'q [u64],
-    /// The inputs.
-    pub inputs: &'q [&'q Input],
+/// What a driver says about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct About {
+    /// The Raft, with its version and options.
+    pub name: String,
+    /// What the driver leaves out, such as `one open call for each peer`. Every result repeats it.
+    pub limits: Vec<String>,
 }
 
-impl fmt::Display for Question<'_> {
+/// A request to a driver.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// The server that replaces the present one; none if the present one goes on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start: Option<Start>,
+    /// The inputs for the server, in order.
+    pub inputs: Vec<std::sync::Arc<Input>>,
+}
+
+/// The first start of a server, with an empty disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Start {
+    /// The server, from 1 on.
+    pub id: u64,
+    /// All servers of the cluster. All of them vote.
+    pub servers: Vec<u64>,
+}
+
+impl fmt::Display for Request {
+    /// Writes the line that a pipe carries.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match serde_json::to_string(self) {
-            Ok(text) => out.write_str(&text),
-            // A message of a driver in Rust need not be a text.
-            Err(_) => write!(out, "{self:?}"),
-        }
+        out.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
     }
 }
 
 /// The answer of a driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// The server did this, and looks like this now.
+    /// The server did this at the last input, and looks like this now.
     Done(Output, Box<View>),
     /// The server panicked, with this text.
     Panicked(String),
 }
 
-/// Answers questions about servers, in this process or in others.
-pub trait Driver: Send + Sync {
-    /// Answers a question. Equal questions must have equal answers.
-    ///
-    /// # Errors
-    ///
-    /// If the driver cannot answer, for example because its program has ended.
-    fn answer(&self, question: Question<'_>) -> Result<Answer, DriverError>;
-
-    /// Answers a question, and the question what the server looks like if it restarts then.
-    ///
-    /// # Errors
-    ///
-    /// As for [`answer`](Driver::answer).
-    fn answer_and_restart(&self, question: Question<'_>) -> Result<(Answer, Answer), DriverError> {
-        let answer = self.answer(question)?;
-        let restart = Input::Restart { writes: None };
-        let inputs: Vec<&Input> = question.inputs.iter().copied().chain([&restart]).collect();
-        Ok((answer, self.answer(Question { inputs: &inputs, ..question })?))
-    }
-
-    /// Returns what the driver leaves out, in words.
-    fn limits(&self) -> Vec<String> {
-        Vec::new()
-    }
-}
-
-/// A driver that cannot answer.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Deserialize, Serialize)]
+/// A driver that does not answer as it should.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
 pub struct DriverError {
     /// What happened.
     pub problem: String,
-    /// The question, as it was sent.
-    pub question: String,
+    /// A request that shows it to a new process of the driver; none if it happened before the first one.
+    pub request: Option<String>,
     /// What to do.
     pub advice: String,
 }
 
 impl fmt::Display for DriverError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let DriverError { problem, question, advice } = self;
-        write!(out, "{problem}\n  question: {question}\n  {advice}")
+        writeln!(out, "{}", self.problem)?;
+        if let Some(request) = &self.request {
+            writeln!(out, "  request: {request}")?;
+        }
+        write!(out, "  help: {}", self.advice)
     }
 }

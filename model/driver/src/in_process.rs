@@ -1,56 +1,84 @@
-//! A Raft in this process as a driver.
+//! A Raft in Rust, and its servers in this process.
 
 use std::any::Any;
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 
-use crate::driver::{Answer, Driver, DriverError, Question, Raft, Server};
+use crate::driver::{About, Answer, Connection, Driver, DriverError, Request, Start};
 use crate::input::Input;
 use crate::output::Output;
+use crate::view::View;
 
-/// A Raft in this process.
-pub(crate) struct InProcess<R>(pub(crate) R);
+/// A Raft that can be explored: it starts servers.
+pub trait Raft {
+    /// A server with its disk and its state machine. It is never cloned, compared or hashed.
+    type Server: Server;
 
-impl<R: Raft> InProcess<R> {
-    /// Runs a server, and returns it with what it did at the last input.
-    fn run(&self, question: Question<'_>) -> (R::Server, Output) {
-        let mut server = self.0.start(question.server, question.servers);
-        let mut out = Output::default();
-        for input in question.inputs {
-            out = Output::default();
-            server.input(input, &mut out);
-        }
-        (server, out)
+    /// Starts a server for the first time, in a cluster of these voters. Servers have numbers from 1 on.
+    fn start(&self, id: u64, servers: &[u64]) -> Self::Server;
+
+    /// Returns the name of the Raft, and what this driver leaves out.
+    fn about(&self) -> About {
+        About::default()
     }
 }
 
-impl<R: Raft> Driver for InProcess<R> {
-    fn answer(&self, question: Question<'_>) -> Result<Answer, DriverError> {
-        let answer = caught(|| {
-            let (server, out) = self.run(question);
-            Answer::Done(out, Box::new(server.view()))
-        });
-        Ok(answer.unwrap_or_else(Answer::Panicked))
+/// A server that does nothing by itself: no clock, random number or thread decides what it does.
+pub trait Server {
+    /// Takes an input, and does everything that follows from it, until the server is at rest.
+    fn input(&mut self, input: &Input, out: &mut Output);
+
+    /// Returns everything that decides what the server does later.
+    fn view(&self) -> View;
+}
+
+impl<R: Raft<Server: Send> + Sync> Driver for R {
+    fn connect(&self) -> Result<Box<dyn Connection + '_>, DriverError> {
+        Ok(Box::new(InProcess::new(self)))
+    }
+}
+
+/// A Raft with the server that it has started last.
+pub(crate) struct InProcess<'r, R: Raft> {
+    raft: &'r R,
+    server: Option<R::Server>,
+}
+
+impl<'r, R: Raft> InProcess<'r, R> {
+    pub(crate) fn new(raft: &'r R) -> InProcess<'r, R> {
+        InProcess { raft, server: None }
     }
 
-    fn answer_and_restart(&self, question: Question<'_>) -> Result<(Answer, Answer), DriverError> {
-        let ran = caught(|| {
-            let (server, out) = self.run(question);
-            let view = Box::new(server.view());
-            (server, Answer::Done(out, view))
-        });
-        let (mut server, answer) = match ran {
-            Ok(ran) => ran,
-            // The restart begins from what was stored before the panic.
-            Err(panic) => return Ok((Answer::Panicked(panic.clone()), Answer::Panicked(panic))),
-        };
-        let restarted = caught(|| {
+    pub(crate) fn answer(&mut self, request: &Request) -> Result<Answer, DriverError> {
+        let answer = caught(|| {
+            if let Some(Start { id, servers }) = &request.start {
+                self.server = None;
+                self.server = Some(self.raft.start(*id, servers));
+            }
+            let server = self.server.as_mut()?;
             let mut out = Output::default();
-            server.input(&Input::Restart { writes: None }, &mut out);
-            Answer::Done(out, Box::new(server.view()))
+            for input in &request.inputs {
+                out = Output::default();
+                server.input(input, &mut out);
+            }
+            Some(Answer::Done(out, Box::new(server.view())))
         });
-        Ok((answer, restarted.unwrap_or_else(Answer::Panicked)))
+        answer.unwrap_or_else(|text| Some(Answer::Panicked(text))).ok_or_else(|| DriverError {
+            problem: "no server was started".to_owned(),
+            request: Some(request.to_string()),
+            advice: "begin with a request that has `start`".to_owned(),
+        })
+    }
+}
+
+impl<R: Raft<Server: Send> + Sync> Connection for InProcess<'_, R> {
+    fn about(&self) -> About {
+        self.raft.about()
+    }
+
+    fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {
+        self.answer(request)
     }
 }
 

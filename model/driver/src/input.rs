@@ -11,8 +11,10 @@ pub enum Input {
         /// The sender.
         from: u64,
         /// What the sender's driver gave to [`Output::send`](crate::Output::send).
-        #[serde(with = "as_text")]
-        message: Vec<u8>,
+        message: String,
+        /// The request of the call that it answers, if it answers one. That call is in the view.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        answers: Option<String>,
     },
     /// The server has heard no leader for too long.
     ElectionTimeout,
@@ -34,8 +36,7 @@ pub enum Input {
         /// The server that was called.
         to: u64,
         /// The request.
-        #[serde(with = "as_text")]
-        message: Vec<u8>,
+        message: String,
     },
     /// A client reads.
     Read {
@@ -58,20 +59,8 @@ pub enum Input {
     Snapshot,
     /// A leader checks whether a majority has answered since the last check.
     CheckQuorum,
-}
-
-/// Messages are bytes in Rust and texts in JSON.
-pub(crate) mod as_text {
-    use serde::{Deserialize, Deserializer, Serializer};
-
-    pub(crate) fn serialize<S: Serializer>(bytes: &[u8], out: S) -> Result<S::Ok, S::Error> {
-        match std::str::from_utf8(bytes) {
-            Ok(text) => out.serialize_str(text),
-            Err(_) => Err(serde::ser::Error::custom("a message for a pipe has to be a text")),
-        }
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
-        String::deserialize(from).map(String::into_bytes)
-    }
+    /// A follower has not heard its leader for the shortest election timeout, and may vote for another one.
+    LeaderSilent,
+    /// The time for a transfer is over.
+    EndTransfer,
 }

@@ -1,29 +1,22 @@
 //! Explores any Raft that a small driver can run.
+
 mod bounds;
-mod check;
-mod cluster;
 mod driver;
 mod in_process;
 mod input;
 mod output;
 mod paper;
-mod path;
 mod report;
 mod run;
-mod same_views;
-mod server;
-mod shards;
-mod step_checks;
-mod stored;
 mod view;
 
-pub use bounds::{ANY, Bounds};
-pub use check::{Options, check, check_driver};
-pub use driver::{Answer, Driver, DriverError, Question, Raft, Server};
+pub use bounds::{ANY, Bounds, Members, Recovery};
+pub use driver::{About, Answer, Connection, Driver, DriverError, Request, Start};
+pub use in_process::{Raft, Server};
 pub use input::Input;
-pub use output::{Output, ReadAnswer, Sent};
-pub use path::Message;
-pub use report::{Report, WhyNot};
-pub use run::{NotPossible, Run, RunStep};
-pub use same_views::Forgotten;
+pub use output::{Broken, Output, ReadAnswer, Sent};
+pub use raft_checker::check::Verdict;
+pub use raft_checker::properties::{Property, PropertySet};
+pub use report::{Difference, Forgotten, Growth, Obstacle, Report};
+pub use run::{Action, Run, RunStep, Stuck};
 pub use view::{Call, Entry, Follower, Position, Role, View};

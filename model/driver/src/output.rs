@@ -1,8 +1,7 @@
 //! What a server does at an input, as others see it.
 
+use raft_checker::properties::Property;
 use serde::{Deserialize, Serialize};
-
-use crate::input::as_text;
 
 /// What a server does at one input: the messages that it sends, the writes that it makes, and the reads that it
 /// answers.
@@ -21,25 +20,41 @@ pub struct Output {
     /// The reads that were refused.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub refused_reads: Vec<u64>,
+    /// A violation that the driver has seen, and that no view shows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub broken: Option<Broken>,
+}
+
+/// A violation that a driver reports itself.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Broken {
+    /// The property.
+    pub property: Property,
+    /// What happened, for people.
+    pub text: String,
 }
 
 /// A message that leaves a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
+#[serde(deny_unknown_fields)]
 pub struct Sent {
     /// The receiver.
     pub to: u64,
     /// The message as the receiver's driver will get it.
-    #[serde(with = "as_text")]
-    pub message: Vec<u8>,
+    pub message: String,
+    /// The request that it answers, if the receiver waits for it in a [`Call`](crate::Call). It arrives only
+    /// while that call is open.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answers: Option<String>,
     /// The term of the sender that the message names. The search is faster if it knows the term.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
     /// The message for people, in the words of the paper.
-    #[serde(skip_serializing_if = "String::is_empty")]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// How many writes of this input were done before the message left.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub after_writes: u64,
 }
 
@@ -62,10 +77,10 @@ impl Output {
     /// Sends a message. Add its term and a text for people if you can:
     ///
     /// ```
-    /// # let (mut out, bytes) = (raft_driver::Output::default(), vec![1, 2, 3]);
-    /// out.send(2, bytes).term(1).text("RequestVote of term 1");
+    /// # let (mut out, json) = (raft_driver::Output::default(), "{}");
+    /// out.send(2, json).term(1).text("vote? t1 log start");
     /// ```
-    pub fn send(&mut self, to: u64, message: impl Into<Vec<u8>>) -> &mut Sent {
+    pub fn send(&mut self, to: u64, message: impl Into<String>) -> &mut Sent {
         let message = message.into();
         self.sent.push(Sent { to, message, after_writes: self.writes, ..Sent::default() });
         let last = self.sent.len() - 1;
@@ -89,6 +104,12 @@ impl Output {
 }
 
 impl Sent {
+    /// Says that the message answers the call with this request.
+    pub fn answers(&mut self, request: impl Into<String>) -> &mut Sent {
+        self.answers = Some(request.into());
+        self
+    }
+
     /// Says which term the message names.
     pub fn term(&mut self, term: u64) -> &mut Sent {
         self.term = Some(term);

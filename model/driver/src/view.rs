@@ -39,6 +39,10 @@ pub struct View {
     /// Its calls that wait for an answer.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub calls: Vec<Call>,
+    /// Everything on its stable storage, in any form. Without it, the search restarts the server after every
+    /// step to see what is stored, which takes several times as long.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "as_optional_text")]
+    pub disk: Option<String>,
     /// Everything else that decides what it does later, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "as_texts")]
     pub more: BTreeMap<String, String>,
@@ -106,14 +110,13 @@ pub struct Follower {
 }
 
 /// A request that waits for its answer.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Call {
     /// The server that was called.
     pub to: u64,
     /// The request.
-    #[serde(with = "crate::input::as_text")]
-    pub message: Vec<u8>,
+    pub message: String,
 }
 
 impl View {
@@ -149,9 +152,17 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 /// Reads values of any form as texts. The names in JSON objects are sorted, so equal values have equal texts.
 fn as_texts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
     let values = BTreeMap::<String, serde_json::Value>::deserialize(from)?;
-    let text = |value| match value {
+    Ok(values.into_iter().map(|(name, value)| (name, text(value))).collect())
+}
+
+fn as_optional_text<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
+    Ok(Option::deserialize(from)?.map(text))
+}
+
+fn text(mut value: serde_json::Value) -> String {
+    value.sort_all_objects();
+    match value {
         serde_json::Value::String(text) => text,
         value => value.to_string(),
-    };
-    Ok(values.into_iter().map(|(name, value)| (name, text(value))).collect())
+    }
 }
