@@ -1,213 +1,210 @@
-//! TiKV's `raft` crate as a driver: a host in memory that stores, sends and applies in the order that the
+//! The crate `raft` (raft-rs) as a driver: a host in memory that stores, sends and applies in the order that the
 //! documentation of the crate asks for.
 
-use protobuf::Message as _;
-use raft::eraftpb::{ConfState, Entry as RaftEntry, EntryType, Message, MessageType, Snapshot};
-use raft::storage::MemStorage;
-use raft::{Config, GetEntriesContext, RawNode, StateRole, Storage};
-use raft_driver::{Entry, Follower, Input, Output, Position, Raft, Role, Server, View};
-use slog::{Discard, Logger, o};
+mod disk;
+mod words;
 
-/// The options of the crate.
-#[derive(Clone, Debug, Default)]
+use std::{collections::BTreeMap, error::Error, num::NonZeroU16};
+
+use itertools::Itertools;
+use protobuf::Message as _;
+use raft::prelude::*;
+
+use raft_driver::{About, Follower, Input, Output, Position, Role, Server, View};
+
+pub use disk::Disk;
+
+/// Runs servers of the `raft` crate for `raftcheck check --driver`.
+#[derive(Clone, Debug, Default, clap::Parser)]
 pub struct RaftRs {
     /// A server asks whether it would get votes before it enters a new term.
+    #[arg(long)]
     pub pre_vote: bool,
     /// A leader steps down if it hears no majority.
+    #[arg(long)]
     pub check_quorum: bool,
-    /// The priorities of the servers, the first one first; all are equal by default.
+    /// The priorities of the servers in elections, such as 1,2,3.
+    #[arg(long, value_delimiter = ',')]
     pub priorities: Vec<i64>,
-    /// A mistake of the host.
-    pub mistake: Option<Mistake>,
-    /// left out of the view
-    pub without: Vec<String>,
+    /// How many appends may be under way to a follower; 1 by default.
+    #[arg(long)]
+    pub window: Option<NonZeroU16>,
+    /// The term in which servers start.
+    #[arg(long, default_value_t)]
+    pub first_term: u8,
+    /// Servers take the snapshots that the bounds allow.
+    #[arg(long)]
+    pub snapshots: bool,
 }
 
-/// A mistake of the host, to see that it is found.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mistake {
-    /// The vote is not stored.
-    ForgetsVote,
-    /// Every entry is applied twice.
-    AppliesTwice,
-}
-
-/// A server.
+/// A server with its disk and its state machine.
 pub struct Host {
-    options: RaftRs,
+    /// The server.
+    pub node: RawNode<Disk>,
+    /// The state machine: a line for each command.
+    pub commands: Vec<u8>,
     config: Config,
-    raw: RawNode<MemStorage>,
-    applied: u64,
-    commands: Vec<String>,
+    snapshots: bool,
+    /// The disk before each write of the last input.
+    earlier: Vec<Disk>,
 }
 
-impl Raft for RaftRs {
+impl raft_driver::Raft for RaftRs {
     type Server = Host;
 
     fn start(&self, id: u64, servers: &[u64]) -> Host {
-        let config = Config {
-            id,
-            election_tick: usize::MAX / 4,
-            heartbeat_tick: 1,
-            max_inflight_msgs: 1,
-            max_size_per_msg: u64::MAX,
-            pre_vote: self.pre_vote,
-            check_quorum: self.check_quorum,
-            priority: self.priorities.get(id as usize - 1).copied().unwrap_or(0),
-            ..Config::default()
-        };
-        let members = ConfState::from((servers.to_vec(), Vec::new()));
-        let raw = start(&config, MemStorage::new_with_conf_state(members));
-        Host { options: self.clone(), config, raw, applied: 0, commands: Vec::new() }
+        let mut config =
+            Config { heartbeat_tick: 1, max_size_per_msg: u64::MAX, ..Config::new(id) };
+        (config.pre_vote, config.check_quorum) = (self.pre_vote, self.check_quorum);
+        config.max_inflight_msgs = self.window.map_or(1, NonZeroU16::get).into();
+        config.priority = (1..).zip(&self.priorities).find(|p| p.0 == id).map_or(0, |p| *p.1);
+        let mut disk = Disk::default();
+        disk.state.term = self.first_term.into();
+        disk.snapshot.mut_metadata().mut_conf_state().voters = servers.to_vec();
+        Host::start(config, self.snapshots, disk)
     }
-}
 
-fn start(config: &Config, storage: MemStorage) -> RawNode<MemStorage> {
-    RawNode::new(config, storage, &Logger::root(Discard, o!())).expect("the configuration is sound")
+    fn about(&self) -> About {
+        let window = format!("a window of {}", self.window.map_or(1, NonZeroU16::get));
+        let limits = vec![window, "each Ready is one atomic write, and is applied at once".into()];
+        About { name: "raft-rs 0.7.0".into(), limits }
+    }
 }
 
 impl Server for Host {
     fn input(&mut self, input: &Input, out: &mut Output) {
-        // An input that is not possible is an error of the crate, and changes nothing.
-        let _ = match input {
-            Input::Receive { message, .. } => {
-                let message = Message::parse_from_bytes(message).expect("it was sent by a host");
-                self.raw.step(message)
+        // An error means that the input is not possible now.
+        let _ = self.step(input);
+        self.earlier.clear();
+        while self.node.has_ready() {
+            let mut ready = self.node.ready();
+            words::send(ready.take_messages(), out);
+            if ready.must_sync() || ready.hs().is_some() {
+                self.earlier.push(self.node.store().clone());
+                self.node.mut_store().write(&ready);
+                out.write();
             }
-            Input::ElectionTimeout => self.raw.campaign(),
-            Input::Heartbeat => {
-                self.raw.ping();
-                Ok(())
+            if !ready.snapshot().is_empty() {
+                self.commands = ready.snapshot().data.to_vec();
             }
-            Input::Propose { command } => self.raw.propose(Vec::new(), command.clone().into_bytes()),
-            Input::Restart { .. } => {
-                self.raw = start(&self.config, self.raw.store().clone());
-                (self.applied, self.commands) = (0, Vec::new());
-                Ok(())
+            words::send(ready.take_persisted_messages(), out);
+            self.apply(ready.committed_entries());
+            for read in ready.take_read_states() {
+                out.answer_read(
+                    read.request_ctx.try_into().map_or(0, u64::from_be_bytes),
+                    read.index,
+                );
             }
-            Input::Transfer { to } => {
-                self.raw.transfer_leader(*to);
-                Ok(())
-            }
-            _ => Ok(()),
-        };
-        self.work(out);
+            let mut light = self.node.advance(ready);
+            self.node.mut_store().state.commit = self.node.raft.raft_log.committed;
+            words::send(light.take_messages(), out);
+            self.apply(light.committed_entries());
+            self.node.advance_apply();
+        }
     }
 
     fn view(&self) -> View {
-        let raft = &self.raw.raft;
-        let store = self.raw.store();
-        let (first, last) = (store.first_index().unwrap(), store.last_index().unwrap());
-        let all = GetEntriesContext::empty(false);
-        let entries = if last < first { Vec::new() } else { store.entries(first, last + 1, None, all).unwrap() };
-        let known = |id: u64| Some(id).filter(|id| *id != 0);
+        let (raft, disk) = (&self.node.raft, self.node.store());
+        let SnapshotMetadata { index, term, .. } = *disk.snapshot.get_metadata();
         let mut view = View {
             term: raft.term,
-            voted_for: known(raft.vote),
-            role: match raft.state {
-                StateRole::Follower => Role::Follower,
-                StateRole::PreCandidate => Role::PreCandidate,
-                StateRole::Candidate => Role::Candidate,
-                StateRole::Leader => Role::Leader,
-            },
-            leader: known(raft.leader_id),
-            snapshot: Position { index: first - 1, term: store.term(first - 1).unwrap() },
-            log: entries.iter().map(entry).collect(),
+            voted_for: Some(raft.vote).filter(|id| *id != 0),
+            role: words::role(raft.state),
+            leader: Some(raft.leader_id).filter(|id| *id != 0),
+            snapshot: Position { index, term },
+            log: disk.log.iter().map(words::entry).collect(),
             commit: raft.raft_log.committed,
-            applied: self.applied,
-            commands: self.commands.clone(),
+            applied: raft.raft_log.applied,
+            commands: String::from_utf8_lossy(&self.commands).lines().map(Into::into).collect(),
+            disk: Some(disk.text()),
             ..View::default()
         };
-        let mut votes: Vec<_> = raft.prs().votes().iter().collect();
-        votes.sort();
-        if matches!(view.role, Role::Candidate | Role::PreCandidate) {
-            view.more("votes", &votes);
+        view.more("votes", &BTreeMap::from_iter(raft.prs().votes()));
+        if raft.check_quorum && view.leader.is_some() {
+            view.more("lease", &(raft.election_elapsed < raft.election_timeout()));
         }
         if view.role == Role::Leader {
-            let mut followers: Vec<_> = raft.prs().iter().collect();
-            followers.sort_by_key(|(id, _)| **id);
-            for (id, progress) in &followers {
-                let (match_index, next_index) = (progress.matched, progress.next_idx);
-                view.followers.insert(**id, Follower { match_index, next_index });
+            let mut windows = BTreeMap::new();
+            for (&id, p) in raft.prs().iter().filter(|(id, _)| **id != raft.id) {
+                view.followers
+                    .insert(id, Follower { match_index: p.matched, next_index: p.next_idx });
+                // A window does not show its indexes, only how many are left after each answer.
+                let mut open = p.ins.clone();
+                let open = (0..p.next_idx).map(|i| (open.free_to(i), open.count()).1).collect_vec();
+                let active = p.recent_active && (raft.check_quorum || self.snapshots);
+                windows.insert(id, (p.state, p.paused, p.pending_snapshot, open, active));
             }
-            let windows = followers.iter().map(|(id, p)| {
-                let active = p.recent_active && self.options.check_quorum;
-                (id, p.state, p.paused, p.pending_snapshot, p.ins.count(), p.committed_index, active)
-            });
-            view.more("windows", &windows.collect::<Vec<_>>());
+            view.more("windows", &windows);
             view.more("transfer", &raft.lead_transferee);
+            for (id, read) in &raft.read_only.pending_read_index {
+                view.more(&format!("read {id:?}"), &(read.index, read.acks.iter().sorted()));
+            }
         }
-        view.more.retain(|name, _| !self.options.without.contains(name));
         view
     }
 }
 
 impl Host {
-    /// Does what the crate asks for, until nothing is left.
-    fn work(&mut self, out: &mut Output) {
-        while self.raw.has_ready() {
-            let mut ready = self.raw.ready();
-            send(ready.take_messages(), out);
-            if !ready.snapshot().is_empty() {
-                self.restore(ready.snapshot());
+    fn start(config: Config, snapshots: bool, disk: Disk) -> Host {
+        let commands = disk.snapshot.data.to_vec();
+        let node = RawNode::new(&config, disk, &slog::Logger::root(slog::Discard, slog::o!()));
+        Host {
+            node: node.expect("the server starts"),
+            commands,
+            config,
+            snapshots,
+            earlier: vec![],
+        }
+    }
+
+    fn step(&mut self, input: &Input) -> Result<(), Box<dyn Error>> {
+        let node = &mut self.node;
+        match input {
+            Input::Receive { message, .. } => {
+                node.step(Message::parse_from_bytes(&hex::decode(message)?)?)?;
             }
-            self.apply(ready.take_committed_entries());
-            self.raw.store().wl().append(ready.entries()).unwrap();
-            if let Some(state) = ready.hs() {
-                let mut state = state.clone();
-                if self.options.mistake == Some(Mistake::ForgetsVote) {
-                    state.vote = 0;
+            Input::ElectionTimeout | Input::CheckQuorum | Input::EndTransfer => {
+                node.raft.election_elapsed = self.config.max_election_tick();
+                node.tick();
+            }
+            Input::LeaderSilent => node.raft.election_elapsed = self.config.election_tick,
+            Input::Heartbeat => {
+                // A host has to report a lost snapshot. This one gives up at the next heartbeat.
+                for id in node.raft.prs().iter().map(|(id, _)| *id).sorted() {
+                    node.report_snapshot(id, SnapshotStatus::Failure);
                 }
-                self.raw.store().wl().set_hardstate(state);
+                node.ping();
             }
-            send(ready.take_persisted_messages(), out);
-            let mut light = self.raw.advance(ready);
-            if let Some(commit) = light.commit_index() {
-                self.raw.store().wl().mut_hard_state().set_commit(commit);
+            Input::Propose { command } => node.propose(vec![], format!("{command}\n").into())?,
+            Input::Read { id } => node.read_index(id.to_be_bytes().into()),
+            Input::Transfer { to } => node.transfer_leader(*to),
+            Input::ChangeMembers { voters, learners } if !node.raft.has_pending_conf() => {
+                let next = ConfState::from((voters.clone(), learners.clone()));
+                let change = words::change(&node.raft.prs().conf().to_conf_state(), &next);
+                node.propose_conf_change(next.write_to_bytes()?, change.ok_or("no change")?)?;
             }
-            send(light.take_messages(), out);
-            self.apply(light.take_committed_entries());
-            self.raw.advance_apply();
+            Input::Snapshot if self.snapshots => {
+                let members = node.raft.prs().conf().to_conf_state();
+                node.mut_store().compact(members, &self.commands)?;
+            }
+            Input::Restart { writes } => {
+                let torn = writes.and_then(|done| self.earlier.get(usize::try_from(done).ok()?));
+                let disk = torn.unwrap_or(node.store()).clone();
+                *self = Host::start(self.config.clone(), self.snapshots, disk);
+            }
+            _ => {}
         }
+        Ok(())
     }
 
-    fn apply(&mut self, entries: Vec<RaftEntry>) {
+    fn apply(&mut self, entries: &[Entry]) {
         for entry in entries {
-            self.applied = entry.index;
-            if !entry.data.is_empty() {
-                let times = if self.options.mistake == Some(Mistake::AppliesTwice) { 2 } else { 1 };
-                let command = String::from_utf8(entry.data.to_vec()).unwrap();
-                self.commands.extend(std::iter::repeat_n(command, times));
+            if entry.entry_type == EntryType::EntryNormal {
+                self.commands.extend(&entry.data);
+            } else {
+                let change = ConfChangeV2::parse_from_bytes(&entry.data).expect("a host wrote it");
+                self.node.apply_conf_change(&change).expect("the change is possible");
             }
         }
-    }
-
-    fn restore(&mut self, snapshot: &Snapshot) {
-        self.raw.store().wl().apply_snapshot(snapshot.clone()).unwrap();
-        self.applied = snapshot.get_metadata().index;
-    }
-}
-
-fn entry(entry: &RaftEntry) -> Entry {
-    match entry.get_entry_type() {
-        EntryType::EntryNormal if !entry.data.is_empty() => {
-            Entry::command(entry.term, String::from_utf8(entry.data.to_vec()).unwrap())
-        }
-        _ => Entry::blank(entry.term),
-    }
-}
-
-fn send(messages: Vec<Message>, out: &mut Output) {
-    for message in messages {
-        let bytes = message.write_to_bytes().unwrap();
-        out.send(message.to, bytes).term(message.term).text(text(&message));
-    }
-}
-
-fn text(m: &Message) -> String {
-    let log = format!("log {}@{}", m.index, m.log_term);
-    match m.get_msg_type() {
-        MessageType::MsgRequestVote => format!("RequestVote of term {}, {log}", m.term),
-        other => format!("{other:?} of term {}, {log}, commit {}, entries {}, reject {}", m.term, m.commit, m.entries.len(), m.reject),
     }
 }

@@ -1,0 +1,78 @@
+//! The crate's types in the words of the paper.
+
+use itertools::Itertools;
+use protobuf::Message as _;
+use raft::{StateRole, eraftpb::MessageType as Type, prelude::*};
+use raft_driver::{Output, Role};
+
+pub(crate) fn role(role: StateRole) -> Role {
+    match role {
+        StateRole::Follower => Role::Follower,
+        StateRole::PreCandidate => Role::PreCandidate,
+        StateRole::Candidate => Role::Candidate,
+        StateRole::Leader => Role::Leader,
+    }
+}
+
+/// A change has its goal as its context. The entry that leaves a joint configuration looks blank.
+pub(crate) fn entry(entry: &Entry) -> raft_driver::Entry {
+    let mut shown = raft_driver::Entry::blank(entry.term);
+    if entry.context.is_empty() {
+        shown.command = String::from_utf8_lossy(&entry.data).lines().next().map(Into::into);
+    } else if let Ok(members) = ConfState::parse_from_bytes(&entry.context) {
+        (shown.voters, shown.learners) = (Some(members.voters), members.learners);
+    }
+    shown
+}
+
+pub(crate) fn change(now: &ConfState, next: &ConfState) -> Option<ConfChangeV2> {
+    let kind = |members: &ConfState, id| match id {
+        id if members.voters.contains(&id) => ConfChangeType::AddNode,
+        id if members.learners.contains(&id) => ConfChangeType::AddLearnerNode,
+        _ => ConfChangeType::RemoveNode,
+    };
+    let mut change = ConfChangeV2::new();
+    for id in (1..=5).filter(|&id| kind(now, id) != kind(next, id)) {
+        let single = change.changes.push_default();
+        (single.node_id, single.change_type) = (id, kind(next, id));
+    }
+    Some(change).filter(|change| !change.changes.is_empty())
+}
+
+pub(crate) fn send(messages: Vec<Message>, out: &mut Output) {
+    for mut m in messages {
+        if matches!(m.msg_type, Type::MsgAppendResponse | Type::MsgHeartbeatResponse) {
+            m.commit = 0; // A leader only notes it for its host.
+        }
+        let sent = out.send(m.to, hex::encode(m.write_to_bytes().expect("it fits into memory")));
+        let pre_vote =
+            matches!(m.msg_type, Type::MsgRequestPreVote | Type::MsgRequestPreVoteResponse);
+        sent.text(text(&m)).term = (!pre_vote).then_some(m.term);
+    }
+}
+
+fn text(m: &Message) -> String {
+    let Message { term, index, log_term, commit, .. } = *m;
+    let at = if index == 0 { "start".into() } else { format!("{index}@{log_term}") };
+    let (no, last) = (if m.reject { "no " } else { "" }, m.get_snapshot().get_metadata());
+    let entries = m
+        .entries
+        .iter()
+        .map(entry)
+        .map(|e| format!("{}{}", e.command.as_deref().unwrap_or("-"), e.term))
+        .join(" ");
+    match m.msg_type {
+        Type::MsgRequestVote => format!("vote? t{term} log {at}"),
+        Type::MsgRequestVoteResponse => format!("{no}vote t{term}"),
+        Type::MsgRequestPreVote => format!("pre-vote? t{term} log {at}"),
+        Type::MsgRequestPreVoteResponse => format!("{no}pre-vote t{term}"),
+        Type::MsgAppend => format!("append t{term} {at}+[{entries}] c{commit}"),
+        Type::MsgAppendResponse if m.reject => format!("no {index} t{term}"),
+        Type::MsgAppendResponse => format!("ack {index} t{term}"),
+        Type::MsgHeartbeat => format!("heartbeat t{term} c{commit}"),
+        Type::MsgHeartbeatResponse => format!("ack heartbeat t{term}"),
+        Type::MsgSnapshot => format!("snapshot t{term} {}@{}", last.index, last.term),
+        Type::MsgTimeoutNow => format!("timeout now t{term}"),
+        other => format!("{other:?} t{term}"),
+    }
+}
