@@ -22,15 +22,25 @@ pub enum Kind {
     Results,
     /// A certificate or a key.
     Pem,
+    /// A run of a driver's Raft, in lines of JSON.
+    DriverTrace,
+    /// The bounds for a driver.
+    Bounds,
 }
 
 /// Each kind, with a text that only its files contain (without blanks), its name, and what reads it.
-const KINDS: [(Kind, &str, &str, &str); 9] = [
+const KINDS: [(Kind, &str, &str, &str); 11] = [
     (
         Kind::Trace,
         r#""schema":"raft-cluster-trace""#,
         "a cluster trace",
         "`raftcheck replay` and `raftgate conform --trace`",
+    ),
+    (
+        Kind::DriverTrace,
+        r#""schema":"raft-driver-trace""#,
+        "the trace of a driver",
+        "`raftcheck replay --driver`",
     ),
     (Kind::NodeLog, r#""schema":"raft-node-log""#, "the log of a server", "`raftgate validate`"),
     (Kind::Results, r#""budget_seconds":"#, "a file of results", "`raftgate merge`"),
@@ -39,6 +49,7 @@ const KINDS: [(Kind, &str, &str, &str); 9] = [
     (Kind::Server, "\n[[members]]", "the configuration of a server", "`raftd run`"),
     (Kind::Plan, "\n[[check]]", "the plan of the gate", "`raftgate run`"),
     (Kind::Configuration, "\ntier=", "a bounded configuration", "`raftcheck check`"),
+    (Kind::Bounds, "\nterms=", "a file of bounds", "`raftcheck check --driver COMMAND --bounds`"),
     (
         Kind::Pem,
         "\n-----BEGIN",

@@ -7,12 +7,16 @@ use crate::config::{BoundedConfig, Network};
 ///
 /// `any network, any number of crashes; up to 2 terms and 1 command`
 pub fn claim(config: &BoundedConfig) -> String {
-    let bounds = &config.bounds;
+    claim_over(&network(config), &config.bounds)
+}
+
+/// Returns the claim for some bounds, and a network that is given in words.
+pub fn claim_over(network: &str, bounds: &Bounds) -> String {
     let free: Vec<String> = free_actions(bounds).map(|(_, many)| many.to_owned()).collect();
     let free =
         if free.is_empty() { String::new() } else { format!(", any number of {}", list(&free)) };
     let limits = std::iter::once(count(bounds.max_term, "term", "terms")).chain(limits(bounds));
-    format!("{}{free}; up to {}", network(config), list(&limits.collect::<Vec<_>>()))
+    format!("{network}{free}; up to {}", list(&limits.collect::<Vec<_>>()))
 }
 
 /// Returns the bounds on what clients, operators and disks do, each in words: `1 crash`, `any number of snapshots`.

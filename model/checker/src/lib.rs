@@ -19,6 +19,7 @@
 //! | [`check`] | one configuration from start to verdict |
 //! | [`trace_file`] | the traces that a user names |
 //! | [`replay`] | a run, step by step |
+//! | [`story`] | a run of any Raft, as tables and pictures tell it |
 //! | [`server_state`] | a server as data, in the paper's words |
 //! | [`log_figure`], [`term_colours`] | the logs of servers on a page, like the paper's figures |
 //! | [`run_table`], [`explanation`], [`diagram`] | a run for people: table, words, pictures |
@@ -55,6 +56,7 @@ mod script;
 pub mod searches;
 pub mod server_state;
 pub mod stateright_model;
+pub mod story;
 pub mod term_colours;
 pub mod text_width;
 pub mod trace_file;

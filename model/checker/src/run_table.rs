@@ -6,11 +6,12 @@
 //! column would become narrower than [`NARROWEST`], the servers share one column, in which each
 //! entry names its server.
 
+use serde::Serialize;
 use textwrap::core::display_width;
 
 use crate::cluster::server::Server;
-use crate::notation::{describe_action, describe_server};
-use crate::replay::Replay;
+use crate::notation::describe_server;
+use crate::story::Story;
 use crate::text_width::wrapped;
 
 /// The least width of a column. The servers share one column if one of them would get a narrower
@@ -24,53 +25,71 @@ const LEFT: usize = 8;
 const BAR: &str = " | ";
 
 /// Returns the run as a table, at most `width` columns wide, but never narrower than 40.
-pub fn table(replay: &Replay, width: usize) -> String {
-    table_with(replay, width, describe_server)
+pub fn table(run: impl Into<Story>, width: usize) -> String {
+    table_with(run, width, describe_server)
 }
 
 /// Returns the same table with servers as the function describes them: [`describe_server`], or
 /// [`describe_server_in_colour`](crate::notation::describe_server_in_colour).
-pub fn table_with(replay: &Replay, width: usize, describe: fn(&Server) -> String) -> String {
-    let row = |place| row(replay, place, describe);
-    let rows: Vec<Vec<String>> = (0..replay.steps.len()).map(row).collect();
-    let names = replay.start.servers.iter().map(|server| server.id.to_string());
-    let head: Vec<String> = std::iter::once("action".to_owned()).chain(names).collect();
-    let all: Vec<Vec<String>> = std::iter::once(head).chain(rows).collect();
+pub fn table_with(run: impl Into<Story>, width: usize, describe: fn(&Server) -> String) -> String {
+    let story = run.into();
+    let names: Vec<String> = story.start.iter().map(|server| server.id.to_string()).collect();
+    table_of_rows(&names, &rows(&story, describe), width)
+}
+
+/// A step in a table.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Row {
+    /// `X` if it breaks a property, and `>` if a later step contradicts it.
+    pub mark: Option<char>,
+    /// Its number.
+    pub number: usize,
+    /// What happens.
+    pub action: String,
+    /// The new description of each server; empty if it does not change.
+    pub servers: Vec<String>,
+}
+
+/// Returns the rows of a run, with servers as the function describes them.
+pub fn rows(story: &Story, describe: fn(&Server) -> String) -> Vec<Row> {
+    let change = |(before, after)| {
+        if describe_server(before) == describe_server(after) {
+            String::new()
+        } else {
+            describe(after)
+        }
+    };
+    let marks = [(story.violation.map(|(place, _)| place), 'X'), (story.contradicted, '>')];
+    let rows = story.steps.iter().enumerate().map(|(place, step)| Row {
+        mark: marks.iter().find(|(marked, _)| *marked == Some(place)).map(|(_, mark)| *mark),
+        number: place + 1,
+        action: step.text.clone(),
+        servers: story.before(place).iter().zip(&step.after).map(change).collect(),
+    });
+    rows.collect()
+}
+
+/// Returns a table of any rows, with a column for each name, as wide as that of [`table`].
+pub fn table_of_rows(names: &[String], rows: &[Row], width: usize) -> String {
+    let cells = |action: &str, servers: &[String]| {
+        let mut cells = [&[action.to_owned()], servers].concat();
+        cells.resize(names.len() + 1, String::new());
+        cells
+    };
+    let mut all = vec![cells("action", names)];
+    all.extend(rows.iter().map(|row| cells(&row.action, &row.servers)));
     let width = width.max(40);
     let (all, widths) = match fit(&all, width) {
         Some(widths) => (all, widths),
         None => share_column(&all, width),
     };
 
+    let numbers = rows.iter().map(|row| format!("{} {:4}", row.mark.unwrap_or(' '), row.number));
     let mut out = String::new();
-    let violation = replay.violation().map(|(place, _)| place);
-    let contradicted = replay.contradicted();
-    for (line, row) in all.iter().enumerate() {
-        let place = line.checked_sub(1);
-        let left = match place {
-            None => "  step".to_owned(),
-            Some(_) if place == violation => format!("X {line:4}"),
-            Some(_) if place == contradicted => format!("> {line:4}"),
-            Some(_) => format!("  {line:4}"),
-        };
+    for (left, row) in std::iter::once("  step".to_owned()).chain(numbers).zip(&all) {
         write_row(&mut out, &left, row, &widths);
     }
     out
-}
-
-/// Returns the action, and for each server its new description, or nothing if it did not change.
-fn row(replay: &Replay, place: usize, describe: fn(&Server) -> String) -> Vec<String> {
-    let step = &replay.steps[place];
-    let before = place.checked_sub(1).map_or(&replay.start, |last| &replay.steps[last].after);
-    let pairs = before.servers.iter().zip(&step.after.servers);
-    let changes = pairs.map(|(before, after)| {
-        if describe_server(before) == describe_server(after) {
-            String::new()
-        } else {
-            describe(after)
-        }
-    });
-    std::iter::once(describe_action(&step.action)).chain(changes).collect()
 }
 
 /// Returns the widths of the columns; none if a column would get too narrow.

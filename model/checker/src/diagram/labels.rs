@@ -1,13 +1,10 @@
 //! What stands at the steps of a sequence diagram, before it has a place: texts, and logs as rows of small
 //! boxes.
 
-use raft_trace::Action;
-
-use crate::cluster::Cluster;
-use crate::notation::describe_action;
+use crate::cluster::server::Server;
 use crate::properties::Property;
-use crate::replay::Replay;
 use crate::server_state::{EntryState, ServerState};
+use crate::story::{Fate, Story};
 use crate::text_width::wrapped;
 
 /// The number of letters after which a label goes on in the next line.
@@ -134,21 +131,16 @@ pub(super) fn box_height(boxes: &[EntryBox]) -> i32 {
 }
 
 /// Returns the steps of a run.
-pub(super) fn rows(replay: &Replay) -> Vec<Row> {
-    let violation = replay.violation();
-    let contradicted = replay.contradicted();
-    let mut before = &replay.start;
+pub(super) fn rows(story: &Story) -> Vec<Row> {
+    let violation = story.violation;
+    let contradicted = story.contradicted;
     let mut rows = Vec::new();
-    for (place, step) in replay.steps.iter().enumerate() {
-        let (server, on_lifeline) = match &step.action {
-            Action::Drop(envelope) | Action::Duplicate(envelope) => (Some(envelope.to), false),
-            action => (action.server(), true),
-        };
-        let servers = &replay.start.servers;
-        let lane = servers.iter().position(|other| Some(other.id) == server).unwrap_or(0);
-        let action = format!("{} {}", place + 1, describe_action(&step.action));
+    for (place, step) in story.steps.iter().enumerate() {
+        let on_lifeline = step.fate().is_none_or(|fate| fate == Fate::Delivered);
+        let lane = story.start.iter().position(|other| other.id == step.server).unwrap_or(0);
+        let action = format!("{} {}", place + 1, step.text);
         let mut labels = text(&action, TextStyle::Action);
-        if let (Some(was), Some(is)) = (before.servers.get(lane), step.after.servers.get(lane)) {
+        if let (Some(was), Some(is)) = (story.before(place).get(lane), step.after.get(lane)) {
             labels.extend(change(&ServerState::of(was), &ServerState::of(is)));
         }
         let mut mark = None;
@@ -163,14 +155,13 @@ pub(super) fn rows(replay: &Replay) -> Vec<Row> {
             labels.extend(text(&format!("step {} contradicts this", violation + 1), style));
         }
         rows.push(Row { lane, on_lifeline, labels, mark });
-        before = &step.after;
     }
     rows
 }
 
 /// Returns what each server is before the first step, or nothing if all start for the first time.
-pub(super) fn start(cluster: &Cluster) -> Vec<Vec<Label>> {
-    let states: Vec<ServerState> = cluster.servers.iter().map(ServerState::of).collect();
+pub(super) fn start(servers: &[Server]) -> Vec<Vec<Label>> {
+    let states: Vec<ServerState> = servers.iter().map(ServerState::of).collect();
     let is_new = |state: &ServerState| state.term.0 == 0 && state.role == "follower";
     if states.iter().all(is_new) {
         return Vec::new();

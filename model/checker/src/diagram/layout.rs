@@ -18,15 +18,13 @@
 use std::fmt::Write as _;
 
 use raft_core::NodeId;
-use raft_trace::Action;
 
 use super::labels::{
     BOX_EDGE, BOX_LINE, EntryBox, LINE, Label, Row, box_height, length, rows, start,
 };
 pub use super::labels::{Mark, TextStyle};
-use super::message_arrows::{MessageArrow, message_arrows};
 use crate::properties::Property;
-use crate::replay::Replay;
+use crate::story::{Fate, Step, Story};
 use crate::text_width::wrapped;
 
 /// The width of the channel where messages wait, on each side of a lifeline.
@@ -164,26 +162,28 @@ impl Text {
 
 impl Picture {
     /// Makes the picture of a run.
-    pub fn of(replay: &Replay, title: &str) -> Picture {
-        let rows = rows(replay);
-        let start = start(&replay.start);
+    pub fn of(run: impl Into<Story>, title: &str) -> Picture {
+        let story = &run.into();
+        let rows = rows(story);
+        let start = start(&story.start);
         let mut picture = Picture::default();
-        picture.place_lanes(replay, &rows, &start);
-        let head = picture.draw_head(replay, title);
-        let names = picture.draw_legend(replay, head + LINE) + 2 * LINE;
+        picture.place_lanes(story, &rows, &start);
+        let head = picture.draw_head(story, title);
+        let names = picture.draw_legend(story, head + LINE) + 2 * LINE;
         let first = names + GAP;
         picture.name_lanes(names);
         let start_end = picture.draw_start(&start, first);
         let (places, end) = picture.place_rows(&rows, start_end);
         picture.draw_marks(&rows, &places);
         picture.draw_labels(&rows, &places);
-        picture.draw_outages(replay, &places, (first, end));
+        picture.draw_outages(story, &places, (first, end));
         // Messages that leave together share a part of their ways. Those that arrived are drawn on
         // top.
-        let (lost, arrived): (Vec<_>, Vec<_>) =
-            message_arrows(replay).into_iter().partition(|arrow| arrow.lost);
-        for arrow in lost.iter().chain(&arrived) {
-            picture.draw_message(arrow, &places);
+        for fate in [Fate::Lost, Fate::Delivered] {
+            let steps = story.steps.iter().enumerate();
+            for (place, step) in steps.filter(|(_, step)| step.fate() == Some(fate)) {
+                picture.draw_message(step, place, &places);
+            }
         }
         for lane in &mut picture.lanes {
             (lane.area.top, lane.area.bottom) = (first, end);
@@ -193,9 +193,9 @@ impl Picture {
         picture
     }
 
-    fn place_lanes(&mut self, replay: &Replay, rows: &[Row], start: &[Vec<Label>]) {
+    fn place_lanes(&mut self, story: &Story, rows: &[Row], start: &[Vec<Label>]) {
         let mut left = MARKS;
-        for (place, server) in replay.start.servers.iter().enumerate() {
+        for (place, server) in story.start.iter().enumerate() {
             let labels = rows.iter().filter(|row| row.lane == place).flat_map(|row| &row.labels);
             let labels = labels.chain(start.get(place).into_iter().flatten());
             let labels = labels.map(Label::width).max().unwrap_or(0);
@@ -221,14 +221,14 @@ impl Picture {
     }
 
     /// Writes the title of the run and its outcome. Returns the base line of the last line.
-    fn draw_head(&mut self, replay: &Replay, title: &str) -> i32 {
+    fn draw_head(&mut self, story: &Story, title: &str) -> i32 {
         let mut at = Point { x: MARGIN, y: 2 * LINE };
         if !title.trim().is_empty() {
             at.y = self.write(title, TextStyle::Title, at) + LINE + GAP;
         }
-        let (servers, steps) = (replay.start.servers.len(), replay.steps.len());
+        let (servers, steps) = (story.start.len(), story.steps.len());
         let mut outcome = format!("{servers} servers, {steps} steps: ");
-        match replay.violation() {
+        match story.violation {
             Some((place, broken)) => {
                 let names: Vec<&str> = broken.iter().map(Property::name).collect();
                 let names = names.join(", ");
@@ -236,18 +236,17 @@ impl Picture {
             }
             None => outcome.push_str("nothing is broken"),
         }
-        if let Some(earlier) = replay.contradicted() {
+        if let Some(earlier) = story.contradicted {
             let _ = write!(outcome, ", and contradicts step {}", earlier + 1);
         }
         self.write(&outcome, TextStyle::Detail, at)
     }
 
     /// Explains the elements that occur in the picture. Returns the base line of the last line.
-    fn draw_legend(&mut self, replay: &Replay, top: i32) -> i32 {
+    fn draw_legend(&mut self, story: &Story, top: i32) -> i32 {
         const TEXT: i32 = MARGIN + 64;
         let (begin, end, middle) = (MARGIN + 4, MARGIN + 48, MARGIN + 26);
-        let occurs =
-            |wanted: &dyn Fn(&Action) -> bool| replay.steps.iter().any(|step| wanted(&step.action));
+        let occurs = |fate| story.steps.iter().any(|step| step.fate() == Some(fate));
         let mut y = top;
         let mut entry = |picture: &mut Picture, sample: &dyn Fn(&mut Picture, i32), text: &str| {
             y += LINE + 4;
@@ -274,24 +273,24 @@ impl Picture {
             }
         };
         let outage = |picture: &mut Picture, y| picture.outages.push(block(end - middle, y));
-        if occurs(&|action| matches!(action, Action::Deliver(_))) {
+        if occurs(Fate::Delivered) {
             let text = "a message, from the step that sent it to the step that received it; \
                         messages still under way at the end are not drawn";
             entry(self, &arrow(false, false), text);
         }
-        if occurs(&|action| matches!(action, Action::Drop(_))) {
+        if occurs(Fate::Lost) {
             entry(self, &arrow(true, false), "a message that was lost");
         }
-        if occurs(&|action| matches!(action, Action::Duplicate(_))) {
+        if occurs(Fate::Copied) {
             entry(self, &arrow(false, true), "a copy of a message, made by the network");
         }
-        if occurs(&|action| matches!(action, Action::Crash { .. })) {
+        if story.has_crash() {
             entry(self, &outage, "the server is down");
         }
-        if replay.violation().is_some() {
+        if story.violation.is_some() {
             entry(self, &band(Mark::Violation), "X  the step that breaks a property");
         }
-        if replay.contradicted().is_some() {
+        if story.contradicted.is_some() {
             let text = ">  the earlier step that it contradicts";
             entry(self, &band(Mark::Contradicted), text);
         }
@@ -401,12 +400,12 @@ impl Picture {
 
     /// Draws the times when servers are down. Such a time begins with the step after which the
     /// server has no process, and ends with the step after which it has one.
-    fn draw_outages(&mut self, replay: &Replay, places: &[Area], (first, end): (i32, i32)) {
+    fn draw_outages(&mut self, story: &Story, places: &[Area], (first, end): (i32, i32)) {
         for (place, lane) in self.lanes.iter().enumerate() {
             let (left, right) = (lane.lifeline - EVENT, lane.lifeline + EVENT);
-            let mut since = replay.start.servers[place].process.is_none().then_some(first);
-            for (step, area) in replay.steps.iter().zip(places) {
-                let is_down = step.after.servers[place].process.is_none();
+            let mut since = story.start[place].process.is_none().then_some(first);
+            for (step, area) in story.steps.iter().zip(places) {
+                let is_down = step.after[place].process.is_none();
                 let y = area.top + ARRIVAL + DEPARTURE;
                 match since {
                     None if is_down => since = Some(y),
@@ -423,22 +422,24 @@ impl Picture {
         }
     }
 
-    fn draw_message(&mut self, arrow: &MessageArrow, places: &[Area]) {
+    fn draw_message(&mut self, step: &Step, place: usize, places: &[Area]) {
+        let Some(message) = &step.message else { return };
+        let Some(departure) = message.departure else { return };
+        let (lost, is_copy) = (message.fate == Fate::Lost, departure.is_copy);
         let lane = |id: NodeId| self.lanes.iter().find(|lane| lane.server == id);
-        let (Some(from), Some(to)) = (lane(arrow.envelope.from), lane(arrow.envelope.to)) else {
+        let (Some(from), Some(to)) = (lane(message.from), lane(step.server)) else {
             return;
         };
         let side = if from.lifeline < to.lifeline { -1 } else { 1 };
-        let leaves = places[arrow.departure.step].top + ARRIVAL + DEPARTURE;
-        let ends = places[arrow.ends_at].top + ARRIVAL;
-        let before = if arrow.lost { CHANNEL / 2 } else { EVENT };
+        let leaves = places[departure.step].top + ARRIVAL + DEPARTURE;
+        let ends = places[place].top + ARRIVAL;
+        let before = if lost { CHANNEL / 2 } else { EVENT };
         let mut points = Vec::new();
-        if !arrow.departure.is_copy {
+        if !is_copy {
             points.push(Point { x: from.lifeline, y: leaves });
         }
         points.push(Point { x: to.lifeline + side * CHANNEL, y: leaves });
         points.push(Point { x: to.lifeline + side * before, y: ends });
-        let (lost, is_copy) = (arrow.lost, arrow.departure.is_copy);
         self.arrows.push(Arrow { points, lost, is_copy });
     }
 }

@@ -2,38 +2,31 @@
 
 use std::fmt::Write as _;
 
-use raft_core::NodeId;
-use raft_trace::{Action, Envelope};
-
-use crate::notation;
 use crate::properties::Property;
-use crate::replay::Replay;
+use crate::story::{Fate, Message, Story};
 
 /// Returns the run as a Mermaid sequence diagram. Lost messages end in a cross. Notes say when a
 /// server is down, which step breaks a property, and which earlier step that contradicts.
-pub fn mermaid(replay: &Replay) -> String {
+pub fn mermaid(run: impl Into<Story>) -> String {
+    let story = &run.into();
     let mut out = "sequenceDiagram\n".to_owned();
-    for server in &replay.start.servers {
+    for server in &story.start {
         let _ = writeln!(out, "    participant {}", server.id);
     }
-    let mut down_since = vec![None; replay.start.servers.len()];
-    for (place, step) in replay.steps.iter().enumerate() {
+    let mut down_since = vec![None; story.start.len()];
+    for (place, step) in story.steps.iter().enumerate() {
         let number = place + 1;
-        let _ = match &step.action {
-            Action::Deliver(Envelope { from, to, message }) => {
-                let text = escape(&notation::describe_message(message));
-                writeln!(out, "    {from}->>{to}: {number} {text}")
+        let to = step.server;
+        let _ = match &step.message {
+            Some(Message { from, text, fate: Fate::Delivered, .. }) => {
+                writeln!(out, "    {from}->>{to}: {number} {}", escape(text))
             }
-            Action::Drop(Envelope { from, to, message }) => {
-                let text = escape(&notation::describe_message(message));
-                writeln!(out, "    {from}--x{to}: {number} lost: {text}")
+            Some(Message { from, text, fate: Fate::Lost, .. }) => {
+                writeln!(out, "    {from}--x{to}: {number} lost: {}", escape(text))
             }
-            action => {
-                let text = escape(&notation::describe_action(action));
-                writeln!(out, "    Note over {}: {number} {text}", column(action))
-            }
+            _ => writeln!(out, "    Note over {to}: {number} {}", escape(&step.text)),
         };
-        for (server, since) in step.after.servers.iter().zip(&mut down_since) {
+        for (server, since) in step.after.iter().zip(&mut down_since) {
             match (&server.process, *since) {
                 (None, None) => {
                     *since = Some(number);
@@ -48,9 +41,9 @@ pub fn mermaid(replay: &Replay) -> String {
                 _ => {}
             }
         }
-        write_marks(&mut out, replay, place);
+        write_marks(&mut out, story, place);
     }
-    for (server, since) in replay.start.servers.iter().zip(down_since) {
+    for (server, since) in story.start.iter().zip(down_since) {
         if let Some(first) = since {
             let id = server.id;
             let _ = writeln!(out, "    Note over {id}: down from step {first} to the end");
@@ -59,25 +52,16 @@ pub fn mermaid(replay: &Replay) -> String {
     out
 }
 
-fn write_marks(out: &mut String, replay: &Replay, place: usize) {
-    let Some((violation, broken)) = replay.violation() else { return };
-    let at = column(&replay.steps[place].action);
+fn write_marks(out: &mut String, story: &Story, place: usize) {
+    let Some((violation, broken)) = story.violation else { return };
+    let at = story.steps[place].server;
     if violation == place {
         let names: Vec<&str> = broken.iter().map(Property::name).collect();
         let _ = writeln!(out, "    Note over {at}: X breaks {}", names.join(", "));
     }
-    if replay.contradicted() == Some(place) {
+    if story.contradicted == Some(place) {
         let step = violation + 1;
         let _ = writeln!(out, "    Note over {at}: > step {step} contradicts this");
-    }
-}
-
-/// Returns the server over which an action is noted: the one that it changes, or the receiver of
-/// its message.
-fn column(action: &Action) -> NodeId {
-    match action {
-        Action::Drop(envelope) | Action::Duplicate(envelope) => envelope.to,
-        action => action.server().unwrap_or(NodeId(1)),
     }
 }
 

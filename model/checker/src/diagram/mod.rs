@@ -2,8 +2,7 @@
 //! over time.
 //!
 //! ```text
-//! Replay --labels--> texts and logs at each step ----------------+
-//!        --message_arrows--> messages and their outcomes --layout--> Picture --svg--> text
+//! Story --labels--> texts and logs at each step --layout--> Picture --svg--> text
 //! ```
 //!
 //! [`layout`] computes coordinates and does not depend on SVG. [`mod@svg`] writes the coordinates
@@ -13,7 +12,6 @@ pub mod curve_plot;
 mod labels;
 pub mod layout;
 pub mod mermaid;
-mod message_arrows;
 pub mod svg;
 
 pub use mermaid::mermaid;

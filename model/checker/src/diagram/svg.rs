@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::layout::{Area, Arrow, LogBox, Mark, Picture, Point, Text, TextStyle};
-use crate::replay::Replay;
+use crate::story::Story;
 use crate::term_colours;
 
 /// The colours of a picture.
@@ -59,8 +59,8 @@ const FORMS: &str = "\
 
 /// Returns the run as an SVG picture: a lane for each server, time going down. The title describes
 /// the run and may be empty.
-pub fn svg(replay: &Replay, title: &str, theme: Theme) -> String {
-    write_picture(&Picture::of(replay, title), theme)
+pub fn svg(run: impl Into<Story>, title: &str, theme: Theme) -> String {
+    write_picture(&Picture::of(run, title), theme)
 }
 
 fn write_picture(picture: &Picture, theme: Theme) -> String {
