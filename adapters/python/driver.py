@@ -1,0 +1,89 @@
+"""Connects raft.py to the checker: raftcheck check --driver "python3 driver.py"."""
+
+import json
+import sys
+import traceback
+
+from raft import Raft
+
+
+class Host:
+    """One server with its disk, its network and its state machine."""
+
+    def __init__(self, me, servers):
+        self.me, self.servers, self.disk, self.sent = me, servers, {}, []
+        self.boot()
+
+    def boot(self):
+        self.commands = []
+        self.raft = Raft(self.me, self.servers, self.disk, self.send, self.commands.append)
+
+    def send(self, to, message):
+        encoded = json.dumps(message, sort_keys=True)
+        self.sent.append({"to": to, "message": encoded, "term": message["term"], "text": words(message)})
+
+    def take(self, event):
+        self.sent = []
+        match event["input"]:
+            case "receive":
+                self.raft.receive(event["from"], json.loads(event["message"]))
+            case "election_timeout":
+                self.raft.election_timeout()
+            case "heartbeat":
+                self.raft.heartbeat()
+            case "propose":
+                self.raft.propose(event["command"])
+            case "restart":
+                self.boot()
+
+    def view(self):
+        raft = self.raft
+        return {
+            "term": raft.term,
+            "voted_for": raft.voted_for,
+            "role": raft.role,
+            "log": [{"term": term, "command": command} for term, command in raft.log],
+            "commit": raft.commit,
+            "applied": raft.applied,
+            "commands": self.commands,
+            "followers": {peer: {"match": raft.match[peer], "next": raft.next[peer]} for peer in raft.next},
+            "disk": self.disk,
+            "more": {"votes": sorted(raft.votes)},
+        }
+
+
+def words(message):
+    """Returns a message as tables show it. A driver works without this."""
+    match message:
+        case {"kind": "vote?", "term": term, "last": last}:
+            return f"vote? t{term} log {position(*last)}"
+        case {"kind": "append", "term": term, "prev": prev, "entries": entries, "commit": commit}:
+            log = " ".join(f"{command or '-'}{created}" for created, command in entries)
+            return f"append t{term} {position(*prev)}+[{log}] c{commit}"
+        case {"kind": kind, "term": term, "index": index}:
+            return f"{kind} {index} t{term}"
+    return f"{message['kind']} t{message['term']}"
+
+
+def position(term, index):
+    return f"{index}@{term}" if index else "start"
+
+
+def main():
+    pipe, sys.stdout = sys.stdout, sys.stderr  # What the Raft prints must not get into the pipe.
+    print(json.dumps({"protocol": 1, "name": "a small Raft in Python"}), file=pipe, flush=True)
+    for line in sys.stdin:
+        request = json.loads(line)
+        try:
+            if "start" in request:
+                host = Host(request["start"]["id"], request["start"]["servers"])
+            for event in request["inputs"]:
+                host.take(event)
+            answer = {"view": host.view(), "sent": host.sent}
+        except Exception:  # noqa: BLE001 (every failure of the server is a finding)
+            answer = {"panic": traceback.format_exc(limit=-2)}
+        print(json.dumps(answer), file=pipe, flush=True)
+
+
+if __name__ == "__main__":
+    main()
