@@ -1,0 +1,3 @@
+module raftdriver
+
+go 1.25
