@@ -85,6 +85,8 @@ pub(crate) struct Transition<S: System> {
     pub(crate) findings: Findings,
     /// Whether [`System::check`] can return other findings after it.
     pub(crate) affects_check: bool,
+    /// The answer of [`System::may_postpone`].
+    pub(crate) may_postpone: bool,
 }
 
 /// The stored facts about one server and one input.
@@ -432,7 +434,10 @@ impl<S: System> Local<S> {
 
     fn compute_known(&self, from: ServerId, label: Label) -> KnownTransition<S> {
         let transition = self.compute(from, label);
-        let stays = |t: &Transition<S>| t.server == from && t.facts.is_empty();
+        // The findings of an idle step are noted only once. A search that postpones steps looks ahead, where it has
+        // no run yet.
+        let needs_run = |t: &Transition<S>| self.system.postpones() && t.findings.broken != 0;
+        let stays = |t: &Transition<S>| t.server == from && t.facts.is_empty() && !needs_run(t);
         let is_idle = transition.as_ref().is_some_and(stays);
         KnownTransition { from, label, transition, is_idle }
     }
@@ -459,6 +464,7 @@ impl<S: System> Local<S> {
             sent.iter().map(|message| self.intern_message(message)).collect();
         Some(Transition {
             affects_check,
+            may_postpone: self.system.postpones() && self.system.may_postpone(before, &server),
             server: after,
             sends: self.by_receiver(&sent),
             sent: sent.into(),

@@ -106,6 +106,36 @@ pub trait System: Send + Sync {
     fn learns_from_refusals(&self, _server: &Self::Server) -> bool {
         true
     }
+
+    /// Returns whether the caller checks the claims of [`relevance`](System::relevance) after the search. Otherwise
+    /// the search does, and gives every message to every server for that.
+    fn checks_relevance_itself(&self) -> bool {
+        false
+    }
+
+    /// Returns whether [`may_postpone`](System::may_postpone) is ever true.
+    fn postpones(&self) -> bool {
+        false
+    }
+
+    /// Decides whether a search over any network may leave out the states directly after such a change of a server,
+    /// if no other server can notice it. The findings of the step itself are noted in any case.
+    ///
+    /// What [`check`](System::check) finds broken with `after`, it has to find with `before` as well. An action that
+    /// uses no budget has to be possible whatever the budgets are. A fact that leaves a history as it is has to leave
+    /// later ones as they are.
+    fn may_postpone(&self, _before: &Self::Server, _after: &Self::Server) -> bool {
+        false
+    }
+
+    /// Saves what its servers and messages refer to, before a checkpoint is written.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot be saved. Then no checkpoint is written.
+    fn save(&self) -> std::io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Where every run begins.

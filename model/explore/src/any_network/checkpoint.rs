@@ -308,6 +308,7 @@ impl CheckpointFolder {
         antichains: &Antichains,
         position: Position,
     ) -> io::Result<()> {
+        local.system.save()?;
         let file = File::create(path)?;
         let left =
             self.checkpoints.limit.map_or(u64::MAX, |limit| limit.saturating_sub(self.used()));

@@ -133,7 +133,11 @@ impl<S: System> Expansion<'_, S> {
         for parent in states {
             if let Some(state) = self.antichains.maximal(&self.inboxes, parent.id) {
                 expanded += 1;
-                steps += self.expand_state(&state, *parent, &mut recent, &mut new);
+                steps += if self.inboxes.local.system.postpones() {
+                    self.expand_to_loud_steps(&state, *parent, &mut recent, &mut new)
+                } else {
+                    self.expand_state(&state, *parent, &mut recent, &mut new)
+                };
             }
         }
         self.expanded.fetch_add(expanded, Ordering::Relaxed);
@@ -160,6 +164,25 @@ impl<S: System> Expansion<'_, S> {
             }
         });
         self.note(shown, parent.id);
+        steps
+    }
+
+    fn expand_to_loud_steps(
+        &self,
+        state: &State,
+        parent: Parent,
+        recent: &mut RecentStates,
+        new: &mut Successors,
+    ) -> u64 {
+        let (mut steps, mut findings) = (0, Findings::default());
+        for place in 0..self.inboxes.count() {
+            let (states, taken) = self.inboxes.after_loud_steps(state, place, &mut findings);
+            steps += taken;
+            for next in states.iter().filter(|next| !recent.has_or_add(next)) {
+                self.take(next, parent, new);
+            }
+        }
+        self.note(findings, parent.id);
         steps
     }
 

@@ -16,6 +16,9 @@
 //! The set of maximal states, closed under idle steps, is the same for any order of the search and
 //! any number of threads and processes. `specs/any-network.md` has the argument in full.
 //!
+//! A system can allow a fifth reduction, which postpones *quiet steps* (`quiet_steps.rs`). It finds the same
+//! violations, but the kept states depend on the order of the search.
+//!
 //! A search goes in rounds (`rounds.rs`), alone or with other processes (`peers.rs`), and can write a
 //! checkpoint between two rounds (`checkpoint.rs`).
 
@@ -26,6 +29,7 @@ mod expansion;
 mod inbox;
 mod listen;
 mod peers;
+mod quiet_steps;
 mod recent_states;
 mod removal_check;
 mod rounds;

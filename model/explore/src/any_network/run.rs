@@ -32,10 +32,9 @@ pub(crate) fn find<S: System>(
         renamings.into_iter().find_map(|by| replay(local, &renamed(local, by, steps), broken))
     };
     let steps = breaking(&run.taken).or_else(|| {
-        steps(inboxes, &state).iter().find_map(|step| {
+        inboxes.step_sequences(&state).iter().find_map(|(steps, _)| {
             let mut run = run.clone();
-            run.take_like(step);
-            run.take_idle_steps();
+            run.follow(steps);
             breaking(&run.taken)
         })
     })?;
@@ -48,18 +47,14 @@ pub(crate) fn find<S: System>(
 
 /// Returns a run along a chain of canonical states, including idle steps, and the state at its end.
 fn along<'a, S: System>(inboxes: &'a Inboxes<S>, chain: &[State]) -> Option<(Run<'a, S>, State)> {
-    let mut known = Findings::default();
-    let mut state = inboxes.initial(&mut known);
+    let mut state = inboxes.initial(&mut Findings::default());
     let mut run = Run::new(&inboxes.local);
     run.take_idle_steps();
     for wanted in chain.iter().skip(1) {
         let wanted = inboxes.canonical(wanted);
-        let (step, next) = steps(inboxes, &state).into_iter().find_map(|step| {
-            let next = inboxes.after(&state, step, &mut known);
-            same(&inboxes.canonical(&next), &wanted).then_some((step, next))
-        })?;
-        run.take_like(&step);
-        run.take_idle_steps();
+        let mut sequences = inboxes.step_sequences(&state).into_iter();
+        let (steps, next) = sequences.find(|(_, next)| same(&inboxes.canonical(next), &wanted))?;
+        run.follow(&steps);
         state = next;
     }
     Some((run, state))
@@ -74,12 +69,6 @@ fn renamed<S: System>(local: &Local<S>, renaming: usize, steps: &[Step]) -> Vec<
         (local.renamings[renaming][*place], label)
     };
     steps.iter().map(step).collect()
-}
-
-fn steps<S: System>(inboxes: &Inboxes<S>, state: &State) -> Vec<StateStep> {
-    let mut steps = Vec::new();
-    inboxes.steps(state, &mut Findings::default(), |step| steps.push(step));
-    steps
 }
 
 /// Returns whether two canonical forms are of states that are equal up to renaming.
@@ -229,6 +218,14 @@ impl<'a, S: System> Run<'a, S> {
         Some((transition.server, history, findings, sets.flatten().copied().collect()))
     }
 
+    /// Takes steps like those of the search, and the idle steps after each.
+    fn follow(&mut self, steps: &[StateStep]) {
+        for step in steps {
+            self.take_like(step);
+            self.take_idle_steps();
+        }
+    }
+
     /// Takes a step with the same effect as a step of the search: a possible delivery or action
     /// that changes the server and the history in the same way. The message of the search's step
     /// may be one that replaces others, and need not have been sent in this run.
@@ -277,8 +274,7 @@ impl<'a, S: System> Run<'a, S> {
 
     fn is_idle(&self, place: usize, label: Label) -> bool {
         let server = self.tuple.servers[place];
-        let (_, transition) = self.local.transition(server, label);
-        transition.is_some_and(|t| t.server == server && t.facts.is_empty())
+        self.local.known(server, label).1.is_idle
             && self.permits(place, label) == Some(self.tuple.used)
     }
 

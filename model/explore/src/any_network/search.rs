@@ -242,8 +242,8 @@ fn sum_up<S: System>(
     // The check of removals looks at pairs of servers and messages that did not meet.
     let local_transitions = inboxes.local.classes(Removed::LeftOut);
     let classes = summary::local_transitions(peers, &local_transitions)?;
-    let mut removals_hold =
-        !complete || !options.prune || removals_hold(&inboxes, &antichains.tuples(), peers)?;
+    let is_due = complete && options.prune && !system.checks_relevance_itself();
+    let mut removals_hold = !is_due || removals_hold(&inboxes, &antichains.tuples(), peers)?;
     let first = observed.first.iter().min_by_key(|(bit, _)| system.ends_search() & 1 << **bit == 0);
     let mut violation = None;
     if let Some((bit, parent)) = first {

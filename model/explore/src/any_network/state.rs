@@ -28,13 +28,21 @@ pub(crate) struct State {
     pub(crate) history: HistoryId,
 }
 
+impl State {
+    /// Returns the same state with another inbox at a place.
+    pub(crate) fn with(mut self, place: usize, inbox: InboxId) -> State {
+        self.inboxes[place] = inbox;
+        self
+    }
+}
+
 /// A step of one server that is not idle.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StateStep {
     pub(crate) place: usize,
     pub(crate) transition: u32,
     /// The inbox of the server after the step, without messages that the step sends.
-    next: InboxId,
+    pub(crate) next: InboxId,
     /// The budgets after the step.
     pub(crate) used: UsedId,
 }
@@ -154,16 +162,27 @@ impl<S: System> Inboxes<S> {
         mut take: impl FnMut(StateStep),
     ) {
         for place in 0..self.count() {
-            let id = state.inboxes[place];
-            let used = state.used;
-            for arrival in self.arrivals(id, findings) {
-                let (transition, next) = (arrival.transition, arrival.next);
-                take(StateStep { place, transition, next, used });
-            }
-            for (transition, used) in &self.actions(self.get(id).server, used, findings).steps {
-                let next = self.after_action(id, *transition, findings);
-                take(StateStep { place, transition: *transition, next, used: *used });
-            }
+            self.steps_at(state, place, findings, &mut take);
+        }
+    }
+
+    /// Calls `take` with every step of one server that is not idle.
+    pub(crate) fn steps_at(
+        &self,
+        state: &State,
+        place: usize,
+        findings: &mut Findings,
+        mut take: impl FnMut(StateStep),
+    ) {
+        let id = state.inboxes[place];
+        let used = state.used;
+        for arrival in self.arrivals(id, findings) {
+            let (transition, next) = (arrival.transition, arrival.next);
+            take(StateStep { place, transition, next, used });
+        }
+        for (transition, used) in &self.actions(self.get(id).server, used, findings).steps {
+            let next = self.after_action(id, *transition, findings);
+            take(StateStep { place, transition: *transition, next, used: *used });
         }
     }
 
