@@ -1,7 +1,12 @@
 //! The bounds of a search.
 
+use itertools::Itertools as _;
 pub use raft_checker::cluster::budget::ANY;
+use raft_checker::cluster::budget::number_or_any;
 use serde::{Deserialize, Serialize};
+
+/// The most terms, commands, reads and changes of the members. No search ends with so many.
+const MOST: u64 = 20;
 
 /// How much may happen in the explored runs. Messages and heartbeats have no bound.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -12,16 +17,22 @@ pub struct Bounds {
     /// The number of terms after the one in which the servers start.
     pub terms: u64,
     /// How many commands clients propose. They are `a`, `b`, and so on.
+    #[serde(deserialize_with = "number_or_any::number")]
     pub commands: u8,
     /// How many processes end and start again, or [`ANY`].
+    #[serde(with = "number_or_any")]
     pub crashes: u8,
     /// How many snapshots servers take by themselves, or [`ANY`].
+    #[serde(with = "number_or_any")]
     pub snapshots: u8,
     /// How many reads clients begin.
+    #[serde(deserialize_with = "number_or_any::number")]
     pub reads: u8,
     /// How often an operator asks a leader to hand over, or [`ANY`].
+    #[serde(with = "number_or_any")]
     pub transfers: u8,
     /// How often an operator asks a leader to replace the members of the cluster.
+    #[serde(deserialize_with = "number_or_any::number")]
     pub changes: u8,
     /// The members for which the operator asks.
     pub members: Vec<Members>,
@@ -82,9 +93,35 @@ impl Bounds {
     ///
     /// A sentence about the first bound that is not possible.
     pub fn validate(&self) -> Result<(), String> {
-        let most = raft_explore::MAX_SERVERS as u64;
-        if !(1..=most).contains(&self.servers) {
-            return Err(format!("servers is {}; 1 to {most} are possible", self.servers));
+        let ranges = [
+            ("servers", self.servers, 1, raft_explore::MAX_SERVERS as u64),
+            ("terms", self.terms, 1, MOST),
+            ("commands", self.commands.into(), 0, MOST),
+            ("reads", self.reads.into(), 0, MOST),
+            ("changes", self.changes.into(), 0, MOST),
+        ];
+        for (name, bound, least, most) in ranges {
+            if !(least..=most).contains(&bound) {
+                return Err(format!("{name} is {bound}; {least} to {most} are possible"));
+            }
+        }
+        if (self.changes == 0) != self.members.is_empty() {
+            return Err(
+                "changes and members need each other: how often the operator asks, and for whom"
+                    .to_owned(),
+            );
+        }
+        for Members { voters, learners } in &self.members {
+            let all = || voters.iter().chain(learners);
+            if voters.is_empty()
+                || !all().all_unique()
+                || all().any(|id| !(1..=self.servers).contains(id))
+            {
+                return Err(format!(
+                    "members need a voter, and name each of the servers 1 to {} at most once",
+                    self.servers
+                ));
+            }
         }
         Ok(())
     }

@@ -53,7 +53,7 @@ impl<'r, R: Raft> InProcess<'r, R> {
     pub(crate) fn answer(&mut self, request: &Request) -> Result<Answer, DriverError> {
         let answer = caught(|| {
             if let Some(Start { id, servers }) = &request.start {
-                self.server = None;
+                drop(self.server.take());
                 self.server = Some(self.raft.start(*id, servers));
             }
             let server = self.server.as_mut()?;

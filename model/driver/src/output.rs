@@ -104,6 +104,11 @@ impl Output {
 }
 
 impl Sent {
+    /// Returns the message for people: its text, or else its content.
+    pub fn words(&self) -> &str {
+        if self.text.is_empty() { &self.message } else { &self.text }
+    }
+
     /// Says that the message answers the call with this request.
     pub fn answers(&mut self, request: impl Into<String>) -> &mut Sent {
         self.answers = Some(request.into());

@@ -1,6 +1,7 @@
 //! A driver's view as a server of the paper, so that properties, tables and pictures are those of raft-core.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
 use std::sync::Arc;
 
 use raft_checker::cluster::server::{Process, Server};
@@ -9,7 +10,7 @@ use raft_core::{
     NodeId, Pace, Payload, PersistentState, Progress, ReadRound, Snapshot, Term,
 };
 
-use crate::view::{Entry, Role, View};
+use crate::view::{Entry, Position, Role, View};
 
 /// Returns an entry of the paper.
 pub(crate) fn entry(entry: &Entry) -> raft_core::Entry {
@@ -25,6 +26,24 @@ pub(crate) fn entry(entry: &Entry) -> raft_core::Entry {
         (None, None) => Payload::Noop,
     };
     raft_core::Entry { term: Term(entry.term), payload }
+}
+
+impl fmt::Display for Entry {
+    /// Writes the entry as tables do: `a1`, `-2`, `{1,2}2`.
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&raft_checker::notation::describe_entry(&entry(self)))
+    }
+}
+
+impl fmt::Display for Position {
+    /// Writes the position as tables do: `2@1` for index 2 of term 1, or `start`.
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.index == 0 {
+            out.write_str("start")
+        } else {
+            write!(out, "{}@{}", self.index, self.term)
+        }
+    }
 }
 
 /// Returns the log of a view.
@@ -76,7 +95,8 @@ fn node(id: u64, founders: &BTreeSet<NodeId>, view: &View) -> Node {
         voted_for: view.voted_for.map(NodeId),
         log,
         disk: DiskProgress::default(),
-        commit_index: Index(view.commit),
+        // Some Rafts begin at 0 after a restart, although their snapshot is committed.
+        commit_index: Index(view.commit.max(view.snapshot.index)),
         last_applied: Index(view.applied),
         apply_requested: Index(view.applied),
         role: role(id, view),
@@ -95,7 +115,8 @@ fn role(id: u64, view: &View) -> raft_core::Role {
             let progress = view.followers.iter().filter(|(follower, _)| **follower != id);
             let progress = progress.map(|(follower, known)| {
                 let progress = Progress {
-                    next_index: Index(known.next_index),
+                    // The paper does not ask that it stays above match_index.
+                    next_index: Index(known.next_index.max(known.match_index + 1)),
                     match_index: Index(known.match_index),
                     pace: Pace::Probe,
                     acked_round: ReadRound::default(),

@@ -45,6 +45,12 @@ pub enum Obstacle {
     Grows(Growth),
 }
 
+impl From<DriverError> for Obstacle {
+    fn from(error: DriverError) -> Obstacle {
+        Obstacle::Driver(error)
+    }
+}
+
 /// Two servers with the same view that do different things at the same input.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Forgotten {

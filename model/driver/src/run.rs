@@ -1,5 +1,6 @@
 //! A run of real servers, from their first starts on.
 
+use itertools::Itertools as _;
 use raft_checker::properties::{Property, PropertySet};
 use serde::{Deserialize, Serialize};
 
@@ -65,4 +66,89 @@ pub struct Stuck {
     pub reason: String,
     /// All steps of the attempt.
     pub steps: Vec<RunStep>,
+}
+
+/// An answer that arrives at a call which was opened after the answer was sent.
+#[derive(Clone, Debug)]
+pub struct ReusedAnswer {
+    /// The step at which it arrives, from 0 on.
+    pub step: usize,
+    /// The step at which the call was opened.
+    pub opened: usize,
+    /// The arrival of the call's request, which the run lacks.
+    pub request: Action,
+}
+
+impl Run {
+    /// Returns the properties that the run breaks, the most telling one first.
+    pub fn broken(&self) -> impl Iterator<Item = Property> {
+        let marked = self.violation.iter().map(|(_, broken)| *broken);
+        let all =
+            marked.chain(self.steps.iter().map(|step| step.broken)).flat_map(PropertySet::iter);
+        all.chain(self.stuck.iter().map(|stuck| stuck.property)).unique()
+    }
+
+    /// Returns the first answer that was given to an earlier call with the same request. Any network can deliver it
+    /// again, but a transport that numbers its calls cannot.
+    pub fn reused_answer(&self) -> Option<ReusedAnswer> {
+        self.steps.iter().enumerate().find_map(|(step, RunStep { action, message, .. })| {
+            let Input::Receive { from, answers: Some(request), .. } = &action.input else {
+                return None;
+            };
+            let of = |server| {
+                self.steps[..step]
+                    .iter()
+                    .enumerate()
+                    .rev()
+                    .filter(move |(_, it)| it.action.server == server)
+            };
+            let is_open = |it: &RunStep| {
+                it.after.calls.iter().any(|call| (call.to, &call.message) == (*from, request))
+            };
+            let (opened, _) = of(action.server).take_while(|(_, it)| is_open(it)).last()?;
+            let (sent, _) = of(*from)
+                .find(|(_, it)| it.sent.iter().any(|sent| Some(sent) == message.as_ref()))?;
+            let input =
+                Input::Receive { from: action.server, message: request.clone(), answers: None };
+            (sent < opened).then_some(ReusedAnswer {
+                step,
+                opened,
+                request: Action { server: *from, input },
+            })
+        })
+    }
+}
+
+impl RunStep {
+    /// Returns the step in one line, like `n2 <- n1 vote? t1 log start`.
+    pub fn text(&self) -> String {
+        describe(self.action.server, &self.action.input, self.message.as_ref())
+    }
+}
+
+/// Describes the input of a server as raft-checker describes an action.
+pub(crate) fn describe(server: u64, input: &Input, message: Option<&Sent>) -> String {
+    let message = message.map_or("", Sent::words);
+    let what = match input {
+        Input::Receive { from, .. } => &format!("<- n{from} {message}"),
+        Input::Fail { to, .. } => &format!("call to n{to} fails: {message}"),
+        Input::ElectionTimeout => "election timeout",
+        Input::Heartbeat => "heartbeat",
+        Input::Propose { command } => &format!("<- client: {command}"),
+        Input::Restart { writes: None } => "CRASH and restart",
+        Input::Restart { writes: Some(writes) } => {
+            &format!("CRASH and restart, keeps {writes} of that step's writes")
+        }
+        Input::Read { id } => &format!("<- client: read {id}"),
+        Input::Transfer { to } => &format!("hands over to n{to}"),
+        Input::EndTransfer => "ends the transfer",
+        Input::ChangeMembers { voters, learners } => {
+            let sets = [voters, learners].into_iter().filter(|set| !set.is_empty());
+            &format!("<- operator: members {}", sets.map(|set| set.iter().join(",")).join("+"))
+        }
+        Input::Snapshot => "takes a snapshot",
+        Input::CheckQuorum => "check quorum",
+        Input::LeaderSilent => "leader silent",
+    };
+    format!("n{server} {what}")
 }

@@ -286,7 +286,7 @@ fn value(proposals: u8) -> Bytes {
 }
 
 /// Reads and writes a bound that may be [`ANY`].
-pub(crate) mod number_or_any {
+pub mod number_or_any {
     use std::fmt;
 
     use serde::de::{Deserializer, Error, Unexpected, Visitor};
@@ -296,17 +296,30 @@ pub(crate) mod number_or_any {
 
     const WORD: &str = "any";
 
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-    pub(crate) fn serialize<S: Serializer>(bound: &u8, serializer: S) -> Result<S::Ok, S::Error> {
+    /// Writes a number, or `any`.
+    ///
+    /// # Errors
+    ///
+    /// Those of the serializer.
+    pub fn serialize<S: Serializer>(bound: &u8, serializer: S) -> Result<S::Ok, S::Error> {
         if *bound == ANY { serializer.serialize_str(WORD) } else { serializer.serialize_u8(*bound) }
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
+    /// Reads a number, or `any`.
+    ///
+    /// # Errors
+    ///
+    /// If it is neither, or too large.
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
         deserializer.deserialize_any(Bound { may_be_any: true })
     }
 
     /// Reads the bound on an action that has to have one: each adds an entry, or a number of its own.
-    pub(crate) fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
+    ///
+    /// # Errors
+    ///
+    /// If it is no number, or too large.
+    pub fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
         deserializer.deserialize_any(Bound { may_be_any: false })
     }
 

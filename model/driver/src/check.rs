@@ -1,0 +1,163 @@
+//! The check of a Raft, from its driver to the verdict.
+
+use std::hash::BuildHasher as _;
+use std::time::Instant;
+
+use raft_explore::any_network::{CheckpointError, SearchError};
+use raft_explore::control::Control;
+use rustc_hash::FxBuildHasher;
+
+use crate::audit::audit;
+use crate::automaton::{Automaton, Problem};
+use crate::bounds::Bounds;
+use crate::checkpoint::Folder;
+use crate::driver::{About, Driver};
+use crate::growth;
+use crate::pool::Pool;
+use crate::recoveries::Recoveries;
+use crate::relevance::Guesses;
+use crate::report::{Obstacle, Report};
+use crate::search::{AUDITED, Failure, Options, Reached, Search};
+use crate::symmetry::Renamings;
+use crate::table::{Identity, Table};
+use crate::verdict::Evidence;
+
+/// The reason why a check has no report.
+#[derive(Debug, thiserror::Error)]
+pub enum CheckError {
+    /// The bounds make no sense.
+    #[error("{0}")]
+    Bounds(String),
+    /// A checkpoint cannot be read or written.
+    #[error(transparent)]
+    Search(#[from] SearchError),
+}
+
+/// Explores every run of a Raft within the bounds, over any network, and checks the properties of the paper.
+///
+/// ```
+/// # fn holds(my_raft: impl raft_driver::Driver) {
+/// use raft_driver::{Bounds, check};
+///
+/// let report = check(&my_raft, &Bounds { terms: 2, commands: 1, ..Bounds::default() });
+/// assert!(report.holds(), "{report}");
+/// # }
+/// ```
+///
+/// # Panics
+///
+/// If the bounds make no sense ([`Bounds::validate`]), or if no threads can be started.
+#[must_use = "nothing fails unless the report is looked at"]
+pub fn check(driver: &dyn Driver, bounds: &Bounds) -> Report {
+    check_with(driver, bounds, &Options::default(), &Control::default())
+        .unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Explores like [`check`], with options, and with a control that can watch and stop the search.
+///
+/// # Errors
+///
+/// If the bounds make no sense, or if a checkpoint cannot be read or written.
+///
+/// # Panics
+///
+/// If no threads can be started.
+pub fn check_with(
+    driver: &dyn Driver,
+    bounds: &Bounds,
+    options: &Options,
+    control: &Control,
+) -> Result<Report, CheckError> {
+    bounds.validate().map_err(CheckError::Bounds)?;
+    let started = Instant::now();
+    let threads = rayon::ThreadPoolBuilder::new().num_threads(options.threads).build();
+    let check = Check { pool: Pool::new(driver, bounds), options, control };
+    let mut report = threads.expect("threads can be started").install(|| check.run())?;
+    report.summary.seconds = started.elapsed().as_secs_f64();
+    Ok(report)
+}
+
+struct Check<'c> {
+    pool: Pool<'c>,
+    options: &'c Options,
+    control: &'c Control,
+}
+
+impl<'c> Check<'c> {
+    fn run(&self) -> Result<Report, SearchError> {
+        let Check { pool, options, control } = self;
+        let empty = |symmetry| Table::new(Renamings::new(pool.bounds, symmetry), Identity::ByView);
+        let about = pool.about();
+        let folder = about.as_ref().map_or(Ok(None), |about| self.open_folder(about))?;
+        let saved = folder.as_ref().map(|folder| folder.load(pool.bounds)).transpose()?.flatten();
+        let (table, mut guesses) = saved.unzip();
+        let mut table = table.unwrap_or_else(|| empty(options.symmetry));
+        loop {
+            let (automaton, recoveries) = (Automaton::new(pool, table), Recoveries::new(pool));
+            let mut reached = Reached::default();
+            let result = match &about {
+                Ok(_) => self.search(
+                    &automaton,
+                    &recoveries,
+                    guesses.take(),
+                    folder.as_ref(),
+                    &mut reached,
+                ),
+                Err(error) => Err(error.clone().into()),
+            };
+            let obstacle = match result {
+                Ok(()) => None,
+                Err(Failure::Search(error)) => return Err(error),
+                Err(Failure::Problem(Problem::Obstacle(obstacle))) => Some(obstacle),
+                Err(Failure::Problem(Problem::NotSymmetric)) => {
+                    assert!(
+                        automaton.table.renamings.all().len() > 1,
+                        "only renamings can contradict"
+                    );
+                    table = empty(false);
+                    continue;
+                }
+            };
+            let (recoveries, stopped) = (recoveries.tried(), control.stopped());
+            let evidence =
+                Evidence { automaton: &automaton, options, reached, obstacle, recoveries, stopped };
+            return Ok(evidence.report(about.unwrap_or_default()));
+        }
+    }
+
+    fn open_folder(&self, about: &About) -> Result<Option<Folder>, CheckpointError> {
+        let Options { symmetry, except, postpone, checkpoints, .. } = self.options;
+        let search = (env!("CARGO_PKG_VERSION"), self.pool.bounds, symmetry, except, postpone);
+        let identity = FxBuildHasher.hash_one((search, &about.name, &about.limits));
+        checkpoints.as_ref().map(|checkpoints| Folder::open(checkpoints, identity)).transpose()
+    }
+
+    /// Searches on a table. `saved` are the guesses of the checkpoint that the table is from.
+    fn search<'p>(
+        &self,
+        automaton: &Automaton<'p, 'c>,
+        recoveries: &Recoveries<'p, 'c>,
+        saved: Option<Guesses>,
+        folder: Option<&Folder>,
+        reached: &mut Reached,
+    ) -> Result<(), Failure> {
+        let Check { pool, options, control } = self;
+        let resumes = saved.is_some();
+        // The Raft may have been changed since.
+        if let Some(folder) =
+            folder.filter(|_| resumes && audit(automaton, AUDITED, control).is_err())
+        {
+            return Err(Failure::Search(CheckpointError::Foreign { file: folder.file() }.into()));
+        }
+        let start = automaton.start()?;
+        let first = start[0];
+        let last_term = automaton.table.state(first).view.term + pool.bounds.terms;
+        let guesses = saved.unwrap_or_else(|| Guesses::new(last_term, pool.bounds.crashes > 0));
+        Search { automaton, recoveries, start, guesses, options, folder, control }
+            .run(resumes, reached)?;
+        match growth::growing_index(automaton, first).filter(|_| reached.run.is_none()) {
+            Some(growth) => Err(Obstacle::Grows(growth).into()),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,247 @@
+//! **Can recover** and **a transfer ends** for servers that are known by their views.
+//!
+//! The schedule is that of raft-checker's `can_recover`, in the inputs of a driver. A majority is up, and all earlier
+//! messages are lost. In each round, open calls fail, leaders send heartbeats, and every message arrives. While nobody
+//! leads the newest term, the servers take turns at election timeouts. A leader gets a new command, which all members
+//! that are up have to apply. Then, where transfers are explored, the leader has to hand over to each voter.
+
+use std::collections::VecDeque;
+
+use itertools::Itertools as _;
+use raft_checker::properties::{Property, can_recover, transfer_ends};
+
+use crate::automaton::{Automaton, Problem};
+use crate::bounds::Members;
+use crate::event::{Cause, LAST_COMMAND, Local, command};
+use crate::table::{State, StateId};
+use crate::view::{Role, View};
+
+/// How many times the rounds of raft-core a Raft gets. Many repair one entry for each heartbeat.
+const PATIENCE: usize = 3;
+
+/// The most messages that arrive after one input. Some Rafts repeat a refused request at once, without end.
+const MOST_ARRIVALS: usize = 100;
+
+/// An attempt that fails.
+pub(crate) struct Failure {
+    pub(crate) property: Property,
+    pub(crate) reason: String,
+    /// Its steps, each with the state before it.
+    pub(crate) steps: Vec<(StateId, Cause)>,
+}
+
+/// Returns the sets of places whose servers have to recover alone: those with a majority of the founders, and of all
+/// voters that the operator can have asked for. Rafts differ in when a change takes effect.
+pub(crate) fn majorities(servers: usize, members: &[Members]) -> Vec<Vec<usize>> {
+    let decides = |up: &Vec<usize>| {
+        let is_up = |id: &&u64| up.contains(&crate::symmetry::place(**id));
+        2 * up.len() > servers
+            && members.iter().all(|it| 2 * it.voters.iter().filter(is_up).count() > it.voters.len())
+    };
+    (0..servers).powerset().filter(decides).collect()
+}
+
+/// Lets some servers recover alone. Returns how that fails, if it does.
+pub(crate) fn attempt(
+    automaton: &Automaton<'_, '_>,
+    up: Vec<StateId>,
+) -> Result<Option<Failure>, Problem> {
+    let mut schedule = Schedule { automaton, up, steps: Vec::new(), broken: None };
+    let leader = match schedule.recover()? {
+        Ok(leader) => leader,
+        Err(reason) => return Ok(Some(schedule.fail(Property::CanRecover, reason))),
+    };
+    if automaton.pool.bounds.transfers == 0 {
+        return Ok(None);
+    }
+    let voters = schedule.members(leader, false);
+    for target in voters.into_iter().filter(|target| *target != leader) {
+        let mut schedule = schedule.clone();
+        if !schedule.transfer(leader, target)? {
+            let (from, to) = (schedule.state(leader).server, schedule.state(target).server);
+            let reason = format!(
+                "n{from} hands over to n{to}, which has its whole log, and n{to} is not elected."
+            );
+            return Ok(Some(schedule.fail(Property::TransferEnds, reason)));
+        }
+    }
+    Ok(None)
+}
+
+/// Servers on a network that loses nothing between them. They are known by their places in `up`.
+#[derive(Clone)]
+struct Schedule<'a, 'p, 'd> {
+    automaton: &'a Automaton<'p, 'd>,
+    up: Vec<StateId>,
+    steps: Vec<(StateId, Cause)>,
+    /// The first panic, or other violation that the driver has reported.
+    broken: Option<String>,
+}
+
+impl<'a> Schedule<'a, '_, '_> {
+    /// Returns the leader under which the servers have recovered, or the reason why they do not.
+    fn recover(&mut self) -> Result<Result<usize, String>, Problem> {
+        let bounds = self.automaton.pool.bounds;
+        self.give_to(|view| view.role == Role::Stopped, Local::Restart)?;
+        self.give_to(|view| view.role == Role::Leader && bounds.transfers > 0, Local::EndTransfer)?;
+        let rounds = PATIENCE * can_recover::rounds(crate::symmetry::place(bounds.servers) + 1);
+        let (mut turn, mut accepted_in) = (0, None);
+        for _ in 0..rounds {
+            let before = self.views();
+            self.heartbeats()?;
+            if let Some(leader) = self.leader() {
+                let has_applied =
+                    |place| self.state(place).view.commands.contains(&command(LAST_COMMAND));
+                if self.members(leader, true).into_iter().all(has_applied) {
+                    return Ok(Ok(leader));
+                }
+                let view = &self.state(leader).view;
+                if accepted_in != Some(view.term) {
+                    self.give(leader, Cause::Local(Local::Propose(LAST_COMMAND)))?;
+                    accepted_in = (self.state(leader).view != *view).then_some(view.term);
+                }
+                if self.views() == before {
+                    break;
+                }
+            } else {
+                self.give_to(
+                    |view| view.role != Role::Leader && bounds.check_quorum,
+                    Local::LeaderSilent,
+                )?;
+                if self.state(turn).view.role != Role::Leader {
+                    self.give(turn, Cause::Local(Local::ElectionTimeout))?;
+                }
+                turn = (turn + 1) % self.up.len();
+            }
+        }
+        Ok(Err(self.reason(accepted_in.is_some())))
+    }
+
+    fn reason(&self, accepted: bool) -> String {
+        let Some(leader) = self.leader() else {
+            return "No leader is elected and stays, however often each server tries.".to_owned();
+        };
+        let State { server, view, .. } = self.state(leader);
+        let lacks =
+            |place: &usize| !self.state(*place).view.commands.contains(&command(LAST_COMMAND));
+        let members = self.members(leader, true);
+        let lacking = members
+            .iter()
+            .copied()
+            .filter(lacks)
+            .map(|place| format!("n{}", self.state(place).server))
+            .join(" and ");
+        if !members.contains(&leader) {
+            format!(
+                "n{server} is removed and still leads. It commits nothing, and keeps the others from electing."
+            )
+        } else if accepted {
+            format!(
+                "n{server} leads term {}, but its new command is never applied by {lacking}.",
+                view.term
+            )
+        } else {
+            format!("n{server} leads term {}, but accepts no command.", view.term)
+        }
+    }
+
+    fn transfer(&mut self, leader: usize, target: usize) -> Result<bool, Problem> {
+        self.give(leader, Cause::Local(Local::Transfer(self.state(target).server)))?;
+        for _ in 0..transfer_ends::ROUNDS {
+            if self.state(target).view.role == Role::Leader {
+                return Ok(true);
+            }
+            self.heartbeats()?;
+        }
+        Ok(false)
+    }
+
+    fn fail(self, property: Property, reason: String) -> Failure {
+        Failure { property, reason: self.broken.unwrap_or(reason), steps: self.steps }
+    }
+
+    fn state(&self, place: usize) -> &'a State {
+        self.automaton.table.state(self.up[place])
+    }
+
+    fn views(&self) -> Vec<&'a View> {
+        (0..self.up.len()).map(|place| &*self.state(place).view).collect()
+    }
+
+    /// Returns the servers that are up and surely members in the eyes of a leader.
+    fn members(&self, leader: usize, with_learners: bool) -> Vec<usize> {
+        let view = &self.state(leader).view;
+        let latest = view.log.iter().rev().find_map(|it| Some((it.voters.as_ref()?, &it.learners)));
+        // A view does not say which members a snapshot has.
+        let asked = self
+            .automaton
+            .pool
+            .bounds
+            .members
+            .iter()
+            .filter(|_| latest.is_none() && view.snapshot.index > 0);
+        let possible = asked.map(|it| (&it.voters, &it.learners)).chain(latest).collect_vec();
+        let is_member = |place: &usize| {
+            let id = &self.state(*place).server;
+            possible.iter().all(|(voters, learners)| {
+                voters.contains(id) || (with_learners && learners.contains(id))
+            })
+        };
+        (0..self.up.len()).filter(is_member).collect()
+    }
+
+    /// Returns the server that leads the newest term of its members.
+    fn leader(&self) -> Option<usize> {
+        let term = |place: usize| self.state(place).view.term;
+        let leads = |place: &usize| self.state(*place).view.role == Role::Leader;
+        let leader = (0..self.up.len()).filter(leads).max_by_key(|place| term(*place))?;
+        self.members(leader, true)
+            .into_iter()
+            .all(|member| term(member) <= term(leader))
+            .then_some(leader)
+    }
+
+    fn heartbeats(&mut self) -> Result<(), Problem> {
+        for place in 0..self.up.len() {
+            for call in &self.state(place).calls {
+                self.give(place, Cause::Fail(*call))?;
+            }
+        }
+        self.give_to(|view| view.role == Role::Leader, Local::Heartbeat)
+    }
+
+    fn give_to(&mut self, gets: impl Fn(&View) -> bool, input: Local) -> Result<(), Problem> {
+        for place in 0..self.up.len() {
+            if gets(&self.state(place).view) {
+                self.give(place, Cause::Local(input))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a server an input, and delivers all messages that follow from it.
+    fn give(&mut self, place: usize, cause: Cause) -> Result<(), Problem> {
+        let table = &self.automaton.table;
+        let mut inputs = VecDeque::from([(place, cause)]);
+        for _ in 0..=MOST_ARRIVALS {
+            let Some((place, cause)) = inputs.pop_front().filter(|_| self.broken.is_none()) else {
+                break;
+            };
+            if !table.reaches(self.up[place], cause) {
+                continue;
+            }
+            let transition = self.automaton.step(self.up[place], cause.into())?;
+            self.steps.push((self.up[place], cause));
+            self.up[place] = transition.to;
+            self.broken = transition.broken().map(|broken| broken.text.clone());
+            for message in transition.messages() {
+                let receives =
+                    |state: &StateId| table.state(*state).server == table.message(message).sent.to;
+                inputs.extend(
+                    self.up.iter().position(receives).map(|to| (to, Cause::Receive(message))),
+                );
+            }
+        }
+        Ok(())
+    }
+}

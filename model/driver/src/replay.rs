@@ -1,0 +1,264 @@
+//! Replays a run on real servers. Nothing in it rests on equal views or on renamings.
+
+use std::collections::BTreeSet;
+
+use raft_checker::cluster::history::Decided;
+use raft_checker::properties::{Property, PropertySet};
+use raft_core::Term;
+
+use crate::automaton::{Automaton, Problem};
+use crate::bounds::Bounds;
+use crate::driver::{Driver, DriverError};
+use crate::event::{Cause, Event, Local, MessageId};
+use crate::history::History;
+use crate::input::Input;
+use crate::pool::Pool;
+use crate::properties::{ReleasedVote, check_cluster, check_step, severe, unfold, wanted};
+use crate::recovery::{attempt, majorities};
+use crate::report::Obstacle;
+use crate::run::{Action, Run, RunStep, Stuck};
+use crate::symmetry::place;
+use crate::table::{Identity, State, StateId};
+use crate::view::View;
+
+/// The most steps of a run. Each is replayed from a first start.
+const LONGEST: usize = 2000;
+
+/// The reason why a run cannot be replayed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ReplayError {
+    /// The bounds make no sense.
+    #[error("{0}")]
+    Bounds(String),
+    /// The driver does not answer as it should.
+    #[error(transparent)]
+    Driver(DriverError),
+    /// These servers do not take the run.
+    #[error("step {step} is not possible: {reason}")]
+    NotPossible {
+        /// The step, from 1 on.
+        step: usize,
+        /// The reason.
+        reason: String,
+    },
+}
+
+/// Takes the actions of a run, and checks all properties but those of `except`.
+///
+/// # Errors
+///
+/// If the driver fails, or if an action is not possible, for example the arrival of a message that was never sent.
+pub fn replay(
+    driver: &dyn Driver,
+    bounds: &Bounds,
+    except: PropertySet,
+    actions: &[Action],
+) -> Result<Run, ReplayError> {
+    bounds.validate().map_err(ReplayError::Bounds)?;
+    play(&Pool::new(driver, bounds), wanted(bounds, except), actions)
+}
+
+pub(crate) fn play(
+    pool: &Pool<'_>,
+    wanted: PropertySet,
+    actions: &[Action],
+) -> Result<Run, ReplayError> {
+    let automaton = Automaton::plain(pool, Identity::ByPath);
+    let servers = automaton.start().map_err(failed)?;
+    let start: Vec<View> =
+        servers.iter().map(|id| View::clone(&automaton.table.state(*id).view)).collect();
+    let mut player = Player {
+        automaton: &automaton,
+        wanted,
+        votes: vec![None; servers.len()],
+        servers,
+        sent: BTreeSet::new(),
+        history: History::new(&start[0]),
+        histories: Vec::new(),
+        run: Run { start, steps: Vec::new(), violation: None, contradicted: None, stuck: None },
+    };
+    while let [action, rest @ ..] = &actions[player.run.steps.len()..] {
+        let event = player.event(action, rest.first())?;
+        player.take(place(action.server), event).map_err(failed)?;
+    }
+    if player.run.violation.is_none() {
+        player.recover().map_err(failed)?;
+    }
+    Ok(player.run)
+}
+
+fn failed(problem: Problem) -> ReplayError {
+    match problem {
+        Problem::Obstacle(Obstacle::Driver(error)) => ReplayError::Driver(error),
+        _ => unreachable!("a replay compares no views and renames no servers"),
+    }
+}
+
+struct Player<'a, 'p, 'd> {
+    automaton: &'a Automaton<'p, 'd>,
+    wanted: PropertySet,
+    servers: Vec<StateId>,
+    votes: Vec<ReleasedVote>,
+    sent: BTreeSet<MessageId>,
+    history: History,
+    /// The history after each step.
+    histories: Vec<History>,
+    run: Run,
+}
+
+impl Player<'_, '_, '_> {
+    /// Returns the event of an action, and of the next one if that is a crash in the middle of it.
+    fn event(&self, action: &Action, next: Option<&Action>) -> Result<Event, ReplayError> {
+        let (table, Action { server, input }) = (&self.automaton.table, action);
+        let step = self.run.steps.len() + 1;
+        let impossible =
+            |reason: &str| ReplayError::NotPossible { step, reason: reason.to_owned() };
+        if step > LONGEST {
+            return Err(impossible(&format!("a run has at most {LONGEST} steps")));
+        }
+        let state = *self
+            .servers
+            .get(place(*server))
+            .ok_or_else(|| impossible("there is no such server"))?;
+        let sent = |to, arrival| {
+            let message = table.find_message(to, arrival).filter(|id| self.sent.contains(id));
+            message.ok_or_else(|| impossible("this message was never sent"))
+        };
+        let cause =
+            match input.clone() {
+                arrival @ Input::Receive { .. } => Cause::Receive(sent(*server, arrival)?),
+                Input::Fail { to, message } => {
+                    Cause::Fail(sent(to, Input::Receive { from: *server, message, answers: None })?)
+                }
+                _ => {
+                    let local = Local::of(input, self.automaton.pool.bounds);
+                    Cause::Local(local.ok_or_else(|| {
+                        impossible("no search with these bounds has this input here")
+                    })?)
+                }
+            };
+        if !table.reaches(state, cause) {
+            return Err(impossible("the server has stopped, or does not wait for this call"));
+        }
+        let next = next.filter(|next| next.server == *server).map(|next| &next.input);
+        let Some(Input::Restart { writes: Some(writes) }) = next else { return Ok(cause.into()) };
+        let all = self.automaton.step(state, cause.into()).map_err(failed)?.writes();
+        let writes = u8::try_from(*writes).ok().filter(|writes| *writes < all);
+        let writes = writes
+            .ok_or_else(|| impossible("the input has too few writes for the crash after it"))?;
+        Ok(Event { cause, crash_after: Some(writes) })
+    }
+
+    fn take(&mut self, place: usize, event: Event) -> Result<(), Problem> {
+        let (table, from) = (&self.automaton.table, self.servers[place]);
+        let checked = check_step(self.automaton, from, self.votes[place], event)?;
+        let mut step = self.describe(from, event)?;
+        if let Some(writes) = event.crash_after {
+            let left = self.automaton.step(from, event.cause.into())?;
+            let sent =
+                left.messages_before(writes).map(|id| table.message(id).sent.clone()).collect();
+            self.run.steps.push(RunStep { sent, ..self.describe(from, event.cause.into())? });
+            (step.action.input, step.message) =
+                (Input::Restart { writes: Some(writes.into()) }, None);
+        }
+        (self.servers[place], self.votes[place]) = (checked.to, checked.vote);
+        self.sent.extend(checked.sent);
+        let mut findings = vec![(checked.broken, checked.detail)];
+        findings.extend(checked.facts.iter().map(|fact| self.history.record(fact)));
+        findings.push((check_cluster(&self.states(), &self.history).0, None));
+        for (broken, detail) in findings {
+            let broken: PropertySet =
+                broken.iter().filter(|it| self.wanted.contains(*it)).collect();
+            step.broken.extend(broken);
+            step.detail = step.detail.or(detail.filter(|_| !broken.is_empty()));
+        }
+        let rank = |broken: PropertySet| (broken.without(severe()) != broken, !broken.is_empty());
+        if rank(step.broken) > rank(self.run.violation.unwrap_or_default().1) {
+            self.run.violation = Some((self.run.steps.len(), step.broken));
+            self.run.contradicted =
+                step.broken.iter().find_map(|it| self.contradicted(it, &step.after));
+        }
+        self.run.steps.push(step);
+        self.histories.resize(self.run.steps.len(), self.history.clone());
+        Ok(())
+    }
+
+    fn describe(&self, from: StateId, event: Event) -> Result<RunStep, Problem> {
+        let table = &self.automaton.table;
+        let transition = self.automaton.step(from, event)?;
+        let State { server, view, restarted, .. } = table.state(transition.to);
+        let sent = |id| table.message(id).sent.clone();
+        Ok(RunStep {
+            action: Action {
+                server: *server,
+                input: Input::clone(&self.automaton.pool.input(table, event.cause)),
+            },
+            message: event.cause.message().map(sent),
+            sent: transition.messages().map(sent).collect(),
+            after: View::clone(view),
+            restarted: View::clone(restarted),
+            broken: PropertySet::default(),
+            detail: None,
+        })
+    }
+
+    fn states(&self) -> Vec<&State> {
+        self.servers.iter().map(|id| self.automaton.table.state(*id)).collect()
+    }
+
+    /// Returns the earlier step that the present one contradicts. `view` is the server that takes it.
+    fn contradicted(&self, property: Property, view: &View) -> Option<usize> {
+        let mut earlier = self.histories.iter();
+        match property {
+            Property::ElectionSafety => {
+                earlier.position(|it| it.paper.terms_won.contains(&Term(view.term)))
+            }
+            Property::LeaderCompleteness
+            | Property::StateMachineSafety
+            | Property::CommittedOnMajority => {
+                let is_missing = |(place, decided): (usize, &Decided)| {
+                    self.states().into_iter().any(|state| {
+                        let seen = unfold(state, self.servers.len() as u64, &self.history);
+                        seen.log
+                            .get(place)
+                            .map_or(seen.leads.is_some(), |entry| *entry != decided.entry)
+                    })
+                };
+                let place = self.history.paper.decided.iter().enumerate().position(is_missing)?;
+                earlier.position(|it| it.paper.decided.len() > place)
+            }
+            _ => None,
+        }
+    }
+
+    fn recover(&mut self) -> Result<(), Problem> {
+        if !self.wanted.contains(Property::CanRecover)
+            && !self.wanted.contains(Property::TransferEnds)
+        {
+            return Ok(());
+        }
+        for majority in majorities(self.servers.len(), &self.automaton.pool.bounds.members) {
+            let failure = attempt(
+                self.automaton,
+                majority.iter().map(|place| self.servers[*place]).collect(),
+            )?;
+            let Some(failure) = failure.filter(|it| self.wanted.contains(it.property)) else {
+                continue;
+            };
+            let steps =
+                failure.steps.iter().map(|(from, cause)| self.describe(*from, (*cause).into()));
+            let steps = steps.collect::<Result<_, _>>()?;
+            let (property, up) =
+                (failure.property, majority.iter().map(|place| *place as u64 + 1).collect());
+            self.run.stuck = Some(Stuck { property, up, reason: failure.reason, steps });
+            self.run.violation = self
+                .run
+                .steps
+                .len()
+                .checked_sub(1)
+                .map(|last| (last, PropertySet::from_iter([property])));
+            break;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,272 @@
+//! The searches on one table: small ones that find wrong guesses and short runs early, and then the whole one.
+
+use std::sync::{Arc, OnceLock};
+
+use raft_checker::bounded_cluster::{broken_properties, reached_witnesses};
+use raft_checker::properties::{Property, PropertySet, WitnessSet};
+use raft_explore::any_network::{self, Checkpoints, Kept, Order, SearchError};
+use raft_explore::control::Control;
+
+use crate::audit::{Audit, audit, verify};
+use crate::automaton::{Automaton, Problem};
+use crate::bounds::Recovery;
+use crate::checkpoint::Folder;
+use crate::cluster::Cluster;
+use crate::driver::DriverError;
+use crate::event::{Event, Path};
+use crate::input::Input;
+use crate::properties::{severe, wanted};
+use crate::recoveries::Recoveries;
+use crate::relevance::Guesses;
+use crate::replay::{ReplayError, play};
+use crate::run::{Action, Run};
+use crate::table::StateId;
+
+/// The numbers of states that the small searches expand, breadth first.
+const SMALL: [u64; 3] = [100, 1_000, 5_000];
+
+/// The number of states that are expanded to find a shorter run, or one with worse damage.
+const FURTHER: u64 = 20_000;
+
+/// The number of pairs that the audit after a small search tries, and the least after the whole one.
+pub(crate) const AUDITED: usize = 2_000;
+
+/// The options of a check.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The number of threads. With one, counts and runs are the same every time.
+    pub threads: usize,
+    /// Whether servers that differ only by their numbers count as the same. If they turn out to behave differently,
+    /// the search begins again without this.
+    pub symmetry: bool,
+    /// Properties that are not checked.
+    pub except: PropertySet,
+    /// Whether every path into a known view is compared at every input. Otherwise some of each kind are.
+    pub compare_all: bool,
+    /// Whether steps that no other server can notice are postponed. It changes counts, and no verdict.
+    pub postpone: bool,
+    /// Where the search is saved.
+    pub checkpoints: Option<Checkpoints>,
+}
+
+impl Default for Options {
+    /// A thread for each processor, every property, and every reduction.
+    fn default() -> Options {
+        Options {
+            threads: std::thread::available_parallelism().map_or(1, usize::from),
+            symmetry: true,
+            except: PropertySet::default(),
+            compare_all: false,
+            postpone: true,
+            checkpoints: None,
+        }
+    }
+}
+
+/// The reason why a search has no result.
+pub(crate) enum Failure {
+    Problem(Problem),
+    Search(SearchError),
+}
+
+impl<P: Into<Problem>> From<P> for Failure {
+    fn from(problem: P) -> Failure {
+        Failure::Problem(problem.into())
+    }
+}
+
+/// How far the searches have come.
+#[derive(Default)]
+pub(crate) struct Reached {
+    pub(crate) kept: Kept,
+    pub(crate) witnessed: WitnessSet,
+    /// The last audit, if everything was explored and every guess was right.
+    pub(crate) complete: Option<Audit>,
+    pub(crate) run: Option<Run>,
+}
+
+/// The result of one search.
+struct Pass {
+    kept: Kept,
+    witnessed: WitnessSet,
+    is_complete: bool,
+    violation: Option<Violation>,
+}
+
+/// A run on the table that breaks a property: events, each with the place of its server.
+type Violation = (Property, Vec<(usize, Event)>);
+
+/// The searches on one table.
+pub(crate) struct Search<'s, 'p, 'd> {
+    pub(crate) automaton: &'s Automaton<'p, 'd>,
+    pub(crate) recoveries: &'s Recoveries<'p, 'd>,
+    pub(crate) start: Vec<StateId>,
+    pub(crate) guesses: Guesses,
+    pub(crate) options: &'s Options,
+    pub(crate) folder: Option<&'s Folder>,
+    pub(crate) control: &'s Control,
+}
+
+impl Search<'_, '_, '_> {
+    /// Searches until a property is broken, the control stops it, or everything is explored with right guesses.
+    pub(crate) fn run(&mut self, resumes: bool, reached: &mut Reached) -> Result<(), Failure> {
+        let mut small = SMALL.into_iter().filter(|_| !resumes);
+        let mut keeps_checkpoint = resumes;
+        loop {
+            let most = small.next().filter(|_| self.control.stopped().is_none());
+            if let (Some(folder), false) = (self.folder, std::mem::take(&mut keeps_checkpoint)) {
+                folder.forget_search().map_err(|error| Failure::Search(error.into()))?;
+            }
+            let postpones =
+                self.options.postpone && self.automaton.pool.bounds.recovery != Recovery::All;
+            let pass = self.pass(self.wanted(), postpones, most)?;
+            (reached.kept, reached.witnessed) = (pass.kept, pass.witnessed);
+            if let Some(violation) = pass.violation {
+                reached.run = Some(self.best_run(&violation)?);
+                return Ok(());
+            }
+            let checked = self.guesses.checked(self.automaton, self.control)?;
+            let is_complete = pass.is_complete && checked == self.guesses;
+            self.guesses = checked;
+            let pairs = match (is_complete, self.options.compare_all) {
+                (true, true) => usize::MAX,
+                (true, false) => AUDITED.max(self.automaton.table.asked() / 2),
+                (false, _) => 0,
+            };
+            let audit = audit(self.automaton, pairs, self.control)?;
+            let is_stopped = self.control.stopped().is_some();
+            reached.complete = (is_complete && !is_stopped).then_some(audit);
+            // Only the whole search writes a checkpoint.
+            if reached.complete.is_some()
+                || (is_stopped && (most.is_none() || self.folder.is_none()))
+            {
+                return Ok(());
+            }
+        }
+    }
+
+    fn wanted(&self) -> PropertySet {
+        wanted(self.automaton.pool.bounds, self.options.except)
+    }
+
+    /// Explores some states breadth first, or all in the order that takes the least time.
+    fn pass(
+        &self,
+        wanted: PropertySet,
+        postpones: bool,
+        most: Option<u64>,
+    ) -> Result<Pass, Failure> {
+        let Search { automaton, recoveries, start, guesses, control, .. } = self;
+        let folder = self.folder.filter(|_| most.is_none());
+        let problem = OnceLock::new();
+        let cluster = Arc::new(Cluster {
+            automaton,
+            recoveries,
+            start,
+            guesses,
+            wanted,
+            postpones,
+            folder,
+            problem,
+        });
+        let options = any_network::Options {
+            threads: self.options.threads,
+            order: if most.is_some() { Order::Breadth } else { Order::Progress },
+            most_expanded: most.unwrap_or(u64::MAX),
+            ..any_network::Options::default()
+        };
+        control.progress.distinct.store(0, std::sync::atomic::Ordering::Relaxed);
+        let scale = folder.map(Folder::scale).unwrap_or_default();
+        let outcome = any_network::search_at_scale(&cluster, options, &scale, control);
+        if let Some(problem) = cluster.problem.get() {
+            return Err(problem.clone().into());
+        }
+        let outcome = outcome.map_err(Failure::Search)?;
+        let violation = outcome.violation.and_then(|(steps, bit)| {
+            Some((broken_properties(bit).iter().next()?, cluster.events(&steps)))
+        });
+        if outcome.findings.broken != 0 && violation.is_none() {
+            return Err(self.not_reproduced().into());
+        }
+        let witnessed = reached_witnesses(outcome.findings.witnessed);
+        Ok(Pass { kept: outcome.kept, witnessed, is_complete: outcome.complete, violation })
+    }
+
+    /// Looks for worse damage, and then for a shorter run. Returns the best that real servers take.
+    fn best_run(&self, found: &Violation) -> Result<Run, Problem> {
+        let mut run = self.on_real_servers(found)?;
+        // One real run is the verdict, whatever stands in the way of another one.
+        let further = |wanted, postpones, most| {
+            let found = self.pass(wanted, postpones, Some(most)).ok()?.violation?;
+            Some((found.0, self.on_real_servers(&found).ok()?))
+        };
+        let mut property = found.0;
+        let is_stuck = |run: &Run| run.stuck.is_some();
+        if !severe().contains(property) {
+            let most = if is_stuck(&run) { SMALL[1] } else { FURTHER };
+            (property, run) = further(severe().without(self.options.except), true, most)
+                .unwrap_or((property, run));
+        }
+        let most = if is_stuck(&run) { SMALL[0] } else { FURTHER };
+        let shorter = further(PropertySet::from_iter([property]), false, most).map(|(_, run)| run);
+        let run = shorter.filter(|shorter| shorter.steps.len() < run.steps.len()).unwrap_or(run);
+        Ok(self.with_fresh_answers(run))
+    }
+
+    fn on_real_servers(&self, (property, events): &Violation) -> Result<Run, Problem> {
+        let Automaton { pool, table, .. } = self.automaton;
+        let actions = |(place, event): &(usize, Event)| {
+            let (server, inputs) = (*place as u64 + 1, pool.request(table, None, &[*event]).inputs);
+            inputs.into_iter().map(move |input| Action { server, input: Input::clone(&input) })
+        };
+        match play(pool, self.wanted(), &events.iter().flat_map(actions).collect::<Vec<_>>()) {
+            Ok(run) if run.broken().next().is_some() => return Ok(run),
+            Err(ReplayError::Driver(error)) => return Err(error.into()),
+            _ => {}
+        }
+        let mut servers: Vec<_> =
+            self.start.iter().map(|state| (*state, Path::default())).collect();
+        for (place, event) in events {
+            let (state, path) = &servers[*place];
+            verify(self.automaton, *state, path, *event)?;
+            servers[*place] = (self.automaton.step(*state, *event)?.to, path.then(*event));
+        }
+        if matches!(property, Property::CanRecover | Property::TransferEnds) {
+            self.recoveries.verify(table, &servers)?;
+        }
+        Err(self.not_reproduced())
+    }
+
+    /// Lets a request arrive again wherever a call gets the answer to an earlier, equal one, as long as the run
+    /// breaks the same.
+    fn with_fresh_answers(&self, mut run: Run) -> Run {
+        while let Some(reused) = run.reused_answer() {
+            let with_request_at = |place| {
+                let mut actions: Vec<Action> =
+                    run.steps.iter().map(|step| step.action.clone()).collect();
+                actions.insert(place, reused.request.clone());
+                let other = play(self.automaton.pool, self.wanted(), &actions).ok()?;
+                let gets_on = other.reused_answer().is_none_or(|next| next.step > reused.step + 1);
+                (gets_on && other.broken().next() == run.broken().next()).then_some(other)
+            };
+            let Some(other) = (reused.opened + 1..=reused.step).find_map(with_request_at) else {
+                break;
+            };
+            run = other;
+        }
+        run
+    }
+
+    fn not_reproduced(&self) -> Problem {
+        if self.automaton.table.renamings.all().len() > 1 {
+            return Problem::NotSymmetric;
+        }
+        Problem::from(DriverError {
+            problem: "the search has found a violation that real servers do not repeat".to_owned(),
+            request: None,
+            advice:
+                "if the driver is deterministic, this is a fault of the checker: please report it"
+                    .to_owned(),
+        })
+    }
+}

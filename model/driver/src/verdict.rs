@@ -1,0 +1,210 @@
+//! The verdict about a search, and what a reader has to know beside it.
+
+use raft_checker::check::{self, Verdict};
+use raft_checker::config::Network;
+use raft_checker::properties::{Property, PropertySet};
+use raft_cli::quantity::count;
+use raft_explore::any_network::Kept;
+use raft_explore::control::StopReason;
+
+use crate::audit::Audit;
+use crate::automaton::Automaton;
+use crate::bounds::{ANY, Recovery};
+use crate::driver::About;
+use crate::event::{Cause, Local};
+use crate::growth::largest_fields;
+use crate::properties::wanted;
+use crate::report::{Obstacle, Report};
+use crate::run::Run;
+use crate::search::{Options, Reached};
+use crate::symmetry::Renamings;
+use crate::table::Row;
+use crate::view::{Role, View};
+
+/// Everything that a check has found.
+pub(crate) struct Evidence<'e, 'p, 'd> {
+    pub(crate) automaton: &'e Automaton<'p, 'd>,
+    pub(crate) options: &'e Options,
+    pub(crate) reached: Reached,
+    pub(crate) obstacle: Option<Obstacle>,
+    /// The number of states from which recoveries were tried.
+    pub(crate) recoveries: u64,
+    pub(crate) stopped: Option<StopReason>,
+}
+
+impl Evidence<'_, '_, '_> {
+    pub(crate) fn report(self, about: About) -> Report {
+        let pool = self.automaton.pool;
+        let (verdict, notes) = match (&self.obstacle, &self.reached.run, self.reached.complete) {
+            (Some(_), ..) => (Verdict::Incomplete, Vec::new()),
+            (_, Some(run), _) => (Verdict::Violated, notes_on_run(run)),
+            (.., None) => {
+                let largest = largest_fields(&self.automaton.table);
+                (
+                    Verdict::Incomplete,
+                    self.note_on_symmetry().into_iter().chain([largest]).collect(),
+                )
+            }
+            (.., Some(audit)) => match self.what_never_happens() {
+                missing if missing.is_empty() => (Verdict::Holds, self.notes_on_success(audit)),
+                missing => (Verdict::Vacuous, missing),
+            },
+        };
+        let summary = self.summary(&about, verdict);
+        let (bounds, requests) = (pool.bounds.clone(), pool.requests());
+        Report {
+            about,
+            bounds,
+            summary,
+            run: self.reached.run,
+            obstacle: self.obstacle,
+            requests,
+            notes,
+        }
+    }
+
+    /// Returns a sentence for everything that the bounds allow, and that never had an effect.
+    fn what_never_happens(&self) -> Vec<String> {
+        let (table, bounds) = (&self.automaton.table, self.automaton.pool.bounds);
+        let shows = |it: fn(&View) -> bool| {
+            table.explored().any(|row| it(&table.state(row.transition.to).view))
+        };
+        let works = |is_it: fn(Local) -> bool| {
+            let has_effect =
+                |row: &Row| row.transition.to != row.from || !row.transition.sent.is_empty();
+            table.explored().any(|row| {
+                matches!(row.event.cause, Cause::Local(it) if is_it(it)) && has_effect(row)
+            })
+        };
+        if !shows(|view| view.role == Role::Leader) {
+            return vec!["No server ever leads.".to_owned()];
+        }
+        let serves = self.reached.witnessed.contains(Property::Reads.witness());
+        let all = [
+            (
+                "commands",
+                bounds.commands,
+                shows(|view| !view.commands.is_empty()),
+                "No view ever has a command in `commands`",
+            ),
+            ("reads", bounds.reads, serves, "No read is ever answered"),
+            (
+                "crashes",
+                bounds.crashes,
+                works(|it| it == Local::Restart),
+                "No restart has an effect",
+            ),
+            (
+                "snapshots",
+                bounds.snapshots,
+                works(|it| it == Local::Snapshot),
+                "No snapshot is ever taken",
+            ),
+            (
+                "transfers",
+                bounds.transfers,
+                works(|it| matches!(it, Local::Transfer(_))),
+                "No transfer begins before the last term",
+            ),
+            (
+                "changes",
+                bounds.changes,
+                works(|it| matches!(it, Local::ChangeMembers(_))),
+                "No change of the members has an effect",
+            ),
+        ];
+        let missing = all.into_iter().filter(|(_, bound, happens, _)| *bound > 0 && !happens);
+        missing
+            .map(|(bound, .., text)| format!("{text}. Mend the driver, or set `{bound}` to 0."))
+            .collect()
+    }
+
+    fn notes_on_success(&self, Audit { tried, all }: Audit) -> Vec<String> {
+        let part =
+            if tried < all { format!("{} of", count(tried as u64)) } else { "all".to_owned() };
+        let mut notes = vec![format!(
+            "Equal views behaved the same in {part} {} pairs of a step into a view and an input after it.",
+            count(all as u64)
+        )];
+        if self.automaton.pool.bounds.recovery == Recovery::Sample && self.recoveries > 0 {
+            notes.push(format!("Recovery was tried from a sample of {} states.", self.recoveries));
+        }
+        notes.extend(self.note_on_symmetry());
+        notes
+    }
+
+    fn note_on_symmetry(&self) -> Option<String> {
+        let asked = Renamings::new(self.automaton.pool.bounds, self.options.symmetry);
+        let text = "The numbers of the servers make a difference to them, so no renamings count as the same.";
+        (asked.all() != self.automaton.table.renamings.all()).then(|| text.to_owned())
+    }
+
+    fn tested(&self) -> PropertySet {
+        let is_tested = |property: &Property| match property {
+            Property::NobodyHalts => self.reached.kept.states > 0,
+            Property::CanRecover | Property::TransferEnds => self.recoveries > 0,
+            _ => self.reached.witnessed.contains(property.witness()),
+        };
+        let wanted = wanted(self.automaton.pool.bounds, self.options.except);
+        crate::properties::CHECKED
+            .into_iter()
+            .filter(|it| wanted.contains(*it))
+            .filter(is_tested)
+            .collect()
+    }
+
+    fn summary(&self, about: &About, verdict: Verdict) -> check::Report {
+        let Kept { tuples, states, unfolded, steps, .. } = self.reached.kept;
+        let (table, tested) = (&self.automaton.table, self.tested());
+        let mut broken = self.reached.run.iter().flat_map(Run::broken);
+        let reason = match self.obstacle {
+            Some(Obstacle::Driver(_)) => Some("the driver did not answer as it should"),
+            Some(Obstacle::Forgotten(_)) => Some("the view forgets something"),
+            Some(Obstacle::Grows(_)) => Some("the view never repeats"),
+            None => self.stopped.map(StopReason::sentence),
+        };
+        check::Report {
+            name: if about.name.is_empty() { "driver".to_owned() } else { about.name.clone() },
+            verdict,
+            incomplete_because: reason.filter(|_| verdict == Verdict::Incomplete),
+            network: Network::Any,
+            any_crashes: self.automaton.pool.bounds.crashes == ANY,
+            server_tuples: Some(tuples),
+            states_hash: None,
+            distinct_states: states,
+            symmetry: (table.renamings.all().len() > 1).then_some("servers"),
+            orbit_states: unfolded,
+            transitions: steps,
+            local_transitions: table.asked() as u64,
+            depth: None,
+            seconds: 0.0,
+            peak_bytes: 0,
+            blocked_by_in_flight: 0,
+            collision_odds: 0.0,
+            witnesses: tested
+                .iter()
+                .map(Property::witness)
+                .filter(|it| self.reached.witnessed.contains(*it))
+                .collect(),
+            properties_required: None,
+            properties_tested: tested.iter().collect(),
+            properties_not_tested: PropertySet::all().without(tested).iter().collect(),
+            properties_missed: Vec::new(),
+            property: broken.next(),
+            also_broken: broken.collect(),
+            trace: None,
+            rules_asked: None,
+            violation: None,
+        }
+    }
+}
+
+fn notes_on_run(run: &Run) -> Vec<String> {
+    let note = |step: usize| {
+        format!(
+            "At step {step}, a call gets the answer to an earlier call with the same request. A network that tells such \
+             calls apart does not do that."
+        )
+    };
+    run.reused_answer().map(|reused| note(reused.step + 1)).into_iter().collect()
+}
