@@ -9,6 +9,7 @@
 package raftdriver
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 )
@@ -57,3 +58,19 @@ func (d Driver) greeting() greeting {
 	// Nothing can catch the panic of another goroutine, or a log.Fatal.
 	return greeting{Protocol: 1, Name: d.Name, Limits: limits, ExitIsPanic: true, MostStarts: d.MostStarts}
 }
+
+// Check panics at an error. The checker shows the run that leads to it.
+func Check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// Must returns a value after a [Check] of its error.
+func Must[T any](value T, err error) T {
+	Check(err)
+	return value
+}
+
+// JSON encodes a message.
+func JSON(message any) string { return string(Must(json.Marshal(message))) }
