@@ -11,19 +11,24 @@ class Host:
     """One server with its disk, its network and its state machine."""
 
     def __init__(self, me, servers):
-        self.me, self.servers, self.disk, self.sent = me, servers, {}, []
-        self.boot()
+        self.me, self.servers, self.sent = me, servers, []
+        self.boot({})
 
-    def boot(self):
+    def boot(self, disk):
+        self.disks = [disk]  # The disk before the present input, and after each of its writes.
         self.commands = []
-        self.raft = Raft(self.me, self.servers, self.disk, self.send, self.commands.append)
+        self.raft = Raft(self.me, self.servers, disk, self.save, self.send, self.commands.append)
+
+    def save(self, disk):
+        if disk != self.disks[-1]:
+            self.disks.append(disk)  # Make a deep copy if your Raft goes on using a part of it.
 
     def send(self, to, message):
-        encoded = json.dumps(message, sort_keys=True)
-        self.sent.append({"to": to, "message": encoded, "term": message["term"], "text": words(message)})
+        self.sent.append((to, json.dumps(message, sort_keys=True), len(self.disks) - 1))
 
     def take(self, event):
-        self.sent = []
+        disk = self.disks[event.get("writes", -1)]  # A restart may lose the last writes.
+        self.sent, self.disks = [], [disk]
         match event["input"]:
             case "receive":
                 self.raft.receive(event["from"], json.loads(event["message"]))
@@ -34,7 +39,14 @@ class Host:
             case "propose":
                 self.raft.propose(event["command"])
             case "restart":
-                self.boot()
+                self.boot(disk)
+
+    def answer(self):
+        sent = [
+            {"to": to, "message": message, "after_writes": writes, "term": self.raft.term, "text": words(message)}
+            for to, message, writes in self.sent
+        ]
+        return {"view": self.view(), "sent": sent, "writes": len(self.disks) - 1}
 
     def view(self):
         raft = self.raft
@@ -47,14 +59,14 @@ class Host:
             "applied": raft.applied,
             "commands": self.commands,
             "followers": {peer: {"match": raft.match[peer], "next": raft.next[peer]} for peer in raft.next},
-            "disk": self.disk,
+            "disk": self.disks[-1],
             "more": {"votes": sorted(raft.votes)},
         }
 
 
 def words(message):
     """Returns a message as tables show it. A driver works without this."""
-    match message:
+    match json.loads(message):
         case {"kind": "vote?", "term": term, "last": last}:
             return f"vote? t{term} log {position(*last)}"
         case {"kind": "append", "term": term, "prev": prev, "entries": entries, "commit": commit}:
@@ -62,7 +74,9 @@ def words(message):
             return f"append t{term} {position(*prev)}+[{log}] c{commit}"
         case {"kind": kind, "term": term, "index": index}:
             return f"{kind} {index} t{term}"
-    return f"{message['kind']} t{message['term']}"
+        case {"kind": kind, "term": term}:
+            return f"{kind} t{term}"
+    return message
 
 
 def position(term, index):
@@ -79,7 +93,7 @@ def main():
                 host = Host(request["start"]["id"], request["start"]["servers"])
             for event in request["inputs"]:
                 host.take(event)
-            answer = {"view": host.view(), "sent": host.sent}
+            answer = host.answer()
         except Exception:  # noqa: BLE001 (every failure of the server is a finding)
             answer = {"panic": traceback.format_exc(limit=-2)}
         print(json.dumps(answer), file=pipe, flush=True)

@@ -2,10 +2,10 @@
 
 
 class Raft:
-    """A server. `disk` is a dict that survives crashes; `send(to, message)` and `apply(command)` lead outside."""
+    """A server. It starts from `disk`, and calls `save(disk)`, `send(to, message)` and `apply(command)`."""
 
-    def __init__(self, me, servers, disk, send, apply):
-        self.me, self.disk, self.send, self.apply = me, disk, send, apply
+    def __init__(self, me, servers, disk, save, send, apply):
+        self.me, self.save, self.send, self.apply = me, save, send, apply
         self.peers = [server for server in servers if server != me]
         self.majority = len(servers) // 2 + 1
         self.term = disk.get("term", 0)
@@ -19,7 +19,7 @@ class Raft:
         self.votes, self.next, self.match = set(), {}, {}
 
     def store(self):
-        self.disk.update(term=self.term, voted_for=self.voted_for, log=list(self.log))
+        self.save({"term": self.term, "voted_for": self.voted_for, "log": list(self.log)})
 
     def tell(self, to, kind, **fields):
         self.send(to, {"kind": kind, "term": self.term, **fields})

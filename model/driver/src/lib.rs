@@ -15,6 +15,8 @@ mod input;
 mod observation;
 mod output;
 mod paper;
+#[cfg(unix)]
+mod pipe;
 mod pool;
 mod properties;
 mod recoveries;
@@ -25,10 +27,14 @@ mod replayer;
 mod report;
 mod run;
 mod search;
+mod serve;
+mod show;
 mod symmetry;
 mod table;
+mod trace;
 mod verdict;
 mod view;
+mod wire;
 
 pub use bounds::{ANY, Bounds, Members, Recovery};
 pub use check::{CheckError, check, check_with};
@@ -36,6 +42,8 @@ pub use driver::{About, Answer, Connection, Driver, DriverError, Request, Start}
 pub use in_process::{Raft, Server};
 pub use input::Input;
 pub use output::{Broken, Output, ReadAnswer, Sent};
+#[cfg(unix)]
+pub use pipe::Pipe;
 pub use properties::CHECKED;
 pub use raft_checker::check::Verdict;
 pub use raft_checker::properties::{Property, PropertySet};
@@ -45,4 +53,7 @@ pub use replay::{ReplayError, replay};
 pub use report::{Difference, Forgotten, Growth, Obstacle, Report};
 pub use run::{Action, ReusedAnswer, Run, RunStep, Stuck};
 pub use search::Options;
+pub use serve::serve;
+pub use show::Style;
+pub use trace::{Trace, TraceError};
 pub use view::{Call, Entry, Follower, Position, Role, View};

@@ -12,6 +12,8 @@ use raft_cli::json::JsonArgs;
 use raft_cli::options::{ThreadsArgs, positive_duration};
 use serde::{Deserialize, Serialize};
 
+use crate::driver_args::{BoundsArgs, DriverArgs};
+
 /// Explores bounded Raft clusters exhaustively, with the transition functions that production runs,
 /// and says whether the properties of the Raft paper hold. Without a command: checks the smoke tier.
 #[derive(Debug, Parser)]
@@ -27,14 +29,14 @@ pub(crate) struct Args {
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 everything holds; 1 a property is violated, or the answer to a question is not the
-expected one; 2 wrong usage, configuration, scenario or trace; 4 something differs from the baseline;
+expected one; 2 wrong usage, file or driver; 4 something differs from the baseline;
 5 a configuration did not test a property that it is for, a rule is not exercised, or a mutant
 survives; 6 incomplete or interrupted; 70 internal error. Of several, the first of 70, 2, 1, 6, 5, 4.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Check configurations
-    Check(CheckArgs),
+    /// Check configurations, or your own Raft with --driver
+    Check(Box<CheckArgs>),
     /// Ask what can happen from given logs on
     Ask(AskArgs),
     /// Accept what is explored as the baseline
@@ -57,7 +59,7 @@ pub(crate) enum Command {
 
 impl Default for Command {
     fn default() -> Command {
-        Command::Check(CheckArgs::default())
+        Command::Check(Box::default())
     }
 }
 
@@ -92,9 +94,6 @@ pub(crate) struct CheckArgs {
     pub(crate) search: SearchArgs,
 
     #[command(flatten)]
-    pub(crate) scale: ScaleArgs,
-
-    #[command(flatten)]
     pub(crate) json: JsonArgs,
 
     /// Where traces of violations are written [default: raftcheck-traces]
@@ -108,6 +107,15 @@ pub(crate) struct CheckArgs {
     /// Write every local transition to a new file, a line each, to compare two versions of Raft
     #[arg(long, value_name = "FILE")]
     pub(crate) transitions: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) scale: ScaleArgs,
+
+    #[command(flatten)]
+    pub(crate) driver: DriverArgs,
+
+    #[command(flatten)]
+    pub(crate) bounds: BoundsArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -288,6 +296,9 @@ pub(crate) struct ReplayArgs {
 
     #[command(flatten)]
     pub(crate) diagrams: DiagramArgs,
+
+    #[command(flatten)]
+    pub(crate) driver: DriverArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -353,6 +364,10 @@ pub(crate) struct DiagramArgs {
     /// Write a sequence diagram in Mermaid's language
     #[arg(long, value_name = "FILE")]
     pub(crate) mermaid: Option<PathBuf>,
+
+    /// Write a page on which to step through the run
+    #[arg(long, value_name = "FILE")]
+    pub(crate) html: Option<PathBuf>,
 
     /// The colours of the SVG picture
     #[arg(long, value_enum, value_name = "THEME", default_value_t, requires = "svg")]

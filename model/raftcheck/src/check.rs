@@ -34,7 +34,12 @@ pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failu
     let useless_strategy = args.strategy.is_some() && configs.iter().all(is_any);
     refuse_without_effect(useless_strategy, "--strategy", "without --network bounded")?;
     let scale = scale(&args.scale, &configs, network)?;
-    let reached_limit = ReachedLimit::open(scale.as_ref(), &args.search)?;
+    let reached_limit = match &scale {
+        Some(Scale { checkpoints, hosts, .. }) => {
+            ReachedLimit::open(checkpoints.as_ref(), hosts.as_ref(), &args.search)?
+        }
+        None => None,
+    };
     let mut comparison = Comparison::open(args)?;
     refuse_without_effect(is_simulation && comparison.is_some(), "--baseline", "with random runs")?;
     let (mut out, json) = args.json.open()?;

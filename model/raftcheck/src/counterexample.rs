@@ -10,12 +10,11 @@ use raft_checker::notation::{describe_server, describe_server_in_colour};
 use raft_checker::properties::Property;
 use raft_checker::replay::Replay;
 use raft_checker::run_table::table_with;
-use raft_checker::{text_width, trace_file};
+use raft_checker::text_width;
 use raft_cli::file::{FileError, probe_folder, write_new};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
 use raft_core::Rule;
-use raft_trace::ClusterTrace;
 
 use crate::failure::Failure;
 
@@ -38,16 +37,29 @@ impl Traces {
 
     /// Writes the run of a violation to a file of its own. It never overwrites a file.
     pub(crate) fn store(&self, report: &mut Report) -> Result<(), Failure> {
-        let (Some(violation), Some(property)) = (&report.violation, report.property) else {
-            return Ok(());
-        };
-        let Ok(folder) = &self.0 else { return Ok(()) };
+        let Some(violation) = &report.violation else { return Ok(()) };
+        let mut text = Vec::new();
+        violation.trace.write(&mut text).expect("a vector takes everything");
+        self.store_text(&report.name.clone(), &text, report)
+    }
+
+    /// Returns the reason why no runs are stored, if there is one.
+    pub(crate) fn excuse(&self) -> Option<String> {
+        let error = self.0.as_ref().err()?;
+        Some(format!("No run was kept: {error}. Name a folder with --traces."))
+    }
+
+    /// Stores a trace under a name and the broken property, and notes its path in the report.
+    pub(crate) fn store_text(
+        &self,
+        name: &str,
+        text: &[u8],
+        report: &mut Report,
+    ) -> Result<(), Failure> {
+        let (Ok(folder), Some(property)) = (&self.0, report.property) else { return Ok(()) };
         let failed = |source| FileError::Write { path: folder.clone(), source };
         std::fs::create_dir_all(folder).map_err(failed)?;
-        let mut text = Vec::new();
-        violation.trace.write(&mut text).map_err(failed)?;
-        let name = format!("{}-{}", report.name, property.name());
-        let path = place(folder, &name, &text)?;
+        let path = place(folder, &format!("{name}-{}", property.name()), text)?;
         report.trace = Some(path.display().to_string());
         Ok(())
     }
@@ -86,8 +98,8 @@ pub(crate) fn print(
         return;
     };
     print_run(out, shortest, by_name);
-    if let Err(error) = &traces.0 {
-        writeln!(out, "\nNo run was kept: {error}. Name a folder with --traces.");
+    if let Some(excuse) = traces.excuse() {
+        writeln!(out, "\n{excuse}");
     }
     let others: Vec<&Report> = violated().filter(|other| !std::ptr::eq(*other, shortest)).collect();
     if !others.is_empty() {
@@ -178,13 +190,4 @@ pub(crate) fn show(out: &mut Output, replay: &Replay, width: usize) {
 /// Returns the function that describes servers for this output: with colours where it has them.
 pub(crate) fn notation(out: &Output) -> fn(&Server) -> String {
     if out.has_colours() { describe_server_in_colour } else { describe_server }
-}
-
-/// Reads a trace from a file, and replays it.
-pub(crate) fn load(path: &Path) -> Result<(ClusterTrace, Replay), Failure> {
-    let trace = trace_file::read(path)
-        .map_err(|source| Failure::Trace { path: path.to_owned(), source })?;
-    let replay = Replay::run(&trace.settings, &trace.actions)
-        .map_err(|source| Failure::Replay { path: path.to_owned(), source })?;
-    Ok((trace, replay))
 }

@@ -12,8 +12,9 @@ use raft_checker::scenario::file::ScenarioError;
 use raft_checker::scenario::mistake::Mistake;
 use raft_cli::file::FileError;
 use raft_cli::options::did_you_mean;
-use raft_cli::output::{PrintError, complain_with_help, complain_with_source};
+use raft_cli::output::{PrintError, complain, complain_with_help, complain_with_source};
 use raft_cli::quantity::bytes;
+use raft_driver::{DriverError, Obstacle};
 use raft_trace::TraceError;
 
 /// A reason to stop that is not a verdict.
@@ -31,6 +32,18 @@ pub(crate) enum Failure {
     Trace { path: PathBuf, source: TraceError },
     #[error("{}: {source}", path.display())]
     Replay { path: PathBuf, source: ReplayError },
+    #[error("{0}")]
+    Bounds(String),
+    #[error("the argument {name:?} has no effect with --driver")]
+    ConfigWithDriver { name: String },
+    #[error(transparent)]
+    Driver(DriverError),
+    #[error("{} is a run of a driver's Raft", path.display())]
+    NoDriver { path: PathBuf },
+    #[error("{}: {reason}", path.display())]
+    DriverTrace { path: PathBuf, reason: String },
+    #[error("{}: step {step} is not possible: {reason}", path.display())]
+    OtherRun { path: PathBuf, step: usize, reason: String },
     #[error("there is no mutant {id:?}")]
     UnknownMutant { id: String, similar: Vec<String> },
     #[error("cannot read {}: {source}", path.display())]
@@ -71,6 +84,7 @@ impl Failure {
             Failure::Scenario(ScenarioError::Mistake { path, text, mistake }) => {
                 complain_about(path, text, mistake);
             }
+            Failure::Driver(error) => complain(Obstacle::Driver(error.clone())),
             _ => complain_with_help(&self.to_string(), self.help()),
         }
     }
@@ -106,6 +120,10 @@ impl Failure {
             Failure::Config(ConfigError::Bounds { .. }) => {
                 "change the numbers in the file; nothing was explored".to_owned()
             }
+            Failure::Bounds(_) => "`raftcheck check --help` lists the bounds; nothing was explored".to_owned(),
+            Failure::ConfigWithDriver { .. } => "put the whole command in quotes, and name a file of bounds with --bounds".to_owned(),
+            Failure::NoDriver { .. } => "add --driver \"COMMAND\", as for the check that found it".to_owned(),
+            Failure::OtherRun { .. } => "this Raft does not make the recorded run; if you have repaired it, check it again".to_owned(),
             Failure::File(error) => return error.help(),
             Failure::Search(error) => help_with_search(error).to_owned(),
             Failure::Baseline(BaselineError::Io { .. }) => {

@@ -9,13 +9,17 @@ mod bench;
 mod bless;
 mod changes;
 mod check;
+mod check_driver;
 mod comparison;
 mod counterexample;
 mod coverage;
+mod drawing;
+mod driver_args;
 mod explore;
 mod failure;
 mod list;
 mod measurement;
+mod memory;
 mod mutants;
 mod replay;
 mod scale;
@@ -51,7 +55,10 @@ fn main() -> ExitCode {
 fn run(args: Args) -> Result<Exit, Failure> {
     let configs = args.configs.as_deref();
     match args.command.unwrap_or_default() {
-        Command::Check(args) => check::run(configs, &args),
+        Command::Check(args) => match args.driver.pipe() {
+            Some((command, pipe)) => check_driver::run(configs, &args, command, &pipe),
+            None => check::run(configs, &args),
+        },
         Command::Ask(args) => ask::run(configs, &args),
         Command::Bless(args) => bless::run(configs, &args),
         Command::List(args) => list::run(configs, &args),

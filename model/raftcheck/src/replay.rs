@@ -2,39 +2,72 @@
 
 use std::path::Path;
 
-use raft_checker::diagram;
-use raft_checker::replay::Replay;
-
-use crate::args::{DiagramArgs, ReplayArgs};
-use crate::counterexample::{load, show};
 use raft_checker::exit_code::Exit;
-use raft_cli::file::write_new;
+use raft_checker::replay::Replay;
+use raft_checker::trace_file;
+use raft_cli::kind::{Kind, mistaken};
 use raft_cli::output::Output;
+use raft_driver::{Pipe, ReplayError, Style, Trace, TraceError};
 
+use crate::args::ReplayArgs;
+use crate::counterexample::show;
+use crate::drawing::Drawing;
 use crate::failure::{Failure, refuse_without_effect};
 
 pub(crate) fn run(folder: Option<&Path>, args: &ReplayArgs) -> Result<Exit, Failure> {
     refuse_without_effect(folder.is_some(), "--configs", "on a trace")?;
     let mut out = Output::stdout();
-    let (trace, replay) = load(args.trace.path())?;
-    draw(&replay, &trace.about, &args.diagrams)?;
-    writeln!(out, "{}\n", trace.about);
-    show(&mut out, &replay, args.table.width());
-    let violated = replay.violation().is_some();
-    if !violated {
-        writeln!(out, "{} steps, and nothing is broken.", replay.steps.len());
-    }
+    let path = args.trace.path().to_owned();
+    let text = raft_cli::text::read(&path)
+        .map_err(|error| Failure::Trace { path: path.clone(), source: error.into() })?;
+    let exit = match (Trace::parse(&text), args.driver.pipe()) {
+        (Err(TraceError::OtherKind), None) => on_raft_core(&text, args, &mut out)?,
+        (Ok(trace), Some((_, pipe))) => on_driver(&trace, &pipe, args, &mut out)?,
+        (Ok(_), None) => return Err(Failure::NoDriver { path }),
+        (Err(source), _) => {
+            let is_of_core = trace_file::parse(&text).is_ok();
+            refuse_without_effect(is_of_core, "--driver", "on a trace of raft-core")?;
+            let reason = mistaken(&text, Kind::DriverTrace).unwrap_or_else(|| source.to_string());
+            return Err(Failure::DriverTrace { path, reason });
+        }
+    };
     out.finish()?;
-    Ok(if violated { Exit::Violated } else { Exit::Fine })
+    Ok(exit)
 }
 
-/// Writes the pictures that were asked for.
-pub(crate) fn draw(replay: &Replay, title: &str, args: &DiagramArgs) -> Result<(), Failure> {
-    if let Some(path) = &args.svg {
-        write_new(path, diagram::svg(replay, title, args.theme.into()).as_bytes())?;
+fn on_raft_core(text: &str, args: &ReplayArgs, out: &mut Output) -> Result<Exit, Failure> {
+    let path = || args.trace.path().to_owned();
+    let trace =
+        trace_file::parse(text).map_err(|source| Failure::Trace { path: path(), source })?;
+    let replay = Replay::run(&trace.settings, &trace.actions)
+        .map_err(|source| Failure::Replay { path: path(), source })?;
+    Drawing::of_replay(&replay, &trace.about).write(&args.diagrams)?;
+    writeln!(out, "{}\n", trace.about);
+    show(out, &replay, args.table.width());
+    if replay.violation().is_some() {
+        return Ok(Exit::Violated);
     }
-    if let Some(path) = &args.mermaid {
-        write_new(path, diagram::mermaid(replay).as_bytes())?;
+    writeln!(out, "{} steps, and nothing is broken.", replay.steps.len());
+    Ok(Exit::Fine)
+}
+
+fn on_driver(
+    trace: &Trace,
+    pipe: &Pipe,
+    args: &ReplayArgs,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
+    let path = args.trace.path().to_owned();
+    let run = raft_driver::replay(pipe, &trace.bounds, trace.except, &trace.actions);
+    let run = run.map_err(|error| match error {
+        ReplayError::Bounds(reason) => Failure::DriverTrace { path, reason },
+        ReplayError::Driver(error) => Failure::Driver(error),
+        ReplayError::NotPossible { step, reason } => Failure::OtherRun { path, step, reason },
+    })?;
+    Drawing::of_run(&run, &trace.name).write(&args.diagrams)?;
+    if !trace.name.is_empty() {
+        writeln!(out, "{}\n", trace.name);
     }
-    Ok(())
+    out.print(&run.show(Style { width: args.table.width(), colours: out.has_colours() }));
+    Ok(if run.violation.is_some() || run.stuck.is_some() { Exit::Violated } else { Exit::Fine })
 }

@@ -23,13 +23,9 @@ pub(crate) fn scale(
     configs: &[BoundedConfig],
     network: Option<Network>,
 ) -> Result<Option<Scale>, Failure> {
-    let ScaleArgs { checkpoint, resume, checkpoint_every, disk_limit, hosts, process, .. } = args;
-    let folder = resume.as_ref().or(checkpoint.as_ref());
-    let without = "without --checkpoint or --resume";
-    let no_folder = folder.is_none();
-    refuse_without_effect(no_folder && checkpoint_every.is_some(), "--checkpoint-every", without)?;
-    refuse_without_effect(no_folder && disk_limit.is_some(), "--disk-limit", without)?;
-    if no_folder && hosts.is_none() {
+    let ScaleArgs { checkpoint, resume, hosts, process, .. } = args;
+    let checkpoints = checkpoints(args)?;
+    if checkpoints.is_none() && hosts.is_none() {
         return Ok(None);
     }
     let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
@@ -41,7 +37,23 @@ pub(crate) fn scale(
         };
         return Err(Failure::NotForAll { option });
     }
-    let checkpoints = folder.map(|folder| Checkpoints {
+    let hosts = hosts.as_ref().map(|path| {
+        let text = read(path)?;
+        Hosts::new(addresses(&text), process.unwrap_or_default())
+            .map_err(|source| Failure::Hosts { path: path.clone(), source })
+    });
+    Ok(Some(Scale { identity: program()?, hosts: hosts.transpose()?, checkpoints }))
+}
+
+/// Returns the checkpoints that the arguments ask for.
+pub(crate) fn checkpoints(args: &ScaleArgs) -> Result<Option<Checkpoints>, Failure> {
+    let ScaleArgs { checkpoint, resume, checkpoint_every, disk_limit, .. } = args;
+    let folder = resume.as_ref().or(checkpoint.as_ref());
+    let without = "without --checkpoint or --resume";
+    let no_folder = folder.is_none();
+    refuse_without_effect(no_folder && checkpoint_every.is_some(), "--checkpoint-every", without)?;
+    refuse_without_effect(no_folder && disk_limit.is_some(), "--disk-limit", without)?;
+    Ok(folder.map(|folder| Checkpoints {
         folder: folder.clone(),
         every: checkpoint_every.unwrap_or(EVERY),
         limit: disk_limit.map(|limit| limit.as_u64()),
@@ -50,13 +62,7 @@ pub(crate) fn scale(
             None if args.or_resume => Start::Either,
             None => Start::Beginning,
         },
-    });
-    let hosts = hosts.as_ref().map(|path| {
-        let text = read(path)?;
-        Hosts::new(addresses(&text), process.unwrap_or_default())
-            .map_err(|source| Failure::Hosts { path: path.clone(), source })
-    });
-    Ok(Some(Scale { identity: program()?, hosts: hosts.transpose()?, checkpoints }))
+    }))
 }
 
 /// Returns the addresses of a list. Lines may have comments, and commas between addresses.
@@ -91,18 +97,16 @@ impl ReachedLimit {
     ///
     /// If this limit, or a larger one, was reached before.
     pub(crate) fn open(
-        scale: Option<&Scale>,
+        checkpoints: Option<&Checkpoints>,
+        hosts: Option<&Hosts>,
         search: &SearchArgs,
     ) -> Result<Option<ReachedLimit>, Failure> {
-        let (Some(Scale { hosts, checkpoints: Some(checkpoints), .. }), Some(limit)) =
-            (scale, search.memory_limit)
+        let (Some(Checkpoints { folder, start: Start::Either, .. }), Some(limit)) =
+            (checkpoints, search.memory_limit)
         else {
             return Ok(None);
         };
-        let Checkpoints { folder, start: Start::Either, .. } = checkpoints else {
-            return Ok(None);
-        };
-        let (process, processes) = hosts.as_ref().map_or((0, 1), Hosts::place);
+        let (process, processes) = hosts.map_or((0, 1), Hosts::place);
         let path = folder.join(format!("process-{process}-of-{processes}.memory-limit"));
         let reached = std::fs::read_to_string(&path).ok().and_then(|text| text.parse().ok());
         match reached {

@@ -14,8 +14,8 @@ use raft_cli::output::Output;
 
 use crate::args::TraceArgs;
 use crate::counterexample;
+use crate::drawing::Drawing;
 use crate::failure::Failure;
-use crate::replay::draw;
 use crate::watch::Watch;
 
 pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failure> {
@@ -25,7 +25,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
     let file = args.out.as_ref().map(new).transpose()?;
     let to_stdout = file.as_ref().is_some_and(Destination::is_stdout);
     let mut out = if to_stdout { Output::stderr() } else { Output::stdout() };
-    for path in args.diagrams.svg.iter().chain(&args.diagrams.mermaid) {
+    for path in args.diagrams.svg.iter().chain(&args.diagrams.mermaid).chain(&args.diagrams.html) {
         Destination::new(path, false)?;
     }
     let options = Options {
@@ -46,7 +46,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
                 trace.write(&mut text).expect("a vector takes everything");
                 file.write(&text)?;
             }
-            draw(&replay, &trace.about, &args.diagrams)?;
+            Drawing::of_replay(&replay, &trace.about).write(&args.diagrams)?;
             writeln!(out, "{}, in {} steps\n", trace.about, trace.actions.len());
             counterexample::show(&mut out, &replay, args.table.width());
             Exit::Fine

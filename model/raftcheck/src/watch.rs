@@ -15,6 +15,7 @@ use raft_cli::quantity::{bytes, count};
 
 use crate::args::SearchArgs;
 use crate::measurement::Sample;
+use crate::memory::Memory;
 use crate::table;
 
 /// A watcher of searches.
@@ -22,6 +23,7 @@ pub(crate) struct Watch<'a> {
     limits: &'a SearchArgs,
     interrupt: Interrupt,
     progress: Progress,
+    memory: Memory,
     samples: Vec<Sample>,
 }
 
@@ -35,8 +37,14 @@ impl<'a> Watch<'a> {
             limits,
             interrupt: Interrupt::listen(),
             progress: Progress::new(),
+            memory: Memory::default(),
             samples: Vec::new(),
         }
+    }
+
+    /// Counts the memory of drivers as well.
+    pub(crate) fn with_drivers(self) -> Watch<'a> {
+        Watch { memory: Memory::with_descendants(), ..self }
     }
 
     /// Returns whether the user wants the program to end.
@@ -137,7 +145,7 @@ impl<'a> Watch<'a> {
         share: Share,
         wanted: bool,
     ) {
-        let memory = memory_in_use();
+        let memory = self.memory.in_use();
         for (started, control) in running.values() {
             if !wanted {
                 control.stop(StopReason::Interrupted);
@@ -171,10 +179,10 @@ impl<'a> Watch<'a> {
         finished: &mpsc::Receiver<()>,
     ) -> u64 {
         let started = Instant::now();
-        let mut peak = memory_in_use();
+        let mut peak = self.memory.in_use();
         let mut sampling = Sampling::default();
         while finished.recv_timeout(INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
-            let memory = memory_in_use();
+            let memory = self.memory.in_use();
             peak = peak.max(memory);
             self.enforce_limits(control, started.elapsed(), memory);
             sampling.look(started.elapsed(), control);
@@ -182,7 +190,7 @@ impl<'a> Watch<'a> {
             self.progress.show(line, share);
         }
         self.samples = sampling.samples;
-        peak.max(memory_in_use())
+        peak.max(self.memory.in_use())
     }
 }
 
@@ -251,9 +259,4 @@ impl fmt::Display for Line<'_> {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Returns the memory that the process holds, in bytes; 0 where the system does not say.
-fn memory_in_use() -> u64 {
-    memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem as u64)
 }

@@ -1,0 +1,215 @@
+//! A driver in another process, in any language. `docs/driver-protocol.md` describes what it reads and writes.
+
+mod complaint;
+mod last_words;
+mod process;
+
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::ExitStatus;
+use std::time::{Duration, Instant};
+
+use raft_explore::control::{Control, StopReason};
+use serde::de::DeserializeOwned;
+
+use crate::bounds::Bounds;
+use crate::check::{CheckError, check_with};
+use crate::driver::{About, Answer, Connection, Driver, DriverError, Request};
+use crate::report::{Obstacle, Report};
+use crate::search::Options;
+use crate::wire::{AnswerLine, Greeting, VERSION};
+use complaint::{Complaint, STOPPED, quote};
+use last_words::LastWords;
+use process::{GRACE, Process, Silence};
+
+/// A command that builds its program first may take so many timeouts until it greets.
+const TIMEOUTS_OF_A_BUILD: u32 = 60;
+
+/// A command that runs servers, and speaks in lines of JSON on its standard input and output.
+///
+/// Each connection has a process group of its own. The group is killed when the connection ends, and when this
+/// process ends in any way.
+#[derive(Clone, Debug)]
+pub struct Pipe {
+    command: String,
+    timeout: Duration,
+}
+
+impl Pipe {
+    /// Returns the driver that `sh -c COMMAND` starts.
+    pub fn new(command: &str) -> Pipe {
+        Pipe { command: command.to_owned(), timeout: Duration::from_secs(10) }
+    }
+
+    /// Sets the time that the driver has for an answer. The default is 10 s.
+    pub fn timeout(self, timeout: Duration) -> Pipe {
+        Pipe { timeout, ..self }
+    }
+
+    /// Does what [`check_with`] does. In addition, `control` ends the wait for a driver that hangs or is
+    /// still being built.
+    ///
+    /// # Errors
+    ///
+    /// As for [`check_with`].
+    pub fn check(
+        &self,
+        bounds: &Bounds,
+        options: &Options,
+        control: &Control,
+    ) -> Result<Report, CheckError> {
+        let launcher = Launcher { pipe: self, control: Some(control) };
+        let mut report = check_with(&launcher, bounds, options, control)?;
+        if let Some(Obstacle::Driver(error)) = &report.obstacle
+            && error.problem.starts_with(STOPPED)
+        {
+            report.obstacle = None;
+            report.summary.incomplete_because = control.stopped().map(StopReason::sentence);
+            report.notes.push("The search was waiting for the driver at its end.".to_owned());
+        }
+        Ok(report)
+    }
+}
+
+impl Driver for Pipe {
+    fn connect(&self) -> Result<Box<dyn Connection + '_>, DriverError> {
+        Ok(Box::new(Launcher { pipe: self, control: None }.launch()?))
+    }
+}
+
+/// Starts the processes of a pipe.
+#[derive(Clone, Copy)]
+struct Launcher<'p> {
+    pipe: &'p Pipe,
+    control: Option<&'p Control>,
+}
+
+impl Driver for Launcher<'_> {
+    fn connect(&self) -> Result<Box<dyn Connection + '_>, DriverError> {
+        Ok(Box::new(self.launch()?))
+    }
+}
+
+impl<'p> Launcher<'p> {
+    fn launch(self) -> Result<Link<'p>, DriverError> {
+        let process = self.start();
+        let mut process = process.map_err(|it| it.error(None, &LastWords::default()))?;
+        match self.await_greeting(&mut process).and_then(|()| greeting(process.line())) {
+            Ok(greeting) => Ok(Link { launcher: self, process, greeting, starts: 0, runs: true }),
+            Err(complaint) => Err(complaint.error(None, &process.kill())),
+        }
+    }
+
+    fn start(self) -> Result<Process<'p>, Complaint> {
+        Process::start(&self.pipe.command, self.control).map_err(Complaint::NotStarted)
+    }
+
+    /// Reads the first line. A command that is silent for long either builds its program or does not flush.
+    /// Both greet once their input is closed, but only the first is quick when it is started again.
+    fn await_greeting(self, process: &mut Process<'p>) -> Result<(), Complaint> {
+        let timeout = self.pipe.timeout;
+        match process.read(timeout) {
+            Err(Silence::Late) => process.close_input(),
+            read => return read.map_err(|silence| explain(silence, process, timeout)),
+        }
+        let (closed, build) = (Instant::now(), timeout.saturating_mul(TIMEOUTS_OF_A_BUILD));
+        let progress = self.control.map(|control| &control.progress);
+        progress.inspect(|progress| progress.wait_for("the driver's greeting".to_owned()));
+        let read = process.read(build);
+        progress.inspect(|progress| progress.begin());
+        read.map_err(|silence| explain(silence, process, build))?;
+        let patience = timeout + 2 * closed.elapsed() + GRACE;
+        *process = self.start()?;
+        process.read(patience).map_err(|silence| explain(silence, process, patience))
+    }
+}
+
+/// A connection to a process that has greeted.
+struct Link<'p> {
+    launcher: Launcher<'p>,
+    process: Process<'p>,
+    greeting: Greeting,
+    /// The number of servers that the process has started.
+    starts: u64,
+    runs: bool,
+}
+
+impl Connection for Link<'_> {
+    fn about(&self) -> About {
+        About { name: self.greeting.name.clone(), limits: self.greeting.limits.clone() }
+    }
+
+    fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {
+        if request.start.is_some() {
+            let is_worn = self.greeting.most_starts.is_some_and(|most| self.starts >= most.get());
+            if is_worn || !self.runs {
+                *self = self.launcher.launch()?;
+            }
+            self.starts += 1;
+        }
+        self.exchange(request).or_else(|complaint| {
+            let may_panic = std::mem::take(&mut self.runs) && self.greeting.exit_is_panic;
+            let words = self.process.kill();
+            match complaint {
+                Complaint::Ended(Some(status)) if may_panic && !was_killed(status) => {
+                    let last = words.lines.back().map(|line| format!(": {line}"));
+                    let ended = format!("the process ended ({status}){}", last.unwrap_or_default());
+                    Ok(Answer::Panicked(words.panic().unwrap_or(ended)))
+                }
+                complaint => Err(complaint.error(Some(request), &words)),
+            }
+        })
+    }
+}
+
+impl Link<'_> {
+    fn exchange(&mut self, request: &Request) -> Result<Answer, Complaint> {
+        let (process, timeout) = (&mut self.process, self.launcher.pipe.timeout);
+        let mut line = serde_json::to_vec(request).expect("a request has only texts and numbers");
+        line.push(b'\n');
+        let read = process.write(&line, timeout).and_then(|()| process.read(timeout));
+        read.map_err(|silence| explain(silence, process, timeout))?;
+        let answer = parse::<AnswerLine>(process.line())?.answer();
+        match process.surplus() {
+            [] => answer.ok_or_else(|| Complaint::lacks(process.line(), "`view` or `panic`")),
+            surplus => Err(Complaint::Surplus(quote(surplus, 0))),
+        }
+    }
+}
+
+/// Returns whether SIGKILL ended a process or the child of a shell. No server does that; a lack of memory does.
+fn was_killed(status: ExitStatus) -> bool {
+    status.signal() == Some(9) || status.code() == Some(128 + 9)
+}
+
+/// Finds out why a process is silent. The process is of no use afterwards.
+fn explain(silence: Silence, process: &mut Process<'_>, waited: Duration) -> Complaint {
+    match silence {
+        Silence::Stopped => Complaint::Stopped,
+        Silence::Endless => Complaint::Endless(quote(process.line(), 0)),
+        Silence::Ended => Complaint::Ended(process.wait()),
+        Silence::Late => {
+            process.close_input();
+            match process.read(GRACE) {
+                Ok(()) => Complaint::NotFlushed,
+                Err(_) if process.line().is_empty() => Complaint::Late(waited),
+                Err(_) => Complaint::NoLineEnd(quote(process.line(), 0)),
+            }
+        }
+    }
+}
+
+/// Reads a greeting. The version comes first, because another version may have other fields.
+fn greeting(line: &[u8]) -> Result<Greeting, Complaint> {
+    match parse::<serde_json::Value>(line)?.get("protocol") {
+        Some(version) if *version == VERSION => parse(line),
+        Some(version) => Err(Complaint::Version(version.to_string())),
+        None => Err(Complaint::lacks(line, "`protocol`")),
+    }
+}
+
+fn parse<T: DeserializeOwned>(line: &[u8]) -> Result<T, Complaint> {
+    if !line.starts_with(b"{") {
+        return Err(Complaint::NotJson(quote(line, 0)));
+    }
+    serde_json::from_slice(line).map_err(|error| Complaint::refused(line, &error))
+}

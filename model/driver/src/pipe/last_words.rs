@@ -1,0 +1,104 @@
+//! What is kept of a driver's standard error.
+
+use std::collections::VecDeque;
+use std::io::{BufRead as _, BufReader, Read};
+use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
+
+/// The number of lines that are kept.
+const LINES: usize = 20;
+
+/// The number of bytes that are kept of a line.
+const LINE_BYTES: u64 = 500;
+
+/// The packages of Go through which a panic only passes.
+const GO_ITSELF: [&str; 5] = ["runtime/", "internal/sync", "sync/", "testing/", "log/"];
+
+/// The end of a standard error.
+#[derive(Debug, Default)]
+pub(super) struct LastWords {
+    pub(super) lines: VecDeque<String>,
+    /// The last line that announces a panic. Thousands of lines with stacks may follow it.
+    panic: Option<String>,
+    /// The file and the line of that panic.
+    place: Option<String>,
+}
+
+/// A thread that reads a standard error, so that its writer never waits.
+pub(super) struct Listener(Receiver<LastWords>);
+
+impl Listener {
+    pub(super) fn start(stream: impl Read + Send + 'static) -> std::io::Result<Listener> {
+        let (sender, receiver) = mpsc::channel();
+        std::thread::Builder::new().spawn(move || sender.send(LastWords::read(stream)).is_ok())?;
+        Ok(Listener(receiver))
+    }
+
+    /// Returns the last words of processes that have ended.
+    pub(super) fn finish(&self) -> LastWords {
+        // A process that has left the driver's group may keep the stream open.
+        self.0.recv_timeout(Duration::from_secs(2)).unwrap_or_default()
+    }
+}
+
+impl LastWords {
+    fn read(stream: impl Read) -> LastWords {
+        let (mut stream, mut words) = (BufReader::new(stream), LastWords::default());
+        let mut line = Vec::new();
+        while let Ok(1..) = stream.by_ref().take(LINE_BYTES).read_until(b'\n', &mut line) {
+            if !line.ends_with(b"\n") {
+                let _ = stream.skip_until(b'\n');
+            }
+            words.hear(String::from_utf8_lossy(&line).trim_end());
+            line.clear();
+        }
+        words
+    }
+
+    fn hear(&mut self, line: &str) {
+        if line.starts_with("panic:") || line.starts_with("fatal error:") {
+            (self.panic, self.place) = (Some(line.to_owned()), None);
+        } else if self.panic.is_some() && self.place.is_none() {
+            self.place = place_in_go(line).map(str::to_owned);
+        }
+        if self.lines.len() == LINES {
+            self.lines.pop_front();
+        }
+        self.lines.push_back(line.to_owned());
+    }
+
+    /// Returns the text of a panic, without the addresses and numbers that differ each time.
+    pub(super) fn panic(&self) -> Option<String> {
+        let text = self.panic.as_ref()?.trim_start_matches("panic:").trim();
+        Some(self.place.as_ref().map_or_else(|| text.to_owned(), |at| format!("{text} ({at})")))
+    }
+}
+
+/// Returns `raft.go:12` for a line of a goroutine's stack that is not in Go's own packages.
+fn place_in_go(line: &str) -> Option<&str> {
+    let path = line.strip_prefix('\t')?.split(" +0x").next()?;
+    let package = path.rsplit("/src/").next()?;
+    let is_own = path.contains(".go:") && !GO_ITSELF.iter().any(|go| package.starts_with(go));
+    path.rsplit('/').next().filter(|_| is_own)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_keeps_its_place_however_many_stacks_follow() {
+        let text = "panic: no entry\n\ngoroutine 7 [running]:\npanic({0x1})\n\
+                    \t/go/src/runtime/panic.go:783 +0x132\nraft.send()\n\t/lab/src/raft/raft.go:12 +0x1d\n";
+        let text = text.to_owned() + &"\t/lab/src/raft/other.go:1 +0x1\n".repeat(1000);
+        let words = LastWords::read(text.as_bytes());
+        assert_eq!(words.panic().as_deref(), Some("no entry (raft.go:12)"));
+        assert_eq!(words.lines.len(), LINES);
+    }
+
+    #[test]
+    fn a_long_line_is_cut() {
+        let words = LastWords::read(("x".repeat(100_000) + "\nlast").as_bytes());
+        assert_eq!(words.lines, ["x".repeat(500), "last".to_owned()]);
+    }
+}

@@ -1,0 +1,206 @@
+//! A process that takes and gives lines, and that does not outlive this one.
+//!
+//! Its standard input and output are socket pairs, because sockets have timeouts. So a request costs one write
+//! and one read in the calling thread, and no other thread has to watch the time.
+
+use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
+use std::net::Shutdown;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
+
+use raft_explore::control::Control;
+
+use super::last_words::{LastWords, Listener};
+
+/// The most bytes of a line.
+pub(super) const LINE_BYTES: usize = 4 << 20;
+
+/// The time that a process has to end by itself, or to answer although the search was stopped.
+pub(super) const GRACE: Duration = Duration::from_secs(1);
+
+/// The time after which a call that waits looks at the clock.
+const TICK: Duration = Duration::from_millis(50);
+
+/// The reason why no line came.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Silence {
+    /// The process has ended, or closed a stream.
+    Ended,
+    /// The time is over.
+    Late,
+    /// The line has more than [`LINE_BYTES`].
+    Endless,
+    /// The search was stopped.
+    Stopped,
+}
+
+/// The leader of a process group. It kills the group when its standard input ends, and the system ends that
+/// input however this process ends.
+struct Guard(Child);
+
+impl Guard {
+    fn start() -> io::Result<Guard> {
+        let mut command = shell("trap '' HUP INT TERM; read _; kill -9 0");
+        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        command.process_group(0).spawn().map(Guard)
+    }
+
+    fn kill_group(&mut self) {
+        drop(self.0.stdin.take());
+        let _ = self.0.wait();
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        self.kill_group();
+    }
+}
+
+fn shell(script: &str) -> Command {
+    let mut command = Command::new("/bin/sh");
+    command.arg("-c").arg(script);
+    command
+}
+
+/// A command of the shell that runs.
+pub(super) struct Process<'c> {
+    guard: Guard,
+    child: Child,
+    has_ended: bool,
+    input: UnixStream,
+    output: BufReader<UnixStream>,
+    errors: Listener,
+    control: Option<&'c Control>,
+    /// The last line, or as much of it as has come.
+    line: Vec<u8>,
+}
+
+impl<'c> Process<'c> {
+    pub(super) fn start(command: &str, control: Option<&'c Control>) -> io::Result<Process<'c>> {
+        let ((input, stdin), (output, stdout)) = (UnixStream::pair()?, UnixStream::pair()?);
+        input.set_write_timeout(Some(TICK))?;
+        output.set_read_timeout(Some(TICK))?;
+        let (errors, stderr) = io::pipe()?;
+        let (errors, guard) = (Listener::start(errors)?, Guard::start()?);
+        let child = shell(command)
+            .process_group(guard.0.id().cast_signed())
+            .stdin(OwnedFd::from(stdin))
+            .stdout(OwnedFd::from(stdout))
+            .stderr(stderr)
+            .spawn()?;
+        let output = BufReader::new(output);
+        Ok(Process {
+            guard,
+            child,
+            has_ended: false,
+            input,
+            output,
+            errors,
+            control,
+            line: Vec::new(),
+        })
+    }
+
+    pub(super) fn write(&mut self, mut bytes: &[u8], patience: Duration) -> Result<(), Silence> {
+        let began = Instant::now();
+        loop {
+            match self.input.write(bytes) {
+                Ok(written) if written == bytes.len() => return Ok(()),
+                Ok(written) => bytes = &bytes[written..],
+                Err(error) => self.survives(&error)?,
+            }
+            self.may_wait(began, patience)?;
+        }
+    }
+
+    /// Reads the next [`line`](Process::line), or the rest of one that was late.
+    pub(super) fn read(&mut self, patience: Duration) -> Result<(), Silence> {
+        if self.line.ends_with(b"\n") {
+            self.line.clear();
+        }
+        let began = Instant::now();
+        loop {
+            match self.output.fill_buf().map(<[u8]>::len) {
+                Ok(0) => return Err(Silence::Ended),
+                Ok(ready) => {
+                    let mut ready = self.output.by_ref().take(ready as u64);
+                    ready.read_until(b'\n', &mut self.line).map_err(|_| Silence::Ended)?;
+                }
+                Err(error) => self.survives(&error)?,
+            }
+            if self.line.len() > LINE_BYTES {
+                return Err(Silence::Endless);
+            }
+            if self.line.ends_with(b"\n") {
+                return Ok(());
+            }
+            self.may_wait(began, patience)?;
+        }
+    }
+
+    pub(super) fn line(&self) -> &[u8] {
+        self.line.trim_ascii()
+    }
+
+    /// Returns what has come after the last line.
+    pub(super) fn surplus(&self) -> &[u8] {
+        self.output.buffer().trim_ascii()
+    }
+
+    /// Decides whether an error only says that a process that still runs is slow. Its children may keep its
+    /// streams open after its end.
+    fn survives(&mut self, error: &io::Error) -> Result<(), Silence> {
+        let is_slow = matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
+        // It may have written just before its end, so the call is tried once more.
+        let had_ended = self.has_ended;
+        self.has_ended = !self.runs();
+        if is_slow && !had_ended { Ok(()) } else { Err(Silence::Ended) }
+    }
+
+    fn runs(&mut self) -> bool {
+        matches!(self.child.try_wait(), Ok(None))
+    }
+
+    fn may_wait(&self, began: Instant, patience: Duration) -> Result<(), Silence> {
+        let is_stopped = self.control.and_then(Control::stopped).is_some();
+        match began.elapsed() {
+            waited if waited >= patience => Err(Silence::Late),
+            waited if waited >= GRACE && is_stopped => Err(Silence::Stopped),
+            _ => Ok(()),
+        }
+    }
+
+    /// Ends the standard input. A driver ends then, and writes what it has in its buffers.
+    pub(super) fn close_input(&self) {
+        let _ = self.input.shutdown(Shutdown::Write);
+    }
+
+    /// Lets the process end by itself, so that it can clean up. Returns its status if it does.
+    pub(super) fn wait(&mut self) -> Option<ExitStatus> {
+        self.close_input();
+        let began = Instant::now();
+        while self.runs() && began.elapsed() < GRACE {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        self.child.try_wait().ok().flatten()
+    }
+
+    /// Kills the process with all that it has started.
+    pub(super) fn kill(&mut self) -> LastWords {
+        self.guard.kill_group();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+        self.errors.finish()
+    }
+}
+
+impl Drop for Process<'_> {
+    fn drop(&mut self) {
+        self.wait();
+        self.kill();
+    }
+}

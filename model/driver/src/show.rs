@@ -1,0 +1,147 @@
+//! A report for people: what was checked, what was found, and the verdict, which comes last.
+
+mod obstacle;
+mod run;
+mod story;
+
+use std::fmt;
+
+use itertools::Itertools as _;
+use raft_checker::check::Verdict;
+use raft_checker::claim::claim_over;
+use raft_checker::cluster::budget;
+use raft_checker::exit_code::Exit;
+use raft_checker::properties::Property;
+use raft_checker::text_width::wrap_to;
+use raft_cli::quantity::{bytes, count};
+
+use crate::bounds::Members;
+use crate::properties::CHECKED;
+use crate::report::{Obstacle, Report};
+pub use run::Style;
+
+impl Report {
+    /// Returns the exit code of a program that ends with this report.
+    pub fn exit(&self) -> Exit {
+        match (self.summary.verdict, &self.obstacle) {
+            (Verdict::Violated, _) => Exit::Violated,
+            (_, Some(Obstacle::Driver(_))) => Exit::Usage,
+            (Verdict::Incomplete, _) => Exit::Incomplete,
+            (Verdict::Vacuous, _) => Exit::Vacuous,
+            (Verdict::Holds, _) => Exit::Fine,
+        }
+    }
+
+    /// Returns the runs that the verdict is about, in one sentence: the bounds, and the limits of the driver.
+    pub fn claim(&self) -> String {
+        let bounds = &self.bounds;
+        let budgets = budget::Bounds {
+            max_term: bounds.terms,
+            proposals: bounds.commands,
+            reads: bounds.reads,
+            crashes: bounds.crashes,
+            snapshots: bounds.snapshots,
+            transfers: bounds.transfers,
+            changes: bounds.changes,
+            members: Vec::new(),
+            heartbeats: 0,
+            duplicates: 0,
+            in_flight: 0,
+        };
+        let servers = if bounds.servers == 1 { "server" } else { "servers" };
+        let (members, limits) = (&bounds.members, &self.about.limits);
+        let parts = [
+            Some(format!("{} {servers}, {}", bounds.servers, claim_over("any network", &budgets))),
+            (!members.is_empty())
+                .then(|| format!("new members {}", members.iter().map(in_notation).join(" or "))),
+            (bounds.crashes == 0).then(|| "no crash".to_owned()),
+            bounds.check_quorum.then(|| "leaders check their quorum".to_owned()),
+            (!bounds.failing_calls).then(|| "no call fails".to_owned()),
+            (!limits.is_empty()).then(|| format!("the driver's limits: {}", limits.join("; "))),
+        ];
+        parts.into_iter().flatten().join("; ")
+    }
+
+    /// Returns the name of the Raft, and the run or the obstacle that was found.
+    pub fn findings(&self, style: Style) -> String {
+        let name = &self.about.name;
+        let parts = [
+            (!name.is_empty()).then(|| wrap_to(name, "", style.width) + "\n"),
+            self.run.as_ref().map(|run| run.show(style)),
+            self.obstacle.as_ref().map(|found| obstacle::show(found, style.width)),
+        ];
+        parts.into_iter().flatten().map(|part| part + "\n").collect()
+    }
+
+    /// Returns the numbers, the notes, the properties that were tested, and the verdict.
+    pub fn conclusion(&self, style: Style) -> String {
+        let summary = &self.summary;
+        let mut sentences = Vec::new();
+        if self.obstacle.is_none() {
+            sentences.push(self.numbers());
+        }
+        sentences.extend(self.notes.iter().cloned());
+        let mut list = |title: &str, properties: &[Property]| {
+            let names = properties.iter().map(|property| property.name()).join(", ");
+            sentences.extend((!names.is_empty()).then(|| format!("{title}: {names}.")));
+        };
+        list("Also broken", &summary.also_broken);
+        if matches!(summary.verdict, Verdict::Holds | Verdict::Vacuous) {
+            list("Tested", &summary.properties_tested);
+            let (shown, hidden): (Vec<_>, Vec<_>) =
+                summary.properties_not_tested.iter().partition(|it| CHECKED.contains(it));
+            list("Not tested here", &shown);
+            list("Never tested through a driver", &hidden);
+        }
+        sentences.push(self.verdict());
+        sentences.iter().map(|sentence| wrap_to(sentence, "", style.width) + "\n").collect()
+    }
+
+    fn numbers(&self) -> String {
+        let summary = &self.summary;
+        let folded = match summary.symmetry {
+            Some(_) => format!("{} without folding renamed servers", count(summary.orbit_states)),
+            None => "none folded".to_owned(),
+        };
+        let memory = match summary.peak_bytes {
+            0 => String::new(),
+            peak => format!(", at most {} of memory", bytes(peak)),
+        };
+        format!(
+            "{} states ({folded}) and {} requests in {:.1} s{memory}.",
+            count(summary.distinct_states),
+            count(self.requests),
+            summary.seconds
+        )
+    }
+
+    fn verdict(&self) -> String {
+        let (summary, claim) = (&self.summary, self.claim());
+        match summary.verdict {
+            Verdict::Holds => format!("HOLDS: {claim}."),
+            Verdict::Violated => {
+                let property = summary.property.map_or("a property", Property::name);
+                format!("VIOLATED: {property}, with {claim}.")
+            }
+            Verdict::Vacuous => {
+                format!("VACUOUS: too little happens to prove anything, with {claim}.")
+            }
+            Verdict::Incomplete => {
+                let reason = summary.incomplete_because.unwrap_or("not every state was visited");
+                format!("INCOMPLETE: {reason}, so nothing is proven.")
+            }
+        }
+    }
+}
+
+fn in_notation(Members { voters, learners }: &Members) -> String {
+    let plus = if learners.is_empty() { "" } else { "+" };
+    format!("{}{plus}{}", voters.iter().join(","), learners.iter().join(","))
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let style = Style::default();
+        write!(out, "{}{}", self.findings(style), self.conclusion(style).trim_end())
+    }
+}

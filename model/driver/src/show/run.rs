@@ -1,0 +1,172 @@
+//! A driver's run for people: its table, and what it breaks.
+
+use std::fmt;
+
+use itertools::Itertools as _;
+use raft_checker::cluster::server::Server;
+use raft_checker::notation::{describe_server, describe_server_in_colour};
+use raft_checker::properties::{Property, PropertySet};
+use raft_checker::run_table::{rows, table_of_rows, table_with};
+use raft_checker::story::Story;
+use raft_checker::text_width::{WIDTH, wrap_to};
+
+use super::story::describe;
+use crate::input::Input;
+use crate::run::{Run, Stuck};
+use crate::view::View;
+
+/// The number of steps that are shown from each end of an attempt to recover.
+const ENDS_OF_ATTEMPT: usize = 8;
+
+/// The look of a text.
+#[derive(Clone, Copy, Debug)]
+pub struct Style {
+    /// The most columns.
+    pub width: usize,
+    /// Whether entries have the colours of their terms.
+    pub colours: bool,
+}
+
+impl Default for Style {
+    /// A hundred columns without colours.
+    fn default() -> Style {
+        Style { width: WIDTH, colours: false }
+    }
+}
+
+impl Style {
+    fn notation(self) -> fn(&Server) -> String {
+        if self.colours { describe_server_in_colour } else { describe_server }
+    }
+}
+
+impl fmt::Display for Run {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(self.show(Style::default()).trim_end())
+    }
+}
+
+impl Run {
+    /// Returns a table with a column for each server, and the [explanation](Run::explanation).
+    pub fn show(&self, style: Style) -> String {
+        if self.steps.is_empty() {
+            return self.explanation(style);
+        }
+        format!("{}\n{}", table_with(self, style.width, style.notation()), self.explanation(style))
+    }
+
+    /// Returns the sentences of the broken properties, and the facts that the table does not show.
+    pub fn explanation(&self, style: Style) -> String {
+        let stuck =
+            || Some((self.steps.len(), [self.stuck.as_ref()?.property].into_iter().collect()));
+        let Some((place, broken)) = self.violation.or_else(stuck) else {
+            return format!("{} steps, and nothing is broken.\n", self.steps.len());
+        };
+        let steps = self.steps.len().min(place + 1);
+        let when =
+            if steps == 0 { "from the start".to_owned() } else { format!("at step {steps}") };
+        let indented = |text: &str| wrap_to(text, "    ", style.width);
+        let mut lines = Vec::new();
+        for property in broken.iter() {
+            lines.push(format!("X {} is broken {when}.", property.name()));
+            lines.push(indented(sentence(property)));
+        }
+        if let Some(earlier) = self.contradicted {
+            lines.push(format!("> It contradicts what happened at step {}.", earlier + 1));
+        }
+        for (number, step) in (1..).zip(&self.steps) {
+            let Some(detail) = &step.detail else { continue };
+            lines.push(format!("At step {number}:"));
+            lines.extend(detail.lines().map(indented));
+        }
+        lines.extend((0..steps).filter_map(|place| self.lost_at(place)));
+        lines.extend(self.hidden(steps, broken));
+        lines.extend(self.stuck.iter().map(|stuck| self.attempt(stuck, style)));
+        lines.join("\n") + "\n"
+    }
+
+    /// Says which persistent state of Figure 2 a server loses, if a step is a restart after all its writes.
+    fn lost_at(&self, place: usize) -> Option<String> {
+        let step = &self.steps[place];
+        let Input::Restart { writes: None } = step.action.input else { return None };
+        let (id, before, _) =
+            self.views(&self.steps[..place]).find(|(id, ..)| *id == step.action.server)?;
+        let lost = loss(before, &step.after)?;
+        Some(format!("At step {}, n{id} restarts without {lost}.", place + 1))
+    }
+
+    /// Describes the disks that lack something after some steps, and the state machines if they matter.
+    fn hidden(&self, steps: usize, broken: PropertySet) -> Vec<String> {
+        let views = || self.views(&self.steps[..steps]);
+        let disks = views().filter_map(|(id, now, restarted)| {
+            let (lost, state) = (loss(now, restarted)?, describe(id, restarted));
+            Some(format!("    n{id} has not stored {lost}: it would restart as {state}"))
+        });
+        let mut lines: Vec<String> = disks.collect();
+        if broken.contains(Property::StateMachineSafety)
+            || broken.contains(Property::SnapshotIsPrefix)
+        {
+            lines.extend(
+                views().map(|(id, now, _)| {
+                    format!("    n{id} has applied [{}]", now.commands.join(" "))
+                }),
+            );
+        }
+        if !lines.is_empty() {
+            lines.insert(0, format!("After step {steps}:"));
+        }
+        lines
+    }
+
+    /// Shows the beginning and the end of an attempt to recover.
+    fn attempt(&self, stuck: &Stuck, style: Style) -> String {
+        let steps = [&self.steps[..], &stuck.steps].concat();
+        let story = Story::from(&Run { steps, ..self.clone() });
+        let story = Story { violation: None, contradicted: None, ..story };
+        let mut rows = rows(&story, style.notation()).split_off(self.steps.len());
+        let mut shown = format!("{} steps", rows.len());
+        if rows.len() > 3 * ENDS_OF_ATTEMPT {
+            rows.drain(ENDS_OF_ATTEMPT..rows.len() - ENDS_OF_ATTEMPT);
+            shown = format!("the first and the last {ENDS_OF_ATTEMPT} of {shown}");
+        }
+        let names: Vec<String> = story.start.iter().map(|server| server.id.to_string()).collect();
+        let up = stuck.up.iter().map(|id| format!("n{id}")).join(" and ");
+        let reason = stuck.reason.trim_end_matches('.');
+        let title = format!(
+            "From there on, with {up} up and no new message lost: {reason}. The attempt, {shown}:"
+        );
+        let end = story.steps.last().map_or(&story.start, |step| &step.after);
+        let end = end
+            .iter()
+            .map(|server| format!("{} {}", server.id, describe_server(server)))
+            .join(", ");
+        format!(
+            "\n{}\n\n{}\n{}",
+            wrap_to(&title, "", style.width),
+            table_of_rows(&names, &rows, style.width),
+            wrap_to(&format!("At its end: {end}"), "", style.width)
+        )
+    }
+}
+
+/// Returns the sentence of a property. Where raft-core halts, other Rafts panic.
+fn sentence(property: Property) -> &'static str {
+    match property {
+        Property::NobodyHalts => {
+            "A server never panics, whatever the network, timers and crashes do."
+        }
+        _ => property.sentence(),
+    }
+}
+
+/// Names the persistent state that a server has, and does not have after a restart.
+fn loss(now: &View, restarted: &View) -> Option<String> {
+    let vote = now.voted_for.filter(|_| now.voted_for != restarted.voted_for);
+    let is_shorter = restarted.last_index() < now.last_index();
+    let lost = [
+        (restarted.term < now.term).then(|| format!("term {}", now.term)),
+        vote.filter(|_| restarted.term <= now.term).map(|id| format!("its vote for n{id}")),
+        is_shorter.then(|| format!("its log from index {}", restarted.last_index() + 1)),
+    ];
+    Some(lost.into_iter().flatten().join(" and ")).filter(|lost| !lost.is_empty())
+}

@@ -1,0 +1,72 @@
+//! The files that show a run: a picture, a Mermaid diagram, and a page.
+
+use raft_checker::diagram::{self, Theme};
+use raft_checker::notation::describe_server;
+use raft_checker::replay::Replay;
+use raft_checker::server_state::ServerState;
+use raft_checker::story::Story;
+use raft_checker::text_width::WIDTH;
+use raft_checker::{explanation, log_figure, run_table};
+use raft_cli::file::write_new;
+use raft_driver::{Run, Style};
+
+use crate::args::DiagramArgs;
+use crate::failure::Failure;
+
+/// A run of any Raft, ready to be drawn.
+pub(crate) struct Drawing<'t> {
+    title: &'t str,
+    story: Story,
+    /// The servers before the first step, and after each.
+    states: Vec<Vec<ServerState>>,
+    explanation: String,
+}
+
+impl<'t> Drawing<'t> {
+    pub(crate) fn of_replay(replay: &Replay, title: &'t str) -> Drawing<'t> {
+        let story = Story::from(replay);
+        let clusters =
+            std::iter::once(&story.start).chain(story.steps.iter().map(|step| &step.after));
+        let states =
+            clusters.map(|servers| servers.iter().map(ServerState::of).collect()).collect();
+        Drawing { title, story, states, explanation: explanation::explain(replay, WIDTH) }
+    }
+
+    pub(crate) fn of_run(run: &Run, title: &'t str) -> Drawing<'t> {
+        let explanation = run.explanation(Style::default());
+        Drawing { title, story: run.into(), states: run.states(), explanation }
+    }
+
+    /// Writes the files that were asked for.
+    pub(crate) fn write(&self, args: &DiagramArgs) -> Result<(), Failure> {
+        if let Some(path) = &args.svg {
+            let svg = diagram::svg(self.story.clone(), self.title, args.theme.into());
+            write_new(path, svg.as_bytes())?;
+        }
+        if let Some(path) = &args.mermaid {
+            write_new(path, diagram::mermaid(self.story.clone()).as_bytes())?;
+        }
+        if let Some(path) = &args.html {
+            write_new(path, self.page().as_bytes())?;
+        }
+        Ok(())
+    }
+
+    /// Returns a page that needs no other file and no server.
+    fn page(&self) -> String {
+        let run = serde_json::json!({
+            "title": self.title,
+            "explanation": self.explanation,
+            "states": self.states,
+            "rows": run_table::rows(&self.story, describe_server),
+        });
+        format!(
+            include_str!("drawing/page.html"),
+            style = [include_str!("explore/page.css"), &log_figure::style()].concat(),
+            picture = diagram::svg(self.story.clone(), "", Theme::Auto),
+            // No text of a driver may end the element.
+            run = run.to_string().replace('<', "\\u003c"),
+            script = [log_figure::SCRIPT, include_str!("drawing/page.js")].concat(),
+        )
+    }
+}

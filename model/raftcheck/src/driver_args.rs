@@ -1,0 +1,191 @@
+//! The part of the command line that is for other people's Rafts.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::ValueEnum;
+use itertools::Itertools as _;
+use raft_checker::config::ConfigError;
+use raft_cli::kind::{Kind, mistaken};
+use raft_cli::name;
+use raft_cli::options::positive_duration;
+use raft_driver::{ANY, Bounds, CHECKED, Members, Pipe, Property, Recovery};
+
+use crate::failure::{Failure, read, refuse_without_effect};
+
+const HEADING: &str = "Your own Raft (docs/your-own-raft.md)";
+
+#[derive(Debug, Default, clap::Args)]
+#[command(next_help_heading = HEADING)]
+pub(crate) struct DriverArgs {
+    /// A shell command that runs servers of another Raft, and speaks docs/driver-protocol.md
+    #[arg(long, value_name = "COMMAND")]
+    driver: Option<String>,
+
+    /// The time that the driver has for one answer [default: 10s]
+    #[arg(long, value_name = "TIME", value_parser = positive_duration, requires = "driver")]
+    driver_timeout: Option<Duration>,
+}
+
+impl DriverArgs {
+    /// Returns the command and its driver, if one is given.
+    pub(crate) fn pipe(&self) -> Option<(&str, Pipe)> {
+        let command = self.driver.as_deref()?;
+        let pipe = match self.driver_timeout {
+            Some(timeout) => Pipe::new(command).timeout(timeout),
+            None => Pipe::new(command),
+        };
+        Some((command, pipe))
+    }
+}
+
+/// What is explored and checked with a driver.
+#[derive(Debug, Default, clap::Args)]
+#[command(next_help_heading = HEADING)]
+#[group(requires = "driver")]
+pub(crate) struct BoundsArgs {
+    /// A TOML or JSON file with bounds; the options below go before it
+    #[arg(long, value_name = "FILE")]
+    bounds: Option<PathBuf>,
+
+    /// The number of servers [default: 3]
+    #[arg(long, value_name = "N")]
+    servers: Option<u64>,
+
+    /// The number of terms after the one in which servers start [default: 2]
+    #[arg(long, value_name = "N")]
+    terms: Option<u64>,
+
+    /// How many commands clients propose [default: 1]
+    #[arg(long, value_name = "N", value_parser = number)]
+    commands: Option<u8>,
+
+    /// How often servers crash and restart [default: any]
+    #[arg(long, value_name = "N|any", value_parser = number_or_any)]
+    crashes: Option<u8>,
+
+    /// How many snapshots servers take [default: 0]
+    #[arg(long, value_name = "N|any", value_parser = number_or_any)]
+    snapshots: Option<u8>,
+
+    /// How many reads clients begin [default: 0]
+    #[arg(long, value_name = "N", value_parser = number)]
+    reads: Option<u8>,
+
+    /// How often a leader is asked to hand over [default: 0]
+    #[arg(long, value_name = "N|any", value_parser = number_or_any)]
+    transfers: Option<u8>,
+
+    /// How often a leader is asked to change the members [default: 0, or 1 with --members]
+    #[arg(long, value_name = "N", value_parser = number)]
+    changes: Option<u8>,
+
+    /// Members to change to, for example 1,2 or, with n3 as a learner, 1,2+3; may be repeated
+    #[arg(long, value_name = "VOTERS[+LEARNERS]", value_parser = members)]
+    members: Vec<Members>,
+
+    /// Let leaders check their quorum, and followers notice a silent leader
+    #[arg(long)]
+    check_quorum: bool,
+
+    /// Let no open call end with an error
+    #[arg(long)]
+    no_failing_calls: bool,
+
+    /// The states from which the cluster has to recover [default: sample]
+    #[arg(long, value_enum, value_name = "STATES")]
+    recovery: Option<RecoveryArg>,
+
+    /// Do not check this property; may be repeated
+    #[arg(long, value_name = "PROPERTY", value_parser = property, value_delimiter = ',')]
+    pub(crate) except: Vec<Property>,
+
+    /// Compare all paths into a view, to find what the view forgets; slower
+    #[arg(long)]
+    pub(crate) compare_all: bool,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum RecoveryArg {
+    None,
+    Sample,
+    All,
+}
+
+impl BoundsArgs {
+    /// Returns the bounds: those of the options, or else of the file, or else the defaults.
+    pub(crate) fn bounds(&self) -> Result<Bounds, Failure> {
+        let file = self.bounds.as_deref().map(read_bounds).transpose()?.unwrap_or_default();
+        let has_members = !self.members.is_empty();
+        refuse_without_effect(
+            has_members && self.changes == Some(0),
+            "--members",
+            "with --changes 0",
+        )?;
+        let replaces_members = has_members || self.changes == Some(0);
+        Ok(Bounds {
+            servers: self.servers.unwrap_or(file.servers),
+            terms: self.terms.unwrap_or(file.terms),
+            commands: self.commands.unwrap_or(file.commands),
+            crashes: self.crashes.unwrap_or(file.crashes),
+            snapshots: self.snapshots.unwrap_or(file.snapshots),
+            reads: self.reads.unwrap_or(file.reads),
+            transfers: self.transfers.unwrap_or(file.transfers),
+            changes: self.changes.unwrap_or(file.changes.max(has_members.into())),
+            members: if replaces_members { self.members.clone() } else { file.members },
+            check_quorum: self.check_quorum || file.check_quorum,
+            failing_calls: !self.no_failing_calls && file.failing_calls,
+            recovery: match self.recovery {
+                Some(RecoveryArg::None) => Recovery::None,
+                Some(RecoveryArg::Sample) => Recovery::Sample,
+                Some(RecoveryArg::All) => Recovery::All,
+                None => file.recovery,
+            },
+        })
+    }
+}
+
+fn read_bounds(path: &Path) -> Result<Bounds, Failure> {
+    let text = read(path)?;
+    let refused = |reason| Failure::Bounds(format!("{}: {reason}", path.display()));
+    if let Some(other) = mistaken(&text, Kind::Bounds) {
+        return Err(refused(other));
+    }
+    if text.trim_start().starts_with('{') {
+        return serde_json::from_str(&text).map_err(|error| refused(error.to_string()));
+    }
+    toml::from_str(&text).map_err(|error| {
+        let (span, message) = (error.span().unwrap_or_default(), error.message().to_owned());
+        ConfigError::Syntax { path: path.to_owned(), text: text.clone(), span, message }.into()
+    })
+}
+
+fn number(text: &str) -> Result<u8, String> {
+    let number = text.trim().parse().ok().filter(|number| *number != ANY);
+    number.ok_or_else(|| format!("write a number from 0 to {}", ANY - 1))
+}
+
+fn number_or_any(text: &str) -> Result<u8, String> {
+    match name::find(text, ["any"]) {
+        Some(_) => Ok(ANY),
+        None => number(text).map_err(|advice| advice + ", or any"),
+    }
+}
+
+fn members(text: &str) -> Result<Members, String> {
+    let ids = |list: &str| -> Result<Vec<u64>, &str> {
+        let ids = list.split(',').map(|id| id.trim().trim_start_matches('n').parse());
+        ids.try_collect().map_err(|_| "write voters as 1,2,3, or voters and learners as 1,2+3")
+    };
+    Ok(match text.split_once('+') {
+        Some((voters, learners)) => Members { voters: ids(voters)?, learners: ids(learners)? },
+        None => Members { voters: ids(text)?, learners: Vec::new() },
+    })
+}
+
+fn property(text: &str) -> Result<Property, String> {
+    let found = CHECKED.into_iter().find(|property| name::find(text, [property.name()]).is_some());
+    found.ok_or_else(|| {
+        format!("a driver is checked for {}", CHECKED.map(Property::name).join(", "))
+    })
+}
