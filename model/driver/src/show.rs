@@ -90,7 +90,7 @@ impl Report {
             list("Tested", &summary.properties_tested);
             let (shown, hidden): (Vec<_>, Vec<_>) =
                 summary.properties_not_tested.iter().partition(|it| CHECKED.contains(it));
-            list("Not tested here", &shown);
+            list("Not tested here (left out, or their witness did not occur)", &shown);
             list("Never tested through a driver", &hidden);
         }
         sentences.push(self.verdict());
@@ -99,17 +99,17 @@ impl Report {
 
     fn numbers(&self) -> String {
         let summary = &self.summary;
-        let folded = match summary.symmetry {
-            Some(_) => format!("{} without folding renamed servers", count(summary.orbit_states)),
-            None => "none folded".to_owned(),
-        };
+        let states = if summary.distinct_states == 1 { "state" } else { "states" };
+        let renamed =
+            summary.symmetry.map(|_| format!(" ({} with renamings)", count(summary.orbit_states)));
         let memory = match summary.peak_bytes {
             0 => String::new(),
             peak => format!(", at most {} of memory", bytes(peak)),
         };
         format!(
-            "{} states ({folded}) and {} requests in {:.1} s{memory}.",
+            "{} {states}{}, {} requests, {:.1} s{memory}.",
             count(summary.distinct_states),
+            renamed.unwrap_or_default(),
             count(self.requests),
             summary.seconds
         )

@@ -13,6 +13,9 @@ use raft_driver::{Run, Style};
 use crate::args::DiagramArgs;
 use crate::failure::Failure;
 
+/// The most steps that are drawn of an attempt to recover. A long one repeats itself.
+const STEPS_OF_ATTEMPT: usize = 60;
+
 /// A run of any Raft, ready to be drawn.
 pub(crate) struct Drawing<'t> {
     title: &'t str,
@@ -34,6 +37,7 @@ impl<'t> Drawing<'t> {
 
     pub(crate) fn of_run(run: &Run, title: &'t str) -> Drawing<'t> {
         let explanation = run.explanation(Style::default());
+        let run = &run.with_attempt(STEPS_OF_ATTEMPT);
         Drawing { title, story: run.into(), states: run.states(), explanation }
     }
 

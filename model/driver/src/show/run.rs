@@ -8,7 +8,7 @@ use raft_checker::notation::{describe_server, describe_server_in_colour};
 use raft_checker::properties::{Property, PropertySet};
 use raft_checker::run_table::{rows, table_of_rows, table_with};
 use raft_checker::story::Story;
-use raft_checker::text_width::{WIDTH, wrap_to};
+use raft_checker::text_width::{WIDTH, wrap_to, wrapped};
 
 use super::story::describe;
 use crate::input::Input;
@@ -49,10 +49,15 @@ impl fmt::Display for Run {
 impl Run {
     /// Returns a table with a column for each server, and the [explanation](Run::explanation).
     pub fn show(&self, style: Style) -> String {
-        if self.steps.is_empty() {
-            return self.explanation(style);
-        }
-        format!("{}\n{}", table_with(self, style.width, style.notation()), self.explanation(style))
+        let story = Story::from(self);
+        let is_blank = |view: &View| view.term == 0 && view.last_index() == 0;
+        let parts = [
+            (!self.start.iter().all(is_blank))
+                .then(|| cluster("At the start", &story.start, style) + "\n"),
+            (!self.steps.is_empty()).then(|| table_with(story, style.width, style.notation())),
+            Some(self.explanation(style)),
+        ];
+        parts.into_iter().flatten().join("\n")
     }
 
     /// Returns the sentences of the broken properties, and the facts that the table does not show.
@@ -77,7 +82,9 @@ impl Run {
         for (number, step) in (1..).zip(&self.steps) {
             let Some(detail) = &step.detail else { continue };
             lines.push(format!("At step {number}:"));
-            lines.extend(detail.lines().map(indented));
+            let parts =
+                detail.lines().flat_map(|line| wrapped(line, style.width.saturating_sub(4)));
+            lines.extend(parts.map(|part| format!("    {part}")));
         }
         lines.extend((0..steps).filter_map(|place| self.lost_at(place)));
         lines.extend(self.hidden(steps, broken));
@@ -120,8 +127,7 @@ impl Run {
 
     /// Shows the beginning and the end of an attempt to recover.
     fn attempt(&self, stuck: &Stuck, style: Style) -> String {
-        let steps = [&self.steps[..], &stuck.steps].concat();
-        let story = Story::from(&Run { steps, ..self.clone() });
+        let story = Story::from(&self.with_attempt(usize::MAX));
         let story = Story { violation: None, contradicted: None, ..story };
         let mut rows = rows(&story, style.notation()).split_off(self.steps.len());
         let mut shown = format!("{} steps", rows.len());
@@ -136,17 +142,18 @@ impl Run {
             "From there on, with {up} up and no new message lost: {reason}. The attempt, {shown}:"
         );
         let end = story.steps.last().map_or(&story.start, |step| &step.after);
-        let end = end
-            .iter()
-            .map(|server| format!("{} {}", server.id, describe_server(server)))
-            .join(", ");
         format!(
             "\n{}\n\n{}\n{}",
             wrap_to(&title, "", style.width),
             table_of_rows(&names, &rows, style.width),
-            wrap_to(&format!("At its end: {end}"), "", style.width)
+            cluster("At its end", end, style)
         )
     }
+}
+
+fn cluster(title: &str, servers: &[Server], style: Style) -> String {
+    let mut servers = servers.iter().map(|it| format!("{} {}", it.id, describe_server(it)));
+    wrap_to(&format!("{title}: {}", servers.join(", ")), "", style.width)
 }
 
 /// Returns the sentence of a property. Where raft-core halts, other Rafts panic.

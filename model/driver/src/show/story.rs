@@ -36,6 +36,19 @@ impl Run {
         })
     }
 
+    /// Returns the run, followed by at most so many steps of its attempt to recover. If the servers are stuck
+    /// from the start, the last of these steps is marked.
+    pub fn with_attempt(&self, most: usize) -> Run {
+        let mut run = self.clone();
+        if let Some(stuck) = run.stuck.take() {
+            run.steps.extend(stuck.steps.into_iter().take(most));
+            let (last, broken) =
+                (run.steps.len().checked_sub(1), [stuck.property].into_iter().collect());
+            run.violation = run.violation.or(last.map(|last| (last, broken)));
+        }
+        run
+    }
+
     /// Returns the servers as a page draws them: before the first step, and after each.
     pub fn states(&self) -> Vec<Vec<ServerState>> {
         let after = |steps| self.views(&self.steps[..steps]).map(state).collect();
