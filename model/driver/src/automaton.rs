@@ -227,6 +227,12 @@ impl<'p, 'd> Automaton<'p, 'd> {
         let Variant { output, view, parent, .. } = &variants[0];
         let is_new_term =
             parent.is_some_and(|(from, _)| self.table.state(from).view.term < view.term);
+        let received = parent.and_then(|(_, event)| event.cause.message());
+        let is_electoral = match view.role {
+            Role::Candidate | Role::PreCandidate => true,
+            Role::Leader => false,
+            _ => received.is_some_and(|id| self.table.message(id).is_electoral),
+        };
         for (place, first) in output.sent.iter().enumerate() {
             let earlier = output.sent[..place].iter().filter(|sent| sent.to == first.to).count();
             let message = |(by, variant): (usize, &Variant)| {
@@ -238,6 +244,7 @@ impl<'p, 'd> Automaton<'p, 'd> {
                     term: first.term.unwrap_or(view.term),
                     kind: table::kind(first),
                     asks_for_vote: view.role == Role::Candidate && is_new_term,
+is_electoral,
                     input: Arc::new(table::arrival(variant.server, sent)),
                     orbit: Box::default(),
                 })

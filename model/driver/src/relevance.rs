@@ -85,7 +85,9 @@ impl Guesses {
         let term = self.lasting_term(state);
         let role = (known.term == term).then_some(state.view.role);
         let guess = Guess { message_kind: known.kind, role, refuses: !now.sent.is_empty() };
-        let is_late = known.term < term || (known.term == term && !guess.refuses);
+        // An answer that a leader ignores now often matters after its next request.
+        let is_over = state.view.role != Role::Leader || known.is_electoral;
+        let is_late = known.term < term || (known.term == term && is_over && !guess.refuses);
         let is_made = is_late && state.view.role != Role::Stopped && !self.wrong.contains(&guess);
         (is_made && guess.fits(table, id, message, now)).then_some(guess)
     }

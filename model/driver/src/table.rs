@@ -62,6 +62,8 @@ pub(crate) struct Message {
     pub(crate) kind: u64,
     /// Whether a server sent it when it became a candidate.
     pub(crate) asks_for_vote: bool,
+    /// Whether it is the request of a candidate or a pre-candidate, or the answer to one.
+    pub(crate) is_electoral: bool,
     /// Its arrival.
     pub(crate) input: Arc<Input>,
     /// The message under each renaming.
