@@ -244,7 +244,7 @@ impl<'p, 'd> Automaton<'p, 'd> {
                     term: first.term.unwrap_or(view.term),
                     kind: table::kind(first),
                     asks_for_vote: view.role == Role::Candidate && is_new_term,
-is_electoral,
+                    is_electoral,
                     input: Arc::new(table::arrival(variant.server, sent)),
                     orbit: Box::default(),
                 })

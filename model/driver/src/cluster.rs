@@ -126,7 +126,10 @@ impl Cluster<'_, '_, '_> {
         }
         let vote = step.vote.filter(|_| self.wanted.contains(Property::VoteOnce));
         let findings = self.findings(step.broken, step.witnessed);
-        let does_nothing = step.to == from && step.sent.is_empty() && step.facts.is_empty() && findings.broken == 0;
+        let does_nothing = step.to == from
+            && step.sent.is_empty()
+            && step.facts.is_empty()
+            && findings.broken == 0;
         if does_nothing && server.writing.is_none() && event.cause.message().is_none() {
             // It would only use up a budget.
             return Ok(None);

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::cell::Cell;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, Location, catch_unwind};
 use std::sync::Once;
 
 use crate::driver::{About, Answer, Connection, Driver, DriverError, Request, Start};
@@ -96,7 +96,7 @@ fn caught<T>(run: impl FnOnce() -> T) -> Result<T, String> {
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             if RUNS_SERVER.get() {
-                PLACE.set(panic.location().map(ToString::to_string).unwrap_or_default());
+                PLACE.set(panic.location().map(place).unwrap_or_default());
             } else {
                 before(panic);
             }
@@ -106,6 +106,13 @@ fn caught<T>(run: impl FnOnce() -> T) -> Result<T, String> {
     let result = catch_unwind(AssertUnwindSafe(run));
     RUNS_SERVER.set(false);
     result.map_err(|panic| text(&*panic))
+}
+
+/// Returns a place in the sources from the folder of its crate on: `raft-0.7.0/src/raft.rs:640`.
+fn place(location: &Location<'_>) -> String {
+    let file = location.file();
+    let before_crate = file.rfind("/src/").and_then(|end| file[..end].rfind('/'));
+    format!("{}:{}", &file[before_crate.map_or(0, |slash| slash + 1)..], location.line())
 }
 
 fn text(panic: &(dyn Any + Send)) -> String {

@@ -12,6 +12,9 @@ use raft_core::{
 
 use crate::view::{Entry, Position, Role, View};
 
+/// The context of members that count [when they are applied](Entry::when_applied).
+pub(crate) const WHEN_APPLIED: &str = "when applied";
+
 /// Returns an entry of the paper.
 pub(crate) fn entry(entry: &Entry) -> raft_core::Entry {
     let ids = |ids: &[u64]| ids.iter().copied().map(NodeId).collect();
@@ -21,7 +24,7 @@ pub(crate) fn entry(entry: &Entry) -> raft_core::Entry {
             voters: ids(voters),
             old_voters: ids(&entry.old_voters),
             learners: ids(&entry.learners),
-            context: Bytes::empty(),
+            context: Bytes::from(if entry.when_applied { WHEN_APPLIED } else { "" }),
         })),
         (None, None) => Payload::Noop,
     };

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use raft_checker::cluster::history::Fact as PaperFact;
 use raft_checker::cluster::server::Server;
 use raft_checker::properties::{
-    self, Property, PropertySet, Witness, WitnessSet, leader_append_only, log_matching, monotonic,
-    own_term_commit, vote_once,
+    self, Property, PropertySet, Witness, WitnessSet, committed_on_majority, leader_append_only,
+    log_matching, monotonic, own_term_commit, vote_once,
 };
 use raft_checker::property_checks;
 use raft_core::{Entry, Index, Node, NodeId, ReadId, Term};
@@ -44,8 +44,6 @@ pub(crate) fn wanted(bounds: &Bounds, except: PropertySet) -> PropertySet {
     let applies = |property: &Property| match property {
         Property::CanRecover => bounds.recovery != Recovery::None,
         Property::TransferEnds => bounds.recovery != Recovery::None && bounds.transfers > 0,
-        // Many Rafts use new members only when they apply their entry. Then the old majority has committed it.
-        Property::CommittedOnMajority => bounds.changes == 0,
         _ => true,
     };
     PropertySet::all().without(except).iter().filter(applies).collect()
@@ -259,7 +257,30 @@ pub(crate) fn check_cluster(servers: &[&State], history: &History) -> (PropertyS
         servers.iter().map(|state| unfold(state, servers.len() as u64, history)).collect();
     let views: Vec<&properties::View> = unfolded.iter().map(AsRef::as_ref).collect();
     let (broken, witnessed) = property_checks::check_cluster(&views, &history.paper);
-    (broken.iter().filter(|property| CHECKED.contains(property)).collect(), witnessed)
+    let counts = |property: &Property| match property {
+        Property::CommittedOnMajority => !is_on_former_majority(&views, history),
+        _ => CHECKED.contains(property),
+    };
+    (broken.iter().filter(counts).collect(), witnessed)
+}
+
+/// Returns whether the members before the latest ones have committed everything. They may if a change counts only when
+/// it is applied.
+fn is_on_former_majority(views: &[&properties::View], history: &History) -> bool {
+    let mut former = history.paper.clone();
+    let Some(latest) = former
+        .decided
+        .iter_mut()
+        .rfind(|it| it.committed_in.is_some() && it.entry.membership().is_some())
+    else {
+        return false;
+    };
+    latest.committed_in = None;
+    latest
+        .entry
+        .membership()
+        .is_some_and(|it| it.context.as_slice() == paper::WHEN_APPLIED.as_bytes())
+        && !committed_on_majority::broken(views, &former)
 }
 
 /// Returns whether [`check_cluster`] finds with `before` whatever it finds with `after`: the logs stand for the same

@@ -13,6 +13,7 @@ use raft_checker::properties::{Property, can_recover, transfer_ends};
 use crate::automaton::{Automaton, Problem};
 use crate::bounds::Members;
 use crate::event::{Cause, LAST_COMMAND, Local, command};
+use crate::output::Broken;
 use crate::table::{State, StateId};
 use crate::view::{Role, View};
 
@@ -26,6 +27,8 @@ const MOST_ARRIVALS: usize = 100;
 pub(crate) struct Failure {
     pub(crate) property: Property,
     pub(crate) reason: String,
+    /// Whether its last step breaks the property. Otherwise the servers are stuck.
+    pub(crate) ends_in_violation: bool,
     /// Its steps, each with the state before it.
     pub(crate) steps: Vec<(StateId, Cause)>,
 }
@@ -38,7 +41,7 @@ pub(crate) fn majorities(servers: usize, members: &[Members]) -> Vec<Vec<usize>>
         2 * up.len() > servers
             && members.iter().all(|it| 2 * it.voters.iter().filter(is_up).count() > it.voters.len())
     };
-    (0..servers).powerset().filter(decides).collect()
+    (0..servers).powerset().filter(decides).sorted_by_key(|up| servers - up.len()).collect()
 }
 
 /// Lets some servers recover alone. Returns how that fails, if it does.
@@ -75,7 +78,7 @@ struct Schedule<'a, 'p, 'd> {
     up: Vec<StateId>,
     steps: Vec<(StateId, Cause)>,
     /// The first panic, or other violation that the driver has reported.
-    broken: Option<String>,
+    broken: Option<Broken>,
 }
 
 impl<'a> Schedule<'a, '_, '_> {
@@ -92,7 +95,10 @@ impl<'a> Schedule<'a, '_, '_> {
             if let Some(leader) = self.leader() {
                 let has_applied =
                     |place| self.state(place).view.commands.contains(&command(LAST_COMMAND));
-                if self.members(leader, true).into_iter().all(has_applied) {
+                if self.members(leader, true).into_iter().all(has_applied)
+                    && !self.is_joint(leader)
+                    && self.broken.is_none()
+                {
                     return Ok(Ok(leader));
                 }
                 let view = &self.state(leader).view;
@@ -108,13 +114,26 @@ impl<'a> Schedule<'a, '_, '_> {
                     |view| view.role != Role::Leader && bounds.check_quorum,
                     Local::LeaderSilent,
                 )?;
-                if self.state(turn).view.role != Role::Leader {
-                    self.give(turn, Cause::Local(Local::ElectionTimeout))?;
-                }
+                self.campaign(turn)?;
                 turn = (turn + 1) % self.up.len();
             }
         }
         Ok(Err(self.reason(accepted_in.is_some())))
+    }
+
+    /// Lets a server campaign in a term that no other one has. Not every Raft learns that term from refusals.
+    fn campaign(&mut self, place: usize) -> Result<(), Problem> {
+        let newest = self.views().iter().map(|view| view.term).max().unwrap_or(0);
+        while let View { term, role, .. } = *self.state(place).view
+            && term <= newest
+            && role != Role::Leader
+        {
+            self.give(place, Cause::Local(Local::ElectionTimeout))?;
+            if self.state(place).view.term <= term {
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn reason(&self, accepted: bool) -> String {
@@ -131,7 +150,9 @@ impl<'a> Schedule<'a, '_, '_> {
             .filter(lacks)
             .map(|place| format!("n{}", self.state(place).server))
             .join(" and ");
-        if !members.contains(&leader) {
+        if lacking.is_empty() {
+            format!("n{server} leads term {}, but never leaves the joint configuration.", view.term)
+        } else if !members.contains(&leader) {
             format!(
                 "n{server} is removed and still leads. It commits nothing, and keeps the others from electing."
             )
@@ -157,7 +178,10 @@ impl<'a> Schedule<'a, '_, '_> {
     }
 
     fn fail(self, property: Property, reason: String) -> Failure {
-        Failure { property, reason: self.broken.unwrap_or(reason), steps: self.steps }
+        let ends_in_violation = self.broken.is_some();
+        let (property, reason) =
+            self.broken.map_or((property, reason), |it| (it.property, it.text));
+        Failure { property, reason, ends_in_violation, steps: self.steps }
     }
 
     fn state(&self, place: usize) -> &'a State {
@@ -188,6 +212,11 @@ impl<'a> Schedule<'a, '_, '_> {
             })
         };
         (0..self.up.len()).filter(is_member).collect()
+    }
+
+    fn is_joint(&self, leader: usize) -> bool {
+        let latest = self.state(leader).view.log.iter().rfind(|entry| entry.voters.is_some());
+        latest.is_some_and(|entry| !entry.old_voters.is_empty())
     }
 
     /// Returns the server that leads the newest term of its members.
@@ -233,7 +262,7 @@ impl<'a> Schedule<'a, '_, '_> {
             let transition = self.automaton.step(self.up[place], cause.into())?;
             self.steps.push((self.up[place], cause));
             self.up[place] = transition.to;
-            self.broken = transition.broken().map(|broken| broken.text.clone());
+            self.broken = transition.broken().cloned();
             for message in transition.messages() {
                 let receives =
                     |state: &StateId| table.state(*state).server == table.message(message).sent.to;

@@ -34,7 +34,8 @@ pub struct RaftCoreServer {
 impl RaftCore {
     /// Returns a protocol as a driver. Of the settings, the limits and the additions for stable leaders count.
     pub fn new(settings: &Settings, protocol: impl Protocol + Send + Sync + 'static) -> RaftCore {
-        let settings = Settings { spares: 0, disk: DiskMode::Atomic, apply: ApplyMode::AtOnce, ..*settings };
+        let settings =
+            Settings { spares: 0, disk: DiskMode::Atomic, apply: ApplyMode::AtOnce, ..*settings };
         RaftCore { settings, protocol: Arc::new(protocol) }
     }
 }
@@ -45,7 +46,10 @@ impl Raft for RaftCore {
     fn start(&self, id: u64, servers: &[u64]) -> RaftCoreServer {
         let mut raft = self.clone();
         raft.settings.servers = servers.len() as u64;
-        RaftCoreServer { server: server::Server::boot(&raft.settings, &*raft.protocol, NodeId(id)), raft }
+        RaftCoreServer {
+            server: server::Server::boot(&raft.settings, &*raft.protocol, NodeId(id)),
+            raft,
+        }
     }
 
     fn about(&self) -> About {
@@ -64,7 +68,9 @@ impl Server for RaftCoreServer {
             }
             Input::ElectionTimeout => Action::ElectionTimeout { server },
             Input::Heartbeat => Action::Heartbeat { server },
-            Input::Propose { command } => Action::Propose { server, command: Bytes::from(command.as_str()) },
+            Input::Propose { command } => {
+                Action::Propose { server, command: Bytes::from(command.as_str()) }
+            }
             Input::Restart { .. } => {
                 let applied_kept = self.server.disk.log.base().index;
                 self.run(&Action::Crash { server, writes_kept: 0, applied_kept }, out);
@@ -74,7 +80,9 @@ impl Server for RaftCoreServer {
             Input::Read { id } => Action::Read { server, id: ReadId(*id) },
             Input::Transfer { to } => Action::TransferLeadership { server, to: NodeId(*to) },
             Input::EndTransfer => Action::EndTransfer { server },
-            Input::ChangeMembers { voters, learners } => Action::ChangeMembers { server, voters: ids(voters), learners: ids(learners) },
+            Input::ChangeMembers { voters, learners } => {
+                Action::ChangeMembers { server, voters: ids(voters), learners: ids(learners) }
+            }
             Input::Snapshot => Action::StartSnapshot { server },
             Input::CheckQuorum => Action::CheckQuorum { server },
             Input::LeaderSilent => Action::LeaderSilent { server },
@@ -112,20 +120,31 @@ impl Server for RaftCoreServer {
             raft_core::Role::Leader(leadership) => {
                 view.role = Role::Leader;
                 for (id, known) in &leadership.followers {
-                    view.followers.insert(id.0, Follower { match_index: known.match_index.0, next_index: known.next_index.0 });
+                    view.followers.insert(
+                        id.0,
+                        Follower {
+                            match_index: known.match_index.0,
+                            next_index: known.next_index.0,
+                        },
+                    );
                 }
                 view.more("leadership", leadership);
             }
         }
         // Under the paper's rules these follow from the rest. In a mutant they need not.
-        view.more("derived", &(&node.membership, &node.disk, node.apply_requested, &process.memory, &process.outbox));
+        view.more(
+            "derived",
+            &(&node.membership, &node.disk, node.apply_requested, &process.memory, &process.outbox),
+        );
+        view.more("applied entries", &self.server.state_machine.len());
         view
     }
 }
 
 impl RaftCoreServer {
     fn run(&mut self, action: &Action, out: &mut Output) {
-        let reaction = self.server.run(&self.raft.settings, &*self.raft.protocol, action).unwrap_or_default();
+        let reaction =
+            self.server.run(&self.raft.settings, &*self.raft.protocol, action).unwrap_or_default();
         for Envelope { to, message, .. } in reaction.sent {
             let json = serde_json::to_string(&message).expect("a message is plain data");
             out.send(to.0, json).term(message.term().0).text(describe_message(&message));
@@ -145,7 +164,9 @@ fn entry(entry: &raft_core::Entry) -> Entry {
     let term = entry.term.0;
     match &entry.payload {
         Payload::Noop => Entry::blank(term),
-        Payload::Command(command) => Entry::command(term, String::from_utf8_lossy(command.as_slice())),
+        Payload::Command(command) => {
+            Entry::command(term, String::from_utf8_lossy(command.as_slice()))
+        }
         Payload::Membership(members) => Entry {
             voters: Some(ids(&members.voters)),
             old_voters: ids(&members.old_voters),

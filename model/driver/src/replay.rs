@@ -245,6 +245,13 @@ impl Player<'_, '_, '_> {
             let Some(failure) = failure.filter(|it| self.wanted.contains(it.property)) else {
                 continue;
             };
+            if failure.ends_in_violation {
+                let automaton = self.automaton;
+                let take = |(from, cause): (StateId, Cause)| {
+                    self.take(place(automaton.table.state(from).server), cause.into())
+                };
+                return failure.steps.into_iter().try_for_each(take);
+            }
             let steps =
                 failure.steps.iter().map(|(from, cause)| self.describe(*from, (*cause).into()));
             let steps = steps.collect::<Result<_, _>>()?;

@@ -20,6 +20,8 @@ pub struct Report {
     pub run: Option<Run>,
     /// The reason why the search proves nothing. The verdict is INCOMPLETE then.
     pub obstacle: Option<Obstacle>,
+    /// The number of distinct views that steps have led to, up to renaming.
+    pub views: u64,
     /// The number of requests to the driver.
     pub requests: u64,
     /// What else a reader should know, in sentences: how far views were compared, why the result is VACUOUS.

@@ -120,7 +120,10 @@ impl Search<'_, '_, '_> {
             let postpones =
                 self.options.postpone && self.automaton.pool.bounds.recovery != Recovery::All;
             let pass = self.pass(self.wanted(), postpones, most)?;
-            (reached.kept, reached.witnessed) = (pass.kept, pass.witnessed);
+            if pass.is_complete || pass.kept.states > reached.kept.states {
+                reached.kept = pass.kept;
+            }
+            reached.witnessed.extend(pass.witnessed);
             if let Some(violation) = pass.violation {
                 reached.run = Some(self.best_run(&violation)?);
                 return Ok(());
@@ -196,7 +199,8 @@ impl Search<'_, '_, '_> {
     fn best_run(&self, found: &Violation) -> Result<Run, Problem> {
         let mut run = self.on_real_servers(found)?;
         // One real run is the verdict, whatever stands in the way of another one.
-        let further = |wanted, postpones, most| {
+        let further = |wanted: PropertySet, postpones, most| {
+            wanted.iter().next()?;
             let found = self.pass(wanted, postpones, Some(most)).ok()?.violation?;
             Some((found.0, self.on_real_servers(&found).ok()?))
         };

@@ -1,5 +1,6 @@
 //! The verdict about a search, and what a reader has to know beside it.
 
+use itertools::Itertools as _;
 use raft_checker::check::{self, Verdict};
 use raft_checker::config::Network;
 use raft_checker::properties::{Property, PropertySet};
@@ -52,8 +53,15 @@ impl Evidence<'_, '_, '_> {
         };
         let summary = self.summary(&about, verdict);
         let (bounds, requests) = (pool.bounds.clone(), pool.requests());
+        let table = &self.automaton.table;
+        let views = table
+            .explored()
+            .map(|row| table.state(row.transition.to).orbit.iter().min())
+            .unique()
+            .count() as u64;
         Report {
             about,
+            views,
             bounds,
             summary,
             run: self.reached.run,
@@ -128,6 +136,12 @@ impl Evidence<'_, '_, '_> {
         )];
         if self.automaton.pool.bounds.recovery == Recovery::Sample && self.recoveries > 0 {
             notes.push(format!("Recovery was tried from a sample of {} states.", self.recoveries));
+        }
+        let counts_writes = self.automaton.table.explored().any(|row| row.transition.writes() > 0);
+        if self.automaton.pool.bounds.crashes > 0 && !counts_writes {
+            notes.push(
+                "The driver counts no writes, so servers crash only between inputs.".to_owned(),
+            );
         }
         notes.extend(self.note_on_symmetry());
         notes

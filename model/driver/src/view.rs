@@ -97,6 +97,10 @@ pub struct Entry {
     /// The servers that only receive the log from this entry on.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub learners: Vec<u64>,
+    /// Whether servers use these members only when they have applied the entry, as in etcd. In the paper they do at
+    /// once.
+    #[serde(skip_serializing_if = "is_default")]
+    pub when_applied: bool,
 }
 
 /// What a leader knows of a follower.
