@@ -1,4 +1,15 @@
-//! Explores any Raft that a small driver can run.
+//! Explores any Raft that a small driver can run, and checks the properties of the paper's Figure 3.
+//!
+//! Implement [`Raft`] and [`Server`], or answer through a [`Pipe`] in any language, and call [`check()`].
+//! `docs/your-own-raft.md` is the guide, and `specs/drivers.md` says what a result means.
+//!
+//! | layer | modules |
+//! | --- | --- |
+//! | what a driver says | `input`, `output`, `view`, `driver`, `in_process`, `pipe`, `serve` |
+//! | one server, learned from the driver | `pool`, `table`, `automaton`, `symmetry` |
+//! | whether the table can be trusted | `audit`, `replayer`, `growth`, `relevance` |
+//! | clusters on the table | `cluster`, `properties`, `history`, `recovery`, `search`, `check` |
+//! | results | `replay`, `run`, `verdict`, `report`, `trace` |
 
 mod audit;
 mod automaton;
