@@ -4,6 +4,7 @@ mod baselines;
 #[cfg(target_os = "linux")]
 mod checkpoints;
 mod configurations;
+mod drivers;
 mod explore;
 mod files;
 #[cfg(target_os = "linux")]
@@ -11,7 +12,10 @@ mod kubernetes;
 mod options;
 mod output;
 #[cfg(target_os = "linux")]
+mod pipes;
+#[cfg(target_os = "linux")]
 mod processes;
+mod python;
 mod saved_files;
 mod scenarios;
 #[cfg(target_os = "linux")]
