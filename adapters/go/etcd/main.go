@@ -40,6 +40,9 @@ func main() {
 	flag.Parse()
 	name := strings.Join(append([]string{"etcd's raft", version}, os.Args[1:]...), " ")
 	limits := []string{"members change by one server at a time"}
+	if !*snapshots {
+		limits = append(limits, "no snapshots")
+	}
 	rd.Serve(rd.Driver{Name: name, Limits: limits, Start: start, WholeSteps: !*sendFirst})
 }
 
@@ -101,7 +104,7 @@ func (s *server) Step(in rd.Input) {
 	case rd.Transfer:
 		s.node.TransferLeader(in.To)
 	case rd.ChangeMembers:
-		s.changeMembers(rd.Entry{Voters: in.Voters, Learners: in.Learners})
+		s.changeMembers(rd.Entry{Voters: in.Voters, Learners: in.Learners, WhenApplied: true})
 	case rd.Snapshot:
 		if *snapshots && s.hard.Commit > s.snapshot.Metadata.Index {
 			s.snapshot = rd.Must(s.CreateSnapshot(s.hard.Commit, &s.members, rd.Must(json.Marshal(s.commands))))
@@ -217,8 +220,7 @@ func (s *server) View() rd.View {
 		if view.Role == rd.Leader && id != status.ID {
 			view.Followers[id] = rd.Progress{Match: p.Match, Next: p.Next}
 			name := fmt.Sprint("n", id)
-			more(name+" probed", p.State == tracker.StateProbe, p.ProbeSent)
-			more(name+" gets snapshot", p.State == tracker.StateSnapshot, p.PendingSnapshot)
+			view.More[name] = rd.Text(p, rd.Named("Match", "Next", "Inflights", "RecentActive", "IsLearner"))
 			more(name+" active", *checkQuorum || *snapshots, p.RecentActive)
 		}
 	})

@@ -33,7 +33,11 @@ var (
 func main() {
 	flag.Parse()
 	name := strings.Join(append([]string{"hashicorp/raft", version}, os.Args[1:]...), " ")
-	limits := []string{"no pipeline, snapshots or changes of members", "calls fail when their role or term ends"}
+	limits := []string{"no pipeline, pre-vote, snapshots or changes of members",
+		"calls fail when their role or term ends", "transfers only to a server with the whole log"}
+	if !*reads {
+		limits = append(limits, "no reads")
+	}
 	rd.ServeInBubble(rd.Driver{Name: name, Limits: limits, Start: start, WholeSteps: *wholeSteps, MostStarts: 1e6})
 }
 
@@ -84,6 +88,10 @@ func (s *server) Step(in rd.Input) {
 		s.node.Apply([]byte(in.Command), 0)
 	case rd.Read:
 		go s.read(in.ID)
+	case rd.Transfer: // while a follower catches up, a select decides by chance
+		if to := member(in.To); s.View().Followers[in.To].Next > s.node.LastIndex() {
+			s.node.LeadershipTransferToServer(to.ID, to.Address)
+		}
 	}
 	rd.Rest()
 	role := s.role()
@@ -118,13 +126,15 @@ func (s *server) View() rd.View {
 		Commands: s.commands, Followers: map[uint64]rd.Progress{}, More: map[string]string{},
 	}
 	candidate := number(rd.Load[[]byte](s.host, "LastVoteCand"))
-	if rd.Load[uint64](s.host, "LastVoteTerm") == view.Term {
+	voted := rd.Load[uint64](s.host, "LastVoteTerm") == view.Term
+	if voted {
 		view.VotedFor = candidate
 	}
 	// The candidate of an older term counts again if a crash tears the next vote.
-	view.Disk = fmt.Sprintf("T%d v%d %v last candidate %d", view.Term, view.VotedFor, view.Log, candidate)
+	view.Disk = fmt.Sprintf("T%d %v voted %t, last for %d", view.Term, view.Log, voted, candidate)
 	if view.Role == rd.Candidate {
 		view.More["votes"] = strconv.Itoa(s.votes)
+		view.More["transfer"] = rd.Text(rd.Field(s.node, "candidateFromLeadershipTransfer"))
 	}
 	for id, follower := range s.leader("replState").Seq2() {
 		match := rd.Field(s.leader("commitment"), "matchIndexes").MapIndex(id).Uint()
@@ -210,6 +220,9 @@ func (s *server) RequestVote(to raft.ServerID, _ raft.ServerAddress, r *raft.Req
 	answer *raft.RequestVoteResponse) error {
 	s.votes = 1 // all calls of an election begin before any ends
 	text := fmt.Sprintf("vote? t%d log %d@%d", r.Term, r.LastLogIndex, r.LastLogTerm)
+	if r.LeadershipTransfer {
+		text += " transfer"
+	}
 	err := s.call(to, text, r, answer)
 	if answer.Granted {
 		s.votes++
@@ -228,8 +241,13 @@ func (s *server) AppendEntries(to raft.ServerID, _ raft.ServerAddress, r *raft.A
 		r.Term, r.PrevLogEntry, r.PrevLogTerm, s.entries(r.Entries), r.LeaderCommitIndex), r, answer)
 }
 
+func (s *server) TimeoutNow(to raft.ServerID, _ raft.ServerAddress, r *raft.TimeoutNowRequest,
+	answer *raft.TimeoutNowResponse) error {
+	return s.call(to, "timeout now", r, answer)
+}
+
 // answered reports whether a type of request gets answers. Those to heartbeats matter only to reads.
-func answered(word string) bool { return word != "heartbeat" || *reads }
+func answered(word string) bool { return word != "timeout" && (word != "heartbeat" || *reads) }
 
 func (s *server) call(to raft.ServerID, text string, request, answer any) error {
 	word, _, _ := strings.Cut(text, " ")
@@ -248,6 +266,8 @@ func (s *server) receive(in rd.Input) {
 	rpc := raft.RPC{Command: &raft.AppendEntriesRequest{}, RespChan: answers}
 	if word == "vote?" {
 		rpc.Command = &raft.RequestVoteRequest{}
+	} else if word == "timeout" {
+		rpc.Command = &raft.TimeoutNowRequest{}
 	}
 	rd.Check(json.Unmarshal([]byte(wire), rpc.Command))
 	s.requests <- rpc
@@ -260,7 +280,9 @@ func (s *server) receive(in rd.Input) {
 		}
 	case *raft.AppendEntriesResponse:
 		// The leader reads LastLog only in a refusal of its own term. Equal answers keep the search small.
-		if r := rpc.Command.(*raft.AppendEntriesRequest); a.Success {
+		if r := rpc.Command.(*raft.AppendEntriesRequest); a.Success && word == "heartbeat" {
+			text, a.LastLog = "ack heartbeat", 0
+		} else if a.Success {
 			text, a.LastLog = fmt.Sprint("ack ", r.PrevLogEntry+uint64(len(r.Entries))), 0
 		} else if a.Term > r.Term {
 			text, a.LastLog = "stale, now", 0

@@ -102,6 +102,8 @@ type Entry struct {
 	Voters    []uint64 `json:"voters,omitempty"`
 	OldVoters []uint64 `json:"old_voters,omitempty"` // in a joint configuration
 	Learners  []uint64 `json:"learners,omitempty"`
+	// WhenApplied says that these members count once the entry is applied, and not once it is in the log.
+	WhenApplied bool `json:"when_applied,omitempty"`
 }
 
 // Progress is what a leader knows of a follower.
