@@ -26,7 +26,6 @@ mod input;
 mod observation;
 mod output;
 mod paper;
-#[cfg(unix)]
 mod pipe;
 mod pool;
 mod properties;
@@ -54,7 +53,6 @@ pub use driver::{About, Answer, Connection, Driver, DriverError, Request, Start}
 pub use in_process::{Raft, Server};
 pub use input::Input;
 pub use output::{Broken, Output, ReadAnswer, Sent};
-#[cfg(unix)]
 pub use pipe::Pipe;
 pub use properties::CHECKED;
 pub use raft_checker::check::Verdict;

@@ -2,9 +2,9 @@
 
 mod complaint;
 mod last_words;
+mod os;
 mod process;
 
-use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
@@ -178,7 +178,7 @@ impl Link<'_> {
 
 /// Returns whether SIGKILL ended a process or the child of a shell. No server does that; a lack of memory does.
 fn was_killed(status: ExitStatus) -> bool {
-    status.signal() == Some(9) || status.code() == Some(128 + 9)
+    os::signal(status) == Some(9) || status.code() == Some(128 + 9)
 }
 
 /// Finds out why a process is silent. The process is of no use afterwards.

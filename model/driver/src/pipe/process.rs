@@ -5,15 +5,13 @@
 
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
 use std::net::Shutdown;
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use raft_explore::control::Control;
 
 use super::last_words::{LastWords, Listener};
+use super::os;
 
 /// The most bytes of a line.
 pub(super) const LINE_BYTES: usize = 4 << 20;
@@ -43,9 +41,9 @@ struct Guard(Child);
 
 impl Guard {
     fn start() -> io::Result<Guard> {
-        let mut command = shell("trap '' HUP INT TERM; read _; kill -9 0");
+        let mut command = shell("trap '' HUP INT TERM; read _; kill -9 0", 0);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        command.process_group(0).spawn().map(Guard)
+        command.spawn().map(Guard)
     }
 
     fn kill_group(&mut self) {
@@ -60,9 +58,10 @@ impl Drop for Guard {
     }
 }
 
-fn shell(script: &str) -> Command {
+fn shell(script: &str, group: u32) -> Command {
     let mut command = Command::new("/bin/sh");
     command.arg("-c").arg(script);
+    os::join_group(&mut command, group);
     command
 }
 
@@ -71,8 +70,8 @@ pub(super) struct Process<'c> {
     guard: Guard,
     child: Child,
     has_ended: bool,
-    input: UnixStream,
-    output: BufReader<UnixStream>,
+    input: os::Socket,
+    output: BufReader<os::Socket>,
     errors: Listener,
     control: Option<&'c Control>,
     /// The last line, or as much of it as has come.
@@ -81,17 +80,13 @@ pub(super) struct Process<'c> {
 
 impl<'c> Process<'c> {
     pub(super) fn start(command: &str, control: Option<&'c Control>) -> io::Result<Process<'c>> {
-        let ((input, stdin), (output, stdout)) = (UnixStream::pair()?, UnixStream::pair()?);
+        let ((input, stdin), (output, stdout)) = (os::socket_pair()?, os::socket_pair()?);
         input.set_write_timeout(Some(TICK))?;
         output.set_read_timeout(Some(TICK))?;
         let (errors, stderr) = io::pipe()?;
         let (errors, guard) = (Listener::start(errors)?, Guard::start()?);
-        let child = shell(command)
-            .process_group(guard.0.id().cast_signed())
-            .stdin(OwnedFd::from(stdin))
-            .stdout(OwnedFd::from(stdout))
-            .stderr(stderr)
-            .spawn()?;
+        let child =
+            shell(command, guard.0.id()).stdin(stdin).stdout(stdout).stderr(stderr).spawn()?;
         let output = BufReader::new(output);
         Ok(Process {
             guard,
