@@ -1,7 +1,7 @@
 //! The check that a view forgets nothing, and that the names of servers make no difference.
 //!
 //! Every step into a state is another path to its view. A server that has come that way has to do at each input what
-//! the table says. Each such pair of a step and an input is tried under another renaming.
+//! the table says. So has a server that has come the first way under any renaming.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::BuildHasher as _;
@@ -24,13 +24,22 @@ pub(crate) struct Audit {
     pub(crate) all: usize,
 }
 
-/// A step into a state, and an event in that state.
-type Pair = ((StateId, Event), Event);
+/// A path to a state.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Arrival {
+    /// The first path to another state, and a step from there.
+    Step(StateId, Event),
+    /// The first path to the state under a renaming.
+    Renamed(StateId, usize),
+}
+
+/// A path to a state, and an event in that state.
+type Pair = (Arrival, Event);
 
 /// The explored steps into and out of a state, each with its kind.
 #[derive(Default)]
 struct Junction {
-    arrivals: BTreeSet<((StateId, Event), u64)>,
+    arrivals: BTreeSet<(Arrival, u64)>,
     departures: BTreeSet<(Event, u64)>,
 }
 
@@ -91,13 +100,18 @@ fn junctions(table: &Table) -> BTreeMap<StateId, Junction> {
             junctions.entry(from).or_default().departures.insert((event, kind));
         }
         if let Some(by) = table.to_least(to).next() {
-            let arrival = table.rename(by, row.from, row.event);
+            let (from, event) = table.rename(by, row.from, row.event);
             junctions
                 .entry(table.state(to).orbit[by])
                 .or_default()
                 .arrivals
-                .insert((arrival, kind));
+                .insert((Arrival::Step(from, event), kind));
         }
+    }
+    for (state, junction) in &mut junctions {
+        junction
+            .arrivals
+            .extend(table.renamings.all().map(|by| (Arrival::Renamed(*state, by), by as u64)));
     }
     junctions
 }
@@ -122,10 +136,17 @@ fn kind(table: &Table, row: &Row) -> u64 {
 
 fn try_pair(
     automaton: &Automaton<'_, '_>,
-    ((from, arrival), event): Pair,
+    (arrival, event): Pair,
     by: usize,
 ) -> Result<(), Problem> {
     let table = &automaton.table;
+    let (from, arrival) = match arrival {
+        Arrival::Step(from, arrival) => (from, arrival),
+        Arrival::Renamed(state, by) => {
+            let (state, event) = table.rename(by, state, event);
+            return verify(automaton, state, &table.state(state).path, event);
+        }
+    };
     let (_, event) = table.rename(by, from, event);
     let (from, arrival) = table.rename(by, from, arrival);
     let (first, state) = (&table.state(from).path, automaton.step(from, arrival)?.to);

@@ -131,7 +131,7 @@ impl Evidence<'_, '_, '_> {
         let part =
             if tried < all { format!("{} of", count(tried as u64)) } else { "all".to_owned() };
         let mut notes = vec![format!(
-            "Equal views behaved the same in {part} {} pairs of a step into a view and an input after it.",
+            "Equal views behaved the same in {part} {} pairs of a path to a view and an input after it.",
             count(all as u64)
         )];
         if self.automaton.pool.bounds.recovery == Recovery::Sample && self.recoveries > 0 {

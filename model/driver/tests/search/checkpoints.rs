@@ -54,7 +54,7 @@ fn search(
 
 fn stopped(flaw: Flaw, bounds: &Bounds) -> TempDir {
     let folder = TempDir::new().unwrap();
-    let report = search(flaw, bounds, folder.path(), Start::Beginning, 150).unwrap();
+    let report = search(flaw, bounds, folder.path(), Start::Beginning, 50).unwrap();
     assert_eq!(report.summary.incomplete_because, Some(StopReason::TimeLimit.sentence()));
     folder
 }
@@ -75,7 +75,7 @@ fn a_resumed_search_reaches_the_servers_of_one_that_was_never_stopped() {
 
 #[test]
 fn a_resumed_search_begins_again_after_a_wrong_guess() {
-    let (flaw, bounds) = (Flaw::CountsOldVote, Bounds { terms: 3, ..bounds() });
+    let (flaw, bounds) = (Flaw::PanicsAtLateRefusal, Bounds { servers: 2, ..bounds() });
     assert!(resume(flaw, &bounds, &stopped(flaw, &bounds)).unwrap().run.is_some());
 }
 

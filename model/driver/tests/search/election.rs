@@ -21,10 +21,14 @@ pub(crate) enum Flaw {
     /// A write erases the vote, and the next one stores it again.
     RewritesVote,
     SendsBeforeItStores,
-    /// A follower ignores an old vote. As a candidate of a later term, it counts one that is two terms old.
-    CountsOldVote,
     /// A leader panics when one of its old requests is refused.
     PanicsAtLateRefusal,
+    /// The same, but only if the other server has restarted after its vote in term 2.
+    PanicsAtLaterRefusal,
+    /// This server panics at a heartbeat, at which the others do nothing.
+    PanicsAtHeartbeatOf(u64),
+    /// A candidate that is refused writes an entry of its own, and tells nobody.
+    DivergesQuietly,
     IgnoresRestarts,
     NamesServerZero,
     /// Requests are calls, and the server panics at an answer for which none waits. Nothing is wrong with that.
@@ -82,6 +86,7 @@ impl Server for Voter {
             }
             (Input::Fail { .. }, Flaw::PanicsAtFailedCall) => panic!("no answer"),
             (Input::Fail { to, .. }, _) => self.close_call(*to),
+            (Input::Heartbeat, Flaw::PanicsAtHeartbeatOf(id)) => assert_ne!(id, self.id),
             (Input::Heartbeat, Flaw::CountsHeartbeats) => self.counter += 1,
             (Input::Heartbeat, Flaw::CountsRounds) => self.counter += self.counter % 2,
             (Input::Heartbeat, Flaw::LogGrows) => {
@@ -90,6 +95,8 @@ impl Server for Voter {
             (Input::Restart { .. }, flaw) if flaw != Flaw::IgnoresRestarts => {
                 let (term, vote) = self.disks[0];
                 self.follow(term);
+                let has_voted = term == 2 && vote.is_some_and(|id| id != self.id);
+                self.counter |= u64::from(flaw == Flaw::PanicsAtLaterRefusal && has_voted);
                 self.view.voted_for = vote.filter(|id| (*id, flaw) != (2, Flaw::ForgetsVoteForTwo));
             }
             _ => {}
@@ -158,18 +165,24 @@ impl Voter {
         self.counter |= u64::from(self.flaw == Flaw::CountsRounds && leads);
         match kind {
             "vote?" => self.answer(from, term, is_new, out),
-            "stale" => assert!(!leads || self.flaw != Flaw::PanicsAtLateRefusal, "a late refusal"),
-            _ if term == self.view.term
-                || (self.flaw == Flaw::CountsOldVote && term + 2 == self.view.term) =>
-            {
-                self.count(from, kind == "yes")
+            "restarted" => assert!(!leads, "a later refusal"),
+            "no" if self.flaw == Flaw::DivergesQuietly => {
+                self.view.log = vec![raft_driver::Entry::command(term, self.id.to_string())]
             }
+            "stale" => assert!(!leads || self.flaw != Flaw::PanicsAtLateRefusal, "a late refusal"),
+            _ if term == self.view.term => self.count(from, kind == "yes"),
             _ => {}
         }
     }
 
     fn answer(&mut self, from: u64, term: u64, is_new: bool, out: &mut Output) {
         let answer = match self.view.voted_for {
+            _ if term < self.view.term
+                && self.flaw == Flaw::PanicsAtLaterRefusal
+                && self.counter == 1 =>
+            {
+                "restarted"
+            }
             _ if term < self.view.term => "stale",
             Some(other) if other != from => "no",
             _ => "yes",

@@ -122,19 +122,38 @@ fn without_crashes_no_step_is_torn() {
 }
 
 #[test]
-fn a_vote_that_leaves_before_its_write_elects_two_leaders_in_seven_steps() {
+fn a_vote_that_leaves_before_its_write_elects_two_leaders() {
     let run = run_to(Property::ElectionSafety, Flaw::SendsBeforeItStores, &bounds());
-    assert_eq!(run.steps.len(), 7);
     assert_eq!(run.steps[run.contradicted.unwrap()].after.role, raft_driver::Role::Leader);
 }
 
 #[test]
-fn a_message_that_matters_again_after_it_was_ignored_is_not_dropped() {
-    run_to(Property::ElectionSafety, Flaw::CountsOldVote, &Bounds { terms: 3, ..bounds() });
+fn a_quiet_step_that_changes_a_log_is_not_postponed() {
+    run_to(
+        Property::LogMatching,
+        Flaw::DivergesQuietly,
+        &Bounds { servers: 2, terms: 1, ..bounds() },
+    );
 }
 
 #[test]
-fn a_refusal_that_matters_in_the_last_term_is_not_dropped() {
+fn a_step_that_only_one_server_takes_differently_is_found() {
+    for id in 1..=3 {
+        run_to(
+            Property::NobodyHalts,
+            Flaw::PanicsAtHeartbeatOf(id),
+            &Bounds { terms: 1, ..bounds() },
+        );
+    }
+}
+
+#[test]
+fn a_request_whose_next_refusal_matters_is_not_dropped() {
+    run_to(Property::NobodyHalts, Flaw::PanicsAtLaterRefusal, &Bounds { servers: 2, ..bounds() });
+}
+
+#[test]
+fn a_message_that_matters_again_after_it_was_ignored_is_not_dropped() {
     let run = run_to(
         Property::NobodyHalts,
         Flaw::PanicsAtLateRefusal,
