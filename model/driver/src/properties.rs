@@ -91,10 +91,10 @@ pub(crate) fn check_step(
     step.vote = step.vote.filter(|(term, _)| after.restarted.term <= term.0);
     match event.cause {
         Cause::Local(Local::Read(number)) => {
-            step.note(PaperFact::ReadBegan(ReadId(u64::from(number) + 1)))
+            step.note(PaperFact::ReadBegan(ReadId(u64::from(number) + 1)));
         }
         Cause::Receive(message) => {
-            step.witness_arrival(&before.view, table.message(message), &after.view)
+            step.witness_arrival(&before.view, table.message(message), &after.view);
         }
         _ => {}
     }

@@ -90,7 +90,7 @@ impl Server for Voter {
             (Input::Heartbeat, Flaw::CountsHeartbeats) => self.counter += 1,
             (Input::Heartbeat, Flaw::CountsRounds) => self.counter += self.counter % 2,
             (Input::Heartbeat, Flaw::LogGrows) => {
-                self.view.log.push(raft_driver::Entry::blank(self.view.term))
+                self.view.log.push(raft_driver::Entry::blank(self.view.term));
             }
             (Input::Restart { .. }, flaw) if flaw != Flaw::IgnoresRestarts => {
                 let (term, vote) = self.disks[0];
@@ -112,7 +112,7 @@ impl Server for Voter {
             Flaw::ViewWithoutVotes => view.more.clear(),
             Flaw::DiskWithoutVote => view.disk = Some(String::new()),
             Flaw::ClockInView if view.role == Role::Leader => {
-                view.more("since", &CLOCK.fetch_add(1, Ordering::Relaxed))
+                view.more("since", &CLOCK.fetch_add(1, Ordering::Relaxed));
             }
             Flaw::NamesServerZero => view.leader = Some(0),
             _ => {}
@@ -167,7 +167,7 @@ impl Voter {
             "vote?" => self.answer(from, term, is_new, out),
             "restarted" => assert!(!leads, "a later refusal"),
             "no" if self.flaw == Flaw::DivergesQuietly => {
-                self.view.log = vec![raft_driver::Entry::command(term, self.id.to_string())]
+                self.view.log = vec![raft_driver::Entry::command(term, self.id.to_string())];
             }
             "stale" => assert!(!leads || self.flaw != Flaw::PanicsAtLateRefusal, "a late refusal"),
             _ if term == self.view.term => self.count(from, kind == "yes"),
