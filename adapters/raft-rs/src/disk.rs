@@ -41,10 +41,8 @@ impl Disk {
 
 impl Storage for Disk {
     fn initial_state(&self) -> Result<RaftState> {
-        Ok(RaftState::new(
-            self.state.clone(),
-            self.snapshot.get_metadata().get_conf_state().clone(),
-        ))
+        let members = self.snapshot.get_metadata().get_conf_state();
+        Ok(RaftState::new(self.state.clone(), members.clone()))
     }
 
     fn entries(&self, a: u64, z: u64, _: impl Into<Option<u64>>, _: Context) -> Result<Vec<Entry>> {

@@ -54,7 +54,7 @@ impl raft_driver::Raft for RaftRs {
 
     fn start(&self, id: u64, servers: &[u64]) -> Host {
         let mut config =
-            Config { heartbeat_tick: 1, max_size_per_msg: u64::MAX, ..Config::new(id) };
+            Config { max_size_per_msg: u64::MAX, heartbeat_tick: 1, ..Config::new(id) };
         (config.pre_vote, config.check_quorum) = (self.pre_vote, self.check_quorum);
         config.max_inflight_msgs = self.window.map_or(1, NonZeroU16::get).into();
         config.priority = (1..).zip(&self.priorities).find(|p| p.0 == id).map_or(0, |p| *p.1);
@@ -66,7 +66,8 @@ impl raft_driver::Raft for RaftRs {
 
     fn about(&self) -> About {
         let window = format!("a window of {}", self.window.map_or(1, NonZeroU16::get));
-        let limits = vec![window, "each Ready is one atomic write, and is applied at once".into()];
+        let mut limits = vec![window, "a Ready is one atomic write, and is applied at once".into()];
+        limits.extend((!self.snapshots).then(|| "no snapshots".into()));
         About { name: "raft-rs 0.7.0".into(), limits }
     }
 }
@@ -90,10 +91,8 @@ impl Server for Host {
             words::send(ready.take_persisted_messages(), out);
             self.apply(ready.committed_entries());
             for read in ready.take_read_states() {
-                out.answer_read(
-                    read.request_ctx.try_into().map_or(0, u64::from_be_bytes),
-                    read.index,
-                );
+                let id = read.request_ctx.try_into().map_or(0, u64::from_be_bytes);
+                out.answer_read(id, read.index);
             }
             let mut light = self.node.advance(ready);
             self.node.mut_store().state.commit = self.node.raft.raft_log.committed;
@@ -126,8 +125,8 @@ impl Server for Host {
         if view.role == Role::Leader {
             let mut windows = BTreeMap::new();
             for (&id, p) in raft.prs().iter().filter(|(id, _)| **id != raft.id) {
-                view.followers
-                    .insert(id, Follower { match_index: p.matched, next_index: p.next_idx });
+                let known = Follower { match_index: p.matched, next_index: p.next_idx };
+                view.followers.insert(id, known);
                 // A window does not show its indexes, only how many are left after each answer.
                 let mut open = p.ins.clone();
                 let open = (0..p.next_idx).map(|i| (open.free_to(i), open.count()).1).collect_vec();
@@ -148,13 +147,8 @@ impl Host {
     fn start(config: Config, snapshots: bool, disk: Disk) -> Host {
         let commands = disk.snapshot.data.to_vec();
         let node = RawNode::new(&config, disk, &slog::Logger::root(slog::Discard, slog::o!()));
-        Host {
-            node: node.expect("the server starts"),
-            commands,
-            config,
-            snapshots,
-            earlier: vec![],
-        }
+        let node = node.expect("the server starts");
+        Host { node, commands, config, snapshots, earlier: vec![] }
     }
 
     fn step(&mut self, input: &Input) -> Result<(), Box<dyn Error>> {
@@ -163,6 +157,7 @@ impl Host {
             Input::Receive { message, .. } => {
                 node.step(Message::parse_from_bytes(&hex::decode(message)?)?)?;
             }
+            // The crate has one timer for these three.
             Input::ElectionTimeout | Input::CheckQuorum | Input::EndTransfer => {
                 node.raft.election_elapsed = self.config.max_election_tick();
                 node.tick();

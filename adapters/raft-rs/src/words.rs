@@ -21,6 +21,7 @@ pub(crate) fn entry(entry: &Entry) -> raft_driver::Entry {
         shown.command = String::from_utf8_lossy(&entry.data).lines().next().map(Into::into);
     } else if let Ok(members) = ConfState::parse_from_bytes(&entry.context) {
         (shown.voters, shown.learners) = (Some(members.voters), members.learners);
+        shown.when_applied = true;
     }
     shown
 }
@@ -45,22 +46,17 @@ pub(crate) fn send(messages: Vec<Message>, out: &mut Output) {
             m.commit = 0; // A leader only notes it for its host.
         }
         let sent = out.send(m.to, hex::encode(m.write_to_bytes().expect("it fits into memory")));
-        let pre_vote =
-            matches!(m.msg_type, Type::MsgRequestPreVote | Type::MsgRequestPreVoteResponse);
-        sent.text(text(&m)).term = (!pre_vote).then_some(m.term);
+        // A pre-vote names a term that the sender is not in yet.
+        let early = matches!(m.msg_type, Type::MsgRequestPreVote | Type::MsgRequestPreVoteResponse);
+        sent.text(text(&m)).term = (!early).then_some(m.term);
     }
 }
 
 fn text(m: &Message) -> String {
     let Message { term, index, log_term, commit, .. } = *m;
-    let at = if index == 0 { "start".into() } else { format!("{index}@{log_term}") };
+    let at = raft_driver::Position { index, term: log_term };
     let (no, last) = (if m.reject { "no " } else { "" }, m.get_snapshot().get_metadata());
-    let entries = m
-        .entries
-        .iter()
-        .map(entry)
-        .map(|e| format!("{}{}", e.command.as_deref().unwrap_or("-"), e.term))
-        .join(" ");
+    let entries = m.entries.iter().map(entry).join(" ");
     match m.msg_type {
         Type::MsgRequestVote => format!("vote? t{term} log {at}"),
         Type::MsgRequestVoteResponse => format!("{no}vote t{term}"),
