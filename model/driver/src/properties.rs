@@ -101,6 +101,9 @@ pub(crate) fn check_step(
     if step.to != from {
         let servers = automaton.pool.bounds.servers;
         step.check_change(&as_server(before, servers), &as_server(after, servers), event);
+        if step.broken.contains(Property::Monotonic) {
+            step.detail = Some(what_goes_back(before, after));
+        }
         step.note_state_machine(before, after, event);
     }
     if let Some(output) = &transition.rest {
@@ -237,6 +240,32 @@ impl CheckedStep {
         if let Some(broken) = &output.broken {
             self.broken.insert(broken.property);
             self.detail = Some(broken.text.clone());
+        }
+    }
+}
+
+/// Says how a step breaks [`Property::Monotonic`]. Tables do not show all of these numbers.
+fn what_goes_back(before: &State, after: &State) -> String {
+    let (was, is) = (&before.view, &after.view);
+    let own = [
+        ("term on the disk", before.restarted.term, after.restarted.term),
+        ("term", was.term, is.term),
+        ("commit index", was.commit, is.commit),
+        ("applied index", was.applied, is.applied),
+    ];
+    let matches = was.followers.iter().filter_map(|(id, known)| {
+        Some((
+            format!("match index of n{id}"),
+            known.match_index,
+            is.followers.get(id)?.match_index,
+        ))
+    });
+    let mut numbers =
+        own.into_iter().map(|(name, was, is)| (name.to_owned(), was, is)).chain(matches);
+    match numbers.find(|(_, was, is)| is < was) {
+        Some((name, was, is)) => format!("The {name} falls from {was} to {is}."),
+        None => {
+            format!("The commit index is {}, and the log ends at {}.", is.commit, is.last_index())
         }
     }
 }

@@ -23,6 +23,9 @@ const PATIENCE: usize = 3;
 /// The most messages that arrive after one input. Some Rafts repeat a refused request at once, without end.
 const MOST_ARRIVALS: usize = 100;
 
+/// The most election timeouts of one server in a row.
+const MOST_TIMEOUTS: usize = 4;
+
 /// An attempt that fails.
 pub(crate) struct Failure {
     pub(crate) property: Property,
@@ -114,31 +117,32 @@ impl<'a> Schedule<'a, '_, '_> {
                     |view| view.role != Role::Leader && bounds.check_quorum,
                     Local::LeaderSilent,
                 )?;
-                self.campaign(turn)?;
-                turn = (turn + 1) % self.up.len();
+                let (cycle, place) = (turn / self.up.len(), turn % self.up.len());
+                self.campaign(place, 1 + cycle % MOST_TIMEOUTS)?;
+                turn += 1;
             }
         }
         Ok(Err(self.reason(accepted_in.is_some())))
     }
 
-    /// Lets a server campaign in a term that no other one has. Not every Raft learns that term from refusals.
-    fn campaign(&mut self, place: usize) -> Result<(), Problem> {
+    /// Lets a server campaign until it leads, or has had some timeouts in terms that no other one has. Not every Raft
+    /// learns the newest term from refusals, and some drop the request that shows them a new one.
+    fn campaign(&mut self, place: usize, mut timeouts: usize) -> Result<(), Problem> {
         let newest = self.views().iter().map(|view| view.term).max().unwrap_or(0);
-        while let View { term, role, .. } = *self.state(place).view
-            && term <= newest
-            && role != Role::Leader
-        {
+        while timeouts > 0 && self.state(place).view.role != Role::Leader {
+            let before = self.state(place).view.term;
             self.give(place, Cause::Local(Local::ElectionTimeout))?;
-            if self.state(place).view.term <= term {
-                break;
-            }
+            let catches_up = (before + 1..=newest).contains(&self.state(place).view.term);
+            timeouts -= usize::from(!catches_up);
         }
         Ok(())
     }
 
     fn reason(&self, accepted: bool) -> String {
         let Some(leader) = self.leader() else {
-            return "No leader is elected and stays, however often each server tries.".to_owned();
+            return format!(
+                "No leader is elected and stays, with up to {MOST_TIMEOUTS} timeouts of each server in a row."
+            );
         };
         let State { server, view, .. } = self.state(leader);
         let lacks =

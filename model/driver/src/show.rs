@@ -90,7 +90,10 @@ impl Report {
             list("Tested", &summary.properties_tested);
             let (shown, hidden): (Vec<_>, Vec<_>) =
                 summary.properties_not_tested.iter().partition(|it| CHECKED.contains(it));
-            list("Not tested here (left out, or their witness did not occur)", &shown);
+            list(
+                "Not tested here (left out, or the situation that tests them did not occur)",
+                &shown,
+            );
             list("Never tested through a driver", &hidden);
         }
         sentences.push(self.verdict());

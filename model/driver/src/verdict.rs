@@ -131,7 +131,7 @@ impl Evidence<'_, '_, '_> {
         let part =
             if tried < all { format!("{} of", count(tried as u64)) } else { "all".to_owned() };
         let mut notes = vec![format!(
-            "Equal views behaved the same in {part} {} pairs of a path to a view and an input after it.",
+            "The view was tested on {part} {} pairs of a path and a next input, without a difference.",
             count(all as u64)
         )];
         if self.automaton.pool.bounds.recovery == Recovery::Sample && self.recoveries > 0 {
@@ -155,6 +155,12 @@ impl Evidence<'_, '_, '_> {
 
     fn tested(&self) -> PropertySet {
         let is_tested = |property: &Property| match property {
+            // Two candidates of one term test it as well.
+            Property::ElectionSafety
+                if self.reached.witnessed.contains(Property::VoteOnce.witness()) =>
+            {
+                true
+            }
             Property::NobodyHalts => self.reached.kept.states > 0,
             Property::CanRecover | Property::TransferEnds => self.recoveries > 0,
             _ => self.reached.witnessed.contains(property.witness()),

@@ -87,6 +87,7 @@ impl Run {
             lines.extend(parts.map(|part| format!("    {part}")));
         }
         lines.extend((0..steps).filter_map(|place| self.lost_at(place)));
+        lines.extend((0..steps).filter_map(|place| self.repeated_at(place)));
         lines.extend(self.hidden(steps, broken));
         lines.extend(self.stuck.iter().map(|stuck| self.attempt(stuck, style)));
         lines.join("\n") + "\n"
@@ -102,14 +103,30 @@ impl Run {
         Some(format!("At step {}, n{id} restarts without {lost}.", place + 1))
     }
 
-    /// Describes the disks that lack something after some steps, and the state machines if they matter.
+    /// Says that the network repeats a message, if it arrives more often than it was sent.
+    fn repeated_at(&self, place: usize) -> Option<String> {
+        let (step, before) = (&self.steps[place], &self.steps[..place]);
+        let Input::Receive { from, .. } = step.action.input else { return None };
+        let sent = before.iter().filter(|it| it.action.server == from).flat_map(|it| &it.sent);
+        let copies = sent.filter(|sent| Some(*sent) == step.message.as_ref()).count();
+        let last =
+            before.iter().positions(|it| it.action == step.action).nth(copies.checked_sub(1)?)?;
+        Some(format!(
+            "At step {}, the network repeats the message of step {}.",
+            place + 1,
+            last + 1
+        ))
+    }
+
+    /// Describes the disks that lack something after some steps, and the state machines, where they matter.
     fn hidden(&self, steps: usize, broken: PropertySet) -> Vec<String> {
         let views = || self.views(&self.steps[..steps]);
         let disks = views().filter_map(|(id, now, restarted)| {
             let (lost, state) = (loss(now, restarted)?, describe(id, restarted));
-            Some(format!("    n{id} has not stored {lost}: it would restart as {state}"))
+            Some(format!("    n{id} would restart without {lost}, as {state}"))
         });
-        let mut lines: Vec<String> = disks.collect();
+        let mut lines: Vec<String> =
+            disks.filter(|_| broken.contains(Property::CommittedOnMajority)).collect();
         if broken.contains(Property::StateMachineSafety)
             || broken.contains(Property::SnapshotIsPrefix)
         {

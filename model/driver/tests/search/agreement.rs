@@ -169,6 +169,9 @@ fn mutants_break_the_properties_that_the_registry_names() {
             &Options { except, ..Options::default() },
         );
         assert_eq!(report.summary.property, Some(named), "{}: {report}", mutant.id);
+        if mutant.id == "RE-07" {
+            assert!(report.to_string().contains("The match index of n"), "{report}");
+        }
         killed += 1;
     }
     assert_eq!(killed, 48);

@@ -29,6 +29,9 @@ pub(crate) enum Flaw {
     PanicsAtHeartbeatOf(u64),
     /// A candidate that is refused writes an entry of its own, and tells nobody.
     DivergesQuietly,
+    /// A candidate does not answer the request that makes it a follower. That only costs time.
+    DropsRequestAsCandidate,
+    CountsVoteAgain,
     IgnoresRestarts,
     NamesServerZero,
     /// Requests are calls, and the server panics at an answer for which none waits. Nothing is wrong with that.
@@ -157,6 +160,9 @@ impl Voter {
         let (kind, term) = message.split_once(' ').unwrap();
         let term: u64 = term.parse().unwrap();
         let is_new = term > self.view.term;
+        let drops = is_new
+            && self.view.role == Role::Candidate
+            && self.flaw == Flaw::DropsRequestAsCandidate;
         if is_new {
             self.follow(term);
             self.store(None, out);
@@ -164,6 +170,10 @@ impl Voter {
         let leads = self.view.role == Role::Leader;
         self.counter |= u64::from(self.flaw == Flaw::CountsRounds && leads);
         match kind {
+            _ if drops => {}
+            "yes" if self.flaw == Flaw::CountsVoteAgain => {
+                self.count(10 + self.votes.len() as u64, true);
+            }
             "vote?" => self.answer(from, term, is_new, out),
             "restarted" => assert!(!leads, "a later refusal"),
             "no" if self.flaw == Flaw::DivergesQuietly => {

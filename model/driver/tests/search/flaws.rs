@@ -195,3 +195,19 @@ fn a_run_of_a_flawed_raft_is_not_possible_once_it_is_mended() {
     let mended = replay(&Flaw::None, &bounds(), PropertySet::default(), &actions(&run));
     assert!(matches!(mended, Err(ReplayError::NotPossible { .. })), "{mended:?}");
 }
+
+#[test]
+fn a_candidate_that_needs_two_timeouts_in_a_row_is_elected_in_a_recovery() {
+    let bounds = Bounds { servers: 2, recovery: Recovery::All, ..bounds() };
+    let candidates = [1, 2].map(|server| Action { server, input: Input::ElectionTimeout });
+    let run = replay(&Flaw::DropsRequestAsCandidate, &bounds, PropertySet::default(), &candidates)
+        .unwrap();
+    assert!(run.stuck.unwrap().reason.contains("leads term"));
+}
+
+#[test]
+fn a_message_that_the_network_repeats_is_pointed_out() {
+    let bounds = Bounds { servers: 4, terms: 1, crashes: 0, ..bounds() };
+    let run = run_to(Property::ElectionSafety, Flaw::CountsVoteAgain, &bounds);
+    assert!(run.to_string().contains("the network repeats the message of step"), "{run}");
+}
