@@ -131,6 +131,7 @@ fn kind(table: &Table, row: &Row) -> u64 {
         message,
         local,
         transition.to == *from,
+        transition.sent.len(),
     ))
 }
 

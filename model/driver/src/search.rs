@@ -1,6 +1,7 @@
 //! The searches on one table: small ones that find wrong guesses and short runs early, and then the whole one.
 
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use raft_checker::bounded_cluster::{broken_properties, reached_witnesses};
 use raft_checker::properties::{Property, PropertySet, WitnessSet};
@@ -28,7 +29,10 @@ const SMALL: [u64; 3] = [100, 1_000, 5_000];
 /// The number of states that are expanded to find a shorter run, or one with worse damage.
 const FURTHER: u64 = 20_000;
 
-/// The number of pairs that the audit after a small search tries, and the least after the whole one.
+/// The least time that the audit before a verdict has for further pairs.
+const AUDIT_TIME: Duration = Duration::from_secs(1);
+
+/// The least number of pairs that an audit may try before a verdict, or before a search goes on.
 pub(crate) const AUDITED: usize = 2_000;
 
 /// The options of a check.
@@ -110,6 +114,7 @@ pub(crate) struct Search<'s, 'p, 'd> {
 impl Search<'_, '_, '_> {
     /// Searches until a property is broken, the control stops it, or everything is explored with right guesses.
     pub(crate) fn run(&mut self, resumes: bool, reached: &mut Reached) -> Result<(), Failure> {
+        let started = Instant::now();
         let mut small = SMALL.into_iter().filter(|_| !resumes);
         let mut keeps_checkpoint = resumes;
         loop {
@@ -131,12 +136,11 @@ impl Search<'_, '_, '_> {
             let checked = self.guesses.checked(self.automaton, self.control)?;
             let is_complete = pass.is_complete && checked == self.guesses;
             self.guesses = checked;
-            let pairs = match (is_complete, self.options.compare_all) {
-                (true, true) => usize::MAX,
-                (true, false) => AUDITED.max(self.automaton.table.asked() / 2),
-                (false, _) => 0,
+            let audit = if is_complete {
+                self.last_audit(started.elapsed())?
+            } else {
+                audit(self.automaton, 0, self.control)?
             };
-            let audit = audit(self.automaton, pairs, self.control)?;
             let is_stopped = self.control.stopped().is_some();
             reached.complete = (is_complete && !is_stopped).then_some(audit);
             // Only the whole search writes a checkpoint.
@@ -146,6 +150,26 @@ impl Search<'_, '_, '_> {
                 return Ok(());
             }
         }
+    }
+
+    /// Tries a fixed share of the pairs, and then as many as fit into a quarter of the time that the search took.
+    fn last_audit(&self, searched: Duration) -> Result<Audit, Problem> {
+        let share = if self.options.compare_all {
+            usize::MAX
+        } else {
+            AUDITED.max(self.automaton.table.asked() / 2)
+        };
+        let started = Instant::now();
+        let first = audit(self.automaton, share, self.control)?;
+        let times = AUDIT_TIME.max(searched / 4).as_micros() / started.elapsed().as_micros().max(1);
+        if first.tried == first.all || times < 2 {
+            return Ok(first);
+        }
+        audit(
+            self.automaton,
+            share.saturating_mul(usize::try_from(times).unwrap_or(usize::MAX)),
+            self.control,
+        )
     }
 
     fn wanted(&self) -> PropertySet {
