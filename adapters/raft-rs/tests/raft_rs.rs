@@ -2,8 +2,8 @@
 
 use clap::Parser;
 use raft_driver::{
-    ANY, Bounds, Control, Driver, Input, Members, Obstacle, Options, Output, Pipe, Property, Raft,
-    Recovery, Server, View, check, check_with,
+    ANY, Bounds, Driver, Input, Members, Obstacle, Output, Pipe, Property, Raft, Recovery, Server,
+    View, check,
 };
 use raft_rs_driver::{Host, RaftRs};
 
@@ -166,11 +166,7 @@ fn a_host_that_applies_twice_is_found() {
 
 #[track_caller]
 fn is_refused_without(field: &'static str, word: &str) {
-    // Few steps show a window, so a sample of them can miss it.
-    let options = Options { compare_all: true, ..Options::default() };
-    let report =
-        check_with(&Mistake::Hides(field), &bounds(1, 1, 0), &options, &Control::default());
-    let report = report.unwrap();
+    let report = check(&Mistake::Hides(field), &bounds(1, 1, 0));
     let Some(Obstacle::Forgotten(forgotten)) = &report.obstacle else { panic!("{report}") };
     assert!(!report.holds() && forgotten.advice.contains(word), "{report}");
 }

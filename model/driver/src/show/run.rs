@@ -173,11 +173,14 @@ fn cluster(title: &str, servers: &[Server], style: Style) -> String {
     wrap_to(&format!("{title}: {}", servers.join(", ")), "", style.width)
 }
 
-/// Returns the sentence of a property. Where raft-core halts, other Rafts panic.
+/// Returns the sentence of a property, as it is checked with a driver.
 fn sentence(property: Property) -> &'static str {
     match property {
         Property::NobodyHalts => {
             "A server never panics, whatever the network, timers and crashes do."
+        }
+        Property::TransferEnds => {
+            "If no message is lost, a transfer of the leadership ends with the target leading (thesis, 3.10)."
         }
         _ => property.sentence(),
     }
