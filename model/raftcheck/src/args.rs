@@ -37,6 +37,10 @@ survives; 6 incomplete or interrupted; 70 internal error. Of several, the first 
 pub(crate) enum Command {
     /// Check configurations, or your own Raft with --driver
     Check(Box<CheckArgs>),
+    /// Check your solution of the Raft lab of MIT's 6.5840 (6.824), or a folder of solutions
+    Lab(LabArgs),
+    /// Show what a lab solution prints, with a column for each server
+    Columns(ColumnsArgs),
     /// Ask what can happen from given logs on
     Ask(AskArgs),
     /// Accept what is explored as the baseline
@@ -406,6 +410,73 @@ impl TableArgs {
     pub(crate) fn width(&self) -> usize {
         self.width.map_or_else(terminal_width, usize::from)
     }
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct LabArgs {
+    /// The course's folder, its src, the package, or a folder of such folders. Nothing is written
+    /// there. The code runs with your rights, as in `go test`; it needs Go 1.25
+    #[arg(value_name = "DIR")]
+    pub(crate) folder: PathBuf,
+
+    /// Check only these stages: 3A, 3B, 3C, 3D [default: all that are written]
+    #[arg(long, value_delimiter = ',')]
+    pub(crate) stage: Vec<raft_course::Stage>,
+
+    /// Look for data races as well, with Go's race detector
+    #[arg(long)]
+    pub(crate) race: bool,
+
+    /// Write the run that breaks the solution to a new file, as a Go test
+    #[arg(long, value_name = "FILE")]
+    pub(crate) write_test: Option<PathBuf>,
+
+    /// Write that run to a new file, as a log for `raftcheck columns`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) write_log: Option<PathBuf>,
+
+    /// Write the results to a new file, as a page
+    #[arg(long, value_name = "FILE")]
+    pub(crate) html: Option<PathBuf>,
+
+    /// How long each solution is explored, for example 20s or 10m
+    #[arg(long, value_name = "TIME", value_parser = positive_duration, default_value = "50s")]
+    pub(crate) time_limit: Duration,
+
+    /// The memory that each process of a solution may have
+    #[arg(long, value_name = "SIZE", default_value = "2GiB")]
+    pub(crate) memory_limit: ByteSize,
+
+    #[command(flatten)]
+    pub(crate) threads: ThreadsArgs,
+
+    #[command(flatten)]
+    pub(crate) table: TableArgs,
+
+    #[command(flatten)]
+    pub(crate) json: JsonArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ColumnsArgs {
+    /// Lines such as `001234 VOTE S1 asks for votes`; - is standard input
+    #[arg(value_name = "FILE")]
+    pub(crate) file: PathBuf,
+
+    /// Only these topics, as in vote,lead
+    #[arg(long, value_delimiter = ',', value_name = "TOPICS")]
+    pub(crate) topic: Vec<String>,
+
+    /// None of these topics
+    #[arg(long, value_delimiter = ',', value_name = "TOPICS")]
+    pub(crate) not_topic: Vec<String>,
+
+    /// Only these servers, as in 0,2
+    #[arg(long, value_delimiter = ',', value_name = "SERVERS")]
+    pub(crate) only: Vec<usize>,
+
+    #[command(flatten)]
+    pub(crate) table: TableArgs,
 }
 
 #[derive(Debug, clap::Args)]

@@ -70,6 +70,8 @@ pub(crate) enum Failure {
     Search(#[from] SearchError),
     #[error(transparent)]
     Baseline(#[from] BaselineError),
+    #[error(transparent)]
+    Lab(#[from] raft_course::Error),
 }
 
 impl Failure {
@@ -94,7 +96,8 @@ impl Failure {
         match self {
             Failure::Search(SearchError::Peer(
                 PeerError::Lost { .. } | PeerError::Stopped { .. },
-            )) => Exit::Incomplete,
+            ))
+            | Failure::Lab(raft_course::Error::Interrupted) => Exit::Incomplete,
             _ => Exit::Usage,
         }
     }
@@ -124,6 +127,7 @@ impl Failure {
             Failure::ConfigWithDriver { .. } => "put the whole command in quotes, and name a file of bounds with --bounds".to_owned(),
             Failure::NoDriver { .. } => "add --driver \"COMMAND\", as for the check that found it".to_owned(),
             Failure::OtherRun { .. } => "this Raft does not make the recorded run; if you have repaired it, check it again".to_owned(),
+            Failure::Lab(error) => error.help()?.to_owned(),
             Failure::File(error) => return error.help(),
             Failure::Search(error) => help_with_search(error).to_owned(),
             Failure::Baseline(BaselineError::Io { .. }) => {

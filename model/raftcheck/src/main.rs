@@ -10,6 +10,7 @@ mod bless;
 mod changes;
 mod check;
 mod check_driver;
+mod columns;
 mod comparison;
 mod counterexample;
 mod coverage;
@@ -17,6 +18,7 @@ mod drawing;
 mod driver_args;
 mod explore;
 mod failure;
+mod lab;
 mod list;
 mod measurement;
 mod memory;
@@ -59,6 +61,8 @@ fn run(args: Args) -> Result<Exit, Failure> {
             Some((command, pipe)) => check_driver::run(configs, &args, command, &pipe),
             None => check::run(configs, &args),
         },
+        Command::Lab(args) => lab::run(&args),
+        Command::Columns(args) => columns::run(&args),
         Command::Ask(args) => ask::run(configs, &args),
         Command::Bless(args) => bless::run(configs, &args),
         Command::List(args) => list::run(configs, &args),

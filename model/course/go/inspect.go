@@ -1,0 +1,137 @@
+package harness
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftdriver"
+)
+
+// What solutions call the things of Figure 2.
+var (
+	voteField      = named(`voted?_?(for|to)|vote`)
+	roleField      = named(`(cur|current|raft|server|node)?_?(state|role|status)|identity`)
+	matchField     = named(`match(ed)?_?(index|idx)(es)?`)
+	termField      = named(`(cur+|current|leader|candidate|follower|reply|response)?term`)
+	entryTermField = named(`\w*term\w*`)
+	indexField     = named(`\w*(last|prev?)_?(log|included?)?_?(index|idx)`)
+	logTermField   = named(`\w*(last|prev?)_?(log|included?)?_?term`)
+
+	leaderOnly = matcher(`(next|match(ed)?)_?(index|idx)(es)?$`)
+	isLogName  = matcher(`log|entr`)
+	// Timers are inputs, and need not be part of a state.
+	isIncidental = matcher(`time|elapsed|tick($|[^e]|er)|deadline|heart_?beat|expire|interval|logger|^dead$|^me$`)
+	isTag        = matcher(`^(rpc|trace|event|request|req|msg|debug)_?id$|time(stamp)?$|^createts$`)
+)
+
+func matcher(pattern string) func(string) bool {
+	return memoized(regexp.MustCompile("(?i)" + pattern).MatchString)
+}
+
+// isMachinery reports whether a type holds nothing of the protocol.
+var isMachinery = memoized(func(t reflect.Type) bool {
+	for slices.Contains([]reflect.Kind{reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map}, t.Kind()) && t.Name() == "" {
+		t = t.Elem()
+	}
+	isData := slices.Contains([]string{"", "course", "container"}, module(t)) || t.PkgPath() == "sync/atomic"
+	return !isData || t.Kind() == reflect.Chan || t.Kind() == reflect.Func ||
+		slices.Contains([]string{"ClientEnd", "Persister", "Raft"}, t.Name())
+})
+
+// leastTime is less than any time since 1970 in seconds, and more than any index or term.
+const leastTime = 1e8
+
+func isNoise(name string, v reflect.Value) bool {
+	return isIncidental(name) || isMachinery(v.Type()) || (v.CanInt() && v.Int() > leastTime)
+}
+
+var allFields = memoized(func(t reflect.Type) []field { return fieldsOf(t) })
+
+// state yields the fields of a server that belong to the protocol.
+func (s *server) state(yield func(string, reflect.Value) bool) {
+	raft := reflect.ValueOf(s.raft)
+	for _, f := range allFields(raft.Type()) {
+		if v := f.of(raft); v.IsValid() && !isNoise(f.name, v) && !yield(f.name, v) {
+			return
+		}
+	}
+}
+
+func firstField(is func(field) bool) meaning {
+	return memoized(func(t reflect.Type) (found field) {
+		if i := slices.IndexFunc(allFields(t), is); i >= 0 {
+			found = allFields(t)[i]
+		}
+		return found
+	})
+}
+
+var (
+	commandField = firstField(func(f field) bool { return f.typ.Kind() == reflect.Interface })
+	entriesField = firstField(func(f field) bool { return isLogName(f.name) && holdsEntries(f.typ) })
+)
+
+func holdsEntries(t reflect.Type) bool {
+	return t.Kind() == reflect.Slice && commandField(t.Elem()).index != nil && entryTermField(t.Elem()).index != nil
+}
+
+func entriesOf(slice reflect.Value) []raftdriver.Entry {
+	entries := make([]raftdriver.Entry, slice.Len())
+	for i := range entries {
+		term, _ := entryTermField.number(slice.Index(i))
+		entries[i] = raftdriver.Entry{Term: uint64(max(term, 0)), Command: raftdriver.Text(commandField.of(slice.Index(i)))}
+	}
+	return entries
+}
+
+// log returns the log from index 1 on; nil if it is not found. Solutions differ too much in how they count after a
+// snapshot, so it is nil then as well.
+func (s *server) log() []raftdriver.Entry {
+	slice := entriesField.of(reflect.ValueOf(s.raft))
+	if !slice.IsValid() || s.service.snapshot > 0 || len(s.disk.ReadSnapshot()) > 0 {
+		return nil
+	}
+	entries := entriesOf(slice)
+	switch {
+	case len(entries) > 0 && entries[0].Term == 0:
+		return entries[1:]
+	case len(entries) > 0 && entries[0].Command == "nil": // it stands for a snapshot
+		return nil
+	}
+	return entries
+}
+
+func (s *server) roleText() string {
+	return raftdriver.Text(roleField.of(reflect.ValueOf(s.raft)), isNoise)
+}
+
+// show writes a value for people. An entry is its command and its term: 101@2.
+func show(v reflect.Value) string {
+	switch {
+	case holdsEntries(v.Type()):
+		var texts []string
+		for _, entry := range entriesOf(v) {
+			texts = append(texts, fmt.Sprintf("%s@%d", entry.Command, entry.Term))
+		}
+		return fmt.Sprint(texts)
+	case v.Type() != reflect.TypeFor[[]byte]():
+		return raftdriver.Text(v, isNoise)
+	case v.Len() == 0 || decodeSnapshot(string(v.Bytes())) != nil:
+		return fmt.Sprint(decodeSnapshot(string(v.Bytes())))
+	}
+	return fmt.Sprintf("(%d bytes)", v.Len())
+}
+
+// showMessage writes arguments or a reply with the names of their fields.
+func showMessage(message reflect.Value) string {
+	var texts []string
+	for _, f := range allFields(message.Type()) {
+		if v := f.of(message); v.IsValid() && !isTag(f.name) {
+			texts = append(texts, f.name+":"+show(v))
+		}
+	}
+	return "{" + strings.Join(texts, " ") + "}"
+}

@@ -1,0 +1,144 @@
+// Package sync takes the place of the standard one in the copy of a solution.
+//
+// Virtual time stands still while a goroutine waits for a standard lock. These locks wait on conditions instead.
+// So a holder that only sleeps can be told from one that never lets go.
+package sync
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Everything but the locks is the standard library's.
+type (
+	Cond      = sync.Cond
+	Locker    = sync.Locker
+	Map       = sync.Map
+	Once      = sync.Once
+	Pool      = sync.Pool
+	WaitGroup = sync.WaitGroup
+)
+
+// NewCond is [sync.NewCond].
+func NewCond(l Locker) *Cond { return sync.NewCond(l) }
+
+// OnceFunc is [sync.OnceFunc].
+func OnceFunc(f func()) func() { return sync.OnceFunc(f) }
+
+// OnceValue is [sync.OnceValue].
+func OnceValue[T any](f func() T) func() T { return sync.OnceValue(f) }
+
+// Tracing makes locks remember where they were taken.
+var Tracing atomic.Bool
+
+// Contended is the place that has taken the last lock for which a goroutine had to wait. It needs [Tracing].
+var Contended atomic.Uintptr
+
+// Mutex is a lock.
+type Mutex struct{ lock }
+
+// RWMutex is a lock for one writer or many readers.
+type RWMutex struct{ lock }
+
+type lock struct {
+	guard    sync.Mutex
+	released *sync.Cond // nil if nobody waits, so that a free lock can be copied
+	held     bool
+	readers  int
+	waiting  int
+	writers  int       // among those that wait; they keep new readers out
+	since    time.Time // when the last one began to wait
+	takenAt  [1]uintptr
+}
+
+func (l *lock) Lock() {
+	l.guard.Lock()
+	defer l.guard.Unlock()
+	for l.writers++; l.held || l.readers > 0; {
+		l.wait()
+	}
+	l.writers--
+	l.held = true
+	l.trace()
+}
+
+func (l *lock) TryLock() bool {
+	l.guard.Lock()
+	defer l.guard.Unlock()
+	free := !l.held && l.readers == 0
+	l.held = l.held || free
+	return free
+}
+
+func (l *lock) Unlock() {
+	l.guard.Lock()
+	if !l.held {
+		panic("sync: unlock of unlocked mutex")
+	}
+	starves := l.waiting > 0 && time.Since(l.since) > 0
+	l.held = false
+	l.wake()
+	l.guard.Unlock()
+	if starves { // a standard lock is fair to those that have waited long
+		runtime.Gosched()
+	}
+}
+
+// RLock is [sync.RWMutex.RLock].
+func (l *RWMutex) RLock() {
+	l.guard.Lock()
+	defer l.guard.Unlock()
+	for l.held || l.writers > 0 {
+		l.wait()
+	}
+	l.readers++
+	l.trace()
+}
+
+// RUnlock is [sync.RWMutex.RUnlock].
+func (l *RWMutex) RUnlock() {
+	l.guard.Lock()
+	defer l.guard.Unlock()
+	if l.readers == 0 {
+		panic("sync: RUnlock of unlocked RWMutex")
+	}
+	l.readers--
+	l.wake()
+}
+
+// RLocker is [sync.RWMutex.RLocker].
+func (l *RWMutex) RLocker() Locker { return reader{l} }
+
+type reader struct{ of *RWMutex }
+
+func (r reader) Lock()   { r.of.RLock() }
+func (r reader) Unlock() { r.of.RUnlock() }
+
+func (l *lock) trace() {
+	if Tracing.Load() {
+		runtime.Callers(3, l.takenAt[:])
+	}
+}
+
+func (l *lock) wait() {
+	if l.since = time.Now(); l.released == nil {
+		l.released = sync.NewCond(&l.guard)
+	}
+	Contended.Store(l.takenAt[0])
+	l.waiting++
+	l.released.Wait()
+	if l.waiting--; l.waiting == 0 {
+		l.released = nil
+	}
+}
+
+// wake lets writers go on in the order in which they came, as a standard lock does.
+func (l *lock) wake() {
+	if l.waiting > l.writers {
+		l.released.Broadcast()
+	} else if l.waiting > 0 {
+		l.released.Signal()
+	}
+}

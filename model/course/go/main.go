@@ -1,0 +1,126 @@
+// Package harness runs a solution of the Raft lab of MIT's 6.5840 in virtual time, for "raftcheck lab".
+//
+// It knows the solution only by reflection, and so fits the interfaces of all years. A generated test contains
+// replay.go, cluster.go, heal.go, server.go, service.go, clock.go, labrpc.go and fields.go. These files need
+// nothing but each other and the standard library.
+package harness
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	locks "harness/locks"
+	"raftdriver"
+)
+
+// Crashed servers stay in memory, so the checker replaces a process after so many of them.
+const mostStarts = 1500
+
+// job is a line of the checker.
+type job struct {
+	Do         string    `json:"do"` // "probe", "play" or "race"
+	Profile    profile   `json:"profile"`
+	Servers    int       `json:"servers"`
+	Seed       int64     `json:"seed"`
+	Steps      []Step    `json:"steps"`
+	Walk       *features `json:"walk"` // random steps after the given ones
+	TellSteps  bool      `json:"tell_steps"`
+	TellScenes bool      `json:"tell_scenes"`
+}
+
+var (
+	// checker is a descriptor of its own, because solutions print to standard output, even before main.
+	checker    = os.NewFile(3, "checker")
+	stepsBegun atomic.Int64
+	working    atomic.Bool
+)
+
+func tell(kind string, value any) { must(json.NewEncoder(checker).Encode(map[string]any{kind: value})) }
+
+// Main is the driver of the search that RAFTCHECK_SEARCH describes. Without one, it does the jobs on standard input.
+func Main(makeRaft any) {
+	must(os.Setenv("GODEBUG", os.Getenv("GODEBUG")+goSettings))
+	if text := os.Getenv("RAFTCHECK_SEARCH"); text != "" {
+		var config search
+		must(json.Unmarshal([]byte(text), &config))
+		config.Profile.Make, os.Stdout = makeRaft, checker
+		raftdriver.ServeInBubble(raftdriver.Driver{Start: config.start, WholeSteps: true, MostStarts: mostStarts})
+	}
+	// Only a test gets virtual time.
+	test := testing.InternalTest{Name: "Lab", F: func(t *testing.T) { serve(t, makeRaft) }}
+	testing.Main(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{test}, nil, nil)
+}
+
+func serve(t *testing.T, makeRaft any) {
+	runtime.GOMAXPROCS(1)
+	debug.SetGCPercent(400)
+	go watch()
+	for jobs := json.NewDecoder(os.Stdin); jobs.More(); {
+		var j job
+		must(jobs.Decode(&j))
+		j.Profile.Make = makeRaft
+		working.Store(true)
+		result := j.run(t)
+		working.Store(false)
+		tell("end", result)
+	}
+	os.Exit(0)
+}
+
+func (j job) run(t *testing.T) *failure {
+	stepsBegun.Add(1)
+	locks.Tracing.Store(j.TellScenes)
+	locks.Contended.Store(0)
+	n := &narrator{job: j, places: map[*call]string{}}
+	fresh := func(solution Solution) *cluster { return newCluster(t, solution, j.Servers, j.Seed, n) }
+	switch j.Do {
+	case "probe":
+		probe(fresh, j.Profile, func(p profile) { tell("profile", p) })
+		return nil
+	case "race":
+		race(t, j.Profile)
+		return nil
+	}
+	c := fresh(j.Profile.Solution)
+	n.cluster = c
+	for _, s := range c.servers {
+		n.ends(Step{Server: s.me}, nil)
+	}
+	for _, step := range j.Steps {
+		c.take(step)
+	}
+	if j.Walk != nil {
+		walk(c, *j.Walk)
+	}
+	if j.TellScenes && c.failure != nil && c.failure.Property == "comes-to-rest" {
+		if place := placeOf(stack{locks.Contended.Load()}); place != "" {
+			c.failure.Text += "\nThe lock was taken in " + place + "."
+		}
+		for _, s := range c.servers {
+			if s.stuck {
+				c.clocks[s.me].run(func() { c.failure.Text += waitingGoroutines() })
+				break
+			}
+		}
+	}
+	return c.failure
+}
+
+// watch ends the process if a step does not end. It counts its own turns, so that a busy machine is no reason.
+func watch() {
+	const looks = 20
+	for last, same := int64(0), 0; same < looks; same++ {
+		time.Sleep(longestStep / looks)
+		if now := stepsBegun.Load(); now != last || !working.Load() {
+			last, same = now, 0
+		}
+	}
+	tell("end", failure{"no-busy-loop", fmt.Sprint("A goroutine runs without a pause, so no virtual time can pass.", runningGoroutines())})
+	os.Exit(0)
+}

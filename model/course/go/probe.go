@@ -1,0 +1,167 @@
+package harness
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"raftdriver"
+)
+
+// profile is what a run without faults shows of a solution.
+type profile struct {
+	Solution
+	features
+	Elections bool `json:"elections"`
+	// Whether the fields that were found by their names hold what the paper's would.
+	ShowsLog  bool `json:"shows_log"`
+	ShowsVote bool `json:"shows_vote"`
+	// Zeros has the value of each index while the log is empty. Some solutions count from -1, or send lengths.
+	Zeros map[string]int `json:"zeros,omitempty"`
+	// Roles has the role for each value of the field that holds it.
+	Roles map[string]raftdriver.Role `json:"roles,omitempty"`
+}
+
+// probe finds out which parts of the lab are written, and how the state can be read.
+// It reports each part as written before it tries it: a panic there is a mistake, which later runs will show.
+func probe(fresh func(Solution) *cluster, p profile, report func(profile)) {
+	defer func() { report(p) }()
+	p.Elections = true
+	report(p)
+	c := fresh(p.Solution)
+	if p.probeElection(c); !p.Elections {
+		return
+	}
+	c = fresh(p.Solution)
+	if c.take(Step{Do: "elect"}); c.failure != nil {
+		return
+	}
+	leader := leaderOf(c.servers)
+	p.noteZeros(fresh(p.Solution))
+	p.Commands = true
+	report(p)
+	c.take(Step{Server: leader.me, Do: "start"})
+	if p.Commands = c.failure != nil || len(c.promises) > 0; p.Commands {
+		c.take(Step{Do: "agree"})
+	}
+	p.Crashes = slices.ContainsFunc(c.servers, func(s *server) bool { return len(s.disk.ReadRaftState()) > 0 })
+	if !p.Commands || c.failure != nil {
+		p.ShowsLog = p.Commands && len(leader.log()) > 0
+		return
+	}
+	p.ShowsLog, p.Snapshots = p.showsLog(leader), true
+	report(p)
+	before := len(leader.log())
+	c.take(Step{Server: leader.me, Do: "snapshot"})
+	c.on(leader.me, func() { leader.passTime(longestPoll, func() bool { return false }) })
+	p.Snapshots = c.failure != nil || len(leader.disk.ReadSnapshot()) > 0 ||
+		(p.ShowsLog && entriesField.of(reflect.ValueOf(leader.raft)).Len() < before)
+	report(p)
+	p.Pauses = goesOnWithoutService(fresh(p.Solution))
+}
+
+func (p *profile) probeElection(c *cluster) {
+	candidate, voter := c.servers[1], c.servers[2]
+	c.take(Step{Server: candidate.me, Do: "timeout"})
+	if p.Elections = len(c.calls) > 0 || c.failure != nil; c.failure != nil {
+		return
+	}
+	roles := map[string]raftdriver.Role{candidate.roleText(): raftdriver.Candidate}
+	for range 2 { // pre-votes, and votes
+		for _, it := range slices.Clone(c.calls) {
+			if it.from == candidate.me && !candidate.leads {
+				c.advance(it, "request")
+			}
+		}
+		for _, it := range slices.Clone(c.calls) {
+			c.advance(it, "reply")
+		}
+	}
+	if p.PollsVotes = !candidate.leads; p.PollsVotes {
+		c.take(Step{Server: candidate.me, Do: "timeout"})
+	}
+	roles[voter.roleText()], roles[candidate.roleText()] = raftdriver.Follower, raftdriver.Leader
+	if len(roles) == 3 && candidate.leads {
+		p.Roles = roles
+	}
+	vote, _ := voteField.number(reflect.ValueOf(voter.raft))
+	p.ShowsVote = vote == candidate.me
+}
+
+// noteZeros looks at a server and at the requests of a first election.
+func (p *profile) noteZeros(c *cluster) {
+	zeros := zeroListener{listener: c.listener, values: map[string]int{}}
+	c.listener = zeros
+	zeros.note(commitField, reflect.ValueOf(c.servers[0].raft))
+	c.take(Step{Do: "elect"})
+	for _, s := range c.servers {
+		c.take(Step{Server: s.me, Do: "heartbeat"})
+	}
+	p.Zeros = zeros.values
+}
+
+type zeroListener struct {
+	listener
+	values map[string]int
+}
+
+func (z zeroListener) calls(it *call) {
+	z.note(indexField, it.args)
+	z.note(commitField, it.args)
+}
+
+func (z zeroListener) note(m meaning, of reflect.Value) {
+	if _, known := z.values[nameOf(m, of)]; !known {
+		z.values[nameOf(m, of)], _ = m.number(of)
+	}
+}
+
+func nameOf(m meaning, of reflect.Value) string { return of.Type().String() + "." + m(of.Type()).name }
+
+// number returns a field as the paper would count it; nil if there is none.
+func (p *profile) number(m meaning, of reflect.Value) *int {
+	n, ok := m.number(of)
+	if !ok {
+		return nil
+	}
+	n -= p.Zeros[nameOf(m, of)]
+	return &n
+}
+
+func (p *profile) commit(s *server) int {
+	return max(0, *cmp.Or(p.number(commitField, reflect.ValueOf(s.raft)), new(int)))
+}
+
+func (p *profile) showsLog(s *server) bool {
+	commit := p.commit(s)
+	same := func(entry raftdriver.Entry, command any) bool { return entry.Command == raftdriver.Text(command) }
+	log, commands := s.log(), s.service.commands
+	return commit == len(commands) && len(log) >= commit && slices.EqualFunc(log[:commit], commands, same)
+}
+
+// goesOnWithoutService reports whether servers still answer while nobody reads applyCh.
+func goesOnWithoutService(c *cluster) bool {
+	if c.take(Step{Do: "elect"}); c.failure != nil {
+		return false
+	}
+	c.take(Step{Server: leaderOf(c.servers).me, Do: "start"})
+	for _, s := range c.servers {
+		c.take(Step{Server: s.me, Do: "pause"})
+	}
+	for left := 2 * longestHeartbeat; left > 0 && c.failure == nil; left -= healingTick {
+		c.tick(c.servers, -1)
+	}
+	return c.failure == nil
+}
+
+// fields returns the names and values of a server's state for people.
+func (p *profile) fields(s *server) (all [][2]string) {
+	for name, value := range s.state {
+		text := show(value)
+		if role, ok := p.Roles[text]; ok && name == roleField(reflect.TypeOf(s.raft)).name {
+			text = string(role)
+		}
+		all = append(all, [2]string{name, text})
+	}
+	return all
+}

@@ -1,0 +1,201 @@
+package harness
+
+import (
+	"fmt"
+	"hash/crc32"
+	"math/rand"
+	"reflect"
+	"slices"
+	"strconv"
+	"sync"
+
+	"raftdriver"
+)
+
+// search says what an exhaustive search sees of a solution.
+type search struct {
+	Profile profile `json:"profile"`
+	// LateReplies keeps all calls open. Otherwise a reply arrives only for the newest call of its kind, and only
+	// as long as the caller has the same term and role.
+	LateReplies bool `json:"late_replies"`
+	// Ignored are fields that count without end.
+	Ignored []string `json:"ignored"`
+}
+
+// waiter is a goroutine in a call.
+type waiter struct {
+	raftdriver.Call
+	site      stack
+	term      int
+	forgotten bool   // its reply is delayed for ever
+	others    string // the replies of other voters, which solutions count in local variables
+}
+
+// driven is a server under the search.
+type driven struct {
+	*search
+	*server
+	host    *raftdriver.Host
+	mu      sync.Mutex
+	waiters []*waiter
+}
+
+var numbered sync.Once
+
+func (config *search) start(host *raftdriver.Host) raftdriver.Server {
+	rand.Seed(1) // deprecated, but the only way to repeat the solution's timeouts
+	d := &driven{search: config, host: host}
+	disk := raftdriver.Load[persister](host, "disk")
+	ready := make(chan struct{})
+	send := func(to int, method string, args reflect.Value) reflect.Value {
+		<-ready
+		return d.call(to, shortName(method), args)
+	}
+	d.server = newServer(config.Profile.Solution, int(host.ID)-1, len(host.Servers), disk, send, d)
+	numbered.Do(func() { numberTypes(reflect.TypeOf(d.raft)) })
+	close(ready)
+	if raftdriver.Rest(); disk == nil { // the search lets nobody send at a first start
+		d.forget(func(*waiter) bool { return true })
+	}
+	d.finishStep()
+	return d
+}
+
+func (d *driven) applied(int, int, any) {}
+
+func (d *driven) broken(property, text string) {
+	if property == "comes-to-rest" {
+		d.host.Broken("nobody-halts", text)
+	} else {
+		d.host.Broken("state-machine-safety", text)
+	}
+}
+
+func (d *driven) call(to int, method string, args reflect.Value) (reply reflect.Value) {
+	request := encode(method, args)
+	term, _ := termField.number(args)
+	request.To, request.Term = uint64(to+1), uint64(max(term, 0))
+	w := &waiter{Call: raftdriver.Call{To: request.To, Message: request.Message}, site: callers(), term: term}
+	d.forget(func(old *waiter) bool {
+		return old.To == w.To && old.site == w.site && (old.Message == w.Message || !d.LateReplies)
+	})
+	d.mu.Lock()
+	d.waiters = append(d.waiters, w)
+	d.mu.Unlock()
+	answer, ok := d.host.Call(method, request)
+	if w.forgotten {
+		select {}
+	}
+	d.forget(func(it *waiter) bool { return it == w })
+	if ok {
+		reply = decode(encoded{answer, d.handler(method).Type.In(2)})
+	}
+	return reply
+}
+
+func (d *driven) forget(choose func(*waiter) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.waiters = slices.DeleteFunc(d.waiters, func(w *waiter) bool {
+		w.forgotten = choose(w)
+		return w.forgotten
+	})
+}
+
+// Step implements [raftdriver.Server].
+func (d *driven) Step(in raftdriver.Input) {
+	if d.stuck {
+		return
+	}
+	switch method := methodOf(in.Message); in.Kind {
+	case raftdriver.ElectionTimeout:
+		d.electionTimeout()
+	case raftdriver.Heartbeat:
+		d.heartbeat()
+	case raftdriver.Propose:
+		d.await("Start", func() { d.raft.Start(firstCommand + int(in.Command[0]-'a')) })
+	case raftdriver.Snapshot:
+		d.await("Snapshot", func() { d.service.do(d.service.takeSnapshot) })
+	case raftdriver.Receive:
+		d.receive(method, decode(encoded{in.Message, d.handler(method).Type.In(1)}), func(reply reflect.Value) {
+			if !d.host.Replaying() {
+				sent := encode(method, reply)
+				sent.To, sent.Answers = in.From, in.Message
+				d.host.Send(sent)
+			}
+		})
+	case raftdriver.Answer:
+		reply := decode(encoded{in.Message, d.handler(method).Type.In(2)})
+		for _, w := range d.waiters {
+			if granted, _ := successField.number(reply); isVote(method) && w.Message == in.Answers {
+				w.others = strconv.Itoa(granted)
+			}
+		}
+		d.replied(method, reply)
+	}
+	d.finishStep()
+}
+
+// finishStep ends the calls whose replies the search leaves out, and keeps what the server has stored.
+func (d *driven) finishStep() {
+	d.look()
+	isOver := func(method string, call raftdriver.Call) bool {
+		i := slices.IndexFunc(d.waiters, func(w *waiter) bool { return w.Call == call })
+		if i < 0 || d.LateReplies {
+			return i < 0
+		}
+		term := d.waiters[i].term
+		return (0 < term && term < d.term) || (isVote(method) && d.leads)
+	}
+	if d.host.FailCalls(isOver) {
+		d.look()
+	}
+	d.host.Store("disk", copyOf(d.disk))
+}
+
+// View implements [raftdriver.Server].
+func (d *driven) View() raftdriver.View {
+	view := raftdriver.View{Term: uint64(max(d.term, 0)), Role: raftdriver.Follower, More: d.more()}
+	if d.leads {
+		view.Role = raftdriver.Leader
+	} else if d.Profile.Roles[d.roleText()] == raftdriver.Candidate {
+		view.Role = raftdriver.Candidate
+	}
+	for _, command := range d.service.commands {
+		view.Commands = append(view.Commands, letter(raftdriver.Text(command)))
+	}
+	view.Applied = uint64(len(view.Commands))
+	if d.Profile.ShowsLog {
+		view.Log = d.log()
+		view.Commit = uint64(min(d.Profile.commit(d.server), len(view.Log)))
+		for i := range view.Log {
+			view.Log[i].Command = letter(view.Log[i].Command)
+		}
+	}
+	view.Disk = fmt.Sprintf("%x %x", crc32.ChecksumIEEE(d.disk.ReadRaftState()), crc32.ChecksumIEEE(d.disk.ReadSnapshot()))
+	return view
+}
+
+func (d *driven) more() map[string]string {
+	more := map[string]string{"the service's snapshot": strconv.Itoa(d.service.snapshot)}
+	for name, value := range d.state {
+		if (d.leads || !leaderOnly(name)) && !slices.Contains(d.Ignored, name) {
+			more["rf."+name] = raftdriver.Text(value, isNoise)
+		}
+	}
+	var waiting []string
+	for _, w := range d.waiters {
+		waiting = append(waiting, fmt.Sprint(w.To, w.Message, crc32.ChecksumIEEE([]byte(placeOf(w.site))), " ", w.others))
+	}
+	slices.Sort(waiting)
+	more["goroutines in calls"] = fmt.Sprint(waiting)
+	return more
+}
+
+// letter returns the search's name for a command. Solutions get numbers, as from the course's tester.
+func letter(command string) string {
+	if n, err := strconv.Atoi(command); err == nil && n >= firstCommand && n <= firstCommand+'z'-'a' {
+		return string(rune('a' + n - firstCommand))
+	}
+	return command
+}

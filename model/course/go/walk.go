@@ -1,0 +1,223 @@
+package harness
+
+import (
+	"math/rand/v2"
+	"slices"
+)
+
+// features are the parts of the lab that a run uses, beside elections.
+type features struct {
+	Commands  bool `json:"commands"`
+	Crashes   bool `json:"crashes"`
+	Snapshots bool `json:"snapshots"`
+	Pauses    bool `json:"pauses"` // of the service
+}
+
+// A walk has at most so many moves, and ends early if it has too many steps.
+const (
+	mostMoves = 60
+	mostSteps = 400
+)
+
+// mostAtOnce limits the late messages of one move.
+const mostAtOnce = 6
+
+// walker takes random steps. Single steps would seldom get far, so most moves are whole exchanges.
+type walker struct {
+	*cluster
+	*rand.Rand
+	features
+	heldBack int // of eight replies
+}
+
+// walk takes random moves, and then heals the network. Each walk has its own mix of moves, and lacks some of them
+// (Groce and others, "Swarm Testing", 2012).
+func walk(c *cluster, with features) {
+	w := walker{c, rand.New(rand.NewPCG(uint64(c.seed), 0)), with, 0}
+	w.heldBack = []int{0, 1, 1, 4}[w.IntN(4)]
+	var moves []func()
+	add := func(wanted bool, least, most int, move func()) {
+		if weight := least + w.IntN(most-least+1); wanted && weight > 0 {
+			moves = append(moves, slices.Repeat([]func(){move}, weight)...)
+		}
+	}
+	add(true, 1, 6, func() { candidate := w.anybody(); w.campaign(candidate, w.others(candidate)) })
+	add(true, 2, 8, func() { w.replicate(w.leader(), w.anybody()) })
+	add(true, -3, 3, func() { w.do(w.anybody(), "timeout") })
+	add(true, -2, 2, func() { w.do(w.leader(), "heartbeat") })
+	add(true, -3, 8, func() { w.anyCall("request") })
+	add(true, -3, 8, func() { w.anyCall("reply") })
+	add(true, -2, 2, func() { w.anyCall("fail") })
+	add(true, -2, 2, func() { w.catchUp(w.anybody(), "request") })
+	add(true, -1, 3, func() { w.catchUp(w.leader(), "reply") })
+	add(with.Commands, -2, 3, w.comeback)
+	add(with.Commands, -2, 4, w.commit)
+	add(with.Commands, 1, 5, func() { w.do(w.leader(), "start") })
+	add(with.Commands, -8, 1, func() { w.do(w.anybody(), "start") })
+	add(with.Crashes, 0, 3, func() { w.do(w.anybody(), "crash") })
+	add(with.Snapshots, 1, 4, func() { w.do(w.anybody(), "snapshot") })
+	add(with.Snapshots, -2, 2, func() { w.do(w.anybody(), "snapshot-next") })
+	add(with.Pauses, -4, 3, w.toggleService)
+	add(with.Pauses, -3, 2, w.slowFollower)
+	for left := w.IntN(1+w.IntN(mostMoves)) + w.IntN(8); left > 0 && c.failure == nil && c.now < mostSteps; left-- {
+		moves[w.IntN(len(moves))]()
+	}
+	goal := "elect"
+	if with.Commands {
+		goal = "agree"
+	}
+	if w.IntN(3) == 0 {
+		goal += "-without"
+	}
+	w.do(w.anybody(), goal)
+}
+
+func (w walker) do(server int, input string) { w.take(Step{Server: server, Do: input}) }
+
+func (w walker) anybody() int { return w.IntN(len(w.servers)) }
+
+// leader returns a server that believes that it leads, mostly the newest one; any server if there is none.
+func (w walker) leader() int {
+	best, newest := w.servers[w.anybody()], w.IntN(4) > 0
+	for _, s := range w.servers {
+		if s.leads && (!best.leads || (newest && s.term > best.term)) {
+			best = s
+		}
+	}
+	return best.me
+}
+
+func (w walker) toggleService() {
+	if s := w.servers[w.anybody()]; s.service.paused.Load() {
+		w.resume(s.me)
+	} else {
+		w.do(s.me, "pause")
+	}
+}
+
+// slowFollower lets a leader get ahead of a follower's service.
+func (w walker) slowFollower() {
+	follower := w.anybody()
+	w.do(follower, "pause")
+	for range 2 {
+		w.commit()
+		w.replicate(w.leader(), follower)
+	}
+	w.resume(follower)
+}
+
+func (w walker) resume(server int) {
+	if w.Snapshots && w.IntN(2) == 0 {
+		w.do(server, "snapshot")
+	}
+	w.do(server, "resume")
+}
+
+// anyCall takes a step with a call, more often with a new one.
+func (w walker) anyCall(do string) {
+	calls := slices.DeleteFunc(slices.Clone(w.calls), func(it *call) bool {
+		_, possible := it.step(do)
+		return !possible
+	})
+	if len(calls) > 0 {
+		w.advance(calls[len(calls)-1-w.IntN(1+w.IntN(len(calls)))], do)
+	}
+}
+
+// exchange delivers the newest request between two servers, and mostly its reply.
+// It reports whether there is a request that was sent after the given step.
+func (w walker) exchange(from, to, after int) bool {
+	for _, it := range slices.Backward(w.calls) {
+		if it.from == from && it.to == to && it.sentAt > after && !it.delivered {
+			if w.advance(it, "request"); w.IntN(8) >= w.heldBack {
+				w.advance(it, "reply")
+			}
+			return true
+		}
+	}
+	return false
+}
+
+// comeback lets a leader lose its office while only a minority has its last entries, and win it again.
+// That is the shape of the paper's Figure 8.
+func (w walker) comeback() {
+	leader, half := w.leader(), len(w.servers)/2
+	others, forgetful := w.others(leader), w
+	forgetful.heldBack = 6
+	for range 1 + w.IntN(2) {
+		w.do(leader, "start")
+	}
+	forgetful.replicate(leader, others[0])
+	rival := others[len(others)-1]
+	if w.campaign(rival, others[half-1:]); w.IntN(2) == 0 {
+		w.do(rival, "start")
+		w.replicate(rival, leader)
+	}
+	w.campaign(leader, w.others(leader))
+	w.catchUp(leader, "reply")
+}
+
+// others returns the other servers in a random order.
+func (w walker) others(than int) []int {
+	return slices.DeleteFunc(w.Perm(len(w.servers)), func(server int) bool { return server == than })
+}
+
+// campaign lets a server ask the first of some voters, as many as a majority needs.
+func (w walker) campaign(candidate int, voters []int) {
+	voters = voters[:len(w.servers)/2]
+	w.replicate(candidate, voters[0]) // a leader of the past learns of the present
+	for tries := 1 + w.IntN(3); tries > 0 && !w.servers[candidate].leads; tries-- {
+		before := w.now
+		w.do(candidate, "timeout")
+		for _, voter := range voters {
+			w.exchange(candidate, voter, before)
+		}
+	}
+	for w.Commands && w.servers[candidate].leads && w.IntN(2) == 0 {
+		w.do(candidate, "start")
+	}
+	if w.IntN(3) == 0 {
+		w.replicate(candidate, w.anybody())
+	}
+}
+
+// commit lets a leader try to commit a new command on a bare majority.
+func (w walker) commit() {
+	leader := w.leader()
+	w.do(leader, "start")
+	for _, follower := range w.others(leader)[:len(w.servers)/2] {
+		w.replicate(leader, follower)
+	}
+	if w.Snapshots && w.IntN(2) == 0 {
+		w.do(leader, "snapshot")
+	}
+}
+
+// catchUp gives a server some of the requests or replies that are still on their way to it.
+func (w walker) catchUp(server int, do string) {
+	calls, last := slices.Clone(w.calls), w.now+mostAtOnce
+	for _, i := range w.Perm(len(calls)) {
+		if step, possible := calls[i].step(do); possible && step.Server == server && w.now < last {
+			w.take(step)
+		}
+	}
+}
+
+// replicate lets a leader talk to a follower for some rounds.
+func (w walker) replicate(leader, follower int) {
+	before := w.now
+	for rounds := 1 + w.IntN(3); rounds > 0 && w.servers[leader].leads && leader != follower; rounds-- {
+		if w.exchange(leader, follower, before) {
+			continue
+		}
+		if w.do(leader, "heartbeat"); w.exchange(leader, follower, before) {
+			continue
+		}
+		// This leader sends nothing until its last call has ended.
+		for _, it := range slices.Clone(w.calls) {
+			if it.from == leader && it.to == follower {
+				w.advance(it, "request", "reply")
+			}
+		}
+	}
+}

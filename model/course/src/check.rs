@@ -1,0 +1,274 @@
+//! The check of one solution, from its folder to the report.
+
+use std::time::{Duration, Instant};
+
+use raft_cli::interrupt::Interrupt;
+use raft_driver::{Obstacle, Property, Run};
+
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::finding::Finding;
+use crate::folder::Solution;
+use crate::go::Go;
+use crate::harness::Harness;
+use crate::lead;
+use crate::report::{Races, Report, Searched};
+use crate::scene::Damage;
+use crate::script::Script;
+use crate::search::{LeftOut, Plan, explore};
+use crate::shorten::shorten;
+use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
+use crate::walks::walk;
+use crate::workshop::Workshop;
+
+const TIME_TO_PROBE: Duration = Duration::from_secs(20);
+const TIME_TO_FOLLOW_A_LEAD: Duration = Duration::from_secs(2);
+const TIME_TO_SHORTEN: Duration = Duration::from_secs(6);
+const TIME_FOR_RACES: Duration = Duration::from_secs(3);
+
+/// The time in which further runs with the same damage are looked for. The shortest one is shown.
+const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
+
+/// The options of a check.
+pub struct Options<'o> {
+    /// The stages to check.
+    pub stages: &'o [Stage],
+    /// The time for searches and random runs. Building, and explaining a violation, come on top.
+    pub time_limit: Duration,
+    /// The memory that each process of the solution may have, in bytes.
+    pub memory_limit: u64,
+    /// The number of processes that explore side by side.
+    pub threads: usize,
+    /// Whether Go's race detector runs as well.
+    pub race: bool,
+    /// It ends the check early.
+    pub interrupt: &'o Interrupt,
+    /// It is told what begins.
+    pub progress: &'o (dyn Fn(&str) + Sync),
+}
+
+#[derive(Clone, Copy)]
+enum Task {
+    /// Random runs with so many servers.
+    Walk(Stage, usize),
+    Search(Plan),
+}
+
+/// What a check does, each with the most that it takes of the time limit, in percent. What is quick comes first, so
+/// that most mistakes are found within seconds.
+const TASKS: [(Task, u32); 23] = [
+    (Task::Walk(Elections, 3), 1),
+    (Task::Walk(Replication, 3), 3),
+    (Task::Walk(Crashes, 3), 3),
+    (Task::Walk(Elections, 5), 1),
+    (Task::Search(Plan::of(Elections, 2, 0).late()), 20),
+    (Task::Search(Plan::of(Crashes, 2, 0)), 15),
+    (Task::Walk(Snapshots, 3), 6),
+    (Task::Walk(Replication, 5), 2),
+    (Task::Search(Plan::of(Replication, 1, 1)), 15),
+    (Task::Search(Plan::of(Snapshots, 1, 1)), 20),
+    (Task::Walk(Replication, 3), 6),
+    (Task::Walk(Crashes, 3), 6),
+    (Task::Walk(Snapshots, 3), 6),
+    (Task::Walk(Replication, 5), 3),
+    (Task::Walk(Crashes, 5), 2),
+    (Task::Search(Plan::of(Replication, 2, 1)), 30),
+    (Task::Search(Plan::of(Crashes, 2, 1)), 30),
+    (
+        Task::Search(Plan {
+            servers: 2,
+            failing_calls: true,
+            ..Plan::of(Replication, 1, 2).late()
+        }),
+        8,
+    ),
+    (Task::Search(Plan::of(Snapshots, 1, 2)), 12),
+    (Task::Search(Plan::of(Replication, 1, 2)), 10),
+    (Task::Search(Plan::of(Elections, 3, 0)), 10),
+    (Task::Search(Plan::of(Replication, 2, 2)), 100),
+    (Task::Search(Plan::of(Crashes, 2, 2)), 100),
+];
+
+/// Checks a solution until the first violation. Nothing is written into its folder.
+///
+/// # Errors
+///
+/// If the solution cannot be built or started.
+pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Report, Error> {
+    let (began, deadline) = (Instant::now(), Deadline::new(options.time_limit, options.interrupt));
+    (options.progress)("building");
+    let workshop = Workshop::new(go, solution, options.memory_limit)?;
+    let harness = Harness::probe(&workshop.explorer(deadline)?, deadline.renewed(TIME_TO_PROBE))?;
+    let mut report = Report::new(&solution.package, &harness.profile, options.stages);
+    if options.race {
+        (options.progress)("data races");
+        let detector = Harness::new(&workshop.race_detector(deadline)?, &harness.profile);
+        report.races = Some(races(detector, deadline.renewed(TIME_FOR_RACES))?);
+    }
+    let deadline = deadline.renewed(options.time_limit);
+    let mut check =
+        Check { options, harness, deadline, report, left_out: LeftOut::default(), seed: 1 };
+    if let Some((script, damage)) = check.find()? {
+        (options.progress)("shortening a run");
+        let script = check.shortest(&script, damage)?;
+        (options.progress)("testing the run");
+        check.report.finding =
+            Finding::of(&workshop, &mut check.harness, &script, damage, deadline)?;
+        if check.report.finding.is_none() {
+            check
+                .report
+                .doubt(script.stage(), "A run broke a property, but not when it was taken again.");
+        }
+    }
+    Ok(check.report.conclude(began.elapsed(), deadline.is_interrupted()))
+}
+
+fn races(mut detector: Harness, deadline: Deadline<'_>) -> Result<Races, Error> {
+    let mut runs = 0;
+    while let Some(played) = detector.race(deadline)? {
+        match played.failure {
+            Some(it) if it.text.contains("DATA RACE") => {
+                return Ok(Races { runs, found: Some(it.text) });
+            }
+            Some(_) => {} // the stages explain other failures
+            None => runs += 1,
+        }
+    }
+    Ok(Races { runs, found: None })
+}
+
+type Found = Option<(Script, Damage)>;
+
+struct Check<'c> {
+    options: &'c Options<'c>,
+    harness: Harness,
+    deadline: Deadline<'c>,
+    report: Report,
+    left_out: LeftOut,
+    /// The first seed that no random run has had.
+    seed: u64,
+}
+
+impl Check<'_> {
+    fn find(&mut self) -> Result<Found, Error> {
+        for (task, percent) in TASKS {
+            let stage = match task {
+                Task::Walk(stage, _) => stage,
+                Task::Search(plan) => plan.stage(),
+            };
+            let time = (self.options.time_limit / 100 * percent).min(self.deadline.left());
+            let found = match task {
+                _ if !self.report.is_checked(stage) || self.deadline.is_over() => None,
+                Task::Walk(_, servers) => {
+                    (self.options.progress)(&format!("{stage}: random runs"));
+                    self.walk(stage, &Script::empty(servers, 0), time)?
+                }
+                Task::Search(plan) if plan.fits(&self.harness.profile) => {
+                    (self.options.progress)(&format!("{stage}: {plan}"));
+                    self.search(plan, time)?
+                }
+                Task::Search(_) => None,
+            };
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        // Where no search can end, random runs get the rest of the time.
+        match Stage::ALL.into_iter().rfind(|stage| self.report.is_open(*stage)) {
+            Some(stage) => self.walk(stage, &Script::empty(3, 0), self.deadline.left()),
+            None => Ok(None),
+        }
+    }
+
+    fn walk(&mut self, stage: Stage, beginning: &Script, time: Duration) -> Result<Found, Error> {
+        let (first, features) = (self.seed, self.harness.profile.up_to(stage));
+        let script = |number| Script { seed: first + number, ..beginning.clone() };
+        let walked = walk(
+            &self.harness,
+            script,
+            features,
+            self.options.threads,
+            self.deadline.renewed(time),
+        )?;
+        self.seed += walked.runs;
+        self.report.stage(stage).random_runs += walked.runs;
+        if let Some(text) = walked.elusive {
+            self.report.doubt(
+                stage,
+                &format!(
+                    "This happened in a random run, but not each time that it was taken: {text}"
+                ),
+            );
+        }
+        Ok(walked.found)
+    }
+
+    /// Explores, and begins again whenever there is something to leave out.
+    fn search(&mut self, plan: Plan, time: Duration) -> Result<Found, Error> {
+        let deadline = self.deadline.renewed(time);
+        loop {
+            let report =
+                explore(&self.harness, plan, &self.left_out, self.options.threads, deadline);
+            let mut again = false;
+            if let Some(run) = &report.run {
+                if let Some(found) =
+                    self.walk(plan.stage(), &lead::script(run), TIME_TO_FOLLOW_A_LEAD)?
+                {
+                    return Ok(Some(found));
+                }
+                again = self.dismiss(plan.stage(), run);
+            } else if let Some(Obstacle::Grows(growth)) = &report.obstacle
+                && let Some(field) = growth.field.strip_prefix("rf.")
+            {
+                self.report.notes.push(format!(
+                    "The field {field} gets new values without end. The searches ignore it."
+                ));
+                self.left_out.fields.push(field.to_owned());
+                again = true;
+            }
+            if !again || deadline.is_over() {
+                self.report.stage(plan.stage()).searches.push(Searched::of(plan, &report));
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Notes a run of a search that has led to no damage. Returns whether a search can go on without its property.
+    fn dismiss(&mut self, stage: Stage, run: &Run) -> bool {
+        let Some(property) = run.broken().next() else { return false };
+        let text = format!(
+            "A run of a search breaks {}, over a network that can also repeat messages. Under labrpc's rules, no run \
+             that begins like it did damage.",
+            property.name()
+        );
+        match property {
+            // The search knows no time. The same recoveries have just succeeded with the solution's timers.
+            Property::CanRecover => {}
+            Property::OwnTermCommit | Property::CommittedOnMajority => self.report.notes.push(text),
+            _ => {
+                self.report.doubt(stage, &text);
+                return false;
+            }
+        }
+        self.left_out.properties.insert(property);
+        true
+    }
+
+    /// Shortens a run, and some others with the same damage. Returns the shortest.
+    fn shortest(&mut self, script: &Script, damage: Damage) -> Result<Script, Error> {
+        let rivalry = self.deadline.renewed(TIME_FOR_RIVALS);
+        let mut best =
+            shorten(&mut self.harness, script, damage, self.deadline.renewed(TIME_TO_SHORTEN))?;
+        while let Some((rival, other)) =
+            self.walk(best.stage(), &Script::empty(3, 0), rivalry.left())?
+        {
+            if other == damage {
+                let rival = shorten(&mut self.harness, &rival, damage, rivalry)?;
+                best = std::cmp::min_by_key(best, rival, |it| {
+                    (it.late_request().is_some(), it.steps.len())
+                });
+            }
+        }
+        Ok(best)
+    }
+}

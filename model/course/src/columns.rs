@@ -1,0 +1,197 @@
+//! The column log of the course's lecture on debugging, for the output of `DPrintf`.
+
+mod line;
+
+use std::collections::BTreeSet;
+
+use anstyle::{AnsiColor, Style};
+use itertools::Itertools as _;
+use raft_checker::text_width::wrapped;
+use textwrap::core::display_width;
+
+use line::Line;
+
+const COLOURS: [AnsiColor; 6] = [
+    AnsiColor::Yellow,
+    AnsiColor::Green,
+    AnsiColor::Cyan,
+    AnsiColor::Magenta,
+    AnsiColor::Blue,
+    AnsiColor::Red,
+];
+
+const BAR: &str = " | ";
+
+/// The least width of a server's column, and the most of time and topic together.
+const NARROWEST: usize = 8;
+const WIDEST_MARGIN: usize = 32;
+
+/// The most topics that are remembered.
+const MOST_TOPICS: usize = 50;
+
+/// The lines of servers that are shown. An empty list chooses all. Other lines are always shown.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Filter<'f> {
+    /// The topics that are shown, in any case.
+    pub topics: &'f [String],
+    /// The topics that are hidden.
+    pub not_topics: &'f [String],
+    /// The servers that are shown.
+    pub servers: &'f [usize],
+}
+
+impl Filter<'_> {
+    fn passes(&self, line: &Line<'_>) -> bool {
+        let is_among =
+            |topics: &[String]| topics.iter().any(|it| it.eq_ignore_ascii_case(line.topic));
+        (self.topics.is_empty() || is_among(self.topics))
+            && !is_among(self.not_topics)
+            && (self.servers.is_empty() || self.servers.contains(&line.server))
+    }
+}
+
+/// Shows lines one by one, so that it can follow a test that runs.
+pub struct Columns<'f> {
+    filter: Filter<'f>,
+    width: usize,
+    coloured: bool,
+    servers: BTreeSet<usize>,
+    /// The width of time and topic.
+    margin: usize,
+    /// In the order in which they came, which decides their colours.
+    topics: Vec<String>,
+    shown: u64,
+    hidden: u64,
+}
+
+impl<'f> Columns<'f> {
+    /// Begins with three servers. Others get their columns when they appear.
+    pub fn new(filter: Filter<'f>, width: usize, coloured: bool) -> Columns<'f> {
+        let servers = if filter.servers.is_empty() { &[0, 1, 2] } else { filter.servers };
+        let servers = servers.iter().copied().collect();
+        Columns {
+            filter,
+            width,
+            coloured,
+            servers,
+            margin: 0,
+            topics: Vec::new(),
+            shown: 0,
+            hidden: 0,
+        }
+    }
+
+    /// Returns the text for a line. A heading comes before it if the columns have changed.
+    pub fn show(&mut self, line: &str) -> String {
+        let plain = without_escapes(line);
+        let Some(line) = Line::parse(&plain) else { return format!("{}\n", plain.trim_end()) };
+        let style = self.style(line.topic);
+        if !self.filter.passes(&line) {
+            self.hidden += 1;
+            return String::new();
+        }
+        let mut label: String =
+            format!("{} {}", line.time, line.topic).trim().chars().take(WIDEST_MARGIN).collect();
+        let mut out = String::new();
+        if self.servers.insert(line.server) || label.len() > self.margin || self.shown == 0 {
+            self.margin = self.margin.max(label.len());
+            out = self.row("", Style::new(), |server| format!("S{server}"));
+        }
+        self.shown += 1;
+        for part in wrapped(line.text, self.column()) {
+            let cell = |server| if server == line.server { part.clone() } else { String::new() };
+            out += &self.row(&std::mem::take(&mut label), style, cell);
+        }
+        out
+    }
+
+    /// Returns what a reader has to know after the last line.
+    pub fn summary(&self) -> String {
+        match (self.shown, self.hidden) {
+            (0, 0) => {
+                "\nNo line names a server. Print lines such as: 001234 VOTE S1 asks for votes\n"
+                    .to_owned()
+            }
+            (_, 0) => String::new(),
+            (_, hidden) => format!(
+                "\nLines that the filters hide: {hidden}. Topics: {}\n",
+                self.topics.join(" ")
+            ),
+        }
+    }
+
+    fn style(&mut self, topic: &str) -> Style {
+        if !topic.is_empty()
+            && self.topics.len() < MOST_TOPICS
+            && !self.topics.iter().any(|it| it == topic)
+        {
+            self.topics.push(topic.to_owned());
+        }
+        let place = self.topics.iter().position(|it| it == topic).filter(|_| self.coloured);
+        place.map_or(Style::new(), |place| COLOURS[place % COLOURS.len()].on_default())
+    }
+
+    fn column(&self) -> usize {
+        (self.width.saturating_sub(self.margin) / self.servers.len())
+            .saturating_sub(BAR.len())
+            .max(NARROWEST)
+    }
+
+    fn row(&self, label: &str, style: Style, cell: impl Fn(usize) -> String) -> String {
+        let padded = |text: &str, width: usize| {
+            format!("{style}{text}{style:#}{:1$}", "", width.saturating_sub(display_width(text)))
+        };
+        let cells = self.servers.iter().map(|server| padded(&cell(*server), self.column()));
+        format!(
+            "{}\n",
+            std::iter::once(padded(label, self.margin)).chain(cells).join(BAR).trim_end()
+        )
+    }
+}
+
+/// Returns a line without its own colours, and without anything else that moves the cursor.
+fn without_escapes(line: &str) -> String {
+    let mut parts = line.split('\u{1b}');
+    let first = parts.next().into_iter();
+    let rest =
+        parts.filter_map(|part| Some(part.split_once(|it: char| it.is_ascii_alphabetic())?.1));
+    first.chain(rest).collect::<String>().replace(char::is_control, " ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Columns, Filter};
+
+    fn shown(filter: Filter<'_>, text: &str) -> String {
+        let mut columns = Columns::new(filter, 47, false);
+        text.lines().map(|line| columns.show(line)).collect::<String>() + &columns.summary()
+    }
+
+    #[test]
+    fn each_server_has_its_column_and_the_tester_has_the_whole_line() {
+        let text = shown(
+            Filter::default(),
+            "000001 VOTE S2 asks for votes\n\u{1b}[31m000002 TERM S0 is 1\nPASS",
+        );
+        let expected = [
+            "            | S0        | S1        | S2",
+            "000001 VOTE |           |           | asks for",
+            "            |           |           |   votes",
+            "000002 TERM | is 1      |           |",
+            "PASS\n",
+        ];
+        assert_eq!(text, expected.join("\n"));
+    }
+
+    #[test]
+    fn a_filter_says_what_it_hides() {
+        let text = shown(
+            Filter { topics: &["vote".to_owned()], ..Filter::default() },
+            "001 VOTE S2 yes\n002 TERM S0 no",
+        );
+        assert!(
+            text.ends_with("yes\n\nLines that the filters hide: 1. Topics: VOTE TERM\n"),
+            "{text}"
+        );
+    }
+}

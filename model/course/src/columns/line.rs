@@ -1,0 +1,146 @@
+//! Finds time, topic and server in a line of `DPrintf`.
+
+/// What people write before the number of a server.
+const SERVER_WORDS: [&str; 14] = [
+    "s",
+    "r",
+    "n",
+    "p",
+    "server",
+    "node",
+    "peer",
+    "raft",
+    "rf",
+    "me",
+    "id",
+    "leader",
+    "candidate",
+    "follower",
+];
+
+/// A number after one of these is no server.
+const OTHER_WORDS: [&str; 3] = ["t", "term", "index"];
+
+/// The course's tests have at most seven servers, so a server is one digit.
+fn digit(word: &str) -> Option<usize> {
+    word.parse().ok().filter(|_| word.len() == 1)
+}
+
+/// A line of a server. A part that it lacks is empty.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Line<'l> {
+    pub(super) time: &'l str,
+    pub(super) topic: &'l str,
+    pub(super) server: usize,
+    pub(super) text: &'l str,
+}
+
+impl<'l> Line<'l> {
+    /// Returns none for a line of the tester, and for any other that names no server.
+    pub(super) fn parse(line: &'l str) -> Option<Line<'l>> {
+        if line.starts_with([' ', '\t']) && line.contains(".go:") {
+            return None;
+        }
+        let (mut time, mut topic, mut text) = ("", "", line.trim());
+        while let Some((word, rest)) = text.split_once(' ') {
+            let bare = word.trim_matches(['[', ']', ':']);
+            if is_time(bare) {
+                time = bare; // a date comes before the time of day
+            } else if topic.is_empty() && is_topic(word, bare) && server(rest).is_some() {
+                topic = bare;
+            } else {
+                break;
+            }
+            text = rest.trim_start();
+        }
+        let server = server(text)?;
+        Some(Line {
+            time,
+            topic,
+            server,
+            text: text.strip_prefix(&format!("S{server} ")).unwrap_or(text),
+        })
+    }
+}
+
+fn is_time(word: &str) -> bool {
+    let number = word.trim_end_matches(['m', 'µ', 's']);
+    word.len() > 2
+        && number.starts_with(|it: char| it.is_ascii_digit())
+        && number.chars().all(|it| it.is_ascii_digit() || "/:.-".contains(it))
+}
+
+/// A topic is a word in capitals or in brackets.
+fn is_topic(word: &str, bare: &str) -> bool {
+    let is_marked =
+        (word.starts_with('[') && word.contains(']')) || !bare.contains(char::is_lowercase);
+    let is_word = bare.len() > 2 && bare.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');
+    is_marked && is_word && server(bare).is_none()
+}
+
+/// Returns the first number that begins the text, stands in brackets, or follows a word for a server.
+fn server(text: &str) -> Option<usize> {
+    let mut rest = text;
+    while let Some(begin) = rest.find(|it: char| it.is_ascii_digit()) {
+        let (before, from) = rest.split_at(begin);
+        let (number, after) =
+            from.split_at(from.find(|it: char| !it.is_ascii_digit()).unwrap_or(from.len()));
+        let word = before
+            .rsplit(|it: char| !it.is_alphabetic())
+            .find(|it| !it.is_empty())
+            .unwrap_or_default();
+        let is_among = |words: &[&str]| words.iter().any(|it| it.eq_ignore_ascii_case(word));
+        let begins = word.is_empty() && rest.len() == text.len();
+        let is_bracketed =
+            before.ends_with('[') && after.starts_with(']') && !is_among(&OTHER_WORDS);
+        if let Some(server) =
+            digit(number).filter(|_| begins || is_bracketed || is_among(&SERVER_WORDS))
+        {
+            return Some(server);
+        }
+        rest = after;
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Line;
+
+    #[test]
+    fn the_lectures_format_has_all_four_parts() {
+        let line = Line { time: "008258", topic: "LOG1", server: 2, text: "-> S0 sends 3 entries" };
+        assert_eq!(Line::parse("008258 LOG1 S2 -> S0 sends 3 entries\r\n"), Some(line));
+    }
+
+    #[test]
+    fn other_formats_are_understood() {
+        let formats = [
+            ("2026/03/01 12:00:07.5 [2] wins", "12:00:07.5", ""),
+            ("12:00:07 [vote] {Node 2} wins", "12:00:07", "vote"),
+            ("term 4 server 2 wins", "", ""),
+            ("15ms INFO Term[1] Candidate[2] wins", "15ms", "INFO"),
+            ("2: wins", "", ""),
+            ("[R2] 赢了", "", ""),
+        ];
+        for (text, time, topic) in formats {
+            assert_eq!(
+                Line::parse(text).map(|it| (it.time, it.topic, it.server)),
+                Some((time, topic, 2)),
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_testers_lines_belong_to_no_server() {
+        for text in [
+            "Test (3A): initial election ...",
+            "  ... Passed --   3.0  3",
+            "    config.go:9: server 1 lags",
+            "",
+        ] {
+            assert_eq!(Line::parse(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! A violation, with its run, its explanation, and its test.
+
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use raft_checker::run_table::{Row, table_of_rows};
+use serde::Serialize;
+
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::figure_2::{Deviation, first_deviation};
+use crate::harness::{Harness, Tell};
+use crate::scene::{Damage, Failure, name};
+use crate::script::Script;
+use crate::stage::Stage;
+use crate::story;
+use crate::test_file::TestFile;
+use crate::text::wrap;
+use crate::workshop::Workshop;
+
+const TIME_TO_TELL: Duration = Duration::from_secs(20);
+
+/// How often a run is taken until it does its damage again. Go chooses at random in a `select`.
+const ATTEMPTS: usize = 20;
+
+/// A run that breaks a property.
+#[derive(Debug, Serialize)]
+pub struct Finding {
+    pub(crate) stage: Stage,
+    #[serde(flatten)]
+    failure: Failure,
+    servers: usize,
+    /// The number of steps. A healing is one.
+    steps: usize,
+    run: Vec<Row>,
+    /// Whether the run goes on after its last row.
+    cut: bool,
+    deviation: Option<Deviation>,
+    /// The first step whose request is later than labrpc would let it be.
+    late_request: Option<usize>,
+    /// Whether the test has failed in the same way on the unchanged solution.
+    pub(crate) confirmed: bool,
+    /// The run as a Go test.
+    #[serde(skip)]
+    pub test: String,
+    /// The run as a log in the lecture's format.
+    #[serde(skip)]
+    pub log: String,
+}
+
+impl Finding {
+    /// Takes a run once more to tell it, and runs its test. Returns none if it does no damage now.
+    pub(crate) fn of(
+        workshop: &Workshop<'_>,
+        harness: &mut Harness,
+        script: &Script,
+        damage: Damage,
+        deadline: Deadline<'_>,
+    ) -> Result<Option<Finding>, Error> {
+        let deadline = deadline.renewed(TIME_TO_TELL);
+        let plays = (0..ATTEMPTS).map(|_| harness.play(script, None, Tell::Scenes, deadline));
+        let told =
+            plays.flatten_ok().filter_ok(|it| it.damage() == Some(damage)).next().transpose()?;
+        let Some((failure, mut played)) = told.and_then(|it| Some((it.failure.clone()?, it)))
+        else {
+            return Ok(None);
+        };
+        played.hide_idle_failures();
+        let deviation = first_deviation(&played, damage);
+        let marked = deviation.as_ref().map_or(0, |it| it.step);
+        let mut run = story::rows(&played, script.servers, marked);
+        for row in &mut run {
+            row.mark = [(played.steps.len(), 'X'), (marked, '>')]
+                .iter()
+                .find(|it| it.0 == row.number)
+                .map(|it| it.1);
+        }
+        let script = &script.with(played.folded());
+        let file = TestFile {
+            package: &workshop.sources.package,
+            polls_votes: harness.profile.polls_votes,
+            script,
+            actions: run.iter().map(|row| row.action.as_str()).collect(),
+            failure: &failure.text,
+        };
+        let package = workshop.solution.name();
+        let confirmed = match workshop.test(&file.text(&format!("course/{package}")), deadline) {
+            Ok(Some(words)) => shows(&words, damage),
+            Ok(None) | Err(Error::Interrupted) => false,
+            Err(error) => return Err(error),
+        };
+        Ok(Some(Finding {
+            stage: script.stage(),
+            servers: script.servers,
+            steps: script.steps.len(),
+            cut: run.len() < played.steps.len(),
+            late_request: script.late_request().map(|step| step.n),
+            test: file.text(&format!("{}{package}", workshop.sources.prefix)),
+            log: story::log(&played, &run),
+            failure,
+            run,
+            deviation,
+            confirmed,
+        }))
+    }
+
+    pub(crate) fn property(&self) -> String {
+        name(self.failure.property)
+    }
+
+    pub(crate) fn show(&self, width: usize) -> String {
+        let wrap = |text: &str| wrap(text, "", width);
+        let mut parts = Vec::new();
+        if !self.run.is_empty() {
+            let names = (0..self.servers).map(|server| format!("S{server}")).collect_vec();
+            let table = table_of_rows(&names, &self.run, width);
+            parts.push(wrap("A message that does not arrive is lost or late. The entry 101@2 is command 101 of term 2."));
+            parts.push(format!(
+                "{}{}",
+                table.trim_end(),
+                if self.cut { "\n        and so on" } else { "" }
+            ));
+        }
+        let verdict = if self.confirmed { "VIOLATED" } else { "SUSPECTED" };
+        parts.push(wrap(&format!("{verdict} {}: {}", self.property(), self.failure.text)));
+        parts.push(wrap(demand(self.failure.property)));
+        parts.extend(self.deviation.as_ref().map(|it| wrap(&it.to_string())));
+        parts.extend(self.late_request.map(|step| wrap(&format!(
+            "The request of step {step} arrives late. labrpc delays a request by 27 ms at most, so the course's tests \
+             show this only if a goroutine is held up as well. Raft has to cope with any delay."
+        ))));
+        parts.push(wrap(if self.confirmed {
+            "Confirmed: as a Go test, this run fails on your unchanged code."
+        } else {
+            "Not confirmed: as a Go test, this run did not fail in the same way. It may need goroutines to run in a \
+             certain order. A test also stalls if a goroutine sleeps while it holds a lock."
+        }));
+        format!("\n{}\n", parts.join("\n\n"))
+    }
+}
+
+/// Returns whether a test has failed with this damage; see `replay.go`.
+fn shows(words: &str, damage: Damage) -> bool {
+    match damage {
+        Damage::NoPanic => !words.contains("--- FAIL"),
+        Damage::NoBusyLoop => shows(words, Damage::ComesToRest),
+        _ => words.contains(&format!("breaks {}:", name(damage))),
+    }
+}
+
+/// Returns what the paper or the lab asks for.
+fn demand(damage: Damage) -> &'static str {
+    match damage {
+        Damage::ElectionSafety => "Figure 3, Election Safety: a term has at most one leader.",
+        Damage::StateMachineSafety => {
+            "Figure 3, State Machine Safety: once a server has applied an entry, no server ever applies another one at that index."
+        }
+        Damage::AppliedInOrder => {
+            "Figure 2, All Servers: while commitIndex is above lastApplied, a server applies the entry after lastApplied. \
+             So a service gets each index once and in order; after a snapshot, it gets the index that follows it."
+        }
+        Damage::StartKeepsPromise => {
+            "The lab: Start returns the index that the command has if it is ever committed, the current term, and whether the server leads."
+        }
+        Damage::SnapshotIsPrefix => {
+            "Figure 13: a snapshot replaces exactly the entries up to lastIncludedIndex."
+        }
+        Damage::CanRecover => {
+            "The lab: a majority that can communicate elects a leader within five seconds, and agrees on a command within \
+             ten. This run fails with each of ten seeds for the random timeouts."
+        }
+        Damage::ComesToRest | Damage::Abandoned => {
+            "A reply may never come, and the service may call Raft before it reads applyCh again. So a server must not \
+             hold a lock while it waits for either."
+        }
+        Damage::NoBusyLoop => {
+            "The lab: a loop that waits for something has to sleep, or to wait for a condition or a channel."
+        }
+        Damage::NoPanic => {
+            "A server has to cope with messages that are lost, late, or out of order."
+        }
+    }
+}

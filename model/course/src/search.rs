@@ -1,0 +1,175 @@
+//! The exhaustive searches. Several small ones with different limits find more in a minute than a large one.
+
+use std::fmt;
+use std::thread;
+use std::time::Duration;
+
+use raft_checker::control::StopReason;
+use raft_cli::options::shell_word;
+use raft_driver::{
+    ANY, About, Answer, Bounds, Connection, Control, Driver, DriverError, Options, Pipe, Property,
+    PropertySet, Recovery, Report, Request, check_with,
+};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::deadline::{Deadline, GLANCE};
+use crate::harness::Harness;
+use crate::stage::{Profile, Stage};
+
+/// The time that a stopped search has to replay what it has found.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// The bounds of a search.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
+pub(crate) struct Plan {
+    pub(crate) servers: u64,
+    pub(crate) terms: u64,
+    pub(crate) commands: u8,
+    pub(crate) crashes: bool,
+    pub(crate) snapshots: bool,
+    /// Whether all calls stay open; see `search.go`.
+    pub(crate) late_replies: bool,
+    pub(crate) failing_calls: bool,
+}
+
+impl Plan {
+    /// Returns the search of a stage with three servers, in which a reply arrives only for the newest call.
+    pub(crate) const fn of(stage: Stage, terms: u64, commands: u8) -> Plan {
+        let (crashes, snapshots) =
+            (matches!(stage, Stage::Crashes), matches!(stage, Stage::Snapshots));
+        Plan {
+            servers: 3,
+            terms,
+            commands,
+            crashes,
+            snapshots,
+            late_replies: false,
+            failing_calls: false,
+        }
+    }
+
+    pub(crate) const fn late(self) -> Plan {
+        Plan { late_replies: true, ..self }
+    }
+
+    pub(crate) fn stage(self) -> Stage {
+        match self {
+            Plan { snapshots: true, .. } => Stage::Snapshots,
+            Plan { crashes: true, .. } => Stage::Crashes,
+            Plan { commands: 1.., .. } => Stage::Replication,
+            _ => Stage::Elections,
+        }
+    }
+
+    /// Returns whether everything that the search needs is written.
+    pub(crate) fn fits(self, profile: &Profile) -> bool {
+        (self.commands == 0 || profile.features.commands)
+            && (!self.crashes || profile.features.crashes)
+    }
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let several =
+            |count: u64, what| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
+        let parts = [
+            (true, &*several(self.servers, "server")),
+            (true, &several(self.terms, "term")),
+            (self.commands > 0, &several(self.commands.into(), "command")),
+            (self.crashes, "crashes"),
+            (self.snapshots, "snapshots"),
+            (self.failing_calls, "failing calls"),
+            (true, if self.late_replies { "late replies" } else { "no late replies" }),
+        ];
+        out.pad(&itertools::join(parts.iter().filter(|it| it.0).map(|it| it.1), ", "))
+    }
+}
+
+/// What searches have learned to leave out.
+#[derive(Default)]
+pub(crate) struct LeftOut {
+    /// Fields that count without end.
+    pub(crate) fields: Vec<String>,
+    /// Properties that were broken without damage.
+    pub(crate) properties: PropertySet,
+}
+
+/// Explores until the end, a violation, or the deadline.
+pub(crate) fn explore(
+    harness: &Harness,
+    plan: Plan,
+    left_out: &LeftOut,
+    threads: usize,
+    deadline: Deadline<'_>,
+) -> Report {
+    let mut profile = harness.profile.clone();
+    profile.shows_log &= !plan.snapshots;
+    let config =
+        json!({"profile": profile, "late_replies": plan.late_replies, "ignored": left_out.fields});
+    let pipe = Pipe::new(&format!(
+        "export RAFTCHECK_SEARCH={}; {}",
+        shell_word(&config.to_string()),
+        harness.command
+    ));
+    let any = |wanted| if wanted { ANY } else { 0 };
+    let bounds = Bounds {
+        servers: plan.servers,
+        terms: plan.terms,
+        commands: plan.commands,
+        crashes: any(plan.crashes),
+        snapshots: any(plan.snapshots),
+        failing_calls: plan.failing_calls,
+        recovery: if plan.commands > 0 { Recovery::Sample } else { Recovery::None },
+        ..Bounds::default()
+    };
+    // Many correct solutions let commitIndex go back, or note their leader in votedFor.
+    let mut except: PropertySet = [Property::Monotonic, Property::VoteOnce].into_iter().collect();
+    except.extend(left_out.properties);
+    if !plan.crashes {
+        except.insert(Property::CommittedOnMajority); // it looks at the disks
+    }
+    let (options, control) =
+        (Options { threads, except, ..Options::default() }, Control::default());
+    let driver = Until(pipe, deadline.renewed(deadline.left().saturating_add(GRACE)));
+    thread::scope(|scope| {
+        let search = scope.spawn(|| check_with(&driver, &bounds, &options, &control));
+        while !search.is_finished() {
+            if deadline.is_over() {
+                control.stop(StopReason::TimeLimit);
+            }
+            thread::sleep(GLANCE);
+        }
+        let report = search.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        let report = report.expect("the bounds are valid, and there are no checkpoints");
+        Report { obstacle: report.obstacle.filter(|_| !driver.1.is_over()), ..report }
+    })
+}
+
+/// A driver or a connection that fails after a deadline. A stopped search finishes the state that it is at, and that
+/// takes long if a solution wakes up every microsecond.
+struct Until<'i, T>(T, Deadline<'i>);
+
+impl Driver for Until<'_, Pipe> {
+    fn connect(&self) -> Result<Box<dyn Connection + '_>, DriverError> {
+        Ok(Box::new(Until(self.0.connect()?, self.1)))
+    }
+}
+
+impl Connection for Until<'_, Box<dyn Connection + '_>> {
+    fn about(&self) -> About {
+        self.0.about()
+    }
+
+    fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {
+        if self.1.is_over() {
+            return Err(DriverError {
+                problem: "the time is over".to_owned(),
+                request: None,
+                advice: String::new(),
+            });
+        }
+        self.0.ask(request)
+    }
+}

@@ -1,0 +1,186 @@
+//! Makes a run short enough to read.
+
+use std::time::Duration;
+
+use itertools::Itertools as _;
+
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::harness::{Harness, Tell};
+use crate::scene::Damage;
+use crate::script::{Do, Script, Step};
+
+/// Split votes can take five seconds in a correct solution, but not with so many seeds in a row.
+const SEEDS_OF_A_RECOVERY: u64 = 10;
+
+/// Returns whether a script does this damage again and again.
+pub(crate) fn repeats(
+    harness: &mut Harness,
+    script: &Script,
+    damage: Damage,
+    deadline: Deadline<'_>,
+) -> Result<bool, Error> {
+    let times = if damage == Damage::CanRecover { SEEDS_OF_A_RECOVERY } else { 1 };
+    does(harness, script, damage, times, deadline)
+}
+
+fn does(
+    harness: &mut Harness,
+    script: &Script,
+    damage: Damage,
+    times: u64,
+    deadline: Deadline<'_>,
+) -> Result<bool, Error> {
+    for time in 0..times {
+        let seed = script.seed + if damage == Damage::CanRecover { time } else { 0 };
+        let played = harness.play(&Script { seed, ..script.clone() }, None, Tell::End, deadline)?;
+        if played.and_then(|it| it.damage()) != Some(damage) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Leaves out steps as long as the run does the same damage, and until the deadline.
+pub(crate) fn shorten(
+    harness: &mut Harness,
+    script: &Script,
+    damage: Damage,
+    deadline: Deadline<'_>,
+) -> Result<Script, Error> {
+    let mut run = Shortening { harness, best: script.clone(), damage, deadline };
+    if damage != Damage::CanRecover {
+        run.unfold_healing()?;
+    }
+    loop {
+        let before = run.best.clone();
+        run.leave_out_kinds()?;
+        run.leave_out_ranges()?;
+        run.simplify_healing()?;
+        if run.best == before {
+            run.leave_out_pairs()?;
+        }
+        if run.best == before {
+            run.deliver_early()?;
+            let is_sure = damage != Damage::CanRecover
+                || repeats(
+                    run.harness,
+                    &run.best,
+                    damage,
+                    deadline.renewed(Duration::from_secs(5)),
+                )?;
+            return Ok(if is_sure { &run.best } else { script }.renumbered());
+        }
+    }
+}
+
+struct Shortening<'s> {
+    harness: &'s mut Harness,
+    best: Script,
+    damage: Damage,
+    deadline: Deadline<'s>,
+}
+
+impl Shortening<'_> {
+    /// Keeps other steps if they do the same damage.
+    fn attempt(&mut self, steps: Vec<Step>) -> Result<bool, Error> {
+        if steps == self.best.steps {
+            return Ok(false);
+        }
+        let (script, is_stuck) = (self.best.with(steps), self.damage == Damage::CanRecover);
+        if !does(self.harness, &script, self.damage, 1 + u64::from(is_stuck), self.deadline)? {
+            return Ok(false);
+        }
+        let played = self.harness.play(&script, None, Tell::Steps, self.deadline)?;
+        let played = played.filter(|it| it.damage() == Some(self.damage));
+        Ok(played.map(|played| self.best = script.with(played.folded())).is_some())
+    }
+
+    fn without(&mut self, is_left_out: impl Fn(usize, &Step) -> bool) -> Result<bool, Error> {
+        let kept =
+            self.best.steps.iter().enumerate().filter(|(place, step)| !is_left_out(*place, step));
+        self.attempt(kept.map(|(_, step)| step.clone()).collect())
+    }
+
+    fn unfold_healing(&mut self) -> Result<(), Error> {
+        if self.best.steps.last().is_some_and(|it| it.what.heals())
+            && let Some(played) = self.harness.play(&self.best, None, Tell::Steps, self.deadline)?
+        {
+            self.attempt(played.unfolded().collect())?;
+        }
+        Ok(())
+    }
+
+    fn simplify_healing(&mut self) -> Result<(), Error> {
+        for what in [Do::Elect, Do::ElectWithout, Do::Agree] {
+            let mut steps = self.best.steps.clone();
+            let Some(last) = steps.last_mut().filter(|it| it.what.heals() && it.what != what)
+            else {
+                break;
+            };
+            last.what = what;
+            if self.attempt(steps)? {
+                break;
+            }
+        }
+        if self.damage == Damage::CanRecover { Ok(()) } else { self.unfold_healing() }
+    }
+
+    fn leave_out_kinds(&mut self) -> Result<(), Error> {
+        self.without(|_, step| !step.what.heals())?;
+        for kind in [Do::Snapshot, Do::SnapshotNext, Do::Crash, Do::Pause, Do::Start, Do::Fail] {
+            self.without(|_, step| step.what == kind)?;
+        }
+        for server in 0..self.best.servers {
+            self.without(|_, step| step.server == server && !step.what.heals())?;
+        }
+        Ok(())
+    }
+
+    fn leave_out_ranges(&mut self) -> Result<(), Error> {
+        for size in [64, 32, 16, 8, 4, 3, 2, 1] {
+            let mut end = self.best.steps.len().saturating_sub(1);
+            while end >= size && !self.deadline.is_over() {
+                self.without(|place, _| (end - size..end).contains(&place))?;
+                end = (end - size.div_ceil(2)).min(self.best.steps.len());
+            }
+        }
+        Ok(())
+    }
+
+    /// Two servers stay in the same term only if each loses a timeout.
+    fn leave_out_pairs(&mut self) -> Result<(), Error> {
+        let own = self.best.steps.iter().filter(|it| matches!(it.what, Do::Timeout | Do::Start));
+        for pair in own.cloned().combinations(2).filter(|it| it[0].what == it[1].what).collect_vec()
+        {
+            if self.without(|_, step| pair.contains(step))? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets each message arrive at once, unless the damage needs it to be late.
+    fn deliver_early(&mut self) -> Result<(), Error> {
+        for place in 0..self.best.steps.len() {
+            let spread = |it: Step| Step { n: 2 * it.n, sent_at: 2 * it.sent_at, ..it };
+            let mut steps = self.best.renumbered().steps.into_iter().map(spread).collect_vec();
+            let Some(step) = steps.get(place) else { break };
+            let is_cause = |it: &Step| match step.what {
+                Do::Request => it.n == step.sent_at,
+                Do::Reply => {
+                    (it.what, it.server, it.sent_at) == (Do::Request, step.peer, step.sent_at)
+                }
+                _ => false,
+            };
+            if let Some(cause) =
+                steps[..place].iter().rposition(is_cause).filter(|cause| cause + 1 < place)
+            {
+                steps[place].n = steps[cause].n + 1;
+                steps[cause + 1..=place].rotate_right(1);
+                self.attempt(steps)?;
+            }
+        }
+        Ok(())
+    }
+}

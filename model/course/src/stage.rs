@@ -1,0 +1,112 @@
+//! The parts of the lab, and which of them a solution has.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// A part of the lab.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Stage {
+    /// 3A; until 2023, 2A.
+    Elections,
+    /// 3B.
+    Replication,
+    /// 3C.
+    Crashes,
+    /// 3D.
+    Snapshots,
+}
+
+impl Stage {
+    /// All stages, in the order of the lab.
+    pub const ALL: [Stage; 4] =
+        [Stage::Elections, Stage::Replication, Stage::Crashes, Stage::Snapshots];
+
+    fn letter_and_name(self) -> [&'static str; 2] {
+        match self {
+            Stage::Elections => ["A", "elections"],
+            Stage::Replication => ["B", "replication"],
+            Stage::Crashes => ["C", "crashes"],
+            Stage::Snapshots => ["D", "snapshots"],
+        }
+    }
+
+    /// Returns what shows that the stage is not written.
+    pub(crate) fn missing(self) -> &'static str {
+        match self {
+            Stage::Elections => "a server calls nobody within five seconds",
+            Stage::Replication => "no leader accepts a command from Start",
+            Stage::Crashes => "nothing is saved to the persister",
+            Stage::Snapshots => "Snapshot is missing, or does nothing",
+        }
+    }
+}
+
+impl fmt::Display for Stage {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.pad(&format!("3{}", self.letter_and_name().join(" ")))
+    }
+}
+
+impl FromStr for Stage {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Stage, Self::Err> {
+        let text = text.strip_prefix(['2', '3']).unwrap_or(text);
+        let is_meant =
+            |it: &Stage| it.letter_and_name().iter().any(|it| it.eq_ignore_ascii_case(text));
+        Stage::ALL.into_iter().find(is_meant).ok_or("the stages are 3A, 3B, 3C and 3D")
+    }
+}
+
+/// What a run may use beside elections.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
+pub(crate) struct Features {
+    pub(crate) commands: bool,
+    pub(crate) crashes: bool,
+    pub(crate) snapshots: bool,
+    /// The service may stop reading `applyCh` for a while.
+    pub(crate) pauses: bool,
+}
+
+/// What a run without faults shows of a solution; see `probe.go`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
+pub(crate) struct Profile {
+    elections: bool,
+    #[serde(flatten)]
+    pub(crate) features: Features,
+    pub(crate) polls_votes: bool,
+    pub(crate) shows_log: bool,
+    shows_vote: bool,
+    #[serde(default)]
+    roles: BTreeMap<String, String>,
+    #[serde(default)]
+    zeros: BTreeMap<String, i64>,
+}
+
+impl Profile {
+    pub(crate) fn has(&self, stage: Stage) -> bool {
+        match stage {
+            Stage::Elections => self.elections,
+            Stage::Replication => self.features.commands,
+            Stage::Crashes => self.features.crashes,
+            Stage::Snapshots => self.features.snapshots,
+        }
+    }
+
+    /// Returns what is written of a stage and of those before it.
+    pub(crate) fn up_to(&self, last: Stage) -> Features {
+        let has = |stage| stage <= last && self.has(stage);
+        Features {
+            commands: has(Stage::Replication),
+            crashes: has(Stage::Crashes),
+            snapshots: has(Stage::Snapshots),
+            pauses: has(Stage::Replication) && self.features.pauses,
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Random runs. They prove nothing, but reach what is too deep for a search: many terms, long logs, five servers.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::harness::{Harness, Tell};
+use crate::scene::Damage;
+use crate::script::Script;
+use crate::shorten::repeats;
+use crate::stage::Features;
+
+/// The time for one run. It is longer than the harness needs to notice a busy loop.
+const LONGEST_RUN: Duration = Duration::from_secs(5);
+
+/// The result of random runs.
+pub(crate) struct Walked {
+    pub(crate) runs: u64,
+    pub(crate) found: Option<(Script, Damage)>,
+    /// The text of a violation that was seen once, and not again.
+    pub(crate) elusive: Option<String>,
+}
+
+/// Takes random runs until one does damage. `beginning` gives the first steps of each by its number.
+pub(crate) fn walk(
+    like: &Harness,
+    beginning: impl Fn(u64) -> Script + Sync,
+    features: Features,
+    threads: usize,
+    deadline: Deadline<'_>,
+) -> Result<Walked, Error> {
+    let (runs, found, elusive) = (AtomicU64::new(0), OnceLock::new(), OnceLock::new());
+    let (command, profile) = (&like.command, &like.profile);
+    let work = || {
+        let mut harness = Harness::new(command, profile);
+        while found.get().is_none() && !deadline.is_over() {
+            let script = beginning(runs.fetch_add(1, Ordering::Relaxed));
+            let mut play =
+                |tell| harness.play(&script, Some(features), tell, deadline.renewed(LONGEST_RUN));
+            let first = play(Tell::End)?.unwrap_or_default();
+            let Some(damage) = first.damage() else { continue };
+            let script = script.with(play(Tell::Steps)?.unwrap_or_default().folded());
+            if damage == Damage::NoBusyLoop
+                || repeats(&mut harness, &script, damage, deadline.renewed(LONGEST_RUN))?
+            {
+                found.get_or_init(|| (script, damage));
+            } else if let Some(failure) = first.failure.filter(|_| damage != Damage::CanRecover) {
+                elusive.get_or_init(|| failure.text);
+            }
+        }
+        Ok(())
+    };
+    thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
+        workers.into_iter().try_for_each(|it| it.join().expect("a worker does not panic"))
+    })?;
+    Ok(Walked { runs: runs.into_inner(), found: found.into_inner(), elusive: elusive.into_inner() })
+}

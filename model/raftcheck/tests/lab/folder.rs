@@ -1,0 +1,163 @@
+//! A course folder with the subject in it, and the programs that are run on it.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use serde::Deserialize;
+use tempfile::TempDir;
+
+/// A single mistake of `mistakes.toml`.
+#[derive(Deserialize)]
+pub(crate) struct Mistake {
+    pub(crate) edit: [String; 2],
+    pub(crate) stage: String,
+    pub(crate) says: String,
+}
+
+pub(crate) fn mistakes() -> BTreeMap<String, Mistake> {
+    toml::from_str(include_str!("mistakes.toml")).expect("the mistakes are well-formed")
+}
+
+pub(crate) const RAFT: &str = "src/raft/raft.go";
+
+/// Texts by their paths.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Course(BTreeMap<PathBuf, String>);
+
+impl Course {
+    /// Returns the correct subject in the layout of 2021 to 2024.
+    pub(crate) fn correct() -> Course {
+        let Course(files) =
+            Course::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab/course"));
+        Course(files.into_iter().map(|(path, text)| (Path::new("src").join(path), text)).collect())
+    }
+
+    pub(crate) fn with_mistake(name: &str) -> Course {
+        let [old, new] = &mistakes()[name].edit;
+        Course::correct().edit(RAFT, old, new)
+    }
+
+    pub(crate) fn read(folder: &Path) -> Course {
+        let (mut files, mut open) = (BTreeMap::new(), vec![folder.to_owned()]);
+        while let Some(path) = open.pop() {
+            if let Ok(entries) = fs::read_dir(&path) {
+                open.extend(entries.map(|it| it.expect("an entry").path()));
+            } else {
+                let text = fs::read_to_string(&path).expect("a text");
+                files.insert(path.strip_prefix(folder).expect("it is inside").to_owned(), text);
+            }
+        }
+        Course(files)
+    }
+
+    pub(crate) fn edit(mut self, path: &str, old: &str, new: &str) -> Course {
+        let text = self.0.get_mut(Path::new(path)).expect("the file exists");
+        assert!(text.contains(old), "{path} has no {old:?}");
+        *text = text.replace(old, new);
+        self
+    }
+
+    pub(crate) fn with(mut self, path: &str, text: &str) -> Course {
+        self.0.insert(path.into(), text.to_owned());
+        self
+    }
+
+    fn moved(mut self, from: &str, to: &str, package: &str) -> Course {
+        let text = self.0.remove(Path::new(from)).expect("the file exists");
+        self.with(to, &text.replace("package raft\n", &format!("package {package}\n")))
+    }
+
+    /// No module, and relative imports.
+    pub(crate) fn of_2020(mut self) -> Course {
+        self.0.remove(Path::new("src/go.mod"));
+        self.edit(RAFT, "6.5840/", "../")
+    }
+
+    /// `raftapi`, and a `tester1` that needs a module which is not there.
+    pub(crate) fn of_2025(self) -> Course {
+        self.edit(
+            RAFT,
+            "\"6.5840/labrpc\"",
+            "\"6.5840/labrpc\"; \"6.5840/raftapi\"; \"6.5840/tester1\"",
+        )
+        .edit(RAFT, "*Persister", "*tester.Persister")
+        .edit(
+            RAFT,
+            "ApplyMsg) *Raft {",
+            "ApplyMsg) raftapi.Raft { tester.Annotate(\"\", \"\", \"\")",
+        )
+        .edit(RAFT, "ApplyMsg", "raftapi.ApplyMsg")
+        .edit("src/go.mod", "go 1.22", "go 1.22\nrequire github.com/anishathalye/porcupine v1.0.3")
+        .moved(RAFT, "src/raft1/raft.go", "raft")
+        .moved("src/raft/api.go", "src/raftapi/api.go", "raftapi")
+        .moved("src/raft/persister.go", "src/tester1/persister.go", "tester")
+        .with(
+            "src/raftapi/raft.go",
+            "package raftapi\ntype Raft interface{ GetState() (int, bool) }\n",
+        )
+        .with(
+            "src/tester1/annotation.go",
+            "package tester\nimport _ \"github.com/anishathalye/porcupine\"\n",
+        )
+        .with(
+            "src/raft1/server.go",
+            "package raft\nimport \"6.5840/tester1\"\ntype rfsrv tester.Config\n",
+        )
+    }
+
+    pub(crate) fn write_to(&self, folder: &Path) {
+        for (path, text) in &self.0 {
+            let path = folder.join(path);
+            fs::create_dir_all(path.parent().expect("a folder")).expect("it can be made");
+            fs::write(path, text).expect("it can be written");
+        }
+    }
+
+    pub(crate) fn folder(&self) -> TempDir {
+        let folder = TempDir::with_prefix("a course ").expect("a temporary folder");
+        self.write_to(folder.path());
+        folder
+    }
+
+    pub(crate) fn check(&self, args: &[&str]) -> Said {
+        lab(self.folder().path(), args)
+    }
+}
+
+/// What a program has printed, with single spaces between its words.
+pub(crate) struct Said {
+    code: Option<i32>,
+    pub(crate) text: String,
+}
+
+impl Said {
+    pub(crate) fn by(command: &mut Command) -> Said {
+        let Output { status, stdout, stderr } = command.output().expect("the program starts");
+        let text = itertools::join(
+            String::from_utf8_lossy(&[stdout, stderr].concat()).split_whitespace(),
+            " ",
+        );
+        Said { code: status.code(), text }
+    }
+
+    #[track_caller]
+    pub(crate) fn expect(&self, code: i32, parts: &[&str]) {
+        assert_eq!(self.code, Some(code), "{}", self.text);
+        for part in parts {
+            assert!(self.text.contains(part), "no {part:?} in: {}", self.text);
+        }
+    }
+}
+
+pub(crate) fn raftcheck(folder: &Path) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftcheck"));
+    command.current_dir(folder).env("GOPROXY", "off");
+    command
+}
+
+/// Without Go, what it says is that Go is not installed, and how to get it.
+pub(crate) fn lab(folder: &Path, args: &[&str]) -> Said {
+    Said::by(raftcheck(folder).args(["lab", ".", "--threads", "1"]).args(args))
+}

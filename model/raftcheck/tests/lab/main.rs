@@ -1,0 +1,164 @@
+//! `raftcheck lab` on a subject of our own. These tests need Go 1.25.
+
+mod folder;
+
+use std::fs;
+use std::process::Command;
+
+use folder::{Course, RAFT, Said, lab, mistakes, raftcheck};
+
+fn is_found_and_explained(name: &str) {
+    let mistake = &mistakes()[name];
+    let said = Course::with_mistake(name).check(&["--stage", &mistake.stage, "--time-limit", "5m"]);
+    said.expect(1, &[&mistake.says, "Confirmed"]);
+}
+
+#[test]
+fn a_late_vote_that_counts_is_found() {
+    is_found_and_explained("counts-a-late-vote");
+}
+
+#[test]
+fn a_wrong_comparison_of_logs_is_followed_to_a_lost_command() {
+    is_found_and_explained("compares-only-lengths");
+}
+
+#[test]
+fn a_panic_is_shown_with_its_line() {
+    is_found_and_explained("reads-beyond-its-log");
+}
+
+#[test]
+fn a_deadlock_with_the_service_names_the_holder_of_the_lock() {
+    is_found_and_explained("applies-with-its-lock");
+}
+
+#[test]
+fn a_majority_that_elects_nobody_is_found() {
+    is_found_and_explained("needs-all-votes");
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn every_mistake_is_found_and_explained() {
+    mistakes().keys().for_each(|name| is_found_and_explained(name));
+}
+
+#[test]
+fn a_correct_solution_gets_no_alarm_and_no_new_file() {
+    let logs = "package raft\nimport \"os\"\nfunc init() { os.Create(\"log\"); os.Stdout.WriteString(\"hello\") }\n";
+    let course = Course::correct().with("src/raft/debug.go", logs);
+    let folder = course.folder();
+    // How far the searches come depends on the machine.
+    let text = lab(folder.path(), &["--time-limit", "8s"]).text;
+    assert!(text.contains("3D snapshots"), "{text}");
+    for alarm in ["VIOLATED", "not yet", "not recognised", "proves nothing", "A run of a search"] {
+        assert!(!text.contains(alarm), "{text}");
+    }
+    assert_eq!(Course::read(folder.path()), course);
+}
+
+#[test]
+fn elections_hold_while_the_rest_is_not_yet_written() {
+    let course = Course::correct()
+        .edit(
+            RAFT,
+            "if rf.role != leader {\n\t\treturn -1, -1, false",
+            "if true {\nreturn -1, -1, true",
+        )
+        .edit(RAFT, "rf.persister.Save(data.Bytes(), rf.snapshot)", "");
+    let stages = [
+        "elections HOLDS 3 servers, 2 terms, late replies: all",
+        "replication not yet",
+        "crashes not yet",
+        "snapshots not yet",
+    ];
+    course.check(&[]).expect(0, &stages);
+}
+
+#[test]
+fn the_written_test_fails_every_time_and_passes_when_the_mistake_is_mended() {
+    let folder = Course::with_mistake("does-not-save-a-vote").folder();
+    let said = lab(folder.path(), &["--stage", "3C", "--write-test", "src/raft/found_test.go"]);
+    said.expect(
+        1,
+        &["crashes VIOLATED", "votedFor=-1", "CandidateId:", "Look at RequestVote (raft.go:"],
+    );
+    let package = folder.path().join("src/raft");
+    let go_test = || {
+        Said::by(
+            Command::new("go")
+                .args(["test", "-trimpath", "-vet=off", "-count=10"])
+                .current_dir(&package),
+        )
+    };
+    let text = go_test().text;
+    assert_eq!(text.matches("breaks election-safety").count(), 10, "{text}");
+    Course::correct().write_to(folder.path());
+    go_test().expect(0, &["ok"]);
+}
+
+#[test]
+fn the_run_can_be_read_as_a_column_log() {
+    let folder = Course::with_mistake("votes-twice").of_2020().folder();
+    lab(folder.path(), &["--write-log", "run.log"]).expect(1, &["Confirmed"]);
+    let columns =
+        Said::by(raftcheck(folder.path()).args(["columns", "run.log", "--topic", "timr"]));
+    columns.expect(0, &["| S0 | S1 | S2 000001 TIMR", "election timeout", "Topics: TIMR VOTE"]);
+}
+
+#[test]
+fn one_solution_of_a_class_harms_no_other() {
+    let class = tempfile::tempdir().expect("a temporary folder");
+    let at_start = |code| Course::correct().edit(RAFT, "go rf.ticker()", code);
+    let solutions = [
+        ("a", at_start("go ticker()")),
+        ("b", at_start("for all := [][]byte{}; ; { all = append(all, make([]byte, 1<<28)) }")),
+        ("c", at_start("for {}")),
+        ("<d>", Course::with_mistake("votes-twice").of_2025()),
+    ];
+    for (name, course) in solutions {
+        course.write_to(&class.path().join(name));
+    }
+    let rows = [
+        "<d> VIOLATED stopped stopped stopped election-safety",
+        "a - - - - does not build",
+        "b VIOLATED stopped stopped stopped no-panic",
+        "c VIOLATED stopped stopped stopped no-busy-loop",
+    ];
+    lab(class.path(), &["--json", "all.json", "--html", "all.html"]).expect(1, &rows);
+    let read = |name| fs::read_to_string(class.path().join(name)).expect("it is written");
+    let json: serde_json::Value = serde_json::from_str(&read("all.json")).expect("JSON");
+    assert_eq!(json["solutions"][0]["finding"]["deviation"]["rule"], "one-vote");
+    assert!(
+        read("all.html").contains("&lt;d&gt;") && read("all.html").contains("undefined: ticker")
+    );
+}
+
+#[test]
+#[ignore = "builds Go's standard library once more, with the race detector"]
+fn a_data_race_is_shown_with_both_places() {
+    let args = ["--race", "--stage", "3A"];
+    Course::correct().check(&args).expect(0, &["data races none"]);
+    let unlocked = Course::correct().edit(
+        RAFT,
+        "rf.mu.Lock()\n\tdefer rf.mu.Unlock()\n\treturn rf.c",
+        "return rf.c",
+    );
+    unlocked
+        .check(&args)
+        .expect(1, &["data races VIOLATED", "ead in GetState (raft.go:", "rite in "]);
+}
+
+#[test]
+fn without_go_it_says_how_to_get_it() {
+    let folder = Course::correct().folder();
+    let said = Said::by(raftcheck(folder.path()).args(["lab", "src/raft"]).env("PATH", "/nowhere"));
+    said.expect(2, &["Go is not installed", "go.dev/"]);
+}
+
+#[test]
+fn a_folder_without_a_solution_is_refused() {
+    lab(&Course::correct().folder().path().join("src/labrpc"), &[])
+        .expect(2, &["there is no solution"]);
+}
