@@ -8,19 +8,22 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::Arc;
 
-use raft_core::{LogWrite, Snapshot, VoteRecord, Write};
+use raft_core::{Index, LogWrite, Snapshot, VoteRecord, Write};
 
 use crate::directory::Directory;
 use crate::error::NodeError;
 use crate::log_store::Identity;
+use crate::new_history::{self, Renumber};
 use crate::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 use crate::start::{self, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE};
+use crate::state_machine::{SnapshotView, StateMachineError};
 
 /// The number of bytes that are copied at a time.
 const CHUNK: usize = 256 << 10;
 
 /// Creates the data of a new server whose log begins with the snapshot in the file `backup`. The file has the
-/// name that it had in the directory of snapshots. `seed` is a fresh random number.
+/// name that it had in the directory of snapshots. With `renumber`, the log begins behind a
+/// [gap](new_history). `seed` is a fresh random number.
 ///
 /// After an interruption the server does not start, and the directory can be removed.
 ///
@@ -31,6 +34,7 @@ pub(crate) fn create_from(
     directory: &Arc<dyn Directory>,
     identity: &Identity,
     backup: &Path,
+    renumber: Option<Renumber>,
     seed: u64,
 ) -> Result<(), NodeError> {
     let io = |error| NodeError::File { path: backup.to_owned(), error };
@@ -45,7 +49,12 @@ pub(crate) fn create_from(
     copy(source, &*inside, &text).map_err(io)?;
     let snapshots = SnapshotStore::new(inside, u64::MAX);
     snapshots.verify(name)?;
+    let name = match renumber {
+        Some(renumber) => behind_gap(&snapshots, name, &identity.cluster, renumber)?,
+        None => name,
+    };
     snapshots.sync_names()?;
+    new_history::mark(&**directory).map_err(io)?;
 
     let identity = Identity { backup: Some(name), ..identity.clone() };
     let (mut log, _) = start::create_log(directory, &identity, seed)?;
@@ -63,6 +72,40 @@ pub(crate) fn create_from(
     let path = directory.path(LOG_FILES[0]);
     log.commit(vec![write]).map_err(|error| NodeError::OpenLog { path, error })?;
     directory.remove(UNFINISHED_FILE).and_then(|()| directory.sync()).map_err(io)
+}
+
+/// Replaces a snapshot by one of the same state at a much later index. The founders do this without each other, so
+/// the index depends only on what they have in common.
+fn behind_gap(
+    snapshots: &SnapshotStore,
+    name: SnapshotName,
+    cluster: &str,
+    renumber: Renumber,
+) -> Result<SnapshotName, SnapshotError> {
+    let choice = crc32fast::hash(format!("{cluster} {name}").as_bytes());
+    let index = new_history::first_index(name.last_included.index, choice.into());
+    let view = renumber(Box::new(Stored { snapshots: snapshots.clone(), name }), index);
+    let renumbered = snapshots.store(&*view, name.last_included.term)?;
+    snapshots.keep_only(renumbered)?;
+    Ok(renumbered)
+}
+
+/// A snapshot on the disk, as a view of its state.
+struct Stored {
+    snapshots: SnapshotStore,
+    name: SnapshotName,
+}
+
+impl SnapshotView for Stored {
+    fn index(&self) -> Index {
+        self.name.last_included.index
+    }
+
+    fn write_to(&self, out: &mut dyn io::Write) -> Result<(), StateMachineError> {
+        let mut data = self.snapshots.read(self.name)?;
+        io::copy(&mut data, out)?;
+        Ok(data.finish()?)
+    }
 }
 
 fn copy(mut source: File, directory: &dyn Directory, name: &str) -> io::Result<()> {
@@ -97,7 +140,7 @@ mod tests {
         let backup = home.path().join("snapshot-1200-3-2-0a1b2c3d");
         std::fs::write(&backup, "no").unwrap();
         let data = directory.directory("data").unwrap();
-        let created = create_from(&data, &identity, &backup, 1);
+        let created = create_from(&data, &identity, &backup, None, 1);
         assert!(matches!(created, Err(NodeError::Snapshot(_))));
         let opened = start::open_log(&data, &identity, 1, Sizes::default());
         assert!(matches!(opened, Err(NodeError::UnfinishedData { .. })));

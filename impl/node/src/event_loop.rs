@@ -1,23 +1,24 @@
 //! The task that runs the replica: it drains its inboxes, and executes the effects of the replica.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use raft_core::{Mark, Node, NodeId, Write};
 use tokio::sync::{mpsc, watch};
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::address_book::AddressBook;
 use crate::error::NodeError;
 use crate::handle::{NodeStatus, ProposeError, Request};
 use crate::members::Members;
 use crate::net::{By, Caller, Dialler, Greetings, Link, SnapshotLink};
+use crate::new_history;
 use crate::node_log::NodeLog;
 use crate::node_stepper::Task;
 use crate::options::Options;
 use crate::panic_supervisor::Supervisor;
-use crate::peer_message::FromPeer;
+use crate::peer_message::{FromPeer, PeerMessage};
 use crate::pending_requests::Waiting;
 use crate::replica::{Observer, Replica};
 use crate::replica_effect::{IdleWorkers, MemberChangeId, ReplicaEffect};
@@ -84,6 +85,8 @@ pub(crate) struct EventLoop {
     members: watch::Sender<Members>,
     /// The time after which a follower that has sent nothing counts as silent.
     silence_limit: Duration,
+    /// The servers that were reported to belong to the cluster before a restore.
+    of_former_cluster: BTreeSet<NodeId>,
     workers: Workers,
     trace: Option<Arc<Mutex<NodeLog>>>,
     waiting: Waiting,
@@ -114,6 +117,7 @@ impl EventLoop {
             greetings,
             members,
             silence_limit: timing.silence_limit(),
+            of_former_cluster: BTreeSet::new(),
             workers,
             trace,
             waiting: Waiting::default(),
@@ -236,6 +240,16 @@ impl EventLoop {
     }
 
     fn receive(&mut self, FromPeer { from, message }: FromPeer) {
+        // A server that has joined the former cluster greets like one that has joined this one.
+        if let (Some(backup), PeerMessage::Message(message)) =
+            (self.caller.identity.backup, &message)
+            && new_history::is_earlier(message, backup.last_included.index)
+        {
+            if self.of_former_cluster.insert(from) {
+                warn!(%from, "a server of the cluster before the restore is ignored; stop it");
+            }
+            return;
+        }
         self.replica.receive(self.now(), from, message);
     }
 

@@ -116,6 +116,7 @@ mod member_change;
 mod members;
 pub mod metrics;
 mod net;
+mod new_history;
 mod node;
 mod node_log;
 pub mod node_stepper;
@@ -144,6 +145,7 @@ pub use handle::{
 pub use member_change::{MemberChange, MemberChangeError};
 pub use members::Members;
 pub use net::{Security, certificate_name};
+pub use new_history::Renumber;
 pub use node::RunningNode;
 pub use options::{Bounds, Options};
 pub use recovery::Recovery;

@@ -16,10 +16,11 @@ use crate::handle::NodeHandle;
 use crate::log_store::{Identity, Sizes};
 use crate::members::Members;
 use crate::net::{Caller, Greetings, Listener, Refusals};
+use crate::new_history::{self, Renumber};
 use crate::node_log::NodeLog;
 use crate::options::Options;
 use crate::panic_supervisor::{self, Supervisor};
-use crate::recovery::{self, Recovery};
+use crate::recovery::{self, Mode, Recovery};
 use crate::start::{self, Started, Startup, start};
 use crate::state_machine::StateMachine;
 use crate::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
@@ -71,12 +72,22 @@ impl RunningNode {
     /// As for [`create_data`](RunningNode::create_data). Or the file is not a snapshot under the name that the
     /// other cluster gave it, or is damaged.
     pub fn create_data_from(options: &Options, backup: &Path) -> Result<(), NodeError> {
-        check(options)?;
-        if !options.founders.contains_key(&options.id) {
-            let why = "a server that joins a cluster begins empty, and not with a backup";
-            return Err(NodeError::Config(why.to_owned()));
-        }
-        backup::create_from(&directory(options)?, &identity(options), backup, rand::random())
+        create_from(options, backup, None)
+    }
+
+    /// As [`create_data_from`](RunningNode::create_data_from), for a state machine whose clients see indexes. The
+    /// log goes on at least 10^12 indexes later, so those that the other cluster has used since are not used
+    /// again. The place depends on the backup and on the name of the new cluster, and on nothing else.
+    ///
+    /// # Errors
+    ///
+    /// As for [`create_data_from`](RunningNode::create_data_from).
+    pub fn create_data_behind_gap(
+        options: &Options,
+        backup: &Path,
+        renumber: Renumber,
+    ) -> Result<(), NodeError> {
+        create_from(options, backup, Some(renumber))
     }
 
     /// Reads what it would mean to make this server the only member of its cluster, and does it if `perform`
@@ -87,10 +98,22 @@ impl RunningNode {
     ///
     /// The options are invalid, or the data is in use, belongs to another server, or is damaged.
     pub fn recover(options: &Options, perform: bool) -> Result<Recovery, NodeError> {
-        check(options)?;
-        let directory = existing_directory(options)?;
-        let (identity, config) = (identity(options), config(options));
-        recovery::recover(&directory, &identity, &config, rand::random(), perform)
+        recover(options, if perform { Mode::NextIndex } else { Mode::Look })
+    }
+
+    /// Performs a [recovery](RunningNode::recover) for a state machine whose clients see indexes. The log goes on
+    /// at least 10^12 indexes later, at a random place, so those of the lost entries are not used again. `empty` is
+    /// a new state machine, which is of no use afterwards.
+    ///
+    /// # Errors
+    ///
+    /// As for [`recover`](RunningNode::recover), or the state machine fails. The call can be repeated.
+    pub fn recover_behind_gap(
+        options: &Options,
+        empty: Box<dyn StateMachine>,
+        renumber: Renumber,
+    ) -> Result<Recovery, NodeError> {
+        recover(options, Mode::BehindGap(empty, renumber))
     }
 
     /// Opens the data, which [`create_data`](RunningNode::create_data) has created once, and starts the
@@ -131,7 +154,8 @@ impl RunningNode {
         let Started { node, log, snapshots, applier, state } = start(directory, &startup, machine)?;
         let greetings = Arc::new(Greetings::open(directory.clone())?);
         let trace = options.trace_log.clone().map(|path| {
-            let log = NodeLog::open(&path, &startup.config, &state, applier.applied());
+            let log = new_history::set_trace_log_aside(&**directory, &path)
+                .and_then(|()| NodeLog::open(&path, &startup.config, &state, applier.applied()));
             log.map_err(|error| NodeError::File { path, error })
         });
         let trace = trace.transpose()?.map(|log| Arc::new(Mutex::new(log)));
@@ -201,6 +225,25 @@ impl RunningNode {
             }
         }
     }
+}
+
+fn create_from(
+    options: &Options,
+    backup: &Path,
+    renumber: Option<Renumber>,
+) -> Result<(), NodeError> {
+    check(options)?;
+    if !options.founders.contains_key(&options.id) {
+        let why = "a server that joins a cluster begins empty, and not with a backup";
+        return Err(NodeError::Config(why.to_owned()));
+    }
+    backup::create_from(&directory(options)?, &identity(options), backup, renumber, rand::random())
+}
+
+fn recover(options: &Options, mode: Mode) -> Result<Recovery, NodeError> {
+    check(options)?;
+    let directory = existing_directory(options)?;
+    recovery::recover(&directory, &identity(options), &config(options), rand::random(), mode)
 }
 
 /// Opens the data directory without creating it.

@@ -7,16 +7,38 @@
 //!
 //! On the disk, this looks as if the server had been elected in a new term and had appended a configuration
 //! in which it votes alone. All other members count as removed, so they are refused if they come back.
+//! With a [gap](new_history), a snapshot of all that takes the place of the log. Either way one transaction of the
+//! log decides: a recovery that is interrupted before it has changed nothing, and can be repeated.
 
 use std::sync::Arc;
 
-use raft_core::{Config, Entry, LogPosition, LogWrite, Membership, Payload, VoteRecord, Write};
+use raft_core::{
+    Config, Entry, Log, LogPosition, LogWrite, Membership, Payload, Snapshot, VoteRecord, Write,
+};
 
 use crate::address_book::AddressBook;
+use crate::applier::Applier;
 use crate::directory::Directory;
 use crate::error::NodeError;
 use crate::log_store::{Identity, Sizes};
-use crate::start::{self, LOG_FILES, open_log};
+use crate::new_history::{self, Renumber};
+use crate::node_stepper::Task;
+use crate::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::start::{self, LOG_FILES, SNAPSHOT_DIRECTORY, open_log};
+use crate::state_machine::{SnapshotView, StateMachine};
+
+/// The number of entries that are applied at a time.
+const BATCH: usize = 1024;
+
+/// What a recovery does.
+pub(crate) enum Mode {
+    /// It changes nothing.
+    Look,
+    /// The log goes on with the next index.
+    NextIndex,
+    /// The log goes on behind a gap. The state machine is an empty one, in which the state is computed.
+    BehindGap(Box<dyn StateMachine>, Renumber),
+}
 
 /// What a recovery keeps and removes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +50,7 @@ pub struct Recovery {
     pub membership: Membership,
 }
 
-/// Reads what a recovery would do, and does it if `perform` is set. `seed` is a fresh random number.
+/// Reads what a recovery would do, and does what `mode` says. `seed` is a fresh random number.
 ///
 /// # Errors
 ///
@@ -38,7 +60,7 @@ pub(crate) fn recover(
     identity: &Identity,
     config: &Config,
     seed: u64,
-    perform: bool,
+    mode: Mode,
 ) -> Result<Recovery, NodeError> {
     start::check_identity(directory, identity)?;
     let (mut store, state) = open_log(directory, identity, seed, Sizes::default())?;
@@ -51,18 +73,46 @@ pub(crate) fn recover(
     book.addresses.retain(|id, _| *id == identity.node);
     let context = book.encode();
     let membership = Membership { context, ..Membership::of_voters([identity.node].into()) };
-    if perform {
-        let term = state.current_term.next();
-        let payload = Payload::Membership(Arc::new(membership.clone()));
-        let entries = vec![Entry { term, payload }];
-        let write = Write {
-            vote: Some(VoteRecord { current_term: term, voted_for: Some(identity.node) }),
-            log: Some(LogWrite::Append { first: last.index.next(), entries }),
-        };
-        let path = directory.path(LOG_FILES[0]);
-        store.commit(vec![write]).map_err(|error| NodeError::OpenLog { path, error })?;
-    }
+    let (term, alone) = (state.current_term.next(), Arc::new(membership.clone()));
+    let io = |error| NodeError::File { path: directory.path(""), error };
+    let log = match mode {
+        Mode::Look => return Ok(Recovery { last, membership }),
+        Mode::NextIndex => {
+            let entries = vec![Entry { term, payload: Payload::Membership(alone) }];
+            LogWrite::Append { first: last.index.next(), entries }
+        }
+        Mode::BehindGap(machine, renumber) => {
+            let inside = directory.directory(SNAPSHOT_DIRECTORY).map_err(io)?;
+            let snapshots = SnapshotStore::new(inside, u64::MAX);
+            let mut applier = Applier::new(machine, snapshots.clone());
+            let index = new_history::first_index(last.index, rand::random());
+            let view = renumber(state_after(&state.log, &mut applier)?, index);
+            LogWrite::Install(Snapshot {
+                last_included_index: index,
+                last_included_term: term,
+                handle: snapshots.store(&*view, term)?.handle(),
+                membership: Some(alone),
+            })
+        }
+    };
+    new_history::mark(&**directory).map_err(io)?;
+    let vote = VoteRecord { current_term: term, voted_for: Some(identity.node) };
+    let write = Write { vote: Some(vote), log: Some(log) };
+    let path = directory.path(LOG_FILES[0]);
+    store.commit(vec![write]).map_err(|error| NodeError::OpenLog { path, error })?;
     Ok(Recovery { last, membership })
+}
+
+/// Applies a whole log to an empty state machine.
+fn state_after(log: &Log, applier: &mut Applier) -> Result<Box<dyn SnapshotView>, NodeError> {
+    let mut last = log.base().index;
+    if last.0 > 0 {
+        applier.restore(SnapshotName::of(log.snapshot())?)?;
+    }
+    for entries in log.entries().chunks(BATCH) {
+        last = applier.run(Task::Apply { first: last.next(), entries: entries.to_vec() })?.index;
+    }
+    Ok(applier.view()?)
 }
 
 #[cfg(test)]
@@ -92,7 +142,7 @@ mod tests {
 
         let (limits, stability) = (Limits::default(), LeaderStability::default());
         let config = Config::new(one, identity.founders.clone(), limits, stability);
-        let recovered = recover(&directory, &identity, &config, 1, true).unwrap();
+        let recovered = recover(&directory, &identity, &config, 1, Mode::NextIndex).unwrap();
         assert_eq!(recovered.membership.voters, [one].into());
         assert_eq!(AddressBook::of(&recovered.membership).removed, [two, three].into());
     }

@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 
 use crate::config::{Config, KeyError};
-use crate::store::{KvStore, StoreError};
+use crate::store::{KvStore, StoreError, renumber};
 use connections::{Connections, Limits};
 use http::HttpListener;
 pub use requester::Requester;
@@ -110,7 +110,8 @@ pub fn check(config: &Config) -> Result<(), KeyError> {
     Ok(())
 }
 
-/// Creates the data of a new server: empty, or with the state in a backup.
+/// Creates the data of a new server: empty, or with the state in a backup. Versions and sessions then get numbers
+/// that the former cluster has not used: see [`RunningNode::create_data_behind_gap`].
 ///
 /// # Errors
 ///
@@ -119,19 +120,37 @@ pub fn create_data(config: &Config, backup: Option<&Path>) -> Result<(), ServerE
     let options = config.node_options()?;
     match backup {
         None => RunningNode::create_data(&options)?,
-        Some(backup) => RunningNode::create_data_from(&options, backup)?,
+        Some(backup) => RunningNode::create_data_behind_gap(&options, backup, renumber)?,
     }
     Ok(())
 }
 
 /// Reads what it would mean to make a server the only member of its cluster, and does it if `perform` is
-/// set. See [`RunningNode::recover`].
+/// set. See [`RunningNode::recover_behind_gap`].
 ///
 /// # Errors
 ///
 /// The data cannot be used, or the server runs.
 pub fn recover(config: &Config, perform: bool) -> Result<Recovery, ServerError> {
-    Ok(RunningNode::recover(&config.node_options()?, perform)?)
+    let options = config.node_options()?;
+    let recovery = RunningNode::recover(&options, false)?;
+    if !perform {
+        return Ok(recovery);
+    }
+    // The server's own store must not get entries that are not committed: the recovery may be interrupted.
+    let scratch = config.data.join("kv-recovery");
+    match std::fs::remove_dir_all(&scratch) {
+        Err(source) if source.kind() != io::ErrorKind::NotFound => {
+            return Err(StoreError::File { action: "remove", path: scratch, source }.into());
+        }
+        _ => {}
+    }
+    let empty = KvStore::open(&scratch, config.cache_mib << 20)?;
+    let recovery = RunningNode::recover_behind_gap(&options, Box::new(empty), renumber);
+    if let Err(error) = std::fs::remove_dir_all(&scratch) {
+        tracing::warn!(%error, path = %scratch.display(), "this directory is of no use; remove it");
+    }
+    Ok(recovery?)
 }
 
 /// Runs a server until `stop` completes or the node ends.

@@ -6,6 +6,7 @@
 
 mod error;
 mod file;
+mod renumber;
 mod restore;
 mod sessions;
 mod snapshot;
@@ -24,6 +25,7 @@ use redb::{Database, ReadableDatabase};
 
 pub use error::{SnapshotError, StoreError};
 use file::{Place, storage};
+pub(crate) use renumber::renumber;
 use restore::SnapshotReader;
 pub use sessions::MAX_SESSIONS;
 use snapshot::View;

@@ -14,4 +14,5 @@ mod metrics;
 mod outcomes;
 mod programs;
 mod raw;
+mod restores;
 mod tls;

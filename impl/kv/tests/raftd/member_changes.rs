@@ -11,7 +11,7 @@ use crate::cluster::{Cluster, failing, flat, init, wait_for};
 use crate::members::{Processes, start};
 
 /// Writes the configuration of a server that joins, and creates its data. Returns its addresses.
-fn joins(cluster: &Cluster, id: u64) -> [String; 2] {
+pub(crate) fn joins(cluster: &Cluster, id: u64) -> [String; 2] {
     let ports = cluster.spare_ports();
     let place = usize::try_from(id % 2).unwrap() * 2;
     let [peer, client] = [0, 1].map(|port| format!("127.0.0.1:{}", ports[place + port]));
@@ -30,7 +30,7 @@ pub(crate) fn raftctl(cluster: &Cluster, arguments: &[&str]) -> Output {
 
 /// Runs `raftctl member`, which has to succeed. Returns what it prints.
 #[track_caller]
-fn member(cluster: &Cluster, arguments: &[&str]) -> String {
+pub(crate) fn member(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = raftctl(cluster, &[&["member"], arguments].concat());
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
@@ -45,7 +45,7 @@ fn refused(cluster: &Cluster, arguments: &[&str], code: i32, words: &str) {
     assert!(flat(&said).contains(&flat(words)), "\"{words}\" is not in: {said}");
 }
 
-fn client_of(address: &str) -> Client {
+pub(crate) fn client_of(address: &str) -> Client {
     Client::new(vec![format!("http://{address}").parse().unwrap()], Options::default()).unwrap()
 }
 
@@ -116,7 +116,7 @@ fn the_only_voter_stays_and_can_be_replaced() {
 
 /// Runs `raftd` with a command and a configuration. Returns what it prints.
 #[track_caller]
-fn raftd(command: &str, config: &Path, options: &[&str]) -> String {
+pub(crate) fn raftd(command: &str, config: &Path, options: &[&str]) -> String {
     let mut raftd = Command::new(env!("CARGO_BIN_EXE_raftd"));
     let output = raftd.args([command, "--config"]).arg(config).args(options).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -302,7 +302,7 @@ fn a_new_cluster_begins_with_the_backup_of_another_one() {
     let mut client = cluster.client();
     let found = cluster.runtime.block_on(client.get(b"key")).unwrap().unwrap();
     assert_eq!(found.value.as_ref(), b"value");
-    // Versions are indexes in the log, which goes on.
+    // A key keeps its version.
     assert!(backup.contains(&format!("snapshot-{}-", found.version)), "{backup}");
     cluster.runtime.block_on(client.put(b"key", "later")).unwrap();
 

@@ -65,7 +65,7 @@ enum Command {
         #[command(flatten)]
         config: ConfigFile,
         /// Begin with the state in this file, which `raftctl backup` has made. Every server that forms the
-        /// cluster needs the same one.
+        /// cluster needs the same one. Clusters that begin with the same file need different names.
         #[arg(long, value_name = "FILE")]
         backup: Option<PathBuf>,
     },
@@ -194,6 +194,12 @@ fn init(file: &Path, backup: Option<&Path>, format: LogFormat) -> ExitCode {
     }
     let Config { cluster, id, data, .. } = &config;
     let data = data.display();
+    if backup.is_some() {
+        complain(format_args!(
+            "note: if a cluster \"{cluster}\" has begun with this backup before and has served clients, give\n\
+             this one another name. Otherwise both give out the same versions and sessions."
+        ));
+    }
     say(&format!("OK: {data} is the data of server {id} of cluster \"{cluster}\" now\n"), format)
 }
 

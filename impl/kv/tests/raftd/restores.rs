@@ -1,0 +1,101 @@
+//! Versions and sessions that were given out before a restore or a recovery mean nothing else after it.
+
+use raft_kv::client::Client;
+
+use crate::cluster::{Cluster, wait_for};
+use crate::member_changes::{joins, member, raftctl, raftd};
+use crate::members::{Processes, start};
+
+fn put(cluster: &Cluster, key: &str) -> u64 {
+    cluster.runtime.block_on(session(cluster).put(key.as_bytes(), "value")).unwrap().version
+}
+
+fn version(cluster: &Cluster, key: &str) -> Option<u64> {
+    cluster
+        .runtime
+        .block_on(cluster.client().get(key.as_bytes()))
+        .unwrap()
+        .map(|found| found.version)
+}
+
+fn session(cluster: &Cluster) -> Client {
+    let mut client = cluster.client();
+    cluster.runtime.block_on(client.open_session()).unwrap();
+    client
+}
+
+fn backup(cluster: &Cluster) -> String {
+    let output = wait_for("a backup", || {
+        let output = raftctl(cluster, &["backup", cluster.path("backups").to_str().unwrap()]);
+        output.status.success().then_some(output)
+    });
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+}
+
+fn restore(cluster: &mut Cluster, name: &str, backup: &str) {
+    for id in 1..=3 {
+        cluster.kill(id);
+        std::fs::remove_dir_all(cluster.path(&format!("node-{id}"))).unwrap();
+        std::fs::write(cluster.config(id), cluster.config_text(id, name)).unwrap();
+        raftd("init", &cluster.config(id), &["--backup", backup]);
+    }
+    (1..=3).for_each(|id| cluster.start(id));
+}
+
+#[test]
+fn histories_that_follow_the_same_one_have_numbers_far_from_it_and_from_each_other() {
+    let mut cluster = Cluster::started("");
+    let kept = put(&cluster, "kept");
+    let earlier = backup(&cluster);
+    let mut numbers = vec![put(&cluster, "key")];
+    let later = backup(&cluster);
+    for (name, backup) in [("test", &later), ("test", &earlier), ("again", &earlier)] {
+        restore(&mut cluster, name, backup);
+        assert_eq!(version(&cluster, "kept"), Some(kept));
+        let number = put(&cluster, "key");
+        assert!(numbers.iter().all(|used| used.abs_diff(number) > 500_000), "{number} {numbers:?}");
+        numbers.push(number);
+    }
+}
+
+#[test]
+fn a_recovery_keeps_snapshot_and_log_and_does_not_use_the_numbers_of_what_is_lost() {
+    let mut cluster = Cluster::started("");
+    let in_snapshot = put(&cluster, "in the snapshot");
+    wait_for("a snapshot on server 3", || {
+        raftctl(&cluster, &["snapshot", "--all"]);
+        (cluster.status(3)?.snapshot_index >= in_snapshot).then_some(())
+    });
+    let in_log = put(&cluster, "in the log");
+    wait_for("server 3 to have it", || (cluster.status(3)?.durable_index >= in_log).then_some(()));
+    cluster.kill(3);
+    let lost = put(&cluster, "lost");
+    (1..=2).for_each(|id| cluster.kill(id));
+    // An earlier attempt was interrupted.
+    std::fs::create_dir(cluster.path("node-3/kv-recovery")).unwrap();
+    std::fs::write(cluster.path("node-3/kv-recovery/state.redb"), "half").unwrap();
+
+    raftd("recover", &cluster.config(3), &["--lose-what-is-missing"]);
+    cluster.start(3);
+    let versions = ["in the snapshot", "in the log", "lost"].map(|key| version(&cluster, key));
+    assert_eq!(versions, [Some(in_snapshot), Some(in_log), None]);
+    assert!(session(&cluster).session().unwrap() > lost + 999_000_000_000);
+}
+
+#[test]
+fn a_server_that_has_joined_the_former_cluster_has_no_say_in_the_restored_one() {
+    let mut cluster = Cluster::started("");
+    put(&cluster, "key");
+    let backup = backup(&cluster);
+    let [peer, client] = joins(&cluster, 4);
+    let four = Processes(vec![start(&cluster, 4)]);
+    member(&cluster, &["add", "4", "--peer", &peer, "--client", &client]);
+    member(&cluster, &["promote", "4"]);
+    wait_for("server 4 to lead", || {
+        raftctl(&cluster, &["transfer", "4"]).status.success().then_some(())
+    });
+    drop(four);
+    restore(&mut cluster, "test", &backup);
+    let _four = Processes(vec![start(&cluster, 4)]);
+    wait_for("a word about it", || cluster.log(1).contains("before the restore").then_some(()));
+}

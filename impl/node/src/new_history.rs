@@ -1,0 +1,104 @@
+//! The indexes of a log that goes on from a backup, or after a recovery.
+//!
+//! The former cluster has used indexes that the backup, or the recovered server, knows nothing of, and it may still
+//! run. Its clients hold them, for example as versions. So the new history leaves a gap: it begins with a snapshot
+//! of the same state at a much later index. For Raft, the gap consists of blank entries that are compacted.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use raft_core::{Index, Message};
+
+use crate::directory::Directory;
+use crate::state_machine::SnapshotView;
+
+/// Returns a view of the same state at a later index, as if blank entries had been applied up to there.
+pub type Renumber = fn(Box<dyn SnapshotView>, Index) -> Box<dyn SnapshotView>;
+
+/// The smallest gap. A cluster that writes 10,000 entries a second needs three years for it.
+const GAP: u64 = 1_000_000_000_000;
+
+/// A new history begins at a multiple of this, so that people can read its indexes.
+const ROUND: u64 = 1_000_000;
+
+/// The number of such places behind the gap. There are many, so that two histories that follow the same one are
+/// far from each other. Indexes stay below 2^53, which every reader of JSON keeps exact, for 89 gaps at least.
+const PLACES: u64 = 100_000_000;
+
+/// The name of the file that is in the data directory until the new history has a trace log of its own.
+const MARK_FILE: &str = "new-history";
+
+/// Returns the index at which a history begins that follows index `last`. `choice` selects one of many.
+pub(crate) fn first_index(last: Index, choice: u64) -> Index {
+    let place = last.0.div_ceil(ROUND) + GAP / ROUND + choice % PLACES;
+    Index(place.saturating_mul(ROUND))
+}
+
+/// Returns whether a message is from a leader or a candidate of an earlier history than the one that began at
+/// `first`. Its entries would be acknowledged here, because their indexes count as compacted.
+pub(crate) fn is_earlier(message: &Message, first: Index) -> bool {
+    match message {
+        Message::AppendEntries(request) => request.leader_commit < first,
+        Message::InstallSnapshot(request) => request.snapshot.last_included_index < first,
+        Message::RequestVote(request) => request.last_log.index < first,
+        Message::PreVote(request) => request.last_log.index < first,
+        _ => false,
+    }
+}
+
+/// Notes durably that a new history begins in a data directory.
+pub(crate) fn mark(directory: &dyn Directory) -> io::Result<()> {
+    directory.create(MARK_FILE).and_then(|_| directory.sync())
+}
+
+/// Renames the trace log of the former history, if there is one, to `FILE.former-1` or the next free number. No
+/// steps lead from its end to the new history, so one file with both could not be validated.
+pub(crate) fn set_trace_log_aside(directory: &dyn Directory, trace_log: &Path) -> io::Result<()> {
+    if !directory.contains(MARK_FILE)? {
+        return Ok(());
+    }
+    if fs::symlink_metadata(trace_log).is_ok_and(|file| file.is_file() && file.len() > 0) {
+        for number in 1..u32::MAX {
+            let mut former = trace_log.as_os_str().to_owned();
+            former.push(format!(".former-{number}"));
+            if !fs::exists(&former)? {
+                fs::rename(trace_log, former)?;
+                break;
+            }
+        }
+    }
+    directory.remove(MARK_FILE).and_then(|()| directory.sync())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::OsDirectory;
+
+    #[test]
+    fn gaps_are_wide_and_many_of_them_fit_into_the_numbers_of_json() {
+        assert!(first_index(Index(1200), 0).since(Index(1200)) >= GAP);
+        let last = (0..89).fold(Index(1200), |last, _| first_index(last, PLACES - 1));
+        assert!(last.0 < 1 << 53);
+    }
+
+    #[test]
+    fn each_history_has_one_trace_log() {
+        let home = tempfile::tempdir().unwrap();
+        let directory = OsDirectory::at(home.path()).unwrap();
+        let log = home.path().join("trace");
+        for (text, begins_anew) in [("first", true), ("second", true), ("third", false)] {
+            fs::write(&log, text).unwrap();
+            if begins_anew {
+                mark(&*directory).unwrap();
+            }
+            set_trace_log_aside(&*directory, &log).unwrap();
+        }
+        let read = |name| fs::read_to_string(home.path().join(name)).unwrap();
+        assert_eq!(
+            ["trace.former-1", "trace.former-2", "trace"].map(read),
+            ["first", "second", "third"]
+        );
+    }
+}
