@@ -410,3 +410,20 @@ fn tls_needs_an_authority() {
     assert!(matches!(error, Error::NoAuthority(_)), "{error}");
     assert!(matches!(Client::new(Vec::new(), Options::default()), Err(Error::NoServers)));
 }
+
+#[tokio::test]
+async fn tells_what_a_server_has_said_rather_than_that_another_one_is_down() {
+    let server = Server::start([busy(60, NO_LEADER), Act::Hang]).await;
+    let down = Server::start([Act::Drop, Act::Hang]).await;
+    let options = Options { deadline: PATIENCE, ..options() };
+    let mut client = Client::new(vec![server.address, down.address], options).expect("a client");
+    let error = client.get(b"k").await.expect_err("no leader");
+    assert!(error.to_string().contains("there is no leader"), "{error}");
+}
+
+#[tokio::test]
+async fn a_server_that_hangs_may_have_begun_its_snapshot() {
+    let server = Server::start([Act::Hang, Act::Hang, Act::Hang]).await;
+    let error = impatient(&server).snapshot().await.expect_err("no answer");
+    assert_eq!(error.outcome(), Outcome::Unknown);
+}

@@ -34,12 +34,10 @@ pub struct AddressBook {
 
 impl AddressBook {
     /// Returns the book in a configuration of a running node, which has [read](AddressBook::read) it before.
-    ///
-    /// # Panics
-    ///
-    /// The book cannot be read. An empty one in its place would bring back the servers that were removed.
+    /// A book that cannot be read counts as empty here. That would bring back the servers that were removed, so
+    /// a configuration from anywhere else needs `read`.
     pub fn of(membership: &Membership) -> AddressBook {
-        AddressBook::read(membership).expect("a node stops when it cannot read a configuration")
+        AddressBook::read(membership).unwrap_or_default()
     }
 
     /// Reads the book in a configuration. A configuration that nobody has changed has an empty one. Returns
@@ -82,5 +80,11 @@ mod tests {
         assert_eq!(read(bytes), Some(book));
         assert_eq!(read(&bytes[..bytes.len() - 1]), None, "a field is missing");
         assert_eq!(read(&[bytes, &[0]].concat()), None, "there is one more field");
+    }
+
+    #[test]
+    fn a_book_of_another_format_causes_no_panic() {
+        let membership = Membership { context: Bytes::from("later"), ..Membership::default() };
+        assert_eq!(AddressBook::of(&membership), AddressBook::default());
     }
 }

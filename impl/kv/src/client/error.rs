@@ -34,14 +34,14 @@ pub enum Error {
     Unavailable {
         /// The time for which the client tried.
         waited: Duration,
-        /// The failure of the last attempt.
+        /// The failure that says most, of all attempts.
         reason: String,
     },
     /// The request may have been done, or may still be done later. A write without a session is not
     /// repeated when its outcome is unknown.
     #[error("nobody knows whether the request was or will be done: {reason}")]
     Unknown {
-        /// The failure of the last attempt.
+        /// The failure that says most, of all attempts.
         reason: String,
     },
     /// The server refuses the request, and a retry would not help. An earlier attempt may have been done:

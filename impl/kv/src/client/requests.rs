@@ -122,9 +122,9 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// The server did not answer in time, or refused the request.
+    /// The server did not answer in time, or refused the request. See [`Error::outcome`].
     pub async fn snapshot(&mut self) -> Result<SnapshotStarted, Error> {
-        let ask = Ask::read(Method::POST, "/v1/snapshot".to_owned());
+        let ask = Ask { writes: true, ..Ask::read(Method::POST, "/v1/snapshot".to_owned()) };
         self.ask(&ask).await?.json(StatusCode::ACCEPTED)
     }
 

@@ -83,6 +83,19 @@ struct Effort {
     redirections: u32,
     pause: Duration,
     doubt: bool,
+    /// The latest of the failures that say most.
+    reason: (Weight, String),
+}
+
+/// How much the failure of an attempt says about the whole request, from least to most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Weight {
+    /// One server does not answer. That alone stops no cluster.
+    NoAnswer,
+    /// A server has said why it does not take the request.
+    Answer,
+    /// The attempt is why the outcome is unknown.
+    Doubt,
 }
 
 impl Client {
@@ -97,12 +110,15 @@ impl Client {
             redirections: 0,
             pause: SHORTEST_PAUSE,
             doubt: false,
+            reason: (Weight::NoAnswer, String::new()),
         };
         loop {
             let server = self.target.clone();
             let attempt_end = Instant::now() + self.options.request_timeout;
             let attempt_end = effort.end.map_or(attempt_end, |end| attempt_end.min(end));
-            let next = match self.attempt(ask, attempt_end).await {
+            let attempt = self.attempt(ask, attempt_end).await;
+            let weight = if attempt.is_ok() { Weight::Answer } else { Weight::NoAnswer };
+            let next = match attempt {
                 Ok(reply) => judge(&server, reply)?,
                 Err(Lost::NotTls) if effort.doubt => return Err(Error::NotTls(server).in_doubt()),
                 Err(Lost::NotTls) => return Err(Error::NotTls(server)),
@@ -129,7 +145,8 @@ impl Client {
                         None if everybody => effort.next_pause(),
                         None => Duration::ZERO,
                     };
-                    effort.wait(pause, reason).await?;
+                    effort.note(if doubt && ask.writes { Weight::Doubt } else { weight }, reason);
+                    effort.wait(pause).await?;
                 }
             }
         }
@@ -153,7 +170,8 @@ impl Client {
         }
         let reason = format!("{from}: it points at {}, and so on", self.target);
         let pause = effort.next_pause();
-        effort.wait(pause, reason).await
+        effort.note(Weight::NoAnswer, reason);
+        effort.wait(pause).await
     }
 
     /// Makes the next server in the list the one to ask.
@@ -229,6 +247,12 @@ fn judge(server: &Address, reply: Reply) -> Result<Next, Error> {
 }
 
 impl Effort {
+    fn note(&mut self, weight: Weight, reason: String) {
+        if weight >= self.reason.0 {
+            self.reason = (weight, reason);
+        }
+    }
+
     /// Returns the next pause. The pause after it is twice as long.
     fn next_pause(&mut self) -> Duration {
         let pause = self.pause;
@@ -238,7 +262,7 @@ impl Effort {
 
     /// Waits for the pause, but leaves enough time for a last attempt. Fails when the time is over,
     /// and not earlier.
-    async fn wait(&self, pause: Duration, reason: String) -> Result<(), Error> {
+    async fn wait(&self, pause: Duration) -> Result<(), Error> {
         let left =
             self.end.map_or(Duration::ZERO, |end| end.saturating_duration_since(Instant::now()));
         let pause = if pause < left { pause } else { left.saturating_sub(LAST_ATTEMPT) };
@@ -249,7 +273,7 @@ impl Effort {
             return Ok(());
         }
         tokio::time::sleep(left).await;
-        let waited = self.started.elapsed();
+        let (waited, reason) = (self.started.elapsed(), self.reason.1.clone());
         Err(if self.doubt {
             Error::Unknown { reason }
         } else {

@@ -82,7 +82,8 @@ pub const TABLES: &[Table] = &[
     Table {
         name: "timing",
         header: "[timing]",
-        sentence: "Elections and heartbeats; the same on every server.",
+        sentence: "Elections and heartbeats; the same on every server. `raftd config check` refuses a heartbeat \
+                   above 5 s and election timeouts above 30 and 60 s, and `raftd run` warns of them.",
     },
     Table {
         name: "stability",

@@ -205,6 +205,25 @@ const MAX_LOG_MIB: u64 = 256;
 const MAX_MIB: u64 = 1 << 20;
 
 impl TimingConfig {
+    /// Refuses times that work, but are so long that their unit is probably wrong.
+    pub(crate) fn check_units(&self) -> Result<(), KeyError> {
+        for (key, time, most) in [
+            ("timing.heartbeat", self.heartbeat, 5),
+            ("timing.election_min", self.election_min, 30),
+            ("timing.election_max", self.election_max, 60),
+        ] {
+            if time > Duration::from_secs(most) {
+                let (seconds, outage) = (time.as_secs_f64(), self.election_max.as_secs());
+                let message = format!(
+                    "{seconds} seconds are more than {most}: when a leader fails, clients would wait for up \
+                     to {outage} seconds. Milliseconds are written \"{seconds}ms\""
+                );
+                return KeyError::refuse(key, message);
+            }
+        }
+        Ok(())
+    }
+
     fn check(&self) -> Result<(), KeyError> {
         let TimingConfig { election_min, election_max, heartbeat } = self;
         let text = |time: &Duration| humantime::format_duration(*time).to_string();

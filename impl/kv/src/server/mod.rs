@@ -93,13 +93,14 @@ impl ServerError {
     }
 }
 
-/// Checks the addresses and the certificates, which [`run`] needs at its start. Does not check the
-/// data.
+/// Checks the addresses and the certificates, which [`run`] needs at its start, and the units of the times, of
+/// which it only warns. Does not check the data.
 ///
 /// # Errors
 ///
 /// [`KeyError`] with the key whose value cannot be used.
 pub fn check(config: &Config) -> Result<(), KeyError> {
+    config.timing.check_units()?;
     config.client_address()?;
     config.health_address()?;
     config.peer_address()?;
@@ -164,6 +165,9 @@ pub fn run(
     metrics: &PrometheusHandle,
     stop: impl Future<Output = ()>,
 ) -> Result<(), ServerError> {
+    if let Err(doubt) = config.timing.check_units() {
+        tracing::warn!("{doubt}");
+    }
     let address = config.client_address()?;
     let mut options = config.node_options()?;
     options.trace_log = trace_log;

@@ -329,7 +329,11 @@ async fn add_member(State(service): Shared, request: Request) -> Reply {
     };
     if let Some(other) = service.node.members().membership.members().iter().find(|id| is_taken(id))
     {
-        let message = format!("{other} has that address");
+        let message = format!(
+            "{other} has that address. If {server} takes its place on the same machine, run `raftctl member \
+             remove {}` first, and then this command again",
+            other.0
+        );
         return Err(Refusal::new(StatusCode::CONFLICT, "bad_members", message));
     }
     change_member(&service, &head.uri, MemberChange::Add { server, address }).await

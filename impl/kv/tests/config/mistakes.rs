@@ -111,3 +111,11 @@ fn members_that_make_no_sense() {
     let text = two.replace("id = 1\ndata", "id = 7 # who?\ndata");
     refused(&text, "# who?", &["id: 7 is not among the members [1, 2]"]);
 }
+
+#[test]
+fn seconds_in_the_place_of_milliseconds_do_not_pass_the_check() {
+    let timing = "[timing]\nelection_min = \"150s\"\nelection_max = \"300s\"\n";
+    let config = read(&format!("{SMALLEST}{timing}")).expect("a server can run with it");
+    let said = raft_kv::server::check(&config).unwrap_err().to_string();
+    assert!(said.starts_with("timing.election_min") && said.contains("\"150ms\""), "{said}");
+}

@@ -324,3 +324,20 @@ fn a_new_cluster_begins_with_the_backup_of_another_one() {
     assert_eq!(command.output().unwrap().status.code(), Some(3));
     assert_eq!(failing(&cluster.config(1)).status.code(), Some(3));
 }
+
+#[test]
+fn the_refusal_of_a_replacement_on_the_same_machine_shows_a_way_that_works() {
+    let mut cluster = Cluster::started("");
+    cluster.kill(2);
+    let [peer, client] =
+        [cluster.peer_ports[1], cluster.client_ports[1]].map(|port| format!("127.0.0.1:{port}"));
+    let join = format!("[join]\npeer = \"{peer}\"\nclient = \"{client}\"\n");
+    std::fs::write(cluster.config(4), cluster.config_text(4, "test") + &join).unwrap();
+    init(&cluster.config(4));
+    let _four = Processes(vec![start(&cluster, 4)]);
+    let replace = ["replace", "2", "4", "--peer", &peer, "--client", &client];
+    refused(&cluster, &replace, 2, "run `raftctl member remove 2` first");
+    member(&cluster, &["remove", "2"]);
+    wait_for("server 1 to know it", || (cluster.status(1)?.members.len() == 2).then_some(()));
+    assert!(member(&cluster, &replace).contains("The voters are n1 n3 n4."));
+}

@@ -19,6 +19,15 @@ use crate::output;
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) async fn run(cluster: &Cluster, args: &BackupArgs) -> Result<Exit, Failure> {
+    save(cluster, args).await.map_err(|failure| match failure {
+        Failure::Client(Error::Unknown { reason } | Error::Unavailable { reason, .. }) => {
+            Failure::NoBackup(reason)
+        }
+        failure => failure,
+    })
+}
+
+async fn save(cluster: &Cluster, args: &BackupArgs) -> Result<Exit, Failure> {
     let seen = cluster.survey(Duration::from_secs(2)).await;
     let server = leader(&seen).ok_or(Failure::NoLeader)?;
     let mut client = cluster.client_of(&server.address)?;

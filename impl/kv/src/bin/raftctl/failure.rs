@@ -46,6 +46,8 @@ pub(crate) enum Failure {
     /// Of the two steps of a replacement, only the first one was done.
     #[error("n{new} was added, and has not taken the place of n{old}: {error}")]
     HalfReplaced { old: u64, new: u64, error: Error },
+    #[error("no backup was saved: {0}")]
+    NoBackup(String),
     #[error("RAFTCTL_SERVERS: {0}")]
     Variable(AddressError),
     #[error("{} exists already", path.display())]
@@ -93,7 +95,10 @@ impl Failure {
             Failure::Client(error)
             | Failure::InDoubt { error, .. }
             | Failure::HalfReplaced { error, .. } => exit_after(error),
-            Failure::NoLeader | Failure::Connect(_) | Failure::Fill { .. } => Exit::Unavailable,
+            Failure::NoLeader
+            | Failure::NoBackup(_)
+            | Failure::Connect(_)
+            | Failure::Fill { .. } => Exit::Unavailable,
             _ => Exit::Usage,
         }
     }
@@ -126,6 +131,9 @@ impl Failure {
             Failure::NoEffect { .. } => "leave it out; nothing was done",
             Failure::NoLeader | Failure::NoServer { .. } => {
                 "`raftctl status` shows what the servers say"
+            }
+            Failure::NoBackup(_) => {
+                "the leader may have taken a snapshot for it; run the same command again"
             }
             Failure::InDoubt { look, .. } => look,
             Failure::HalfReplaced { .. } => {

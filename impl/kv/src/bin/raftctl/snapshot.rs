@@ -8,6 +8,10 @@ use crate::failure::{Exit, Failure, complain};
 use crate::output;
 use crate::status::reason;
 
+/// What shows whether a snapshot was taken.
+const LOOK: &str =
+    "`raftctl status` shows the snapshot of each server; the same command can be run again";
+
 pub(crate) async fn run(cluster: &Cluster, args: &SnapshotArgs) -> Result<Exit, Failure> {
     let began = Instant::now();
     let seen = cluster.survey(Duration::from_secs(2)).await;
@@ -24,7 +28,7 @@ pub(crate) async fn run(cluster: &Cluster, args: &SnapshotArgs) -> Result<Exit, 
         }
         let mut client = cluster.client_of(&server.address)?;
         client.set_deadline(rest(cluster.options.deadline, began));
-        let started = client.snapshot().await?;
+        let started = client.snapshot().await.map_err(|error| Failure::of_operator(error, LOOK))?;
         let name = server.name();
         output::print(&format!("{name} takes a snapshot up to index {}\n", started.index))?;
     }
