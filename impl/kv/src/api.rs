@@ -18,7 +18,8 @@
 //! | `POST /v1/members/{id}/promote` | 200 [`Members`]: the server votes; 409 `not_caught_up` |
 //! | `POST /v1/members/{id}/replace/{old}` | 200 [`Members`]: the server votes, and `old` has left in the same step; 409 `not_caught_up` |
 //! | `DELETE /v1/members/{id}` | 200 [`Members`]: the server has left; 409 `no_majority` |
-//! | `GET /v1/status` | 200 [`Status`] |
+//! | `GET /v1/status` | 200 [`Report`]: a [`Status`] with more fields |
+//! | `POST /v1/verify` | 202 [`ComparisonStarted`]; the status of the same server then shows the [`Comparison`] |
 //! | `GET /livez` | 200 when the process runs and the node in it answers, else 503 |
 //! | `GET /readyz`, or `/healthz` | 200 when the server also knows a leader and has applied at least one entry, else 503 |
 //! | `GET /metrics` | 200, Prometheus' text format |
@@ -145,6 +146,82 @@ pub enum Outcome {
     Unknown,
 }
 
+/// The answer to a request to compare the states of the servers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ComparisonStarted {
+    /// The states are compared at this index or a later one.
+    pub index: u64,
+}
+
+/// A comparison of the states of all members.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Comparison {
+    /// The index at which the states are compared.
+    pub index: u64,
+    /// Whether no server is reading its state any more.
+    pub complete: bool,
+    /// The members.
+    pub servers: Vec<StateDigest>,
+}
+
+/// The part of one server in a [`Comparison`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StateDigest {
+    /// The id of the server.
+    pub id: u64,
+    /// The length and the checksum of its state, as in the name of a snapshot; `None` if it has given none.
+    pub digest: Option<String>,
+    /// Whether its state is not that of the majority. Without a majority: not that of all others.
+    pub differs: bool,
+}
+
+/// A status, and what the server has noticed besides.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    /// The status. In JSON, its fields stand beside the others.
+    #[serde(flatten)]
+    pub status: Status,
+    /// What an operator should know about the members.
+    #[serde(default)]
+    pub findings: Vec<Finding>,
+    /// The latest comparison of the states; `None` also while one is about to begin.
+    #[serde(default)]
+    pub comparison: Option<Comparison>,
+}
+
+/// Something about a member that an operator should know.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    /// The id of the member.
+    pub server: u64,
+    /// What it is, for programs.
+    pub kind: FindingKind,
+    /// What it is and what to do, for people.
+    pub message: String,
+}
+
+/// The kind of a [`Finding`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum FindingKind {
+    /// The member has come back without entries that it had acknowledged.
+    WentBack,
+    /// Its state differs from that of others.
+    Differs,
+    /// The answering server cannot connect to it.
+    NotReached,
+    /// It is refused. The message has its address.
+    Refused,
+    /// Another server with its id is refused.
+    Stranger,
+    /// It is reached at other addresses than the log says.
+    Moved,
+    /// A kind of a later release.
+    #[serde(other)]
+    Other,
+}
+
 /// A server's view of itself and of its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
@@ -240,12 +317,12 @@ pub enum Vote {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Replication {
-    /// The follower answers, and lacks at most the 8,192 entries that may be in transit to it.
+    /// The follower answers this leader. It has, and has applied, what the leader had a second ago.
     Current,
-    /// The follower answers, but lacks more entries than that.
+    /// The follower answers, and is not current. Or its state differs from that of the others.
     Behind,
-    /// The leader has received no message from the follower for a second, or for twice the longest
-    /// election timeout if that is more.
+    /// The leader has received no answer from the follower for a second, or for twice the longest
+    /// election timeout if that is more. Or the follower is not connected.
     Silent,
     /// The leader is sending a snapshot to the follower. The follower need not answer before it has
     /// received the whole snapshot.

@@ -1,5 +1,7 @@
 //! The task that runs the replica: it drains its inboxes, and executes the effects of the replica.
 
+mod monitoring;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -10,9 +12,10 @@ use tracing::{info, warn};
 
 use crate::address_book::AddressBook;
 use crate::error::NodeError;
-use crate::handle::{NodeStatus, ProposeError, Request};
+use crate::handle::{ProposeError, ReadError, Request};
 use crate::members::Members;
-use crate::net::{By, Caller, Dialler, Greetings, Link, SnapshotLink};
+use crate::monitor::SharedMonitor;
+use crate::net::{Caller, Dialler, Greetings, Link, SnapshotLink};
 use crate::new_history;
 use crate::node_log::NodeLog;
 use crate::node_stepper::Task;
@@ -53,6 +56,7 @@ pub(crate) struct OtherServers {
     pub(crate) caller: Caller,
     pub(crate) greetings: Arc<Greetings>,
     pub(crate) members: watch::Sender<Members>,
+    pub(crate) monitor: SharedMonitor,
 }
 
 /// The parts of the server that the event loop gives work to.
@@ -83,8 +87,13 @@ pub(crate) struct EventLoop {
     greetings: Arc<Greetings>,
     /// The members, for the listener and for the handles.
     members: watch::Sender<Members>,
-    /// The time after which a follower that has sent nothing counts as silent.
-    silence_limit: Duration,
+    monitor: SharedMonitor,
+    next_bulletin: Duration,
+    /// The time at which the latest comparison began here.
+    round_began: Duration,
+    /// Whether the state of this server is not that of the majority.
+    differs: bool,
+    snapshot_rate: u64,
     /// The servers that were reported to belong to the cluster before a restore.
     of_former_cluster: BTreeSet<NodeId>,
     workers: Workers,
@@ -105,7 +114,9 @@ impl EventLoop {
         workers: Workers,
         trace: Option<Arc<Mutex<NodeLog>>>,
     ) -> EventLoop {
-        let OtherServers { caller, greetings, members } = others;
+        let OtherServers { caller, greetings, members, monitor } = others;
+        monitor.lock().own.start = rand::random();
+        monitor.lock().own.started_with = node.log.last_index();
         let observer = trace.clone().map(|trace| trace as Observer);
         let (timing, bounds, seed) = (options.timing, options.bounds, rand::random());
         let mut event_loop = EventLoop {
@@ -116,7 +127,11 @@ impl EventLoop {
             founders: options.founders.clone(),
             greetings,
             members,
-            silence_limit: timing.silence_limit(),
+            monitor,
+            next_bulletin: Duration::ZERO,
+            round_began: Duration::ZERO,
+            differs: false,
+            snapshot_rate: bounds.snapshot_rate,
             of_former_cluster: BTreeSet::new(),
             workers,
             trace,
@@ -151,7 +166,11 @@ impl EventLoop {
             let address = joined
                 .or_else(|| self.founders.get(&id).cloned())
                 .or_else(|| self.greetings.address(id))?;
-            let dialler = |purpose| self.caller.dialler(id, &address, purpose);
+            let detours = Arc::default();
+            let dialler = |purpose| Dialler {
+                detours: Arc::clone(&detours),
+                ..self.caller.dialler(id, &address, purpose)
+            };
             let link = Link::start(dialler(Purpose::Messages), &self.workers.supervisor);
             let (dialler, snapshot) = (dialler(Purpose::Snapshot), SnapshotLink::default());
             self.peers.insert(id, Peer { address, dialler, link, snapshot });
@@ -176,6 +195,7 @@ impl EventLoop {
         let end = self.serve(&mut inboxes).await;
         // After this the threads can no longer report, and they end.
         drop(inboxes);
+        self.monitor.lock().own.digest = None;
         self.workers.disk.finish();
         self.workers.machine.finish();
         end
@@ -268,6 +288,7 @@ impl EventLoop {
                     self.execute(effect)?;
                 }
             }
+            Report::ViewFor(round, view) => self.digest(round, view),
             Report::SnapshotStored(name) => self.replica.snapshot_stored(name),
             Report::AddressChecked(change, found) => {
                 self.replica.address_checked(self.now(), change, found);
@@ -279,6 +300,13 @@ impl EventLoop {
 
     fn request(&mut self, request: Request) {
         match request {
+            // Its answers would come from a wrong state. It is about to hand over.
+            Request::Propose(_, answer) if self.differs && self.replica.leads() => {
+                let _ = answer.send(Err(ProposeError::NotLeader { leader: None }));
+            }
+            Request::Read(answer) if self.differs && self.replica.leads() => {
+                let _ = answer.send(Err(ReadError::NotLeader { leader: None }));
+            }
             // If nobody takes over, a command that is proposed now might not be answered in time.
             Request::Propose(_, answer)
                 if self.stop_until.is_some()
@@ -310,7 +338,7 @@ impl EventLoop {
                 let now = self.now();
                 self.waiting.change_member(&mut self.replica, now, change, answer);
             }
-            Request::Drain(draining) => self.replica.drain(draining),
+            Request::Drain(draining) => self.replica.drain(draining || self.differs),
             Request::Shutdown => self.begin_to_stop(),
         }
     }
@@ -338,20 +366,6 @@ impl EventLoop {
         self.idle.disk && (at_rest || self.now() >= until)
     }
 
-    fn status(&self) -> NodeStatus {
-        let mut status = self.replica.status(self.now());
-        let window = self.replica.stepper().node().config.limits.window as u64;
-        let now = Instant::now();
-        for (id, peer) in &mut status.peers {
-            let link = self.peers.get(id);
-            peer.receives_snapshot = link.is_some_and(|link| link.snapshot.is_receiving());
-            peer.refused = self.caller.refusals.lately(*id, By::Us, now);
-            peer.refuses = self.caller.refusals.lately(*id, By::Them, now);
-            peer.replication = peer.replication(status.last_index, self.silence_limit, window);
-        }
-        status
-    }
-
     /// Advances the replica, and executes its effects for the network, the disk, the state machine
     /// and the clients.
     fn advance(&mut self) -> Result<(), NodeError> {
@@ -360,6 +374,7 @@ impl EventLoop {
         let sending = self.peers.values().any(|peer| peer.snapshot.is_receiving());
         self.replica.advance(self.now(), sending);
         self.follow_members()?;
+        self.monitor();
         loop {
             let effects = self.replica.effects(self.now(), self.idle);
             if effects.is_empty() {

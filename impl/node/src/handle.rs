@@ -8,8 +8,12 @@ use raft_core::{Bytes, Index, Membership, NodeId, Progress, Term, TransferRefusa
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::address_book::Address;
+use crate::comparison::Comparison;
+use crate::finding::Finding;
 use crate::member_change::{MemberChange, MemberChangeError};
 use crate::members::Members;
+use crate::monitor::SharedMonitor;
 use crate::wire::MAX_COMMAND;
 
 /// The reason why a command was not applied, or why its outcome is unknown.
@@ -170,42 +174,17 @@ pub struct PeerStatus {
 /// Whether a follower keeps up with the replication, as the leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replication {
-    /// The follower answers, and lacks no more entries than may be in flight to it.
+    /// The follower answers this leader. It has, and has applied, what the leader had a second ago.
     Current,
-    /// The follower answers, and lacks more entries than that.
+    /// The follower answers, and is not current. Or its state differs from that of the others.
     Behind,
-    /// The leader received no message from the follower for too long, or never.
+    /// The leader received no answer from the follower for too long, or the follower is not connected.
     Silent,
     /// The leader is sending a snapshot to the follower. The follower need not answer before it has
     /// received the whole snapshot.
     Snapshot,
     /// The follower refuses the leader's greetings, or the leader refuses the follower's greetings.
     Refused,
-}
-
-impl PeerStatus {
-    /// Returns whether the server keeps up, for a leader whose log ends at `last_index`. A server
-    /// that keeps up has sent a message within `silence_limit`, and lacks at most `window` entries.
-    /// Returns none if this server does not lead.
-    pub(crate) fn replication(
-        &self,
-        last_index: Index,
-        silence_limit: Duration,
-        window: u64,
-    ) -> Option<Replication> {
-        let match_index = self.progress?.match_index;
-        Some(if self.refused.is_some() || self.refuses.is_some() {
-            Replication::Refused
-        } else if self.receives_snapshot {
-            Replication::Snapshot
-        } else if self.last_heard.is_none_or(|ago| ago > silence_limit) {
-            Replication::Silent
-        } else if last_index.since(match_index) > window {
-            Replication::Behind
-        } else {
-            Replication::Current
-        })
-    }
 }
 
 /// A request of a [`NodeHandle`] to the node, with the channel for the answer.
@@ -234,13 +213,14 @@ pub enum Request {
 pub struct NodeHandle {
     requests: mpsc::Sender<Request>,
     members: watch::Receiver<Members>,
+    pub(crate) monitor: SharedMonitor,
 }
 
 impl NodeHandle {
     /// Creates a handle for a node that takes its requests from the other end of the first channel, and
     /// sends its members on the second one.
     pub fn new(requests: mpsc::Sender<Request>, members: watch::Receiver<Members>) -> NodeHandle {
-        NodeHandle { requests, members }
+        NodeHandle { requests, members, monitor: SharedMonitor::default() }
     }
 
     /// Returns the members of the cluster, as the latest configuration in the log of this server says.
@@ -308,6 +288,38 @@ impl NodeHandle {
         answered.await.ok()
     }
 
+    /// Returns what the node had noticed about the members at the latest call of [`status`](NodeHandle::status).
+    pub fn findings(&self) -> Vec<(NodeId, Finding)> {
+        self.monitor.lock().findings.clone()
+    }
+
+    /// Begins to compare the states of all members, if this server leads. Each of them reads its whole state in the
+    /// background, as for a snapshot. A server that [differs](Finding::Differs) serves no clients any more.
+    pub fn compare_states(&self) {
+        self.monitor.lock().wants_comparison = true;
+    }
+
+    /// Returns the latest comparison, which may not be complete. Returns none while one is about to begin.
+    pub fn comparison(&self) -> Option<Comparison> {
+        let monitor = self.monitor.lock();
+        monitor.comparison.clone().filter(|_| !monitor.wants_comparison)
+    }
+
+    /// Tells the other servers where clients reach this one, in case that it has [moved](NodeHandle::moved).
+    pub fn announce_client_address(&self, address: String) {
+        self.monitor.lock().own.client_address = Some(address);
+    }
+
+    /// Names an address at which to look for a server that does not answer at its usual one.
+    pub fn suggest_address(&self, server: NodeId, address: String) {
+        self.monitor.lock().suggested.insert(server, address);
+    }
+
+    /// Returns the addresses of a member that is reached elsewhere than the log says.
+    pub fn moved(&self, server: NodeId) -> Option<Address> {
+        self.monitor.lock().moved.get(&server).cloned()
+    }
+
     /// Begins to take a snapshot, unless one is being taken. Returns the last applied index, or
     /// none if the node has stopped. A snapshot that begins with this call covers at least this
     /// index.
@@ -357,22 +369,6 @@ impl NodeHandle {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_core::{Pace, ReadRound};
-
-    const SECOND: Duration = Duration::from_secs(1);
-
-    fn replication(change: impl FnOnce(&mut PeerStatus)) -> Option<Replication> {
-        let (next_index, match_index) = (Index(91), Index(90));
-        let (pace, acked_round) = (Pace::Replicate, ReadRound(0));
-        let progress = Progress { next_index, match_index, pace, acked_round };
-        let mut peer = PeerStatus {
-            last_heard: Some(SECOND),
-            progress: Some(progress),
-            ..PeerStatus::default()
-        };
-        change(&mut peer);
-        peer.replication(Index(100), SECOND, 10)
-    }
 
     #[tokio::test]
     async fn a_node_that_has_stopped_is_not_one_that_has_too_much_to_do() {
@@ -402,24 +398,5 @@ mod tests {
         assert_eq!(handle.transfer(None).await, Err(TransferError::NoLeader));
         drop(handle);
         stops.await.expect("it ends");
-    }
-
-    #[test]
-    fn a_follower_does_its_part_if_it_answers_has_the_log_and_nobody_is_refused() {
-        assert_eq!(replication(|_| {}), Some(Replication::Current));
-        let far = |peer: &mut PeerStatus| {
-            peer.progress.as_mut().expect("it leads").match_index = Index(89);
-        };
-        assert_eq!(replication(far), Some(Replication::Behind));
-        let late = |peer: &mut PeerStatus| peer.last_heard = Some(SECOND + SECOND);
-        assert_eq!(replication(late), Some(Replication::Silent));
-        assert_eq!(replication(|peer| peer.last_heard = None), Some(Replication::Silent));
-        let receives = |peer: &mut PeerStatus| peer.receives_snapshot = true;
-        assert_eq!(replication(receives), Some(Replication::Snapshot));
-        let by_us = |peer: &mut PeerStatus| peer.refused = Some("why".to_owned());
-        assert_eq!(replication(by_us), Some(Replication::Refused));
-        let by_it = |peer: &mut PeerStatus| peer.refuses = Some("why".to_owned());
-        assert_eq!(replication(by_it), Some(Replication::Refused));
-        assert_eq!(replication(|peer| peer.progress = None), None, "only a leader knows");
     }
 }

@@ -106,15 +106,20 @@ mod address_book;
 pub mod applier;
 mod asked_change;
 mod backup;
+mod bulletin;
+mod comparison;
 pub mod directory;
 mod error;
 mod event_loop;
+mod finding;
 mod handle;
 mod handover;
 pub mod log_store;
+mod lost_entries;
 mod member_change;
 mod members;
 pub mod metrics;
+mod monitor;
 mod net;
 mod new_history;
 mod node;
@@ -137,7 +142,9 @@ pub mod wire;
 mod workers;
 
 pub use address_book::{Address, AddressBook};
+pub use comparison::{Comparison, Digest};
 pub use error::NodeError;
+pub use finding::Finding;
 pub use handle::{
     NodeHandle, NodeStatus, PeerStatus, ProposeError, ReadError, Replication, Request,
     TransferError,

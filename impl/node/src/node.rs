@@ -53,6 +53,16 @@ impl RunningNode {
         start::check_identity(&existing_directory(options)?, &identity(options))
     }
 
+    /// Returns the identity in the data, so that the files of a state machine can bear it too. Returns none if the
+    /// creation of the data was interrupted before it had one.
+    ///
+    /// # Errors
+    ///
+    /// There is no data, or it cannot be read.
+    pub fn stored_identity(options: &Options) -> Result<Option<Identity>, NodeError> {
+        start::stored_identity(&*existing_directory(options)?)
+    }
+
     /// Creates the data of a new server. This is a step of its own: a server whose data is gone has forgotten
     /// its vote and what it has acknowledged, and must not start as if it were new.
     ///
@@ -169,7 +179,7 @@ impl RunningNode {
         let (requests, request_queue) = mpsc::channel(REQUESTS);
         let (members, known_members) = watch::channel(Members::of(&node));
         let handle = NodeHandle::new(requests, known_members.clone());
-        let identity = log.identity().clone();
+        let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
@@ -189,6 +199,7 @@ impl RunningNode {
                     live: std::sync::Mutex::default(),
                     greetings: greetings.clone(),
                     members: known_members,
+                    monitor: monitor.clone(),
                     supervisor: supervisor.clone(),
                 });
                 let socket = tokio::net::TcpListener::from_std(socket).map_err(listen)?;
@@ -198,7 +209,7 @@ impl RunningNode {
                 let workers = Workers { disk, machine, snapshots, supervisor, reports };
                 let (address, security) = (options.address.clone(), options.security.clone());
                 let caller = Caller { identity, address, security, refusals };
-                let others = OtherServers { caller, greetings, members };
+                let others = OtherServers { caller, greetings, members, monitor };
                 let event_loop = EventLoop::new(&options, node, others, workers, trace);
                 let inboxes = Inboxes { panics, from_workers, from_peers, requests: request_queue };
                 event_loop.run(inboxes).await

@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use raft_core::{
     Bytes, Effect, Entry, HaltReason, Index, Input, LogWrite, Mark, MembershipRefusal, Message,
-    Node, NodeId, Paper, ReadId, ReadRefusal, Rejection, Role, Snapshot, Term, TermAt,
+    Node, NodeId, Pace, Paper, ReadId, ReadRefusal, Rejection, Role, Snapshot, Term, TermAt,
     TransferRefusal, Write, step,
 };
 
@@ -167,6 +167,17 @@ impl NodeStepper {
         }
         self.effects = effects;
         self.release();
+    }
+
+    /// Makes a leader know as little of a follower's log as after an election. This is the only change of the node
+    /// that is not a step: it follows a disk that has gone back, which the model excludes. A lower `match_index`
+    /// can only delay commitment.
+    pub(crate) fn forget_progress(&mut self, follower: NodeId) {
+        if let Role::Leader(leadership) = &mut self.node.role
+            && let Some(progress) = leadership.followers.get_mut(&follower)
+        {
+            (progress.match_index, progress.pace) = (Index::ZERO, Pace::Probe);
+        }
     }
 
     /// Proposes the commands of clients, in this order.

@@ -6,10 +6,11 @@
 //! production, the caller is one task with a few threads ([`RunningNode`](crate::RunningNode)). A
 //! test can run the same replica on a simulated disk, network and clock, one effect at a time.
 
+mod followers;
 mod members;
 mod requests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -22,9 +23,10 @@ use tracing::{info, warn};
 
 use crate::applier::{self, Done};
 use crate::asked_change::AskedChange;
-use crate::handle::{NodeStatus, PeerStatus, TransferError};
+use crate::handle::TransferError;
 use crate::handover::Handover;
 use crate::log_store::Durable;
+use crate::lost_entries::LostEntries;
 use crate::member_change::{MemberChange, MemberChangeError};
 use crate::metrics::{NodeMetrics, Standing, log_bytes, rejected_message};
 use crate::node_stepper::{NodeStepper, Observe, ProposalId};
@@ -113,6 +115,9 @@ pub struct Replica {
     heard: BTreeMap<NodeId, Duration>,
     /// The time at which each other server last answered this one as its leader.
     answered: BTreeMap<NodeId, Duration>,
+    lost_entries: LostEntries,
+    /// The last index of the log at each housekeeping of about the last second.
+    log_ends: VecDeque<(Duration, Index)>,
     /// The time at which the write that the disk is working on was begun.
     writing_since: Option<Duration>,
     /// The followers that were sent a snapshot since the log was last compacted, and then need the entries after it.
@@ -171,6 +176,8 @@ impl Replica {
             passed_over: 0,
             heard: BTreeMap::new(),
             answered: BTreeMap::new(),
+            lost_entries: LostEntries::default(),
+            log_ends: VecDeque::new(),
             writing_since: None,
             catching_up: BTreeSet::new(),
             applied_at: now,
@@ -379,8 +386,8 @@ impl Replica {
             }
             PeerMessage::Message(message) => {
                 self.metrics.received();
-                if matches!(message, Message::AppendEntriesReply(_)) {
-                    self.answered.insert(from, now);
+                if let Message::AppendEntriesReply(reply) = &message {
+                    self.note_answer(now, from, reply);
                 }
                 self.input(now, Input::Receive { from, message });
                 for (from, rejection) in self.stepper.take_rejections() {
@@ -530,6 +537,7 @@ impl Replica {
     /// Measures the log, publishes metrics, and begins transfers, snapshots and compactions that are due.
     fn keep_house(&mut self, now: Duration, sending: bool) {
         self.kept_house = now;
+        self.note_log_end(now);
         self.log_bytes = log_bytes(self.stepper.node().log.entries());
         self.metrics.publish(&self.stepper, self.log_bytes);
         self.hand_over_if_due(now);
@@ -596,43 +604,5 @@ impl Replica {
             (false, false) => compaction_patience,
         };
         !(needed || sending) || self.log_bytes >= limit
-    }
-
-    /// Returns the status of this server. For each other server, it contains the time since the
-    /// last message and, on a leader, the progress of replication.
-    pub fn status(&self, now: Duration) -> NodeStatus {
-        let node = self.stepper.node();
-        let stability = node.config.stability;
-        let has_contact = stability.pre_vote || stability.check_quorum;
-        let (role, followers, in_contact) = match &node.role {
-            Role::Follower { in_contact, .. } => {
-                ("follower", None, has_contact.then_some(*in_contact))
-            }
-            Role::PreCandidate { .. } => ("pre-candidate", None, None),
-            Role::Candidate { .. } => ("candidate", None, None),
-            Role::Leader(leadership) => ("leader", Some(&leadership.followers), None),
-        };
-        let peer = |id: NodeId| PeerStatus {
-            last_heard: self.heard.get(&id).map(|heard| now.saturating_sub(*heard)),
-            progress: followers.and_then(|followers| followers.get(&id)).copied(),
-            ..PeerStatus::default()
-        };
-        NodeStatus {
-            role,
-            term: node.current_term,
-            leader: node.known_leader(),
-            in_contact,
-            transfer: self.stepper.transfer_target(),
-            draining: self.draining,
-            last_index: node.log.last_index(),
-            durable_index: node.durable_index(),
-            commit_index: node.commit_index,
-            applied_index: node.last_applied,
-            snapshot_index: node.log.base().index,
-            log_bytes: self.log_bytes,
-            membership: node.membership.clone(),
-            is_changing_members: node.is_changing_members(),
-            peers: node.peers().map(|id| (id, peer(id))).collect(),
-        }
     }
 }

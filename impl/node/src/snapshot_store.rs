@@ -444,20 +444,20 @@ const BURST: u64 = 128 << 20;
 
 /// A limit on the rate of bytes. The first [`BURST`] bytes may pass at four times the rate.
 #[derive(Debug)]
-struct Pace {
+pub(crate) struct Pace {
     /// The rate, in bytes per second.
     rate: u64,
     began: Instant,
-    passed: u64,
+    pub(crate) passed: u64,
 }
 
 impl Pace {
-    fn new(rate: u64) -> Pace {
+    pub(crate) fn new(rate: u64) -> Pace {
         Pace { rate: rate.max(1), began: Instant::now(), passed: 0 }
     }
 
     /// Waits until the rate permits the bytes that have passed.
-    fn wait(&self) {
+    pub(crate) fn wait(&self) {
         let burst = self.passed.min(BURST);
         let quarters = 4 * u128::from(self.passed - burst) + u128::from(burst);
         let nanoseconds = quarters * 250_000_000 / u128::from(self.rate);

@@ -119,6 +119,20 @@ pub fn check_identity(directory: &Arc<dyn Directory>, wanted: &Identity) -> Resu
     Ok(())
 }
 
+/// Returns the identity in the files of the log, if one of them has been begun.
+pub(crate) fn stored_identity(directory: &dyn Directory) -> Result<Option<Identity>, NodeError> {
+    for name in LOG_FILES {
+        match directory.open(name).and_then(|file| log_store::owner(file.as_ref())) {
+            Ok(Some(identity)) => return Ok(Some(identity)),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(NodeError::File { path: directory.path(name), error });
+            }
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
 /// Opens a data directory. Restores the state machine from the snapshot at the base of the log, if
 /// it has not reached that index. The state machine must be the one that belongs to the data
 /// directory.

@@ -25,7 +25,8 @@ pub trait StateMachine: Send + 'static {
     /// is ignored.
     ///
     /// An invalid command is *not* an error. Every server applies it without a change of the state,
-    /// and the answer reports that.
+    /// and the answer reports that. But a command that another release may understand has to be an
+    /// error: otherwise the states of the two releases differ.
     ///
     /// # Errors
     ///

@@ -152,6 +152,11 @@ impl WireError {
 ///
 /// If the body is longer than [`MAX_BODY`]. Callers limit commands, batches and chunks before.
 pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
+    encode_body(frame, out);
+}
+
+/// Appends a frame with any body to `out`.
+pub(crate) fn encode_body(frame: &impl Serialize, out: &mut Vec<u8>) {
     let start = out.len();
     out.extend_from_slice(&[0; HEADER]);
     let mut taken = std::mem::take(out);

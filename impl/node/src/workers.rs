@@ -2,7 +2,7 @@
 //! machine. Each executes one job at a time, and reports the result.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -11,6 +11,7 @@ use raft_core::{Mark, Write};
 use tokio::sync::mpsc;
 
 use crate::applier::{Applier, ApplyError, Done};
+use crate::comparison::Round;
 use crate::error::NodeError;
 use crate::log_store::{Durable, LogStore};
 use crate::metrics::{SnapshotOperation, disk_commits};
@@ -25,6 +26,8 @@ pub(crate) enum Report {
     Durable(Durable),
     Applied(Done),
     View(Box<dyn SnapshotView>),
+    /// The state at the index of a comparison, or none if the state machine has none to show.
+    ViewFor(Round, Option<Box<dyn SnapshotView>>),
     SnapshotStored(SnapshotName),
     /// Whether the right server answers at the new address of a member, or why not.
     AddressChecked(MemberChangeId, Result<(), String>),
@@ -36,6 +39,20 @@ pub(crate) enum MachineJob {
     Run(Task),
     View,
     Sync,
+    /// Look whether the state is the one that a comparison waits for.
+    Compare,
+}
+
+/// The comparison that waits for a view of the state.
+#[derive(Debug, Default)]
+struct DueView {
+    round: Option<Round>,
+    /// Whether a [`MachineJob::Compare`] is in the queue of the thread.
+    is_queued: bool,
+}
+
+fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A thread that executes jobs. When this is dropped, the thread finishes the jobs that it has,
@@ -52,7 +69,7 @@ impl<Job: Send + 'static> Worker<Job> {
         run: impl FnOnce(Receiver<Job>) + Send + 'static,
     ) -> Worker<Job> {
         // The event loop has at most one unfinished job of each kind.
-        let (jobs, inbox) = sync_channel(4);
+        let (jobs, inbox) = sync_channel(5);
         let thread = supervisor.thread(name, || run(inbox));
         let thread = thread.expect("the system has room for a thread");
         Worker { jobs, thread }
@@ -151,6 +168,7 @@ pub(crate) struct Machine {
     worker: Worker<MachineJob>,
     /// False after a task that the event loop ran itself took too long, until the thread gets a task.
     quick: bool,
+    due: Arc<Mutex<DueView>>,
 }
 
 impl Machine {
@@ -160,11 +178,26 @@ impl Machine {
         reports: mpsc::Sender<Report>,
     ) -> Machine {
         let applier = Arc::new(Mutex::new(applier));
-        let shared = applier.clone();
+        let due = Arc::new(Mutex::default());
+        let (shared, awaited) = (applier.clone(), due.clone());
         let worker = Worker::start("raft-apply", supervisor, move |jobs| {
-            do_tasks(&shared, &jobs, &reports);
+            do_tasks(&shared, &awaited, &jobs, &reports);
         });
-        Machine { applier, worker, quick: true }
+        Machine { applier, worker, quick: true, due }
+    }
+
+    /// Has the thread report a view of the state at the index of a comparison, in the place of an earlier one.
+    pub(crate) fn view_for(&self, round: Round) {
+        let due = DueView { round: Some(round), is_queued: true };
+        let former = std::mem::replace(&mut *locked(&self.due), due);
+        if !former.is_queued {
+            self.submit(MachineJob::Compare);
+        }
+    }
+
+    /// Ends the wait for that index. Returns the comparison, if it still waited.
+    pub(crate) fn give_up_view(&self) -> Option<Round> {
+        locked(&self.due).round.take()
     }
 
     /// Sends a job to the thread.
@@ -186,6 +219,7 @@ impl Machine {
         if single
             && alone
             && self.quick
+            && locked(&self.due).round.is_none()
             && let Ok(mut applier) = self.applier.try_lock()
         {
             let began = Instant::now();
@@ -203,15 +237,62 @@ impl Machine {
     }
 }
 
-fn do_tasks(applier: &Mutex<Applier>, jobs: &Receiver<MachineJob>, reports: &mpsc::Sender<Report>) {
-    let lock = || applier.lock().unwrap_or_else(PoisonError::into_inner);
+/// Runs a task. If the index of a comparison is among its entries, it pauses there for a view.
+fn run_task(
+    applier: &mut Applier,
+    mut task: Task,
+    due: &Mutex<DueView>,
+    reports: &mpsc::Sender<Report>,
+) -> Result<Done, ApplyError> {
+    let round = locked(due).round;
+    let mut answers = Vec::new();
+    if let (Some(round), Task::Apply { first, entries }) = (round, &mut task)
+        && let Ok(before) = usize::try_from(round.index.since(first.prev()))
+        && (1..entries.len()).contains(&before)
+    {
+        let entries = entries.drain(..before).collect();
+        answers = applier.run(Task::Apply { first: *first, entries })?.answers;
+        *first = first.plus(before);
+    }
+    report_due_view(applier, due, reports);
+    let mut done = applier.run(task)?;
+    report_due_view(applier, due, reports);
+    done.answers.splice(..0, answers);
+    Ok(done)
+}
+
+/// Reports a view if the state has reached the index of a comparison, and none if it has passed it.
+fn report_due_view(applier: &Applier, due: &Mutex<DueView>, reports: &mpsc::Sender<Report>) {
+    let reached = applier.applied();
+    let Some(round) = locked(due).round.take_if(|round| round.index <= reached) else { return };
+    let view = (round.index == reached).then(|| applier.view().ok()).flatten();
+    // The send fails only if the node has stopped.
+    let _ = reports.blocking_send(Report::ViewFor(round, view));
+}
+
+fn do_tasks(
+    applier: &Mutex<Applier>,
+    due: &Mutex<DueView>,
+    jobs: &Receiver<MachineJob>,
+    reports: &mpsc::Sender<Report>,
+) {
+    let lock = || locked(applier);
     let mut synced = lock().applied();
-    let mut seen = synced;
+    let (mut seen, mut idle_at) = (synced, Instant::now() + IDLE);
     loop {
-        let job = jobs.recv_timeout(IDLE);
+        let job = jobs.recv_timeout(idle_at.saturating_duration_since(Instant::now()));
+        // Regular comparisons must not keep an idle state machine from being synced.
+        let compares = matches!(job, Ok(MachineJob::Compare));
         let (timeout, asked) = (job.is_err(), matches!(job, Ok(MachineJob::Sync)));
         let report = match job {
-            Ok(MachineJob::Run(task)) => lock().run(task).map(Report::Applied).map(Some),
+            Ok(MachineJob::Run(task)) => {
+                run_task(&mut lock(), task, due, reports).map(Report::Applied).map(Some)
+            }
+            Ok(MachineJob::Compare) => {
+                locked(due).is_queued = false;
+                report_due_view(&lock(), due, reports);
+                Ok(None)
+            }
             Ok(MachineJob::View) => lock().view().map(Report::View).map(Some),
             Ok(MachineJob::Sync) | Err(RecvTimeoutError::Timeout) => Ok(None),
             Err(RecvTimeoutError::Disconnected) => break,
@@ -219,6 +300,10 @@ fn do_tasks(applier: &Mutex<Applier>, jobs: &Receiver<MachineJob>, reports: &mps
         if !deliver(reports, report) {
             return;
         }
+        if compares {
+            continue;
+        }
+        idle_at = Instant::now() + IDLE;
         let reached = lock().applied();
         let idle = timeout && reached == seen;
         seen = reached;

@@ -1,5 +1,5 @@
-//! A flipped bit in the log of a server, and the checks of each server by itself after all faults
-//! have ended.
+//! A flipped bit in the log of a server, a disk that goes back, and the checks of each server by
+//! itself after all faults have ended.
 
 use raft_core::NodeId;
 use raft_node::start::{LOG_FILES, WITNESS_FILE};
@@ -9,6 +9,7 @@ use rand::seq::IndexedRandom as _;
 use super::Cluster;
 use super::host::{Host, Survives};
 use super::network::place;
+use crate::disk::Moment;
 use crate::failure::Failure;
 use crate::server::open_log;
 
@@ -48,6 +49,21 @@ impl Cluster {
             );
             self.checks().complain("disk-is-fact", what);
         }
+        Ok(())
+    }
+
+    /// Kills a server, and puts its disk back to an earlier moment. Raft does not allow for this: if an election
+    /// comes before the server has caught up, properties can break.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the simulation itself fails.
+    pub fn put_disk_back(&mut self, id: NodeId, copy: &Moment) -> Result<(), Failure> {
+        self.crash(id, Survives::All)?;
+        let host = &mut self.hosts[place(id)];
+        host.disk = copy.after_kill();
+        host.left = open_log(&copy.after_kill(), &host.setup)?.1;
+        host.durable = host.left.clone();
         Ok(())
     }
 

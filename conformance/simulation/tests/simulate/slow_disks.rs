@@ -10,7 +10,7 @@ use raft_simulation::cluster::{Cluster, Options, Span};
 const MS: Duration = Duration::from_millis(1);
 
 /// Proposes a command at every leader each 20 ms for this time. Returns how many commands were answered.
-fn write_for(cluster: &mut Cluster, time: Duration) -> usize {
+pub(crate) fn write_for(cluster: &mut Cluster, time: Duration) -> usize {
     let operation = Operation::Put { key: "key".into(), value: "value".into() };
     let command: Bytes = Command { request: None, operation }.encode().unwrap().into();
     let (end, mut asked) = (cluster.now() + time, Vec::new());

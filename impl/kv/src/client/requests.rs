@@ -9,8 +9,8 @@ use serde::de::DeserializeOwned;
 use super::retry::{Answer, Ask};
 use super::{Client, Error, Expected, Found, Session, Swapped};
 use crate::api::{
-    self, CLIENT_HEADER, Deleted, Drained, LeadershipTransferred, Members, NewMember, Outcome,
-    SERIAL_HEADER, SnapshotStarted, Status, StoredSnapshot, Written,
+    self, CLIENT_HEADER, ComparisonStarted, Deleted, Drained, LeadershipTransferred, Members,
+    NewMember, Outcome, Report, SERIAL_HEADER, SnapshotStarted, Status, StoredSnapshot, Written,
 };
 
 /// The characters that are percent-encoded in a path. A dot is one of them, because `.` and `..`
@@ -116,6 +116,27 @@ impl Client {
     pub async fn status(&mut self) -> Result<Status, Error> {
         let ask = Ask::read(Method::GET, "/v1/status".to_owned());
         self.ask(&ask).await?.json(StatusCode::OK)
+    }
+
+    /// Returns the [status](Client::status) of a server, and what it has noticed besides.
+    ///
+    /// # Errors
+    ///
+    /// The server did not answer in time.
+    pub async fn report(&mut self) -> Result<Report, Error> {
+        self.ask(&Ask::read(Method::GET, "/v1/status".to_owned())).await?.json(StatusCode::OK)
+    }
+
+    /// Makes the leader begin to compare the states of all servers. It is the [target](Client::target) then, and its
+    /// [report](Client::report) shows the result.
+    ///
+    /// # Errors
+    ///
+    /// No server answered in time, or the leader is of a release without comparisons.
+    pub async fn compare_states(&mut self) -> Result<ComparisonStarted, Error> {
+        self.ask(&Ask::read(Method::POST, "/v1/verify".to_owned()))
+            .await?
+            .json(StatusCode::ACCEPTED)
     }
 
     /// Makes a server take a snapshot. Intended for a client that knows only one server.

@@ -396,7 +396,7 @@ impl Config {
     }
 
     /// Returns the addresses of this server, and the table of the file in which they stand.
-    fn own(&self) -> Result<(JoinConfig, String), KeyError> {
+    pub(crate) fn own(&self) -> Result<(JoinConfig, String), KeyError> {
         if let Some(join) = &self.join {
             return Ok((join.clone(), "join".to_owned()));
         }

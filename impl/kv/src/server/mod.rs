@@ -1,6 +1,7 @@
 //! A running server: the node, the store, and the HTTP listeners for clients and for health checks.
 
 mod backup;
+mod comparisons;
 mod connections;
 mod headers;
 mod http;
@@ -8,6 +9,7 @@ pub mod metrics;
 mod reply;
 mod requester;
 mod routes;
+mod status;
 mod tls;
 
 use std::io;
@@ -16,8 +18,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusHandle;
+use raft_core::NodeId;
 use raft_node::log_store::LogStoreError;
-use raft_node::{NodeError, Recovery, RunningNode};
+use raft_node::{NodeError, Options, Recovery, RunningNode};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
@@ -146,7 +149,8 @@ pub fn recover(config: &Config, perform: bool) -> Result<Recovery, ServerError> 
         }
         _ => {}
     }
-    let empty = KvStore::open(&scratch, config.cache_mib << 20)?;
+    let mut empty = KvStore::open(&scratch, config.cache_mib << 20)?;
+    empty.stop_at_unknown_commands();
     let recovery = RunningNode::recover_behind_gap(&options, Box::new(empty), renumber);
     if let Err(error) = std::fs::remove_dir_all(&scratch) {
         tracing::warn!(%error, path = %scratch.display(), "this directory is of no use; remove it");
@@ -161,6 +165,32 @@ pub fn recover(config: &Config, perform: bool) -> Result<Recovery, ServerError> 
 /// The server cannot start, or the node has failed.
 pub fn run(
     config: Config,
+    trace_log: Option<PathBuf>,
+    metrics: &PrometheusHandle,
+    stop: impl Future<Output = ()>,
+) -> Result<(), ServerError> {
+    run_with_peers(config, &[], trace_log, metrics, stop)
+}
+
+/// Opens the store of a server, after a look at whose data it is.
+fn open_store(config: &Config, options: &Options) -> Result<KvStore, ServerError> {
+    RunningNode::check_identity(options)?;
+    let mut store = KvStore::open(&config.data.join("kv"), config.cache_mib << 20)?;
+    store.stop_at_unknown_commands();
+    if let Some(identity) = RunningNode::stored_identity(options)? {
+        store.claim(&identity)?;
+    }
+    Ok(store)
+}
+
+/// As [`run`]. `peers` are addresses at which to look for servers that do not answer at their usual ones.
+///
+/// # Errors
+///
+/// As for [`run`].
+pub fn run_with_peers(
+    config: Config,
+    peers: &[(NodeId, String)],
     trace_log: Option<PathBuf>,
     metrics: &PrometheusHandle,
     stop: impl Future<Output = ()>,
@@ -189,9 +219,7 @@ pub fn run(
     let health = config.health_address()?;
     let health = health.map(|address| Bound::to("health", address)).transpose()?;
 
-    RunningNode::check_identity(&options)?;
-    let data = config.data.join("kv");
-    let store = KvStore::open(&data, config.cache_mib << 20)?;
+    let store = open_store(&config, &options)?;
     let reader = store.reader();
     let node = RunningNode::start(options, Box::new(store))?;
     let entered = runtime.enter();
@@ -206,6 +234,10 @@ pub fn run(
         "serving"
     );
     let handle = node.handle.clone();
+    handle.announce_client_address(config.own()?.0.client);
+    for (server, address) in peers {
+        handle.suggest_address(*server, address.clone());
+    }
     let (stopping, stopped) = watch::channel(false);
     let (connections, per_address) = (config.max_connections, config.connections_per_address());
     let limits = Limits { connections, per_address };
@@ -229,6 +261,7 @@ pub fn run(
         tokio::select! {
             () = stop => {}
             () = upkeep => {}
+            () = comparisons::repeat(&handle) => {}
             () = handle.ended() => {}
         }
         // A leader hands over while it still serves, so that its clients are sent to the next leader.

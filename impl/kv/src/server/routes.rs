@@ -18,15 +18,18 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::{Bytes, Index, NodeId};
 use raft_node::{
     Address, MemberChange, MemberChangeError, NodeHandle, NodeStatus, ProposeError, ReadError,
-    Replication, TransferError,
+    TransferError,
 };
 use tokio::sync::Semaphore;
 
 use super::headers::{expected_version, request_id, unconditional};
 use super::reply::{self, Refusal};
 use super::requester::{self, Rules, SessionOwner};
-use super::{backup, metrics};
-use crate::api::{self, Drained, LeadershipTransferred, Members, NewMember, SnapshotStarted, Vote};
+use super::status::{describe, finding};
+use super::{backup, comparisons, metrics};
+use crate::api::{
+    ComparisonStarted, Drained, LeadershipTransferred, Members, NewMember, Report, SnapshotStarted,
+};
 use crate::command::{Answer, Command, MAX_KEY, MAX_VALUE, Operation};
 use crate::config::{Config, check_address};
 use crate::store::KvReader;
@@ -84,6 +87,7 @@ impl Service {
             .route("/v1/members/{id}/promote", post(promote_member))
             .route("/v1/members/{id}/replace/{old}", post(replace_member))
             .route("/v1/drain", post(drain).delete(end_drain))
+            .route("/v1/verify", post(verify))
             .route("/v1/status", get(status))
             .merge(health_routes());
         self.finish(routes)
@@ -128,13 +132,14 @@ impl Service {
     }
 
     /// Returns the addresses of a member: those in the cluster's configuration if it has joined later or has
-    /// moved, else those in this server's file.
+    /// moved, else those in this server's file. Addresses at which it was found instead come first.
     fn address(&self, server: NodeId) -> Option<Address> {
         let founder = || {
             let member = self.config.member(server)?;
             Some(Address { peer: member.peer.clone(), client: member.client.clone() })
         };
-        self.node.members().address(server).cloned().or_else(founder)
+        let in_log = || self.node.members().address(server).cloned();
+        self.node.moved(server).or_else(in_log).or_else(founder)
     }
 
     /// Returns a redirection to the leader.
@@ -404,68 +409,25 @@ async fn end_drain(State(service): Shared) -> Reply {
 async fn status(State(service): Shared) -> Reply {
     let node = service.node.status().await;
     let node = node.ok_or_else(|| Refusal::overloaded("the server is stopping"))?;
-    let config = &service.config;
-    let member = |id: NodeId| {
-        let peer = node.peers.get(&id).cloned().unwrap_or_default();
-        let progress = peer.progress;
-        let address = service.address(id);
-        let (peer_address, client_address) =
-            address.map(|address| (address.peer, address.client)).unwrap_or_default();
-        api::Member {
-            id: id.0,
-            peer_address,
-            client_address,
-            vote: if node.membership.voters.contains(&id) {
-                Vote::Votes
-            } else if node.membership.learners.contains(&id) {
-                Vote::Learns
-            } else {
-                Vote::Leaves
-            },
-            match_index: progress.map(|progress| progress.match_index.0),
-            next_index: progress.map(|progress| progress.next_index.0),
-            lag: progress.map(|progress| node.last_index.since(progress.match_index)),
-            last_heard_ms: peer.last_heard.map(milliseconds),
-            refused: peer.refused,
-            refuses: peer.refuses,
-            replication: peer.replication.map(replication),
-        }
-    };
-    let status = api::Status {
-        id: config.id,
-        cluster: config.cluster.clone(),
-        role: node.role.to_owned(),
-        term: node.term.0,
-        leader: node.leader.map(|leader| leader.0),
-        in_contact: node.in_contact,
-        transfer_to: node.transfer.map(|target| target.0),
-        draining: node.draining,
-        last_index: node.last_index.0,
-        durable_index: node.durable_index.0,
-        commit_index: node.commit_index.0,
-        applied_index: node.applied_index.0,
-        snapshot_index: node.snapshot_index.0,
-        log_bytes: node.log_bytes,
-        uptime_ms: milliseconds(service.began.elapsed()),
-        program_version: env!("CARGO_PKG_VERSION").to_owned(),
-        changing_members: node.is_changing_members,
-        members: node.membership.members().into_iter().map(member).collect(),
-    };
-    Ok(reply::json(StatusCode::OK, &status))
+    let status =
+        describe(&service.config, &node, service.began.elapsed(), |id| service.address(id));
+    let findings = service
+        .node
+        .findings()
+        .into_iter()
+        .filter_map(|(id, found)| finding(status.id, id, found))
+        .collect();
+    let comparison = comparisons::latest(&service.node);
+    Ok(reply::json(StatusCode::OK, &Report { status, findings, comparison }))
 }
 
-fn milliseconds(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
-}
-
-fn replication(replication: Replication) -> api::Replication {
-    match replication {
-        Replication::Current => api::Replication::Current,
-        Replication::Behind => api::Replication::Behind,
-        Replication::Snapshot => api::Replication::Snapshot,
-        Replication::Silent => api::Replication::Silent,
-        Replication::Refused => api::Replication::Refused,
+async fn verify(State(service): Shared, uri: Uri) -> Reply {
+    let node = life_sign(&service).await?;
+    if node.role != "leader" {
+        return Err(service.elsewhere(node.leader, &uri));
     }
+    service.node.compare_states();
+    Ok(reply::json(StatusCode::ACCEPTED, &ComparisonStarted { index: node.last_index.0 }))
 }
 
 /// Returns the status of the node, or a refusal if the node does not answer within [`LIFE_SIGN`].

@@ -13,14 +13,15 @@ mod snapshot;
 mod state;
 
 use std::fmt;
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use raft_core::{Bytes, Entry, Index};
+use raft_core::{Bytes, Entry, Index, Payload};
 use raft_node::directory::{Directory, OsDirectory};
-use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use raft_node::log_store::Identity;
+use raft_node::{NodeError, SnapshotView, StateMachine, StateMachineError};
 use redb::{Database, ReadableDatabase};
 
 pub use error::{SnapshotError, StoreError};
@@ -30,6 +31,8 @@ use restore::SnapshotReader;
 pub use sessions::MAX_SESSIONS;
 use snapshot::View;
 use state::State;
+
+use crate::command::{Answer, Command};
 
 /// A value and its version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +52,9 @@ pub struct KvStore {
     /// because the lock on its file protects the directory.
     former: Option<Arc<Database>>,
     max_sessions: u64,
+    /// The name of the server that has [claimed](KvStore::claim) the store.
+    server: Option<String>,
+    stops_at_unknown_commands: bool,
 }
 
 /// A reader of a [`KvStore`]'s state. It can be used from any thread while entries are applied.
@@ -129,7 +135,46 @@ impl KvStore {
         }
         let database = RwLock::new(Arc::new(database));
         let shared = Arc::new(Shared { path, database, applied: AtomicU64::new(applied.0) });
-        Ok(KvStore { place, shared, former: None, max_sessions: MAX_SESSIONS })
+        Ok(KvStore {
+            place,
+            shared,
+            former: None,
+            max_sessions: MAX_SESSIONS,
+            server: None,
+            stops_at_unknown_commands: false,
+        })
+    }
+
+    /// Makes the file bear the name of a server, unless it has one. Another server's file may have the same indexes
+    /// and other values.
+    ///
+    /// # Errors
+    ///
+    /// The file bears another name, or cannot be written.
+    pub fn claim(&mut self, identity: &Identity) -> Result<(), NodeError> {
+        let Identity { cluster, node, disk, .. } = identity;
+        let server = format!("{node} of cluster \"{cluster}\" (disk {disk:016x})");
+        let failed = |why: String| NodeError::File {
+            path: self.shared.path.clone(),
+            error: io::Error::other(why),
+        };
+        let found = state::begin_durable(&self.shared.database())
+            .and_then(|transaction| state::claim(transaction, &server))
+            .map_err(|error| failed(error.to_string()))?;
+        if found != server {
+            return Err(failed(format!(
+                "it belongs to {found}, not to {server}. Remove it: the server makes it again from its \
+                 snapshot and its log"
+            )));
+        }
+        self.server = Some(server);
+        Ok(())
+    }
+
+    /// Makes a command that [`Command::decode`] refuses an error, instead of [`Answer::BadCommand`]. This is for
+    /// servers that propose only valid commands. There such a command comes from another release, which applies it.
+    pub fn stop_at_unknown_commands(&mut self) {
+        self.stops_at_unknown_commands = true;
     }
 
     /// Sets the maximum number of sessions, from 1 to [`MAX_SESSIONS`]. It must be the same on
@@ -144,11 +189,20 @@ impl KvStore {
         KvReader { shared: Arc::clone(&self.shared) }
     }
 
-    fn apply_entries(&self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, redb::Error> {
-        let database = self.shared.database();
-        let transaction = state::begin(&database)?;
-        let answers = State::open(&transaction, self.max_sessions)?.apply(first, entries)?;
-        transaction.commit()?;
+    fn apply_entries(
+        &self,
+        first: Index,
+        entries: &[Entry],
+    ) -> Result<Vec<Bytes>, StateMachineError> {
+        let (database, path) = (self.shared.database(), &self.shared.path);
+        let transaction = state::begin(&database).map_err(storage(path))?;
+        let answers = State::open(&transaction, self.max_sessions)
+            .and_then(|mut state| state.apply(first, entries))
+            .map_err(storage(path))?;
+        if self.stops_at_unknown_commands {
+            refuse_unknown(first, entries, &answers)?;
+        }
+        transaction.commit().map_err(storage(path))?;
         Ok(answers)
     }
 
@@ -163,8 +217,31 @@ impl KvStore {
         state::begin(&database)
             .and_then(|transaction| state::initialize(transaction, index))
             .map_err(storage(&path))?;
+        if let Some(server) = &self.server {
+            state::begin(&database)
+                .and_then(|transaction| state::claim(transaction, server))
+                .map_err(storage(&path))?;
+        }
         Ok(database)
     }
+}
+
+/// Fails at the first entry that was answered with [`Answer::BadCommand`].
+fn refuse_unknown(first: Index, entries: &[Entry], answers: &[Bytes]) -> Result<(), String> {
+    let bad = Answer::BadCommand.encode();
+    for (place, (entry, answer)) in entries.iter().zip(answers).enumerate() {
+        if *answer == bad
+            && let Payload::Command(command) = &entry.payload
+            && let Err(why) = Command::decode(command.as_slice())
+        {
+            return Err(format!(
+                "entry {} has a command that this release does not accept ({why}). Another release has \
+                 written it: run that one",
+                first.plus(place)
+            ));
+        }
+    }
+    Ok(())
 }
 
 impl StateMachine for KvStore {
@@ -180,7 +257,7 @@ impl StateMachine for KvStore {
         if entries.is_empty() {
             return Ok(Vec::new());
         }
-        let answers = self.apply_entries(first, entries).map_err(storage(&self.shared.path))?;
+        let answers = self.apply_entries(first, entries)?;
         self.shared.set_applied(first.plus(entries.len()).prev());
         Ok(answers)
     }

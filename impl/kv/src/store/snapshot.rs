@@ -13,7 +13,8 @@
 //!
 //! The bytes depend only on the state, not on its history or its layout on disk, so equal states
 //! are written as equal bytes. The format has no checksum, because the code that stores or sends a
-//! snapshot adds one.
+//! snapshot adds one. Servers compare their states by these bytes, so servers that write different
+//! formats would take each other for damaged.
 
 use std::error::Error;
 use std::io::{BufWriter, Write};

@@ -17,6 +17,9 @@ const META: TableDefinition<&str, u64> = TableDefinition::new("meta");
 const APPLIED: &str = "applied";
 const LAYOUT: &str = "layout";
 
+/// The name of the server whose file this is. It is not part of the state, and earlier releases ignore it.
+const SERVER: TableDefinition<(), &str> = TableDefinition::new("server");
+
 /// The version of the tables' layout that this crate writes.
 pub(super) const THIS_LAYOUT: u64 = 2;
 
@@ -35,6 +38,18 @@ pub(super) fn initialize(transaction: WriteTransaction, applied: Index) -> Resul
         state.meta.insert(APPLIED, applied.0)?;
     }
     Ok(transaction.commit()?)
+}
+
+/// Writes the name of a server into a file that has none. Returns the name that the file has then.
+pub(super) fn claim(transaction: WriteTransaction, server: &str) -> Result<String, redb::Error> {
+    let mut table = transaction.open_table(SERVER)?;
+    if let Some(found) = table.get(())? {
+        return Ok(found.value().to_owned());
+    }
+    table.insert((), server)?;
+    drop(table);
+    transaction.commit()?;
+    Ok(server.to_owned())
 }
 
 /// Converts tables from [`FORMER_LAYOUT`] to [`THIS_LAYOUT`], durably.

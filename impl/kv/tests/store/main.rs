@@ -3,6 +3,7 @@
 mod crashes;
 mod model;
 mod rules;
+mod servers;
 mod sessions;
 mod snapshots;
 

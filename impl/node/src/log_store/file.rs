@@ -21,7 +21,7 @@ pub(super) struct File {
 }
 
 /// Returns the identity in the first record, if the file begins as a log in this layout.
-pub(super) fn owner(backend: &dyn StorageBackend) -> io::Result<Option<Identity>> {
+pub(crate) fn owner(backend: &dyn StorageBackend) -> io::Result<Option<Identity>> {
     let mut sector = [0; SECTOR];
     if backend.len()? < SECTOR as u64 {
         return Ok(None);

@@ -83,6 +83,7 @@ use raft_core::{
 use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use file::owner;
 use file::{File, Outline};
 use record::{Body, SECTOR};
 

@@ -1,6 +1,7 @@
 //! The sending side: one task for each other server, which keeps a connection to that server.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use metrics::Counter;
@@ -8,7 +9,9 @@ use raft_core::NodeId;
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
+use super::detours::Detours;
 use super::{By, Connection, NetError, Refusals, Security};
+use crate::bulletin::{Bulletin, READS_BULLETINS};
 use crate::log_store::Identity;
 use crate::metrics::{Direction, OpenConnection};
 use crate::panic_supervisor::Supervisor;
@@ -33,6 +36,7 @@ const REFUSED_RETRY: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub(crate) struct Dialler {
     pub(crate) address: String,
+    pub(crate) detours: Arc<Detours>,
     pub(crate) hello: Hello,
     pub(crate) security: Option<Security>,
     pub(crate) refusals: Arc<Refusals>,
@@ -54,7 +58,7 @@ impl Caller {
         let own = self.address.clone();
         let hello = Hello { cluster, from, to, address: own, founders, backup, disk, purpose };
         let (security, refusals) = (self.security.clone(), self.refusals.clone());
-        Dialler { address: address.to_owned(), hello, security, refusals }
+        Dialler { address: address.to_owned(), detours: Arc::default(), hello, security, refusals }
     }
 }
 
@@ -62,14 +66,40 @@ impl Dialler {
     /// Returns whether the right server accepts a greeting at the address, or why not. What it answers there says
     /// nothing of the connections that are in use, so it is not noted as a refusal.
     pub(crate) async fn greets(&self) -> Result<(), String> {
-        let hello = self.hello.clone();
-        let dialled = Connection::dial(&self.address, hello, self.security.as_ref()).await;
-        dialled.map(drop).map_err(|error| error.to_string())
+        self.dial_at(&self.address).await.map(drop).map_err(|error| error.to_string())
+    }
+
+    async fn dial_at(&self, address: &str) -> Result<Connection, NetError> {
+        Connection::dial(address, self.hello.clone(), self.security.as_ref()).await
+    }
+
+    /// Dials the server wherever it may be. The error is that of its usual address.
+    async fn find(&self) -> Result<Connection, NetError> {
+        if let Some(detour) = self.detours.taken()
+            && let Ok(connection) = self.dial_at(&detour).await
+        {
+            return Ok(connection);
+        }
+        self.detours.set_taken(None);
+        let error = match self.dial_at(&self.address).await {
+            Ok(connection) => return Ok(connection),
+            Err(error) => error,
+        };
+        for detour in self.detours.offered().into_iter().filter(|detour| *detour != self.address) {
+            let Ok(connection) = self.dial_at(&detour).await else { continue };
+            // A server with two addresses may have been started between the two attempts.
+            if let Ok(usual) = self.dial_at(&self.address).await {
+                return Ok(usual);
+            }
+            warn!(peer = %self.hello.to, from = self.address, to = detour, "it has moved");
+            self.detours.set_taken(Some(detour));
+            return Ok(connection);
+        }
+        Err(error)
     }
 
     pub(super) async fn dial(&self) -> Result<Connection, NetError> {
-        let dialled =
-            Connection::dial(&self.address, self.hello.clone(), self.security.as_ref()).await;
+        let dialled = self.find().await;
         match &dialled {
             Ok(_) => self.refusals.forget(self.hello.to, By::Them),
             Err(NetError::Refused(reason)) => {
@@ -85,10 +115,18 @@ impl Dialler {
     }
 }
 
+#[derive(Debug)]
+enum Outgoing {
+    Message(PeerMessage),
+    Bulletin(Box<Bulletin>),
+}
+
 /// A queue of messages to one server.
 #[derive(Debug)]
 pub(crate) struct Link {
-    queue: mpsc::Sender<PeerMessage>,
+    queue: mpsc::Sender<Outgoing>,
+    /// Whether the last attempt to connect has failed.
+    fails: Arc<AtomicBool>,
     sent: Counter,
     dropped: Counter,
 }
@@ -99,31 +137,50 @@ impl Link {
     pub(crate) fn start(dialler: Dialler, supervisor: &Supervisor) -> Link {
         let (queue, messages) = mpsc::channel(QUEUE);
         let peer = dialler.hello.to.0.to_string();
-        supervisor.task("raft-link", keep_connected(dialler, messages));
+        let fails = Arc::new(AtomicBool::new(false));
+        supervisor.task("raft-link", keep_connected(dialler, messages, fails.clone()));
         Link {
             queue,
+            fails,
             sent: metrics::counter!("raft_messages_sent_total", "peer" => peer.clone()),
             dropped: metrics::counter!("raft_messages_dropped_total", "peer" => peer),
         }
     }
 
+    /// Returns whether the last attempt to connect has failed.
+    pub(crate) fn fails(&self) -> bool {
+        self.fails.load(Ordering::Relaxed)
+    }
+
+    /// Queues a bulletin. If the queue is full, the next one says the same.
+    pub(crate) fn tell(&self, bulletin: Bulletin) {
+        let _ = self.queue.try_send(Outgoing::Bulletin(Box::new(bulletin)));
+    }
+
     /// Queues a message, or drops it if the queue is full.
     pub(crate) fn send(&self, message: PeerMessage) {
-        match self.queue.try_send(message) {
+        match self.queue.try_send(Outgoing::Message(message)) {
             Ok(()) => self.sent.increment(1),
             Err(_) => self.dropped.increment(1),
         }
     }
 }
 
-async fn keep_connected(dialler: Dialler, mut messages: mpsc::Receiver<PeerMessage>) {
+async fn keep_connected(
+    dialler: Dialler,
+    mut messages: mpsc::Receiver<Outgoing>,
+    fails: Arc<AtomicBool>,
+) {
     let peer = dialler.hello.to;
     let mut wait = RETRY;
     let mut last_error = String::new();
     while !messages.is_closed() {
-        let error = match dialler.dial().await {
+        let attempt = dialler.dial().await;
+        fails.store(attempt.is_err(), Ordering::Relaxed);
+        let error = match attempt {
             Ok(connection) => {
-                info!(%peer, address = dialler.address, "connected");
+                let address = dialler.detours.taken().unwrap_or_else(|| dialler.address.clone());
+                info!(%peer, address, "connected");
                 (wait, last_error) = (RETRY, String::new());
                 match pass_on(connection, &mut messages).await {
                     Ok(()) => return,
@@ -153,16 +210,23 @@ fn complain(peer: NodeId, address: &str, error: &NetError, last: &mut String) {
 /// Sends messages until the connection breaks or the link is dropped.
 async fn pass_on(
     mut connection: Connection,
-    messages: &mut mpsc::Receiver<PeerMessage>,
+    messages: &mut mpsc::Receiver<Outgoing>,
 ) -> Result<(), NetError> {
     let _open = OpenConnection::new(Direction::Outgoing);
+    connection.send(&READS_BULLETINS).await?;
     let mut batch = Vec::new();
     let mut frames = Vec::new();
     loop {
         if messages.recv_many(&mut batch, 64).await == 0 {
             return Ok(());
         }
-        frames.extend(batch.drain(..).flat_map(|message| message.frames(BATCH_BYTES)));
+        for outgoing in batch.drain(..) {
+            match outgoing {
+                Outgoing::Message(message) => frames.extend(message.frames(BATCH_BYTES)),
+                // It may overtake messages. No message overtakes it.
+                Outgoing::Bulletin(bulletin) => connection.send_bulletin(&bulletin).await?,
+            }
+        }
         // A long batch is sent in parts, so that only a small part of it is in memory twice.
         for part in frames.chunks(16) {
             connection.send_all(part).await?;

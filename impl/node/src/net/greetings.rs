@@ -74,6 +74,11 @@ impl Greetings {
         Ok(true)
     }
 
+    /// Returns the name of the disk with which a server is accepted.
+    pub(crate) fn disk(&self, server: NodeId) -> Option<u64> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner).disks.get(&server).copied()
+    }
+
     /// Returns the address at which a server says that others reach it.
     pub(crate) fn address(&self, server: NodeId) -> Option<String> {
         let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);

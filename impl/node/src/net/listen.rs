@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -17,12 +18,15 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::AbortHandle;
 use tracing::{debug, info, warn};
 
+use super::refusals::Origin;
 use super::{
     By, Connection, GREETING, Greetings, MAX_GREETING, NetError, Refusals, Security, Stream,
 };
+use crate::bulletin::{Bulletin, READS_BULLETINS};
 use crate::log_store::{Identity, ids};
 use crate::members::Members;
 use crate::metrics::{Direction, OpenConnection, rejected_frame};
+use crate::monitor::SharedMonitor;
 use crate::panic_supervisor::Supervisor;
 use crate::peer_message::{FromPeer, PeerMessage};
 use crate::snapshot_store::{SnapshotName, SnapshotStore};
@@ -44,6 +48,7 @@ pub(crate) struct Listener {
     pub(crate) live: Mutex<BTreeMap<(NodeId, bool), AbortHandle>>,
     pub(crate) greetings: Arc<Greetings>,
     pub(crate) members: watch::Receiver<Members>,
+    pub(crate) monitor: SharedMonitor,
     pub(crate) supervisor: Supervisor,
 }
 
@@ -137,6 +142,7 @@ impl Listener {
 
     async fn greet(&self, stream: TcpStream) -> Result<(Connection, Hello), NetError> {
         super::prepare(&stream)?;
+        let ip = stream.peer_addr()?.ip().to_canonical();
         let mut certificate = None;
         let stream: Box<dyn Stream> = match &self.security {
             None => Box::new(stream),
@@ -163,9 +169,9 @@ impl Listener {
             }
             Err(error) => return Err(error),
         };
-        if let Err(objection) = self.examine(&hello, certificate.as_ref()) {
+        if let Err(objection) = self.examine(ip, &hello, certificate.as_ref()) {
             let why = objection.to_string();
-            warn!(from = %hello.from, why, "a server was refused");
+            warn!(from = %hello.from, address = hello.address, %ip, why, "a server was refused");
             connection.send(&Frame::Refused(why)).await?;
             return Err(objection.into());
         }
@@ -177,6 +183,7 @@ impl Listener {
     /// that, nothing from the greeting is stored, neither for `status` nor for later greetings.
     fn examine(
         &self,
+        ip: IpAddr,
         hello: &Hello,
         certificate: Option<&CertificateDer<'static>>,
     ) -> Result<(), Objection> {
@@ -194,6 +201,8 @@ impl Listener {
         {
             let why = objection.to_string();
             self.refusals.note(hello.from, By::Us, Instant::now(), &why);
+            self.refusals
+                .note_origin(from, Origin { address: hello.address.clone(), ip, disk: hello.disk });
         }
         examined
     }
@@ -264,8 +273,20 @@ impl Listener {
 
     async fn messages(&self, mut connection: Connection, from: NodeId) -> Result<(), NetError> {
         let mut members = self.members.clone();
+        let connected = self.monitor.connected(from);
         loop {
-            let frame = connection.receive(MAX_BODY).await?;
+            let frame = match connection.receive(MAX_BODY).await {
+                Ok(frame) if frame == READS_BULLETINS => {
+                    connected.asks_for_bulletins();
+                    continue;
+                }
+                // The body is whole, and is no `Frame`.
+                Err(NetError::Wire(WireError::Body)) => {
+                    connected.tells(Bulletin::decode(&connection.buffer).ok_or(WireError::Body)?);
+                    continue;
+                }
+                frame => frame?,
+            };
             // A server that is removed while it is connected learns of it when it greets again.
             if members.has_changed().unwrap_or(false)
                 && members.borrow_and_update().have_removed(from)

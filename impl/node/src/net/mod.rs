@@ -4,6 +4,7 @@
 //! So a pair of servers has two connections, each of which is used in one direction after the
 //! greeting. A snapshot is sent on a separate connection, so that it does not delay messages.
 
+mod detours;
 mod dial;
 mod greetings;
 mod listen;
@@ -27,6 +28,7 @@ pub(crate) use listen::Listener;
 pub(crate) use refusals::{By, Refusals};
 pub(crate) use snapshot::SnapshotLink;
 
+use crate::bulletin::Bulletin;
 use crate::wire::{self, Frame, HEADER, Header, Hello, WireError};
 
 /// The time limit for the whole greeting.
@@ -143,6 +145,16 @@ impl Connection {
         for frame in frames {
             wire::encode(frame, &mut self.buffer);
         }
+        self.send_buffer().await
+    }
+
+    async fn send_bulletin(&mut self, bulletin: &Bulletin) -> Result<(), NetError> {
+        self.buffer.clear();
+        bulletin.encode(&mut self.buffer);
+        self.send_buffer().await
+    }
+
+    async fn send_buffer(&mut self) -> Result<(), NetError> {
         self.stream.write_all(&self.buffer).await?;
         self.stream.flush().await?;
         // The memory for a large batch must not be kept forever.

@@ -1,6 +1,8 @@
 //! The recent refusals of greetings, by this server and by its peers: for `status`.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -22,30 +24,65 @@ pub(crate) enum By {
     Them,
 }
 
+/// The sender of a greeting that this server has refused.
+#[derive(Clone, Debug)]
+pub(crate) struct Origin {
+    /// The address at which it says that it is reached.
+    pub(crate) address: String,
+    /// The address from which it has connected.
+    pub(crate) ip: IpAddr,
+    pub(crate) disk: u64,
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (address, ip) = (printable(&self.address), self.ip);
+        if address.starts_with(&format!("{ip}:")) {
+            write!(f, "{address}")
+        } else {
+            write!(f, "{address} (from {ip})")
+        }
+    }
+}
+
+fn printable(text: &str) -> String {
+    text.chars().filter(|letter| !letter.is_control()).take(LONGEST).collect()
+}
+
 /// The last refusals between this server and each of its peers.
 #[derive(Debug, Default)]
-pub(crate) struct Refusals(Mutex<BTreeMap<(NodeId, By), (Instant, String)>>);
+pub(crate) struct Refusals {
+    reasons: Mutex<BTreeMap<(NodeId, By), (Instant, String)>>,
+    origins: Mutex<BTreeMap<NodeId, Origin>>,
+}
 
 impl Refusals {
     /// Records a refusal. `peer` must be a server of the cluster, as far as this server can verify.
     /// If a sender fails to prove the id that it claims, its refusal must not be recorded.
     pub(crate) fn note(&self, peer: NodeId, by: By, now: Instant, reason: &str) {
-        let printable = reason.chars().filter(|letter| !letter.is_control());
-        let reason = printable.take(LONGEST).collect();
-        let mut noted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        noted.insert((peer, by), (now, reason));
+        let mut noted = self.reasons.lock().unwrap_or_else(PoisonError::into_inner);
+        noted.insert((peer, by), (now, printable(reason)));
+    }
+
+    /// Records who has sent the greeting that this server has refused last under the id of a peer.
+    pub(crate) fn note_origin(&self, peer: NodeId, origin: Origin) {
+        self.origins.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, origin);
+    }
+
+    pub(crate) fn origin(&self, peer: NodeId) -> Option<Origin> {
+        self.origins.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).cloned()
     }
 
     /// Removes a refusal after a later greeting was accepted. Must not be used for [`By::Us`]: if
     /// two servers use one id, this server accepts one of them while it still refuses the other.
     pub(crate) fn forget(&self, peer: NodeId, by: By) {
-        let mut noted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut noted = self.reasons.lock().unwrap_or_else(PoisonError::into_inner);
         noted.remove(&(peer, by));
     }
 
     /// Returns the reason of a recent refusal between this server and a peer, if there is one.
     pub(crate) fn lately(&self, peer: NodeId, by: By, now: Instant) -> Option<String> {
-        let noted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let noted = self.reasons.lock().unwrap_or_else(PoisonError::into_inner);
         let (when, reason) = noted.get(&(peer, by))?;
         (now.saturating_duration_since(*when) < LATELY).then(|| reason.clone())
     }

@@ -22,6 +22,7 @@ use crate::address_book::AddressBook;
 use crate::directory::OsDirectory;
 use crate::log_store::Identity;
 use crate::members::Members;
+use crate::monitor::SharedMonitor;
 use crate::panic_supervisor::Supervisor;
 use crate::snapshot_store::SnapshotStore;
 use crate::wire::{self, Frame, Hello, Purpose, VERSION};
@@ -108,6 +109,7 @@ impl One {
             live: std::sync::Mutex::default(),
             greetings: greetings.clone(),
             members: known,
+            monitor: SharedMonitor::default(),
             supervisor: Supervisor::new().0,
         };
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -118,7 +120,13 @@ impl One {
 
     fn dialler(&self, hello: Hello, security: Option<Security>) -> Dialler {
         let refusals = Arc::new(Refusals::default());
-        Dialler { address: self.address.to_string(), hello, security, refusals }
+        Dialler {
+            address: self.address.to_string(),
+            detours: Arc::default(),
+            hello,
+            security,
+            refusals,
+        }
     }
 
     /// Dials the server and sends a greeting. Returns the reason if the greeting is refused.
@@ -284,7 +292,13 @@ async fn a_server_that_answers_in_another_wire_format_counts_as_one_that_refuses
         stream
     };
     let refusals = Arc::new(Refusals::default());
-    let dialler = Dialler { address, hello: hello(THREE, 3), security: None, refusals };
+    let dialler = Dialler {
+        address,
+        detours: Arc::default(),
+        hello: hello(THREE, 3),
+        security: None,
+        refusals,
+    };
     let (connection, _stream) = tokio::join!(dialler.dial(), newer);
     assert!(connection.is_err());
     let why = dialler.refusals.lately(ONE, By::Them, Instant::now());

@@ -2,6 +2,7 @@
 
 mod answers;
 mod check_quorum;
+mod followers;
 mod former_names;
 mod member_changes;
 mod outcomes;

@@ -3,6 +3,7 @@
 mod answers;
 mod golden;
 mod mistakes;
+mod older_copy;
 
 use std::path::Path;
 

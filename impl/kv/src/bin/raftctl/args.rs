@@ -67,6 +67,11 @@ pub(crate) struct ClusterArgs {
 pub(crate) enum Command {
     /// Ask every server how it sees itself and the cluster
     Status(StatusArgs),
+    /// Compare the keys, values and sessions of all servers
+    ///
+    /// Each server reads its whole state at one index, while clients go on. The exit code is 0 if all members have
+    /// the same state, and 1 if one differs or could not be compared.
+    Verify(VerifyArgs),
     /// Watch the servers, live
     Watch(WatchArgs),
     /// Read the value of a key
@@ -101,6 +106,16 @@ pub(crate) enum Command {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct StatusArgs {
+    #[command(flatten)]
+    pub(crate) json: JsonArgs,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct VerifyArgs {
+    /// How long to wait until the servers have read their states
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = positive_duration)]
+    pub(crate) patience: Duration,
+
     #[command(flatten)]
     pub(crate) json: JsonArgs,
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use raft_kv::api::{Member, Replication, Status, Vote};
+use raft_kv::api::{Comparison, Finding, FindingKind, Member, Replication, Report, Status, Vote};
 use raft_kv::client::{Address, Client, Error, Options, Tls};
 use tokio::task::JoinSet;
 
@@ -106,9 +106,26 @@ pub(crate) struct Seen {
     /// The id of the server, from its own answer or from that of another server.
     pub(crate) id: Option<u64>,
     pub(crate) status: Result<Status, Error>,
+    pub(crate) findings: Vec<Finding>,
+    pub(crate) comparison: Option<Comparison>,
 }
 
 impl Seen {
+    pub(crate) fn new(address: Address, report: Result<Report, Error>) -> Seen {
+        match report {
+            Ok(Report { status, findings, comparison }) => {
+                Seen { address, id: Some(status.id), status: Ok(status), findings, comparison }
+            }
+            Err(error) => Seen {
+                address,
+                id: None,
+                status: Err(error),
+                findings: Vec::new(),
+                comparison: None,
+            },
+        }
+    }
+
     /// Returns a name such as `n1`, or the address if the server's id is not known.
     pub(crate) fn name(&self) -> String {
         self.id.map_or_else(|| self.address.to_string(), |id| format!("n{id}"))
@@ -169,7 +186,7 @@ impl Observer {
         let mut asking = JoinSet::new();
         for (place, (address, mut client)) in self.clients.drain(..).enumerate() {
             asking.spawn(async move {
-                let status = client.status().await;
+                let status = client.report().await;
                 (place, address, client, status)
             });
         }
@@ -178,13 +195,41 @@ impl Observer {
         let mut seen = Vec::new();
         for (_, address, client, status) in answers {
             self.clients.push((address.clone(), client));
-            let id = status.as_ref().ok().map(|status| status.id);
-            seen.push(Seen { address, id, status });
+            seen.push(Seen::new(address, status));
         }
+        set_other_clusters_aside(&mut seen);
         name_the_silent(&mut seen);
         seen.sort_by_key(|server| (server.id.is_none(), server.id));
         seen
     }
+}
+
+/// Discards the answers from other clusters than the one that most servers belong to, or else the first server.
+/// Their ids and terms would pass for those of members.
+pub(crate) fn set_other_clusters_aside(seen: &mut [Seen]) {
+    let names: Vec<String> = statuses(seen).map(|status| status.cluster.clone()).collect();
+    let servers = |name: &&String| names.iter().filter(|other| other == name).count();
+    let Some(ours) = names.iter().rev().max_by_key(servers) else { return };
+    for server in seen {
+        if let Ok(Status { id, cluster, .. }) = &server.status
+            && cluster != ours
+        {
+            let reason =
+                format!("the server there is n{id} of cluster \"{cluster}\", not of \"{ours}\"");
+            *server = Seen::new(
+                server.address.clone(),
+                Err(Error::Unavailable { waited: Duration::ZERO, reason }),
+            );
+        }
+    }
+}
+
+/// Returns what the servers have noticed, each thing once.
+pub(crate) fn findings(seen: &[Seen]) -> impl Iterator<Item = &Finding> {
+    let all = seen.iter().flat_map(|server| &server.findings);
+    all.map(|finding| ((finding.server, finding.kind), finding))
+        .collect::<BTreeMap<_, _>>()
+        .into_values()
 }
 
 /// Sets the ids of servers that did not answer, from the answers of the others.
@@ -257,7 +302,9 @@ impl Agreement {
 impl Agreement {
     /// Returns the status of the leader.
     pub(crate) fn leader_of<'s>(&self, seen: &'s [Seen]) -> Option<&'s Status> {
-        statuses(seen).find(|status| status.id == self.leader)
+        statuses(seen).find(|status| {
+            (status.id, status.term) == (self.leader, self.term) && status.role == "leader"
+        })
     }
 }
 
@@ -294,7 +341,11 @@ pub(crate) fn refusals(seen: &[Seen]) -> Vec<Refused> {
 pub(crate) fn deficient(seen: &[Seen], leader: &Status) -> BTreeMap<u64, &'static str> {
     let votes = |member: &&Member| member.vote == Vote::Votes;
     let others = leader.members.iter().filter(votes).filter(|member| member.id != leader.id);
-    let is_silent = |id| seen.iter().any(|server| server.id == Some(id) && server.status.is_err());
+    // A server that has moved may have been asked at its former address as well.
+    let is_silent = |id| {
+        seen.iter().any(|server| server.id == Some(id))
+            && statuses(seen).all(|status| status.id != id)
+    };
     let mut found: BTreeMap<u64, &'static str> = others
         .filter_map(|member| match member.replication {
             Some(Replication::Current) if is_silent(member.id) => Some((member.id, "unreachable")),
@@ -302,6 +353,10 @@ pub(crate) fn deficient(seen: &[Seen], leader: &Status) -> BTreeMap<u64, &'stati
             other => Some((member.id, word(other))),
         })
         .collect();
+    let restoring = statuses(seen).filter(|status| status.applied_index < status.snapshot_index);
+    found.extend(restoring.map(|status| (status.id, "restoring a snapshot")));
+    let differing = findings(seen).filter(|finding| finding.kind == FindingKind::Differs);
+    found.extend(differing.map(|finding| (finding.server, "diverged")));
     let is_member = |id| leader.members.iter().any(|member| member.id == id);
     let (leaders, others): (Vec<_>, Vec<_>) = refusals(seen)
         .into_iter()
@@ -315,6 +370,17 @@ pub(crate) fn deficient(seen: &[Seen], leader: &Status) -> BTreeMap<u64, &'stati
             found.insert(refused.server, "refused");
         }
     }
+    // Followers that do not reach each other elect nobody when the leader stops.
+    let is_voter = |id| leader.members.iter().filter(votes).any(|member| member.id == id);
+    for server in seen {
+        let is_sound = server.id.is_some_and(|id| is_voter(id) && !found.contains_key(&id));
+        for finding in
+            server.findings.iter().filter(|it| is_sound && it.kind == FindingKind::NotReached)
+        {
+            found.entry(finding.server).or_insert("not reached by all");
+        }
+    }
+    found.retain(|id, _| is_voter(*id));
     found
 }
 

@@ -48,6 +48,8 @@ pub(crate) enum Failure {
     HalfReplaced { old: u64, new: u64, error: Error },
     #[error("no backup was saved: {0}")]
     NoBackup(String),
+    #[error("the states were not compared: {0}")]
+    NotCompared(&'static str),
     #[error("RAFTCTL_SERVERS: {0}")]
     Variable(AddressError),
     #[error("{} exists already", path.display())]
@@ -92,6 +94,7 @@ impl Failure {
     pub(crate) fn exit(&self) -> Exit {
         match self {
             Failure::Closed => Exit::Fine,
+            Failure::NotCompared(_) => Exit::No,
             Failure::Client(error)
             | Failure::InDoubt { error, .. }
             | Failure::HalfReplaced { error, .. } => exit_after(error),

@@ -14,6 +14,7 @@ mod output;
 mod snapshot;
 mod status;
 mod values;
+mod verify;
 mod watch;
 
 use std::process::ExitCode;
@@ -51,6 +52,7 @@ fn run(args: Args) -> Result<Exit, Failure> {
     let exit = runtime.block_on(async {
         match args.command {
             Command::Status(args) => status::run(&cluster, &args).await,
+            Command::Verify(args) => verify::run(&cluster, &args).await,
             Command::Watch(args) => watch::run(&cluster, &args).await,
             Command::Get(args) => values::get(&cluster, args).await,
             Command::Put(args) => values::put(&cluster, args).await,

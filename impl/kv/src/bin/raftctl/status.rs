@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use raft_kv::api::{Status, Vote};
+use raft_kv::api::{Comparison, Finding, Status, Vote};
 use raft_kv::client::Error;
 use serde::Serialize;
 
 use crate::args::StatusArgs;
 use crate::cluster::{
-    Agreement, Cluster, Refused, Seen, deficient, in_words, refusals, statuses, word,
+    Agreement, Cluster, Refused, Seen, deficient, findings, in_words, refusals, statuses, word,
 };
 use crate::failure::{Exit, Failure};
 use crate::output;
@@ -23,6 +23,9 @@ struct Json<'a> {
     majority_agrees: bool,
     /// Whether a majority agrees on a leader, and every other member is current.
     redundant: bool,
+    /// The members of which any one can be stopped now.
+    may_restart: Vec<u64>,
+    findings: Vec<&'a Finding>,
     servers: Vec<JsonServer<'a>>,
 }
 
@@ -55,7 +58,53 @@ fn is_redundant(seen: &[Seen], agreement: Option<Agreement>) -> bool {
 fn report(seen: &[Seen], agreement: Option<Agreement>) -> String {
     let leader = agreement.and_then(|agreement| agreement.leader_of(seen));
     let followers = leader.map(|leader| followers(seen, leader)).unwrap_or_default();
-    table(seen) + &followers + &summary(seen, agreement)
+    table(seen) + &followers + &summary(seen, agreement) + &advice(seen, agreement)
+}
+
+/// Returns the members without which a majority of the voters still does its part.
+fn may_restart(seen: &[Seen], agreement: Option<Agreement>) -> Vec<u64> {
+    let Some(agreement) = agreement.filter(Agreement::is_majority) else { return Vec::new() };
+    let Some(leader) = agreement.leader_of(seen).filter(|leader| !leader.changing_members) else {
+        return Vec::new();
+    };
+    let lost = deficient(seen, leader);
+    let sound = leader
+        .members
+        .iter()
+        .filter(|member| member.vote == Vote::Votes && !lost.contains_key(&member.id));
+    let is_spare =
+        |id: &u64| sound.clone().filter(|other| other.id != *id).count() > agreement.servers / 2;
+    leader.members.iter().map(|member| member.id).filter(is_spare).collect()
+}
+
+/// Says which servers may be restarted now.
+fn advice(seen: &[Seen], agreement: Option<Agreement>) -> String {
+    let Some(leader) =
+        agreement.filter(Agreement::is_majority).and_then(|agreement| agreement.leader_of(seen))
+    else {
+        return "Stop no server now. Start those that are down.\n".to_owned();
+    };
+    let spare = may_restart(seen, agreement);
+    let names: Vec<String> = spare.iter().map(|id| format!("n{id}")).collect();
+    wrapped(&match spare.len() {
+        0 => "Stop no server now: reads and writes could end.".to_owned(),
+        all if all == leader.members.len() => "Any one server may be restarted now.".to_owned(),
+        _ => format!(
+            "Only {} may be restarted now: the others are needed for a majority.",
+            names.join(" or ")
+        ),
+    })
+}
+
+fn wrapped(text: &str) -> String {
+    textwrap::fill(text, textwrap::Options::new(100).subsequent_indent("    ")) + "\n"
+}
+
+/// Tells of a server's latest comparison, if it has found all states equal.
+fn equal_states(server: &Seen) -> Option<String> {
+    let Comparison { index, servers, .. } = server.comparison.as_ref()?;
+    let are_equal = servers.iter().all(|server| server.digest.is_some() && !server.differs);
+    are_equal.then(|| format!("All servers had the same state at index {index}.\n"))
 }
 
 /// Returns a table of the other members, as the leader sees them.
@@ -99,20 +148,28 @@ fn table(seen: &[Seen]) -> String {
     let columns =
         ["id", "address", "role", "term", "leader", "last", "commit", "applied", "snapshot", "log"];
     let mut table = output::table(&columns, &[3, 5, 6, 7, 8, 9]);
+    // After a restore, four whole indexes do not fit into a line.
+    let long = statuses(seen).flat_map(indexes).filter(|index| *index >= 1_000_000_000_000);
+    let base = long.min().map(|least| least - least % 1_000_000);
+    let short = |index: u64| {
+        base.and_then(|base| index.checked_sub(base))
+            .map_or_else(|| index.to_string(), |rest| format!("+{rest}"))
+    };
     for server in seen {
         let id = server.id.map_or_else(|| "?".to_owned(), |id| format!("n{id}"));
         let mut row = vec![id, server.address.to_string(), server.role().to_owned()];
         if let Ok(status) = &server.status {
             row.push(status.term.to_string());
             row.push(status.leader.map_or_else(|| "-".to_owned(), |id| format!("n{id}")));
-            row.extend(indexes(status).map(|index| index.to_string()));
+            row.extend(indexes(status).map(short));
             row.push(output::bytes(status.log_bytes));
         } else {
             row.extend(["-"; 7].map(str::to_owned));
         }
         table.add_row(row);
     }
-    output::lines(&table)
+    let legend = base.map(|base| format!("Indexes with + count from {}.\n", output::count(base)));
+    output::lines(&table) + &legend.unwrap_or_default()
 }
 
 /// Returns the indexes of the last, the committed and the applied entry and of the snapshot.
@@ -128,10 +185,10 @@ fn summary(seen: &[Seen], agreement: Option<Agreement>) -> String {
         }
     }
     for Refused { server, by, reason } in refusals(seen) {
-        let line = format!("n{by} refuses n{server}: {reason}");
-        let options = textwrap::Options::new(100).subsequent_indent("    ");
-        let _ = writeln!(out, "{}", textwrap::fill(&line, options));
+        out += &wrapped(&format!("n{by} refuses n{server}: {reason}"));
     }
+    out.extend(findings(seen).map(|finding| wrapped(&finding.message)));
+    out.extend(crate::cluster::leader(seen).and_then(equal_states));
     let Some(Agreement { leader, term, agreeing, servers }) = agreement else {
         return out + "NO LEADER: no server that answers leads.\n";
     };
@@ -187,6 +244,8 @@ fn json(seen: &[Seen], agreement: Option<Agreement>) -> Json<'_> {
         leader: agreement.map(|agreement| agreement.leader),
         term: agreement.map(|agreement| agreement.term),
         redundant: is_redundant(seen, agreement),
+        may_restart: may_restart(seen, agreement),
+        findings: findings(seen).collect(),
         majority_agrees: agreement.is_some_and(|agreement| agreement.is_majority()),
         servers: servers.collect(),
     }
@@ -195,7 +254,7 @@ fn json(seen: &[Seen], agreement: Option<Agreement>) -> Json<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_kv::api::{Member, Replication};
+    use raft_kv::api::{FindingKind, Member, Replication};
 
     fn server(id: u64, role: &str, term: u64, leader: Option<u64>) -> Seen {
         let leads = role == "leader";
@@ -236,7 +295,7 @@ mod tests {
             members: (1..=3).map(member).collect(),
         };
         let address = format!("http://127.0.0.1:710{id}").parse().expect("an address");
-        Seen { address, id: Some(id), status: Ok(status) }
+        Seen { address, id: Some(id), status: Ok(status), findings: Vec::new(), comparison: None }
     }
 
     fn silent(id: u64) -> Seen {
@@ -337,6 +396,7 @@ n1 refuses n3: n3 has been here with another data directory: either two servers 
     has lost its data, and then it could vote twice
 n1 leads term 3; 3 of 3 agree.
 REDUNDANCY LOST: 2 of 3 do their part; n3 is refused.
+Only n3 may be restarted now: the others are needed for a majority.
 ";
 
     #[test]
@@ -412,5 +472,46 @@ REDUNDANCY LOST: 2 of 3 do their part; n3 is refused.
         let table = table(&[server(1, "leader", 123, Some(1)), silent(2)]);
         assert!(table.lines().all(|line| line.chars().count() <= 100), "{table}");
         assert!(table.contains("unreachable"), "{table}");
+    }
+
+    #[test]
+    fn the_table_fits_after_a_restore() {
+        let mut seen = sound();
+        let status = seen[0].status.as_mut().expect("it answers");
+        for index in [
+            &mut status.last_index,
+            &mut status.commit_index,
+            &mut status.applied_index,
+            &mut status.snapshot_index,
+        ] {
+            *index = 98_765_432_000_007;
+        }
+        let table = table(&seen);
+        assert!(table.lines().all(|line| line.len() <= 100) && table.contains(" +7 "), "{table}");
+    }
+
+    #[test]
+    fn a_server_may_be_restarted_if_a_majority_does_its_part_without_it() {
+        let spare = |seen: &[Seen]| may_restart(seen, Agreement::of(seen));
+        let mut seen = sound();
+        assert_eq!(spare(&seen), [1, 2, 3]);
+        seen[1].status.as_mut().expect("it answers").applied_index = 0;
+        assert_eq!(spare(&seen), [2], "it restores");
+        seen[2].findings.push(Finding {
+            server: 1,
+            kind: FindingKind::Differs,
+            message: String::new(),
+        });
+        assert!(spare(&seen).is_empty());
+    }
+
+    #[test]
+    fn a_server_of_another_cluster_does_not_pass_for_a_member() {
+        let mut seen = Vec::from(sound());
+        seen.insert(0, server(2, "leader", 9, Some(2)));
+        seen[0].status.as_mut().expect("it answers").cluster = "test".to_owned();
+        crate::cluster::set_other_clusters_aside(&mut seen);
+        let (text, redundant) = told(&seen);
+        assert!(redundant && text.contains("n2 of cluster \"test\""), "{text}");
     }
 }

@@ -11,8 +11,10 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand, ValueEnum};
 use raft_cli::output::{Output, complain};
+use raft_core::NodeId;
 use raft_kv::config::{self, Config, ConfigError};
 use raft_kv::server::{self, ServerError};
+use raft_node::wire::MAX_ADDRESS;
 use raft_node::{AddressBook, Recovery};
 use tokio::io::AsyncReadExt;
 use tokio::signal::unix::{SignalKind, signal};
@@ -129,9 +131,24 @@ struct RunArgs {
     /// Append a log of every step of the node to this file, for `raftgate validate`.
     #[arg(long)]
     trace_log: Option<PathBuf>,
+    /// Look for a server at this address if it does not answer at the one in the log; may be repeated. This is for
+    /// servers that have all moved, when none of those in the configuration is left.
+    #[arg(long = "peer", value_name = "ID=HOST:PORT", value_parser = peer)]
+    peers: Vec<(NodeId, String)>,
     /// Stop when standard input ends, as `raftd dev` wants it.
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
+}
+
+fn peer(text: &str) -> Result<(NodeId, String), &'static str> {
+    let parsed = text.split_once('=').and_then(|(id, address)| {
+        let id = id.strip_prefix(['n', 'N']).unwrap_or(id).parse().ok()?;
+        let (host, port) = address.rsplit_once(':')?;
+        let is_sound =
+            !host.is_empty() && port.parse::<u16>().is_ok() && address.len() <= MAX_ADDRESS;
+        is_sound.then(|| (NodeId(id), address.to_owned()))
+    });
+    parsed.ok_or("it must be a server and its address, such as 5=10.0.0.5:7201")
 }
 
 fn main() -> ExitCode {
@@ -176,7 +193,8 @@ fn run_one(args: RunArgs, format: LogFormat) -> ExitCode {
     }
     let until_stdin_ends = args.until_stdin_ends;
     let served = server::metrics::install().and_then(|metrics| {
-        server::run(config, args.trace_log, &metrics, asked_to_stop(until_stdin_ends))
+        let stop = asked_to_stop(until_stdin_ends);
+        server::run_with_peers(config, &args.peers, args.trace_log, &metrics, stop)
     });
     match served {
         Ok(()) => ExitCode::SUCCESS,

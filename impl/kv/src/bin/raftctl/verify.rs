@@ -1,0 +1,79 @@
+//! `raftctl verify`: compares the states of all servers.
+
+use std::time::{Duration, Instant};
+
+use raft_cli::progress::Progress;
+use raft_kv::api::{Comparison, Report, StateDigest};
+use raft_kv::client::Error;
+
+use crate::args::VerifyArgs;
+use crate::cluster::Cluster;
+use crate::failure::{Exit, Failure};
+use crate::output;
+
+/// The time between two questions whether the comparison is complete.
+const PAUSE: Duration = Duration::from_millis(50);
+
+pub(crate) async fn run(cluster: &Cluster, args: &VerifyArgs) -> Result<Exit, Failure> {
+    let (mut out, results) = args.json.open()?;
+    let mut progress = Progress::new();
+    let compared = compare(cluster, args.patience, &mut progress).await;
+    progress.clear();
+    let comparison = compared?;
+    results.write(&comparison)?;
+    let mut table = output::table(&["id", "bytes-checksum", ""], &[]);
+    for StateDigest { id, digest, differs } in &comparison.servers {
+        let remark = match digest {
+            None => "does not answer, is far behind, or is of a release without digests",
+            Some(_) if *differs => "differs",
+            Some(_) => "",
+        };
+        table.add_row([&format!("n{id}"), digest.as_deref().unwrap_or("-"), remark]);
+    }
+    let Comparison { index, servers, .. } = &comparison;
+    let (verdict, exit) = if servers.iter().any(|server| server.differs) {
+        (
+            format!(
+                "DIFFERENT: the states at index {index} differ. `raftctl status` says what to do."
+            ),
+            Exit::No,
+        )
+    } else if servers.iter().any(|server| server.digest.is_none()) {
+        (format!("INCOMPLETE: not all servers were compared at index {index}."), Exit::No)
+    } else {
+        (format!("EQUAL: all servers have the same state at index {index}."), Exit::Fine)
+    };
+    out.print(&format!("{}\n{verdict}\n", output::lines(&table)));
+    out.finish()?;
+    Ok(exit)
+}
+
+/// Begins a comparison, and waits for its end. If the leader changes before, the next one is asked.
+async fn compare(
+    cluster: &Cluster,
+    patience: Duration,
+    progress: &mut Progress,
+) -> Result<Comparison, Failure> {
+    let began = Instant::now();
+    let mut client = cluster.client()?;
+    loop {
+        let started = client.compare_states().await.map_err(|error| match error {
+            Error::Refused { status: 404, .. } => {
+                Failure::NotCompared("the server is of a release that cannot do that")
+            }
+            error => error.into(),
+        })?;
+        let mut leader = cluster.client_of(client.target())?;
+        loop {
+            tokio::time::sleep(PAUSE).await;
+            let Report { status, comparison, .. } = leader.report().await?;
+            let is_late = began.elapsed() >= patience;
+            match comparison.filter(|comparison| comparison.index >= started.index) {
+                Some(comparison) if comparison.complete || is_late => return Ok(comparison),
+                None if is_late => return Err(Failure::NotCompared("--patience is over")),
+                _ if status.role != "leader" => break,
+                _ => progress.show("the servers read their states", None),
+            }
+        }
+    }
+}

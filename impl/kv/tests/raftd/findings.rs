@@ -1,0 +1,126 @@
+//! What `raftctl status` and `raftctl verify` say about servers that are not what they seem.
+
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use redb::{Database, TableDefinition};
+
+use crate::cluster::{Cluster, PATIENCE, flat, init, wait_for};
+use crate::failures::refuses;
+use crate::member_changes::raftctl;
+use crate::members::{Processes, start};
+
+/// Waits until a command of `raftctl` ends with this code and prints these words. Returns what it prints.
+pub(crate) fn says(cluster: &Cluster, command: &[&str], code: i32, words: &str) -> String {
+    wait_for(words, || {
+        let output = raftctl(cluster, command);
+        let said = String::from_utf8(output.stdout).unwrap();
+        println!("{said}");
+        (output.status.code() == Some(code) && flat(&said).contains(&flat(words))).then_some(said)
+    })
+}
+
+/// Writes a key, and waits until all servers have applied it and have told each other.
+fn write_everywhere(cluster: &Cluster, value: &str) {
+    says(cluster, &["put", "key", value, "--session"], 0, "");
+    says(cluster, &["verify"], 0, "EQUAL");
+}
+
+#[test]
+fn a_stranger_with_the_id_of_a_member_is_named_and_costs_no_redundancy() {
+    let cluster = Cluster::started("");
+    write_everywhere(&cluster, "value");
+    let address = format!("127.0.0.1:{}", cluster.spare_ports()[0]);
+    let text = cluster.config_text(3, "test").replace("node-3", "stranger");
+    let text = text.replace(&format!("127.0.0.1:{}", cluster.peer_ports[2]), &address);
+    std::fs::write(cluster.config(9), cluster.on_any_ports(&text)).unwrap();
+    init(&cluster.config(9));
+    let _stranger = Processes(vec![start(&cluster, 9)]);
+    let said = says(&cluster, &["status"], 0, &format!("A stranger at {address} calls itself n3"));
+    assert!(!said.to_lowercase().contains("replace"), "{said}");
+}
+
+#[test]
+fn a_server_with_an_older_copy_of_its_data_catches_up_and_is_named() {
+    let mut cluster = Cluster::started("");
+    let (data, copy) = (cluster.path("node-2"), cluster.path("copy"));
+    cluster.kill(2);
+    assert!(Command::new("cp").arg("-R").args([&data, &copy]).status().unwrap().success());
+    cluster.start(2);
+    write_everywhere(&cluster, "value");
+    cluster.kill(2);
+    std::fs::remove_dir_all(&data).unwrap();
+    std::fs::rename(copy, data).unwrap();
+    cluster.start(2);
+    says(&cluster, &["status"], 0, "replace n2");
+    write_everywhere(&cluster, "later");
+}
+
+#[test]
+fn the_state_of_another_server_is_refused() {
+    let mut cluster = Cluster::started("");
+    (1..=2).for_each(|id| cluster.kill(id));
+    std::fs::copy(cluster.path("node-1/kv/state.redb"), cluster.path("node-2/kv/state.redb"))
+        .unwrap();
+    refuses(&cluster.config(2), 3, &["state.redb", "belongs to n1", "Remove it"]);
+}
+
+#[test]
+fn a_state_that_differs_is_found_and_is_not_served() {
+    let mut cluster = Cluster::started("");
+    write_everywhere(&cluster, "right");
+    cluster.terminate(2);
+    says(&cluster, &["verify"], 1, "INCOMPLETE");
+    let database = Database::open(cluster.path("node-2/kv/state.redb")).unwrap();
+    let change = database.begin_write().unwrap();
+    let data = TableDefinition::<&[u8], &[u8]>::new("data");
+    change.open_table(data).unwrap().insert(&b"key"[..], &b"\x02\0\0\0\0\0\0\0wrong"[..]).unwrap();
+    change.commit().unwrap();
+    drop(database);
+    cluster.start(2);
+    says(&cluster, &["verify"], 1, "DIFFERENT");
+    says(&cluster, &["status"], 1, "n2 is diverged");
+    wait_for("server 2 to know it", || cluster.status(2)?.draining.then_some(()));
+    // The second time, it waits before it hands over again.
+    for _ in 0..2 {
+        raftctl(&cluster, &["transfer", "2"]);
+        assert_eq!(says(&cluster, &["get", "key"], 0, "").trim(), "right");
+    }
+}
+
+#[test]
+fn states_are_compared_at_one_index_while_clients_write() {
+    let cluster = Cluster::started("");
+    write_everywhere(&cluster, "value");
+    let (done, began) = (AtomicBool::new(false), Instant::now());
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| {
+                let mut client = cluster.client();
+                while !done.load(Ordering::Relaxed) && began.elapsed() < 2 * PATIENCE {
+                    let _ = cluster.runtime.block_on(client.append(b"key", "x"));
+                }
+            });
+        }
+        says(&cluster, &["verify"], 0, "EQUAL");
+        done.store(true, Ordering::Relaxed);
+    });
+    assert!((1..=3).all(|id| !cluster.log(id).contains("differs")));
+}
+
+#[test]
+fn a_link_between_followers_that_works_one_way_costs_the_redundancy() {
+    let mut cluster = Cluster::new("");
+    let [right, wrong] =
+        [cluster.peer_ports[2], cluster.spare_ports()[0]].map(|port| format!(":{port}"));
+    std::fs::write(cluster.config(2), cluster.config_text(2, "test").replace(&right, &wrong))
+        .unwrap();
+    (1..=3).for_each(|id| cluster.start(id));
+    let said = wait_for("server 1 to lead", || {
+        says(&cluster, &["transfer", "1"], 0, "n1 leads");
+        let said = says(&cluster, &["status"], 1, "n2 cannot connect to n3");
+        said.contains("2 of 3 do their part; n3 is not reached by all").then_some(said)
+    });
+    assert!(said.contains("Only n3 may be restarted"), "{said}");
+}

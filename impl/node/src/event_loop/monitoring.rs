@@ -1,0 +1,175 @@
+//! The part of the event loop that looks after the other servers: bulletins, comparisons, moves, and the status.
+
+use std::time::{Duration, Instant};
+
+use raft_core::NodeId;
+
+use super::EventLoop;
+use crate::address_book::Address;
+use crate::comparison::{self, Digest, Round};
+use crate::finding::Finding;
+use crate::handle::{NodeStatus, PeerStatus, Replication};
+use crate::monitor::{Monitor, REACH};
+use crate::net::By;
+use crate::state_machine::SnapshotView;
+
+/// The time between two bulletins.
+const BULLETINS: Duration = Duration::from_millis(200);
+
+impl EventLoop {
+    /// Does what is due. This comes before the effects of the replica: a leader names the index of a comparison
+    /// before it sends later entries, and a follower heeds it before it applies them.
+    pub(super) fn monitor(&mut self) {
+        let shared = self.monitor.clone();
+        let monitor = &mut *shared.lock();
+        let now = self.now();
+        if let Some(round) = self.next_round(monitor) {
+            (monitor.own.digest, monitor.is_urgent) = (Some((round, Digest::Pending)), true);
+            self.round_began = now;
+            self.workers.machine.view_for(round);
+        }
+        if !std::mem::take(&mut monitor.is_urgent) && now < self.next_bulletin {
+            return;
+        }
+        self.next_bulletin = now + BULLETINS;
+        self.compare(monitor, now.saturating_sub(self.round_began));
+        self.follow_moves(monitor);
+        monitor.own.applied = self.replica.stepper().node().last_applied;
+        monitor.own.restores = self.replica.restores();
+        for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.reads_bulletins(**id)) {
+            peer.link.tell(monitor.own.clone());
+        }
+    }
+
+    /// Returns the comparison that begins now, if one does.
+    fn next_round(&self, monitor: &mut Monitor) -> Option<Round> {
+        let node = self.replica.stepper().node();
+        if node.is_leader() {
+            let is_busy = matches!(monitor.own.digest, Some((_, Digest::Pending)));
+            let begins = !is_busy && std::mem::take(&mut monitor.wants_comparison);
+            return begins.then(|| Round { index: node.log.last_index(), id: rand::random() });
+        }
+        if std::mem::take(&mut monitor.wants_comparison) {
+            // An earlier result must not pass for the one that was asked for.
+            (monitor.own.digest, monitor.comparison) = (None, None);
+        }
+        let (round, _) = monitor.bulletin(node.known_leader()?)?.digest?;
+        monitor.own.digest.is_none_or(|(own, _)| own != round).then_some(round)
+    }
+
+    fn compare(&mut self, monitor: &mut Monitor, age: Duration) {
+        if age >= REACH
+            && let Some(round) = self.workers.machine.give_up_view()
+        {
+            monitor.digested(round, Digest::Missing);
+        }
+        let node = self.replica.stepper().node();
+        monitor.compare(node.id(), &node.membership, age);
+        let differs = matches!(monitor.differing.get(&node.id()), Some(Finding::Differs(_)));
+        if differs && !self.differs {
+            self.replica.drain(true);
+        }
+        self.differs = differs;
+    }
+
+    /// Computes the digest of a view on a new thread, which ends early if another comparison begins.
+    pub(super) fn digest(&self, round: Round, view: Option<Box<dyn SnapshotView>>) {
+        let (monitor, rate) = (self.monitor.clone(), self.snapshot_rate);
+        let thread = view.map(|view| {
+            self.workers.supervisor.thread("raft-digest", move || {
+                let digest = comparison::digest(&*view, rate, &|| monitor.lock().awaits(round));
+                monitor.lock().digested(round, digest);
+            })
+        });
+        if !matches!(thread, Some(Ok(_))) {
+            self.monitor.lock().digested(round, Digest::Missing);
+        }
+    }
+
+    /// Tells the diallers where else to look for their servers, and notes who was found elsewhere.
+    fn follow_moves(&self, monitor: &mut Monitor) {
+        let members = self.members.borrow();
+        let reached_by_others = |id: NodeId| {
+            self.peers.keys().find_map(|other| monitor.bulletin(*other)?.reached.get(&id).cloned())
+        };
+        for (id, peer) in &self.peers {
+            let mut others = vec![monitor.suggested.get(id).cloned()];
+            // An address in the log cannot be changed without a majority. One in the file can, and is obeyed.
+            if members.address(*id).is_some() || !self.founders.contains_key(id) {
+                others.extend([
+                    self.greetings.address(*id),
+                    self.founders.get(id).cloned(),
+                    reached_by_others(*id),
+                ]);
+            }
+            peer.dialler.detours.offer(others.into_iter().flatten().collect());
+        }
+        let own = self.caller.identity.node;
+        let own =
+            reached_by_others(own).map(|peer| (own, peer, monitor.own.client_address.clone()));
+        let reached = || {
+            self.peers.iter().filter_map(|(id, peer)| Some((*id, peer.dialler.detours.taken()?)))
+        };
+        let client = |id| monitor.bulletin(id)?.client_address.clone();
+        let moved = reached().map(|(id, peer)| (id, peer, client(id))).chain(own);
+        monitor.moved = moved
+            .filter_map(|(id, peer, client)| Some((id, Address { peer, client: client? })))
+            .collect();
+        monitor.own.reached = reached().collect();
+    }
+
+    /// Returns the status, and leaves its findings in the monitor.
+    pub(super) fn status(&self) -> NodeStatus {
+        let mut status = self.replica.status(self.now());
+        let mut monitor = self.monitor.lock();
+        let due = self.replica.due_index().min(status.commit_index);
+        let mut findings = Vec::from_iter(monitor.differing.clone());
+        findings.extend(
+            monitor.moved.iter().map(|(id, address)| (*id, Finding::Moved(address.clone()))),
+        );
+        for (&id, peer) in &mut status.peers {
+            if monitor.went_back.contains(&id) || self.replica.went_back().contains(&id) {
+                findings.push((id, Finding::WentBack));
+            }
+            findings.extend(self.add_refusals(&monitor, id, peer).map(|finding| (id, finding)));
+            let failing =
+                self.peers.get(&id).filter(|it| it.link.fails() && peer.refuses.is_none());
+            findings.extend(failing.map(|it| (id, Finding::NotReached(it.address.clone()))));
+            peer.receives_snapshot =
+                self.peers.get(&id).is_some_and(|link| link.snapshot.is_receiving());
+            let has_state = monitor.has_applied(id, due) && !monitor.differing.contains_key(&id);
+            peer.replication = peer.replication.map(|by_answers| match by_answers {
+                _ if peer.refused.is_some() || peer.refuses.is_some() => Replication::Refused,
+                _ if peer.receives_snapshot => Replication::Snapshot,
+                Replication::Current if !monitor.is_connected(id) => Replication::Silent,
+                Replication::Current if !has_state => Replication::Behind,
+                by_answers => by_answers,
+            });
+        }
+        monitor.findings = findings;
+        status
+    }
+
+    /// Adds the refusals to the status of a member. A server with its id is not that member if the member is
+    /// connected meanwhile, or if it has other data and another address.
+    fn add_refusals(
+        &self,
+        monitor: &Monitor,
+        id: NodeId,
+        peer: &mut PeerStatus,
+    ) -> Option<Finding> {
+        let (refusals, now) = (&self.caller.refusals, Instant::now());
+        peer.refuses = refusals.lately(id, By::Them, now);
+        let (reason, origin) = (refusals.lately(id, By::Us, now)?, refusals.origin(id)?);
+        let works = monitor.is_connected(id) && peer.replication != Some(Replication::Silent);
+        let has_its_data = self.greetings.disk(id) == Some(origin.disk);
+        let addresses =
+            [self.peers.get(&id).map(|peer| peer.address.clone()), self.greetings.address(id)];
+        let has_its_address = addresses.iter().flatten().any(|address| *address == origin.address);
+        if !has_its_data && (works || !has_its_address) {
+            return Some(Finding::Stranger { origin: origin.to_string(), reason });
+        }
+        peer.refused = Some(reason);
+        Some(Finding::Refused(origin.to_string()))
+    }
+}
