@@ -6,8 +6,9 @@
    Step(s, input) puts the rules together, and Next lets one server take one Step. A step is
    atomic: what it writes is on the disk before its messages leave.
 
-   Comments give the rules in our words. "Choice" marks what the sources leave open.
-   "Departure" marks what they say otherwise. *)
+   Comments give the rules in our words; "Leaders 4" is the fourth rule under that heading of
+   Figure 2. "Choice" marks what the sources leave open, "Departure" what they say otherwise.
+   Without snapshots and changes of the members, Base is 0 and IsQuorum is a plain majority. *)
 EXTENDS Integers, Sequences, FiniteSets
 
 CONSTANTS Servers,      \* the names of all servers
@@ -24,8 +25,7 @@ None   == "none"
 Max(S) == CHOOSE x \in S : \A y \in S : x >= y
 Min(S) == CHOOSE x \in S : \A y \in S : x <= y
 
------------------------------------------------------------------------------
-(* STATE *)
+---- (* STATE *) -----------------------------------------------------------------------------------
 
 NoConfig == [voters |-> {}, oldVoters |-> {}, learners |-> {}]
 NoOutput == [sent |-> {}, applied |-> <<>>, served |-> {}, refused |-> {}, resetTimer |-> FALSE]
@@ -70,9 +70,9 @@ TermAt(s, n)     == IF n = Base(s) THEN s.snapshot.term ELSE EntryAt(s, n).term
 LastTerm(s)      == TermAt(s, LastIndex(s))
 Has(s, n, term)  == n \in Base(s)..LastIndex(s) /\ TermAt(s, n) = term
 
-\* The last index up to n with this term or an earlier one; 0 if the log knows none.
+\* The last index up to n with this term or an earlier one; Base - 1 if that is in the snapshot.
 LastWithin(s, n, term) ==
-  Max({0} \cup {k \in Base(s)..Min({n, LastIndex(s)}) : TermAt(s, k) <= term})
+  Max({Base(s) - 1} \cup {k \in Base(s)..Min({n, LastIndex(s)}) : TermAt(s, k) <= term})
 
 \* 6: a server goes by the latest configuration in its log, committed or not.
 ConfigIndex(s, n) == Max({Base(s)} \cup {k \in Base(s) + 1..n : EntryAt(s, k).type = "config"})
@@ -105,6 +105,9 @@ Become(s, role) ==
             !.ackedRound = <<>>, !.answered = {}, !.transfer = None,
             !.out.refused = @ \cup {r.id : r \in s.reads}]
 
+\* A leader has no election timer, so it starts one when it becomes a follower.
+StepDown(s) == Become(IF s.role = "leader" THEN ResetTimer(s) ELSE s, "follower")
+
 \* Figure 2, State: term, vote and log are on stable storage, and a crash loses the rest. The
 \* state machine begins again at the snapshot, which holds only committed entries (7).
 Crash(s) == [Become(s, "down") EXCEPT !.commitIndex = Base(s), !.stateMachine = s.snapshot.data]
@@ -112,8 +115,7 @@ Crash(s) == [Become(s, "down") EXCEPT !.commitIndex = Base(s), !.stateMachine = 
 \* 5.2: a server starts as a follower.
 Restart(s) == Become(s, "follower")
 
------------------------------------------------------------------------------
-(* RULES FOR ALL SERVERS *)
+---- (* RULES FOR ALL SERVERS *) -------------------------------------------------------------------
 
 \* Figure 2, All Servers 1: while commitIndex > lastApplied, apply the next entry (5.3).
 ApplyCommitted(s) ==
@@ -121,14 +123,12 @@ ApplyCommitted(s) ==
   IN [s EXCEPT !.stateMachine = @ \o new, !.out.applied = new]
 
 \* Figure 2, All Servers 2: a request or reply with a term above currentTerm makes the server a
-\* follower in that term (5.1).
+\* follower in that term (5.1). It has not voted there.
 AdoptTerm(s, term) ==
   IF term > s.currentTerm
-  THEN [Become(s, "follower") EXCEPT !.currentTerm = term, !.votedFor = None]
-  ELSE s
+  THEN [StepDown(s) EXCEPT !.currentTerm = term, !.votedFor = None] ELSE s
 
------------------------------------------------------------------------------
-(* APPENDENTRIES RPC *)
+---- (* APPENDENTRIES RPC *) -----------------------------------------------------------------------
 
 \* Figure 2, AppendEntries, Arguments: the request with the entries first..last.
 AppendEntries(s, first, last) ==
@@ -149,7 +149,7 @@ Stale(type, req) == [type |-> type, result |-> "stale", round |-> req.round]
 Conflict(s, req) ==
   LET n == LastWithin(s, req.prevLogIndex, req.prevLogTerm)
   IN [type |-> "AppendEntriesReply", result |-> "conflict", index |-> req.prevLogIndex,
-      hintIndex |-> n, hintTerm |-> IF n = 0 THEN 0 ELSE TermAt(s, n), round |-> req.round]
+      hintIndex |-> n, hintTerm |-> TermAt(s, n), round |-> req.round]
 
 \* Entries within the snapshot are committed, so they agree with the leader's (5.4).
 Agrees(s, n, term) == n < Base(s) \/ Has(s, n, term)
@@ -166,28 +166,25 @@ AppendNew(s, req) ==
   [s EXCEPT !.log = @ \o SubSeq(req.entries, LastIndex(s) - req.prevLogIndex + 1, Len(req.entries))]
 
 \* Figure 2, AppendEntries 5: if leaderCommit > commitIndex, commitIndex becomes the lesser of
-\* leaderCommit and the index of the last new entry.
-LearnCommit(s, req) ==
-  IF req.leaderCommit > s.commitIndex
-  THEN [s EXCEPT !.commitIndex = Min({req.leaderCommit, LastNew(req)})]
-  ELSE s
+\* leaderCommit and the index of the last new entry. Departure: for a late or short request that
+\* can be below commitIndex, which stays then, because Figure 2, State, lets it only increase.
+LearnCommit(s, req) == [s EXCEPT !.commitIndex = Max({@, Min({req.leaderCommit, LastNew(req)})})]
 
 \* Figure 2, Candidates 3: a candidate that hears from the new leader becomes a follower.
 \* Followers 2: to hear from the current leader puts off the election timeout.
 Follow(s, leader) ==
-  ResetTimer([Become(s, "follower") EXCEPT !.leader = leader, !.inContact = PreVote \/ CheckQuorum])
+  ResetTimer([StepDown(s) EXCEPT !.leader = leader, !.inContact = PreVote \/ CheckQuorum])
 
 \* Figure 2, AppendEntries, Receiver implementation: steps 1 to 5 in their order.
 OnAppendEntries(s, m) ==
   LET req == m.body
       f   == Follow(s, m.from)
-  IN IF m.term < s.currentTerm THEN Reply(s, m, Stale("AppendEntriesReply", req))         \* 1
+  IN IF m.term < s.currentTerm THEN Reply(s, m, Stale("AppendEntriesReply", req))             \* 1
      ELSE IF ~Agrees(f, req.prevLogIndex, req.prevLogTerm) THEN Reply(f, m, Conflict(f, req)) \* 2
-     ELSE Reply(LearnCommit(AppendNew(DeleteConflicts(f, req), req), req),                \* 3, 4, 5
+     ELSE Reply(LearnCommit(AppendNew(DeleteConflicts(f, req), req), req),                    \* 3-5
                 m, Matched("AppendEntriesReply", req, LastNew(req)))
 
------------------------------------------------------------------------------
-(* REQUESTVOTE RPC *)
+---- (* REQUESTVOTE RPC *) -------------------------------------------------------------------------
 
 \* Figure 2, RequestVote, Arguments. `transfer`: the leader asked for the election (thesis 4.2.3).
 RequestVote(s, transfer) ==
@@ -202,36 +199,34 @@ UpToDate(req, s) == \/ req.lastLogTerm > LastTerm(s)
                     \/ req.lastLogTerm = LastTerm(s) /\ req.lastLogIndex >= LastIndex(s)
 
 \* Figure 2, RequestVote 1: refuse a term below currentTerm (5.1). RequestVote 2: grant the vote
-\* if no other server has it and the candidate's log is at least as up to date (5.2, 5.4).
-\* Followers 2: to grant a vote puts off the election timeout.
+\* if votedFor is None or the candidate, whose log is at least as up to date (5.2, 5.4).
+\* Followers 2: to grant a vote puts off the election timeout. Choice: it ends a pre-vote.
 OnRequestVote(s, m) ==
   IF m.term < s.currentTerm THEN Reply(s, m, Vote(FALSE))                                 \* 1
   ELSE IF s.votedFor \in {None, m.from} /\ UpToDate(m.body, s)                            \* 2
-       THEN Reply(ResetTimer([s EXCEPT !.votedFor = m.from]), m, Vote(TRUE))
+       THEN LET f == IF s.role = "precandidate" THEN StepDown(s) ELSE s
+            IN Reply(ResetTimer([f EXCEPT !.votedFor = m.from]), m, Vote(TRUE))
        ELSE Reply(s, m, Vote(FALSE))
 
------------------------------------------------------------------------------
-(* SNAPSHOTS AND THE INSTALLSNAPSHOT RPC *)
-
-Compact(s, snapshot) ==
-  [s EXCEPT !.snapshot = snapshot, !.log = Entries(s, snapshot.index + 1, LastIndex(s))]
+---- (* SNAPSHOTS AND THE INSTALLSNAPSHOT RPC *) ---------------------------------------------------
 
 \* 7: a server replaces the applied entries by its state, with the index and term of the last of
 \* them and the configuration at that index.
 TakeSnapshot(s) ==
   LET n == LastApplied(s)
-  IN Compact(s, [index |-> n, term |-> TermAt(s, n), config |-> LoggedConfig(s, n),
-                 data |-> s.stateMachine])
+  IN [s EXCEPT !.log = Entries(s, n + 1, LastIndex(s)),
+               !.snapshot = [index |-> n, term |-> TermAt(s, n), config |-> LoggedConfig(s, n),
+                             data |-> s.stateMachine]]
 
 \* Figure 13, Arguments. The snapshot is one chunk, so steps 2 to 4 have nothing to do.
 InstallSnapshot(s) == [type |-> "InstallSnapshot", snapshot |-> s.snapshot, round |-> s.round]
 
-\* Figure 13, steps 5 to 8.
+\* Figure 13, step 6: a log that has the snapshot's last entry keeps what follows it. Steps 5, 7, 8:
+\* otherwise the snapshot replaces the log, the state machine and the configuration.
+\* Departure: in step 6 the server does not save the snapshot, and applies its own entries instead.
 Install(s, snapshot) ==
-  IF snapshot.index <= Base(s) THEN s
-  ELSE IF Has(s, snapshot.index, snapshot.term)
-  THEN [Compact(s, snapshot) EXCEPT !.commitIndex = Max({@, snapshot.index}),
-          !.stateMachine = IF Len(@) < snapshot.index THEN snapshot.data ELSE @]
+  IF Agrees(s, snapshot.index, snapshot.term)
+  THEN [s EXCEPT !.commitIndex = Max({@, snapshot.index})]
   ELSE [s EXCEPT !.snapshot = snapshot, !.log = <<>>,
                  !.stateMachine = snapshot.data, !.commitIndex = snapshot.index]
 
@@ -240,8 +235,7 @@ OnInstallSnapshot(s, m) ==
   ELSE Reply(Install(Follow(s, m.from), m.body.snapshot),
              m, Matched("InstallSnapshotReply", m.body, m.body.snapshot.index))
 
------------------------------------------------------------------------------
-(* RULES FOR LEADERS *)
+---- (* RULES FOR LEADERS *) -----------------------------------------------------------------------
 
 \* Applies a rule for each of some followers. Their order makes no difference.
 ForEach(s, followers, Rule(_, _)) ==
@@ -249,22 +243,29 @@ ForEach(s, followers, Rule(_, _)) ==
         IF S = {} THEN s ELSE LET j == CHOOSE j \in S : TRUE IN Rule(after[S \ {j}], j)
   IN after[followers]
 
-BatchEnd(s, j) ==
-  Min({LastIndex(s), s.nextIndex[j] + Batch - 1}
-      \cup IF j \in s.probing THEN {} ELSE {s.matchIndex[j] + Window})
+\* Figure 2, Leaders 3: AppendEntries begins at the follower's nextIndex. Choice: it has at most
+\* Batch entries. 7: if the leader has discarded the first of them, it sends its snapshot.
+SendNext(s, j, most) ==
+  LET next == s.nextIndex[j]
+  IN Send(s, {j}, IF next <= Base(s) THEN InstallSnapshot(s)
+                  ELSE AppendEntries(s, next, Min({LastIndex(s), next + most - 1})))
+SendBatch(s, j) == SendNext(s, j, Batch)
 
-\* Figure 2, Leaders 3: send a follower the entries from its nextIndex on.
-SendNext(s, j) ==
-  IF s.nextIndex[j] <= Base(s) THEN Send([s EXCEPT !.probing = @ \cup {j}], {j}, InstallSnapshot(s))
-  ELSE LET t == Send(s, {j}, AppendEntries(s, s.nextIndex[j], BatchEnd(s, j)))
-       IN IF j \in s.probing THEN t ELSE [t EXCEPT !.nextIndex[j] = Max({@, BatchEnd(s, j) + 1})]
-
+\* Figure 2, Leaders 3: send while the last index >= nextIndex. Departure (thesis 10.2.2): unless it
+\* is probing, the leader advances nextIndex without waiting for the reply, as far as Window allows.
 RECURSIVE Replicate(_, _)
 Replicate(s, j) ==
-  IF j \notin s.probing /\ BatchEnd(s, j) >= s.nextIndex[j] THEN Replicate(SendNext(s, j), j) ELSE s
+  LET n == Min({Batch, Min({LastIndex(s), s.matchIndex[j] + Window}) - s.nextIndex[j] + 1})
+  IN IF j \notin Followers(s) \ s.probing \/ n <= 0 THEN s
+     ELSE IF s.nextIndex[j] <= Base(s) THEN SendNext(s, j, n)
+     ELSE Replicate([SendNext(s, j, n) EXCEPT !.nextIndex[j] = @ + n], j)
 
-\* Figure 2, Leaders 1: send AppendEntries to all upon election, and again when idle (5.2).
-Heartbeat(s) == ForEach(s, Followers(s), SendNext)
+\* Figure 2, Leaders 1: when idle, send each follower an empty AppendEntries (5.2). Choice: one
+\* that needs the snapshot gets that, and the empty request too where contact matters.
+Heartbeat(s) ==
+  LET behind == {j \in Followers(s) : s.nextIndex[j] <= Base(s) /\ (PreVote \/ CheckQuorum)}
+  IN Send(ForEach(s, Followers(s), LAMBDA t, j : SendNext(t, j, 0)),
+          behind, AppendEntries(s, Base(s) + 1, Base(s)))
 
 \* Figure 2, State: nextIndex begins after the leader's last entry, and matchIndex at 0.
 Track(s, followers) ==
@@ -275,10 +276,11 @@ Track(s, followers) ==
 
 AppendEntry(s, entry) == ForEach([s EXCEPT !.log = Append(@, entry)], Followers(s), Replicate)
 
-\* 8: a new leader appends a blank entry, to learn what is committed.
+\* Figure 2, Leaders 1: upon election, send AppendEntries to each server. Departure: it is not
+\* empty, but has the blank entry with which a leader begins its term (8).
 BecomeLeader(s) ==
-  Heartbeat(AppendEntry(Track(Become(s, "leader"), Members(Config(s)) \ {s.id}),
-                        [term |-> s.currentTerm, type |-> "noop"]))
+  LET t == Track(Become(s, "leader"), Members(Config(s)) \ {s.id})
+  IN ForEach(AppendEntry(t, [term |-> t.currentTerm, type |-> "noop"]), Followers(t), SendBatch)
 
 \* Figure 2, Leaders 2: append a client's command; it is answered when it is in out.applied (5.3).
 \* A leader that hands over takes no commands (thesis 3.10).
@@ -286,16 +288,21 @@ Propose(s, command) ==
   IF s.transfer # None THEN s
   ELSE AppendEntry(s, [term |-> s.currentTerm, type |-> "command", command |-> command])
 
-\* Figure 2, Leaders 3, on success: update nextIndex and matchIndex (5.3).
+\* Figure 2, Leaders 3, on success: update nextIndex and matchIndex (5.3). Neither goes back.
 OnMatched(s, j, n) ==
-  Replicate([s EXCEPT !.matchIndex[j] = Max({@, n}), !.nextIndex[j] = Max({@, n + 1}),
-                      !.probing = @ \ {j}], j)
+  LET match == Max({s.matchIndex[j], n})
+  IN [s EXCEPT !.matchIndex[j] = match, !.nextIndex[j] = Max({@, match + 1}),
+               !.probing = IF match + 1 >= s.nextIndex[j] THEN @ \ {j} ELSE @]
 
-\* Figure 2, Leaders 3, if the logs disagree: lower nextIndex and try again (5.3).
+\* Figure 2, Leaders 3, if the logs disagree: lower nextIndex and try again (5.3). Choice: it skips
+\* all that the hint rules out, and a refusal that is out of date changes nothing.
 OnConflict(s, j, reply) ==
-  IF reply.index <= s.matchIndex[j] \/ (j \in s.probing /\ reply.index # s.nextIndex[j] - 1) THEN s
-  ELSE LET n == Max({s.matchIndex[j], LastWithin(s, reply.hintIndex, reply.hintTerm)})
-       IN SendNext([s EXCEPT !.nextIndex[j] = n + 1, !.probing = @ \cup {j}], j)
+  LET prev == Min({LastWithin(s, reply.hintIndex, reply.hintTerm), reply.index - 1})
+  IN IF /\ s.matchIndex[j] < reply.index /\ reply.index < s.nextIndex[j]
+        /\ j \in s.probing => reply.index = s.nextIndex[j] - 1
+     THEN SendBatch([s EXCEPT !.nextIndex[j] = Max({prev, s.matchIndex[j]}) + 1,
+                              !.probing = @ \cup {j}], j)
+     ELSE s
 
 \* Figure 2, Leaders 4: commitIndex moves up to an N that a majority of matchIndex has reached, if
 \* entry N is of currentTerm (5.3, 5.4). The leader counts only where it is a voter (6).
@@ -303,12 +310,10 @@ Committable(s) ==
   {N \in s.commitIndex + 1..LastIndex(s) :
      /\ IsQuorum({s.id} \cup {j \in Followers(s) : s.matchIndex[j] >= N}, Config(s))
      /\ TermAt(s, N) = s.currentTerm}
-AdvanceCommit(s) == [s EXCEPT !.commitIndex = Max({@} \cup Committable(s))]
-
+AdvanceCommit(s)   == [s EXCEPT !.commitIndex = Max(Committable(s))]
 CommittedInTerm(s) == TermAt(s, s.commitIndex) = s.currentTerm
 
------------------------------------------------------------------------------
-(* RULES FOR FOLLOWERS AND CANDIDATES *)
+---- (* RULES FOR FOLLOWERS AND CANDIDATES *) ------------------------------------------------------
 
 \* Figure 2, Candidates 2: with the votes of a majority, become leader.
 CountVote(s, j) ==
@@ -335,45 +340,45 @@ StartPreVote(s) ==
       t   == ResetTimer(Become(s, "precandidate"))
   IN CountPreVote(Send(t, Voters(Config(t)) \ {t.id}, req), t.id)
 
-\* Thesis 4.2.2: a removed server may be needed until its removal is committed.
-MayCampaign(s) == s.id \in Voters(Config(s)) \/ ~ConfigCommitted(s)
+\* Thesis 4.2.2: a removed server may be needed until its removal is committed. Choice: so may a
+\* learner, which need not know yet that it has become a voter.
+MayCampaign(s) == \E n \in s.commitIndex..LastIndex(s) : s.id \in Members(ConfigAt(s, n))
 
 \* Figure 2, Followers 2 and Candidates 4: at the election timeout, start an election (5.2).
 ElectionTimeout(s) ==
   IF s.role = "leader" \/ ~MayCampaign(s) THEN s
   ELSE IF PreVote THEN StartPreVote(s) ELSE StartElection(s, FALSE)
 
------------------------------------------------------------------------------
-(* CHANGES OF THE MEMBERS. Figure 2 ends above; a first reading can go on at ONE STEP. *)
+---- (* CHANGES OF THE MEMBERS. Figure 2 ends above; a first reading can go on at ONE STEP. *) -----
 
 AppendConfig(s, c) ==
-  AppendEntry(Track(s, Members(c) \ {s.id}), [term |-> s.currentTerm, type |-> "config", config |-> c])
+  LET entry == [term |-> s.currentTerm, type |-> "config", config |-> c]
+      t     == AppendEntry(Track(s, Members(c) \ {s.id}), entry)
+  IN ForEach(t, Followers(t) \ Followers(s), SendBatch)
 
-\* Thesis 4.2.1: a new server catches up as a learner before it votes.
-CaughtUp(s, j) == j \in Followers(s) /\ s.matchIndex[j] >= s.commitIndex
+\* Thesis 4.2.1: a new server catches up before it votes. Choice: to within Window.
+CaughtUp(s, j) == j \in Followers(s) \ s.probing /\ LastIndex(s) - s.matchIndex[j] <= Window
 
 \* 6: the leader appends the joint configuration of the old and the new voters. It refuses while
-\* another change is under way (thesis 4.3).
+\* another change is under way (thesis 4.3). Choice: also until it has committed in its term.
 ChangeMembers(s, voters, learners) ==
   LET old == Config(s)
   IN IF /\ ConfigCommitted(s) /\ ~IsJoint(old) /\ CommittedInTerm(s) /\ s.transfer = None
         /\ voters # {} /\ voters \cap learners = {}
-        /\ \A j \in voters \ old.voters : CaughtUp(s, j)
+        /\ \A j \in voters \ (old.voters \cup {s.id}) : CaughtUp(s, j)
      THEN AppendConfig(s, [voters |-> voters, learners |-> learners,
                            oldVoters |-> IF voters = old.voters THEN {} ELSE old.voters])
      ELSE s
 
 \* 6: when the joint configuration is committed, the leader appends the new one. When that one is
-\* committed, a leader that has no vote in it steps down.
-RECURSIVE ContinueChange(_)
+\* committed, a leader that has no vote in it steps down. Choice: both wait for a transfer to end.
 ContinueChange(s) ==
   LET c == Config(s)
-  IN IF ~ConfigCommitted(s) THEN s
-     ELSE IF IsJoint(c) THEN ContinueChange(AdvanceCommit(AppendConfig(s, [c EXCEPT !.oldVoters = {}])))
-     ELSE IF s.id \notin c.voters THEN Become(s, "follower") ELSE s
+  IN IF ~ConfigCommitted(s) \/ s.transfer # None THEN s
+     ELSE IF IsJoint(c) /\ CommittedInTerm(s) THEN AppendConfig(s, [c EXCEPT !.oldVoters = {}])
+     ELSE IF ~IsJoint(c) /\ s.id \notin c.voters THEN StepDown(s) ELSE s
 
------------------------------------------------------------------------------
-(* READS *)
+---- (* READS *) -----------------------------------------------------------------------------------
 
 \* 8, and thesis 6.4: a leader that has committed an entry of its term notes its commitIndex, and
 \* begins a new round of heartbeats. Choice: before that, it refuses.
@@ -389,13 +394,12 @@ ServeReads(s) ==
       ready    == {r \in s.reads : IsQuorum(Acked(r), Config(s)) /\ r.index <= LastApplied(s)}
   IN [s EXCEPT !.reads = @ \ ready, !.out.served = @ \cup {r.id : r \in ready}]
 
------------------------------------------------------------------------------
-(* LEADERS THAT STAY, AND LEADERS THAT HAND OVER *)
+---- (* LEADERS THAT STAY, AND LEADERS THAT HAND OVER *) -------------------------------------------
 
 \* 6, and thesis 4.2.3: a server that has heard from a leader within the shortest election timeout
 \* gives a candidate no vote and does not take its term, unless the leader asked for the election.
 HasLeader(s)    == s.role = "leader" \/ s.inContact
-Disrupts(m, s)  == CheckQuorum /\ m.body.type = "RequestVote" /\ HasLeader(s) /\ ~m.body.transfer
+Disrupts(m, s)  == CheckQuorum /\ HasLeader(s) /\ ~m.body.transfer
 LeaderSilent(s) == [s EXCEPT !.inContact = FALSE]
 
 \* Thesis 9.6: a server would vote if the log is up to date and it hears no leader. It changes
@@ -411,7 +415,7 @@ OnPreVoteReply(s, m) ==
 \* Thesis 6.2: a leader steps down if no majority has answered for an election timeout.
 QuorumTimeout(s) ==
   IF ~CheckQuorum \/ IsQuorum(s.answered \cup {s.id}, Config(s))
-  THEN [s EXCEPT !.answered = {}] ELSE Become(s, "follower")
+  THEN [s EXCEPT !.answered = {}] ELSE StepDown(s)
 
 \* Thesis 3.10: the leader brings the log of its successor up to date, then sends it TimeoutNow.
 \* If that takes too long, it gives up.
@@ -419,32 +423,38 @@ HandOver(s, j) ==
   IF s.transfer = j /\ s.matchIndex[j] = LastIndex(s)
   THEN Send(s, {j}, [type |-> "TimeoutNow"]) ELSE s
 Transfer(s, j) ==
-  IF s.transfer = None /\ j \in Config(s).voters \ {s.id}
-  THEN HandOver([s EXCEPT !.transfer = j], j) ELSE s
-EndTransfer(s) == [s EXCEPT !.transfer = None]
+  IF s.transfer # None \/ j \notin Config(s).voters \ {s.id} THEN s
+  ELSE LET t == [s EXCEPT !.transfer = j]
+       IN IF t.matchIndex[j] = LastIndex(t) THEN HandOver(t, j) ELSE SendBatch(t, j)
+EndTransfer(s) == ContinueChange([s EXCEPT !.transfer = None])
 
 \* Thesis 3.10: the successor starts an election at once.
 OnTimeoutNow(s, m) ==
   IF m.term = s.currentTerm /\ MayCampaign(s) THEN StartElection(s, TRUE) ELSE s
 
------------------------------------------------------------------------------
-(* ONE STEP *)
+---- (* ONE STEP *) --------------------------------------------------------------------------------
 
-\* A leader heeds the replies to its requests of this term. Each shows that it still leads.
+\* A leader commits as soon as it can. A change of the members may then let it commit more.
+RECURSIVE Commit(_)
+Commit(s) ==
+  IF s.role = "leader" /\ Committable(s) # {} THEN Commit(ContinueChange(AdvanceCommit(s))) ELSE s
+
+\* Figure 2, Leaders 3 and 4, at a reply to a request of this term. Only a leader has Followers.
 OnReply(s, m) ==
   LET j == m.from
       t == [s EXCEPT !.ackedRound[j] = Max({@, m.body.round}),
                      !.answered = IF CheckQuorum THEN @ \cup {j} ELSE @]
   IN IF j \notin Followers(s) \/ m.term < s.currentTerm \/ m.body.result = "stale" THEN s
      ELSE IF m.body.result = "conflict" THEN OnConflict(t, j, m.body)
-     ELSE HandOver(OnMatched(t, j, m.body.index), j)
+     ELSE HandOver(Replicate(Commit(OnMatched(t, j, m.body.index)), j), j)
 
 \* Figure 2, Followers 1: answer the requests of candidates and leaders. The term comes first.
 Receive(s, m) ==
   LET t == AdoptTerm(s, m.term)
   IN CASE m.body.type = "AppendEntries"        -> OnAppendEntries(t, m)
        [] m.body.type = "AppendEntriesReply"   -> OnReply(t, m)
-       [] m.body.type = "RequestVote"          -> IF Disrupts(m, s) THEN s ELSE OnRequestVote(t, m)
+       [] m.body.type = "RequestVote"          -> IF Disrupts(m, s) THEN Reply(s, m, Vote(FALSE))
+                                                  ELSE OnRequestVote(t, m)
        [] m.body.type = "RequestVoteReply"     -> OnVote(t, m)
        [] m.body.type = "InstallSnapshot"      -> OnInstallSnapshot(t, m)
        [] m.body.type = "InstallSnapshotReply" -> OnReply(t, m)
@@ -465,17 +475,14 @@ Handle(s, input) ==
     [] input.type = "LeaderSilent"    -> LeaderSilent(s)
     [] input.type = "QuorumTimeout"   -> IfLeader(s, QuorumTimeout(s))
     [] input.type = "Transfer"        -> IfLeader(s, Transfer(s, input.to))
-    [] input.type = "EndTransfer"     -> EndTransfer(s)
+    [] input.type = "EndTransfer"     -> IfLeader(s, EndTransfer(s))
     [] input.type = "Crash"           -> Crash(s)
     [] input.type = "Restart"         -> Restart(s)
 
 \* The rule for the input, then the rules that wait for no input.
-Step(s, input) ==
-  LET t == Handle(s, input)
-  IN ServeReads(ApplyCommitted(IfLeader(t, ContinueChange(AdvanceCommit(t)))))
+Step(s, input) == ServeReads(ApplyCommitted(Commit(Handle(s, input))))
 
------------------------------------------------------------------------------
-(* THE CLUSTER *)
+---- (* THE CLUSTER *) -----------------------------------------------------------------------------
 
 VARIABLES server,    \* the record of each server
           messages,  \* all that were sent; each may arrive at any time, many times, or never
@@ -562,12 +569,15 @@ StateMachineSafety == /\ \A a, b \in history.committed : a.index = b.index => a.
 \* A read sees all that was committed when it began.
 Reads == history.staleReads = {}
 
+\* Snapshots, commitIndex and matchIndex mean what 7 and Figure 2, State, say.
 SnapshotIsPrefix == \A s \in All : Len(s.snapshot.data) = Base(s) /\ Committed(s.snapshot.data)
 CommitIsFact     == \A s \in All : Committed(UpTo(s, s.commitIndex))
 CommitNotStalled == \A s \in Leaders : Committable(s) = {}
 MatchIsFact ==
   \A s \in Leaders : \A j \in Followers(s) : server[j].currentTerm <= s.currentTerm
     => UpTo(server[j], s.matchIndex[j]) = UpTo(s, s.matchIndex[j])
+
+\* A leader commits by an entry of its term (5.4.2), a vote stays (5.2), and nothing goes back.
 OwnTermCommit ==
   [][Each(LAMBDA s, t : Leads(s, t) /\ t.commitIndex > s.commitIndex => CommittedInTerm(t))]_server
 VoteOnce ==

@@ -13,6 +13,7 @@ use raft_cli::options::{ThreadsArgs, positive_duration};
 use serde::{Deserialize, Serialize};
 
 use crate::driver_args::{BoundsArgs, DriverArgs};
+use crate::tla_args::{GraphArgs, TlaArgs};
 
 /// Explores bounded Raft clusters exhaustively, with the transition functions that production runs,
 /// and says whether the properties of the Raft paper hold. Without a command: checks the smoke tier.
@@ -29,9 +30,10 @@ pub(crate) struct Args {
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 everything holds; 1 a property is violated, or the answer to a question is not the
-expected one; 2 wrong usage, file or driver; 4 something differs from the baseline;
-5 a configuration did not test a property that it is for, a rule is not exercised, or a mutant
-survives; 6 incomplete or interrupted; 70 internal error. Of several, the first of 70, 2, 1, 6, 5, 4.";
+expected one; 2 wrong usage, file or driver; 3 raft-core differs from the TLA+ specification;
+4 something differs from the baseline; 5 a configuration did not test a property that it is for,
+a rule is not exercised, or a mutant survives; 6 incomplete or interrupted; 70 internal error.
+Of several, the first of 70, 2, 1, 3, 6, 5, 4.";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -57,6 +59,10 @@ pub(crate) enum Command {
     Mutants(MutantArgs),
     /// Show a shortest run that reaches a situation
     Trace(TraceArgs),
+    /// Compare raft-core with its TLA+ specification; needs Java
+    Tla(TlaArgs),
+    /// Print the state graph of a small configuration, as DOT for Graphviz
+    Graph(GraphArgs),
     /// Measure the engines, side by side
     Bench(BenchArgs),
 }
@@ -275,7 +281,7 @@ pub(crate) struct ListArgs {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct TraceFile {
-    /// The trace; - is standard input
+    /// The trace, or what TLC has printed; - is standard input
     #[arg(value_name = "TRACE")]
     file: Option<PathBuf>,
 
@@ -372,6 +378,10 @@ pub(crate) struct DiagramArgs {
     /// Write a page on which to step through the run
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
+
+    /// Write the run in the Informal Trace Format of Apalache and Quint
+    #[arg(long, value_name = "FILE")]
+    pub(crate) itf: Option<PathBuf>,
 
     /// The colours of the SVG picture
     #[arg(long, value_enum, value_name = "THEME", default_value_t, requires = "svg")]

@@ -1,4 +1,4 @@
-//! The files that show a run: a picture, a Mermaid diagram, and a page.
+//! The files that show a run: a picture, a Mermaid diagram, a page, and ITF.
 
 use raft_checker::diagram::{self, Theme};
 use raft_checker::notation::describe_server;
@@ -23,22 +23,25 @@ pub(crate) struct Drawing<'t> {
     /// The servers before the first step, and after each.
     states: Vec<Vec<ServerState>>,
     explanation: String,
+    /// The run, if it is one of raft-core.
+    replay: Option<&'t Replay>,
 }
 
 impl<'t> Drawing<'t> {
-    pub(crate) fn of_replay(replay: &Replay, title: &'t str) -> Drawing<'t> {
+    pub(crate) fn of_replay(replay: &'t Replay, title: &'t str) -> Drawing<'t> {
         let story = Story::from(replay);
         let clusters =
             std::iter::once(&story.start).chain(story.steps.iter().map(|step| &step.after));
         let states =
             clusters.map(|servers| servers.iter().map(ServerState::of).collect()).collect();
-        Drawing { title, story, states, explanation: explanation::explain(replay, WIDTH) }
+        let explanation = explanation::explain(replay, WIDTH);
+        Drawing { title, story, states, explanation, replay: Some(replay) }
     }
 
     pub(crate) fn of_run(run: &Run, title: &'t str) -> Drawing<'t> {
         let explanation = run.explanation(Style::default());
         let run = &run.with_attempt(STEPS_OF_ATTEMPT);
-        Drawing { title, story: run.into(), states: run.states(), explanation }
+        Drawing { title, story: run.into(), states: run.states(), explanation, replay: None }
     }
 
     /// Writes the files that were asked for.
@@ -52,6 +55,9 @@ impl<'t> Drawing<'t> {
         }
         if let Some(path) = &args.html {
             write_new(path, self.page().as_bytes())?;
+        }
+        if let Some((path, replay)) = args.itf.as_ref().zip(self.replay) {
+            write_new(path, raft_tla::itf::write(replay, self.title).as_bytes())?;
         }
         Ok(())
     }

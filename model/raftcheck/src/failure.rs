@@ -72,6 +72,8 @@ pub(crate) enum Failure {
     Baseline(#[from] BaselineError),
     #[error(transparent)]
     Lab(#[from] raft_course::Error),
+    #[error(transparent)]
+    Tla(#[from] raft_tla::Error),
 }
 
 impl Failure {
@@ -86,6 +88,7 @@ impl Failure {
             Failure::Scenario(ScenarioError::Mistake { path, text, mistake }) => {
                 complain_about(path, text, mistake);
             }
+            Failure::Tla(error @ raft_tla::Error::Tlc(_)) => complain(error),
             Failure::Driver(error) => complain(Obstacle::Driver(error.clone())),
             _ => complain_with_help(&self.to_string(), self.help()),
         }
@@ -97,7 +100,8 @@ impl Failure {
             Failure::Search(SearchError::Peer(
                 PeerError::Lost { .. } | PeerError::Stopped { .. },
             ))
-            | Failure::Lab(raft_course::Error::Interrupted) => Exit::Incomplete,
+            | Failure::Lab(raft_course::Error::Interrupted)
+            | Failure::Tla(raft_tla::Error::Stopped(_)) => Exit::Incomplete,
             _ => Exit::Usage,
         }
     }
@@ -128,6 +132,7 @@ impl Failure {
             Failure::NoDriver { .. } => "add --driver \"COMMAND\", as for the check that found it".to_owned(),
             Failure::OtherRun { .. } => "this Raft does not make the recorded run; if you have repaired it, check it again".to_owned(),
             Failure::Lab(error) => error.help()?.to_owned(),
+            Failure::Tla(error) => error.help()?.to_owned(),
             Failure::File(error) => return error.help(),
             Failure::Search(error) => help_with_search(error).to_owned(),
             Failure::Baseline(BaselineError::Io { .. }) => {

@@ -18,6 +18,7 @@ mod drawing;
 mod driver_args;
 mod explore;
 mod failure;
+mod graph;
 mod lab;
 mod list;
 mod measurement;
@@ -26,6 +27,8 @@ mod mutants;
 mod replay;
 mod scale;
 mod table;
+mod tla;
+mod tla_args;
 mod trace;
 mod verdict;
 mod watch;
@@ -71,6 +74,8 @@ fn run(args: Args) -> Result<Exit, Failure> {
         Command::Mutants(args) => mutants::run(configs, &args),
         Command::Coverage(args) => coverage::run(configs, &args),
         Command::Trace(args) => trace::run(configs, &args),
+        Command::Tla(args) => tla::run(configs, &args),
+        Command::Graph(args) => graph::run(configs, &args),
         Command::Bench(args) => bench::run(configs, &args),
     }
 }

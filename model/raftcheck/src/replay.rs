@@ -8,6 +8,7 @@ use raft_checker::trace_file;
 use raft_cli::kind::{Kind, mistaken};
 use raft_cli::output::Output;
 use raft_driver::{Pipe, ReplayError, Style, Trace, TraceError};
+use raft_tla::counterexample::{Counterexample, is_of_tlc};
 
 use crate::args::ReplayArgs;
 use crate::counterexample::show;
@@ -37,8 +38,11 @@ pub(crate) fn run(folder: Option<&Path>, args: &ReplayArgs) -> Result<Exit, Fail
 
 fn on_raft_core(text: &str, args: &ReplayArgs, out: &mut Output) -> Result<Exit, Failure> {
     let path = || args.trace.path().to_owned();
-    let trace =
-        trace_file::parse(text).map_err(|source| Failure::Trace { path: path(), source })?;
+    let Counterexample { trace, divergence } = match trace_file::parse(text) {
+        Ok(trace) => Counterexample { trace, divergence: None },
+        Err(_) if is_of_tlc(text) => raft_tla::counterexample::read(text)?,
+        Err(source) => return Err(Failure::Trace { path: path(), source }),
+    };
     let replay = Replay::run(&trace.settings, &trace.actions)
         .map_err(|source| Failure::Replay { path: path(), source })?;
     Drawing::of_replay(&replay, &trace.about).write(&args.diagrams)?;
@@ -46,6 +50,10 @@ fn on_raft_core(text: &str, args: &ReplayArgs, out: &mut Output) -> Result<Exit,
     show(out, &replay, args.table.width());
     if replay.violation().is_some() {
         return Ok(Exit::Violated);
+    }
+    if let Some(divergence) = divergence {
+        writeln!(out, "DIFFERENT: {divergence}");
+        return Ok(Exit::Diverged);
     }
     writeln!(out, "{} steps, and nothing is broken.", replay.steps.len());
     Ok(Exit::Fine)
@@ -57,6 +65,7 @@ fn on_driver(
     args: &ReplayArgs,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
+    refuse_without_effect(args.diagrams.itf.is_some(), "--itf", "with --driver")?;
     let path = args.trace.path().to_owned();
     let run = raft_driver::replay(pipe, &trace.bounds, trace.except, &trace.actions);
     let run = run.map_err(|error| match error {

@@ -12,7 +12,7 @@ use raft_cli::name;
 use raft_cli::options::similar;
 use raft_cli::output::Output;
 
-use crate::args::TraceArgs;
+use crate::args::{DiagramArgs, TraceArgs};
 use crate::counterexample;
 use crate::drawing::Drawing;
 use crate::failure::Failure;
@@ -25,7 +25,8 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
     let file = args.out.as_ref().map(new).transpose()?;
     let to_stdout = file.as_ref().is_some_and(Destination::is_stdout);
     let mut out = if to_stdout { Output::stderr() } else { Output::stdout() };
-    for path in args.diagrams.svg.iter().chain(&args.diagrams.mermaid).chain(&args.diagrams.html) {
+    let DiagramArgs { svg, mermaid, html, itf, .. } = &args.diagrams;
+    for path in [svg, mermaid, html, itf].into_iter().flatten() {
         Destination::new(path, false)?;
     }
     let options = Options {

@@ -21,5 +21,7 @@ mod scenarios;
 #[cfg(target_os = "linux")]
 mod signals;
 mod support;
+#[cfg(unix)]
+mod tla;
 mod traces;
 mod verdicts;

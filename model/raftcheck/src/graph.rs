@@ -1,0 +1,18 @@
+//! `raftcheck graph`: prints the state graph of a small configuration.
+
+use std::path::Path;
+
+use raft_checker::config::Catalog;
+use raft_checker::exit_code::Exit;
+use raft_cli::output::Output;
+
+use crate::failure::Failure;
+use crate::tla_args::GraphArgs;
+
+pub(crate) fn run(folder: Option<&Path>, args: &GraphArgs) -> Result<Exit, Failure> {
+    let config = Catalog::open(folder)?.find(&args.config)?;
+    let mut out = Output::stdout();
+    out.print(&raft_tla::dot::write(&config, args.most_states)?);
+    out.finish()?;
+    Ok(Exit::Fine)
+}
