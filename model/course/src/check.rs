@@ -17,6 +17,7 @@ use crate::scene::Damage;
 use crate::script::Script;
 use crate::search::{LeftOut, Plan, explore};
 use crate::shorten::shorten;
+use crate::stage::Profile;
 use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
 use crate::walks::walk;
 use crate::workshop::Workshop;
@@ -98,7 +99,12 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Repo
     let (began, deadline) = (Instant::now(), Deadline::new(options.time_limit, options.interrupt));
     (options.progress)("building");
     let workshop = Workshop::new(go, solution, options.memory_limit)?;
-    let harness = Harness::probe(&workshop.explorer(deadline)?, deadline.renewed(TIME_TO_PROBE))?;
+    let command = workshop.explorer(deadline)?;
+    let harness = if workshop.sources.has_timers() {
+        Harness::probe(&command, deadline.renewed(TIME_TO_PROBE))?
+    } else {
+        Harness::new(&command, &Profile::default())
+    };
     let mut report = Report::new(&solution.package, &harness.profile, options.stages);
     if options.race {
         (options.progress)("data races");

@@ -117,6 +117,8 @@ impl Comparison<'_> {
             Self::progress,
             Self::commit,
         ];
+        // Logs have no part in two leaders of one term.
+        let checks = if self.damage == Damage::ElectionSafety { &checks[..4] } else { &checks[..] };
         let own =
             checks.iter().find_map(|check| check(self)).map(|(rule, text)| self.at(rule, &text));
         own.or_else(|| {

@@ -88,6 +88,13 @@ impl Sources {
         file
     }
 
+    /// Returns whether the student's own files use the time. The skeleton of 2021 does not, and has a busy loop.
+    pub(crate) fn has_timers(&self) -> bool {
+        let is_own = |path: &str| !path.ends_with("/config.go") && !path.starts_with("labrpc/");
+        let own = self.files.iter().filter(|(path, _)| is_own(path));
+        own.flat_map(|(_, text)| text.lines()).any(|line| import(line) == Some("time"))
+    }
+
     /// Returns the files with the harness's locks, and with a short way through labrpc.
     pub(crate) fn instrumented(&self) -> Files {
         const END: &str = "type ClientEnd struct {";

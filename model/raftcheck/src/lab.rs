@@ -95,10 +95,10 @@ impl Lab<'_> {
                 );
             }
             (Some(_), None) => {
-                writeln!(out, "To get that test, add --write-test raftcheck_test.go")
+                writeln!(out, "To get that test, add --write-test raftcheck_test.go");
             }
             (None, test) if test.is_some() || log.is_some() => {
-                writeln!(out, "\nThere is no run to write.")
+                writeln!(out, "\nThere is no run to write.");
             }
             (None, _) => {}
         }

@@ -92,7 +92,7 @@ pub(super) fn after(
         match effect {
             Effect::Rejected(_) | Effect::Halt(_) => return None,
             Effect::Send { message: Message::RequestVoteReply(it), .. } => {
-                accepts = Some(it.granted)
+                accepts = Some(it.granted);
             }
             Effect::Send { message: Message::AppendEntriesReply(it), .. } => {
                 accepts = Some(matches!(it.outcome, AppendOutcome::Matched { .. }));

@@ -80,7 +80,7 @@ impl Course {
         self.edit(
             RAFT,
             "\"6.5840/labrpc\"",
-            "\"6.5840/labrpc\"; \"6.5840/raftapi\"; \"6.5840/tester1\"",
+            "\"6.5840/labrpc\"\n\"6.5840/raftapi\"\n\"6.5840/tester1\"",
         )
         .edit(RAFT, "*Persister", "*tester.Persister")
         .edit(
