@@ -117,7 +117,7 @@ fn is_reply(input: &Input) -> bool {
 }
 
 /// Adds the node's present vote to the step's write.
-fn write_vote(outcome: &mut Outcome<'_>) {
+pub(super) fn write_vote(outcome: &mut Outcome<'_>) {
     let (current_term, voted_for) = (outcome.node.current_term, outcome.node.voted_for);
     let vote = Some(raft_core::VoteRecord { current_term, voted_for });
     if let Some(Effect::Persist { write, .. }) = outcome.effects.first_mut() {

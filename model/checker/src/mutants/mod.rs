@@ -11,6 +11,7 @@
 
 pub mod attacks;
 pub mod bugs;
+pub mod lab_bugs;
 pub mod matrix;
 pub mod membership_bugs;
 pub mod negative_controls;
@@ -153,6 +154,7 @@ pub fn all() -> Vec<Mutant> {
     let mut all = bugs::all();
     all.extend(stable_leader_bugs::all());
     all.extend(membership_bugs::all());
+    all.extend(lab_bugs::all());
     all.extend(attacks::all());
     // A bug or an attack that only removes a rule replaces the removal of that rule.
     let covered: Vec<_> = all.iter().filter_map(|mutant| mutant.removes).map(Some).collect();
