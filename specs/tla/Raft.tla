@@ -91,11 +91,11 @@ Members(c)         == Voters(c) \cup c.learners
 IsMajority(S, voters) == 2 * Cardinality(S \cap voters) > Cardinality(voters)
 IsQuorum(S, c) == IsMajority(S, c.voters) /\ (IsJoint(c) => IsMajority(S, c.oldVoters))
 
-\* A message is [from, to, term, body]. The sender is Figure 2's leaderId and candidateId.
+\* A message is [src, to, term, body]. The sender is Figure 2's leaderId and candidateId.
 Send(s, receivers, body) ==
   [s EXCEPT !.out.sent =
-     @ \cup {[from |-> s.id, to |-> j, term |-> s.currentTerm, body |-> body] : j \in receivers}]
-Reply(s, m, body) == Send(s, {m.from}, body)
+     @ \cup {[src |-> s.id, to |-> j, term |-> s.currentTerm, body |-> body] : j \in receivers}]
+Reply(s, m, body) == Send(s, {m.src}, body)
 ResetTimer(s)     == [s EXCEPT !.out.resetTimer = TRUE]
 
 \* A server that leaves a role forgets the state of that role, and refuses the reads that wait.
@@ -178,7 +178,7 @@ Follow(s, leader) ==
 \* Figure 2, AppendEntries, Receiver implementation: steps 1 to 5 in their order.
 OnAppendEntries(s, m) ==
   LET req == m.body
-      f   == Follow(s, m.from)
+      f   == Follow(s, m.src)
   IN IF m.term < s.currentTerm THEN Reply(s, m, Stale("AppendEntriesReply", req))             \* 1
      ELSE IF ~Agrees(f, req.prevLogIndex, req.prevLogTerm) THEN Reply(f, m, Conflict(f, req)) \* 2
      ELSE Reply(LearnCommit(AppendNew(DeleteConflicts(f, req), req), req),                    \* 3-5
@@ -203,9 +203,9 @@ UpToDate(req, s) == \/ req.lastLogTerm > LastTerm(s)
 \* Followers 2: to grant a vote puts off the election timeout. Choice: it ends a pre-vote.
 OnRequestVote(s, m) ==
   IF m.term < s.currentTerm THEN Reply(s, m, Vote(FALSE))                                 \* 1
-  ELSE IF s.votedFor \in {None, m.from} /\ UpToDate(m.body, s)                            \* 2
+  ELSE IF s.votedFor \in {None, m.src} /\ UpToDate(m.body, s)                             \* 2
        THEN LET f == IF s.role = "precandidate" THEN StepDown(s) ELSE s
-            IN Reply(ResetTimer([f EXCEPT !.votedFor = m.from]), m, Vote(TRUE))
+            IN Reply(ResetTimer([f EXCEPT !.votedFor = m.src]), m, Vote(TRUE))
        ELSE Reply(s, m, Vote(FALSE))
 
 ---- (* SNAPSHOTS AND THE INSTALLSNAPSHOT RPC *) ---------------------------------------------------
@@ -232,7 +232,7 @@ Install(s, snapshot) ==
 
 OnInstallSnapshot(s, m) ==
   IF m.term < s.currentTerm THEN Reply(s, m, Stale("InstallSnapshotReply", m.body))       \* 1
-  ELSE Reply(Install(Follow(s, m.from), m.body.snapshot),
+  ELSE Reply(Install(Follow(s, m.src), m.body.snapshot),
              m, Matched("InstallSnapshotReply", m.body, m.body.snapshot.index))
 
 ---- (* RULES FOR LEADERS *) -----------------------------------------------------------------------
@@ -322,7 +322,7 @@ CountVote(s, j) ==
 
 OnVote(s, m) ==
   IF s.role = "candidate" /\ m.term = s.currentTerm /\ m.body.voteGranted
-  THEN CountVote(s, m.from) ELSE s
+  THEN CountVote(s, m.src) ELSE s
 
 \* Figure 2, Candidates 1: a new candidate increments currentTerm, votes for itself, resets the
 \* election timer, and sends RequestVote to all other voters.
@@ -410,7 +410,7 @@ OnPreVote(s, m) ==
 
 OnPreVoteReply(s, m) ==
   IF s.role = "precandidate" /\ m.body.requestTerm = s.currentTerm /\ m.body.voteGranted
-  THEN CountPreVote(s, m.from) ELSE s
+  THEN CountPreVote(s, m.src) ELSE s
 
 \* Thesis 6.2: a leader steps down if no majority has answered for an election timeout.
 QuorumTimeout(s) ==
@@ -441,7 +441,7 @@ Commit(s) ==
 
 \* Figure 2, Leaders 3 and 4, at a reply to a request of this term. Only a leader has Followers.
 OnReply(s, m) ==
-  LET j == m.from
+  LET j == m.src
       t == [s EXCEPT !.ackedRound[j] = Max({@, m.body.round}),
                      !.answered = IF CheckQuorum THEN @ \cup {j} ELSE @]
   IN IF j \notin Followers(s) \/ m.term < s.currentTerm \/ m.body.result = "stale" THEN s

@@ -57,7 +57,7 @@ fn snapshot(it: &Value) -> Option<Snapshot> {
 
 pub(crate) fn envelope(it: &Value) -> Option<Envelope> {
     let message = message(Term(it.number("term")?), it.get("body")?)?;
-    Some(Envelope { from: id(it.text("from")?)?, to: id(it.text("to")?)?, message })
+    Some(Envelope { from: id(it.text("src")?)?, to: id(it.text("to")?)?, message })
 }
 
 fn message(term: Term, it: &Value) -> Option<Message> {

@@ -56,7 +56,8 @@ impl From<&Snapshot> for Value {
 
 impl From<&Envelope> for Value {
     fn from(Envelope { from, to, message }: &Envelope) -> Value {
-        record! { from: from, to: to, term: message.term().0, body: body(message) }
+        // Readers of ITF in Python refuse a field named `from`.
+        record! { src: from, to: to, term: message.term().0, body: body(message) }
     }
 }
 
