@@ -18,6 +18,9 @@ use crate::panic_supervisor::Supervisor;
 use crate::peer_message::PeerMessage;
 use crate::wire::{BATCH_BYTES, Hello, Purpose, WireError};
 
+/// The pause between attempts at the usual address of a server, while its other addresses are tried.
+const RETRY_BESIDE_DETOURS: Duration = Duration::from_millis(100);
+
 /// The maximum number of messages in the queue to one server. Further messages are dropped, as a
 /// network may drop them.
 const QUEUE: usize = 4096;
@@ -85,17 +88,33 @@ impl Dialler {
             Ok(connection) => return Ok(connection),
             Err(error) => error,
         };
+        // A former address may drop packets. A server that comes back must not wait for that.
+        let comes_back = async {
+            loop {
+                tokio::time::sleep(RETRY_BESIDE_DETOURS).await;
+                if let Ok(connection) = self.dial_at(&self.address).await {
+                    return connection;
+                }
+            }
+        };
+        tokio::select! {
+            found = self.find_elsewhere() => found.ok_or(error),
+            connection = comes_back => Ok(connection),
+        }
+    }
+
+    async fn find_elsewhere(&self) -> Option<Connection> {
         for detour in self.detours.offered().into_iter().filter(|detour| *detour != self.address) {
             let Ok(connection) = self.dial_at(&detour).await else { continue };
             // A server with two addresses may have been started between the two attempts.
             if let Ok(usual) = self.dial_at(&self.address).await {
-                return Ok(usual);
+                return Some(usual);
             }
             warn!(peer = %self.hello.to, from = self.address, to = detour, "it has moved");
             self.detours.set_taken(Some(detour));
-            return Ok(connection);
+            return Some(connection);
         }
-        Err(error)
+        None
     }
 
     pub(super) async fn dial(&self) -> Result<Connection, NetError> {
