@@ -18,9 +18,6 @@ use crate::panic_supervisor::Supervisor;
 use crate::peer_message::PeerMessage;
 use crate::wire::{BATCH_BYTES, Hello, Purpose, WireError};
 
-/// The pause between attempts at the usual address of a server, while its other addresses are tried.
-const RETRY_BESIDE_DETOURS: Duration = Duration::from_millis(100);
-
 /// The maximum number of messages in the queue to one server. Further messages are dropped, as a
 /// network may drop them.
 const QUEUE: usize = 4096;
@@ -91,7 +88,7 @@ impl Dialler {
         // A former address may drop packets. A server that comes back must not wait for that.
         let comes_back = async {
             loop {
-                tokio::time::sleep(RETRY_BESIDE_DETOURS).await;
+                tokio::time::sleep(LONGEST_RETRY).await;
                 if let Ok(connection) = self.dial_at(&self.address).await {
                     return connection;
                 }
