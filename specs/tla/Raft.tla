@@ -17,9 +17,9 @@ CONSTANTS Servers,      \* the names of all servers
           ReadIds,      \* the names of reads
           Changes,      \* the [voters, learners] for which an operator may ask
           Batch,        \* the most entries in one AppendEntries
-          Window,       \* the most entries that a follower was sent and has not acknowledged
-          PreVote,      \* whether thesis 9.6 is in force
-          CheckQuorum   \* whether thesis 6.2 and 4.2.3 are
+          Window,       \* how far beyond matchIndex a leader sends without waiting for a reply
+          PreVote,      \* whether thesis 9.6 is in force; FALSE for plain Figure 2
+          CheckQuorum   \* whether thesis 6.2 and 4.2.3 are; FALSE for plain Figure 2
 
 None   == "none"
 Max(S) == CHOOSE x \in S : \A y \in S : x >= y
@@ -253,6 +253,7 @@ SendBatch(s, j) == SendNext(s, j, Batch)
 
 \* Figure 2, Leaders 3: send while the last index >= nextIndex. Departure (thesis 10.2.2): unless it
 \* is probing, the leader advances nextIndex without waiting for the reply, as far as Window allows.
+\* A follower that is probed gets nothing here, until it has accepted a request.
 RECURSIVE Replicate(_, _)
 Replicate(s, j) ==
   LET n == Min({Batch, Min({LastIndex(s), s.matchIndex[j] + Window}) - s.nextIndex[j] + 1})
@@ -268,6 +269,7 @@ Heartbeat(s) ==
           behind, AppendEntries(s, Base(s) + 1, Base(s)))
 
 \* Figure 2, State: nextIndex begins after the leader's last entry, and matchIndex at 0.
+\* Become has cleared both, so they are reinitialized after every election.
 Track(s, followers) ==
   LET Keep(f, initial) == [j \in followers |-> IF j \in DOMAIN f THEN f[j] ELSE initial]
   IN [s EXCEPT !.nextIndex = Keep(@, LastIndex(s) + 1), !.matchIndex = Keep(@, 0),
@@ -349,7 +351,7 @@ ElectionTimeout(s) ==
   IF s.role = "leader" \/ ~MayCampaign(s) THEN s
   ELSE IF PreVote THEN StartPreVote(s) ELSE StartElection(s, FALSE)
 
----- (* CHANGES OF THE MEMBERS. Figure 2 ends above; a first reading can go on at ONE STEP. *) -----
+---- (* CHANGES OF THE MEMBERS. The rest of Figure 2 is at ONE STEP, and can be read first. *) -----
 
 AppendConfig(s, c) ==
   LET entry == [term |-> s.currentTerm, type |-> "config", config |-> c]
@@ -449,6 +451,7 @@ OnReply(s, m) ==
      ELSE HandOver(Replicate(Commit(OnMatched(t, j, m.body.index)), j), j)
 
 \* Figure 2, Followers 1: answer the requests of candidates and leaders. The term comes first.
+\* Departure: neither a pre-vote (thesis 9.6) nor a disruptive RequestVote (4.2.3) raises it.
 Receive(s, m) ==
   LET t == AdoptTerm(s, m.term)
   IN CASE m.body.type = "AppendEntries"        -> OnAppendEntries(t, m)
@@ -571,7 +574,7 @@ Reads == history.staleReads = {}
 
 \* Snapshots, commitIndex and matchIndex mean what 7 and Figure 2, State, say.
 SnapshotIsPrefix == \A s \in All : Len(s.snapshot.data) = Base(s) /\ Committed(s.snapshot.data)
-CommitIsFact     == \A s \in All : Committed(UpTo(s, s.commitIndex))
+CommitIsFact     == \A s \in All : s.commitIndex <= LastIndex(s) /\ Committed(UpTo(s, s.commitIndex))
 CommitNotStalled == \A s \in Leaders : Committable(s) = {}
 MatchIsFact ==
   \A s \in Leaders : \A j \in Followers(s) : server[j].currentTerm <= s.currentTerm
