@@ -41,7 +41,9 @@ fn a_majority_that_elects_nobody_is_found() {
 #[test]
 #[ignore = "takes minutes"]
 fn every_mistake_is_found_and_explained() {
-    mistakes().keys().for_each(|name| is_found_and_explained(name));
+    for name in mistakes().keys() {
+        is_found_and_explained(name);
+    }
 }
 
 #[test]
