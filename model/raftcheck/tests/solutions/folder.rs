@@ -30,7 +30,7 @@ impl Course {
     /// Returns the correct subject in the layout of 2021 to 2024.
     pub(crate) fn correct() -> Course {
         let Course(files) =
-            Course::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab/course"));
+            Course::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/solutions/course"));
         Course(files.into_iter().map(|(path, text)| (Path::new("src").join(path), text)).collect())
     }
 
