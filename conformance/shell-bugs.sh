@@ -60,7 +60,7 @@ put() {
     (cd "$root" && git ls-files --cached --others --exclude-standard) | sort >"$work/files"
     (cd "$source" && find . -type f | sed 's|^\./||' | sort | comm -23 - "$work/files" | xargs -r -d '\n' rm)
     while read -r file; do
-        if [ -e "$root/$file" ] && ! cmp -s "$root/$file" "$source/$file"; then
+        if [ -f "$root/$file" ] && ! cmp -s "$root/$file" "$source/$file"; then
             mkdir -p "$source/$(dirname "$file")"
             cp "$root/$file" "$source/$file"
         fi
@@ -262,7 +262,7 @@ fi
 
 mkdir -p "$rows"
 sources=$(git ls-files -z --cached --others --exclude-standard -- Cargo.toml Cargo.lock model impl conformance specs/configs |
-    grep -zv '\.md$' | xargs -0 sha256sum 2>/dev/null | sha256sum)
+    grep -zvE '\.md$|/packaged/' | xargs -0 sha256sum 2>/dev/null | sha256sum)
 total=$((${#bugs[@]} + whole))
 done_so_far=0
 [ $whole -eq 0 ] || remembered sound sound

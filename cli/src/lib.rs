@@ -20,6 +20,7 @@ pub mod file;
 pub mod interrupt;
 pub mod json;
 pub mod kind;
+mod manual;
 pub mod name;
 pub mod options;
 pub mod output;

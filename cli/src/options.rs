@@ -5,10 +5,22 @@ use std::time::Duration;
 
 use clap::{Arg, Command, Parser};
 
+use crate::manual;
+use crate::output::complain;
+
 /// Parses the command line. Capital letters make no difference in values from a list, such as those of
 /// `--tier`.
+///
+/// Every program gets the command `write-manual DIR`, which writes its man pages and completions, and exits.
 pub fn parse<P: Parser>() -> P {
-    let matches = with_any_case(P::command()).get_matches();
+    let matches = with_any_case(P::command()).subcommand(manual::command()).get_matches();
+    if let Some(folder) = manual::wanted(&matches) {
+        if let Err(error) = manual::write(P::command(), folder) {
+            complain(format_args!("error: cannot write into {}: {error}", folder.display()));
+            std::process::exit(2);
+        }
+        std::process::exit(0);
+    }
     P::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut P::command()).exit())
 }
 

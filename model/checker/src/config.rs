@@ -16,6 +16,7 @@ use raft_explore::bounded_network::MAX_IN_FLIGHT;
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, Members};
 use crate::cluster::rename::Renaming;
+use crate::embedded::embedded;
 use crate::properties::{Property, PropertySet, recovers_on_any_graph};
 use crate::script::{BadLine, Script};
 
@@ -470,14 +471,8 @@ impl Catalog {
     }
 }
 
-macro_rules! embedded {
-    ($($name:literal),* $(,)?) => {
-        [$(($name, include_str!(concat!("../../../specs/configs/", $name, ".toml")))),*]
-    };
-}
-
 /// Names and texts of the files of `specs/configs`.
-const EMBEDDED: &[(&str, &str)] = &embedded![
+const EMBEDDED: &[(&str, &str)] = &embedded!["specs/configs", ".toml":
     "add-voter-3",
     "any-graph-3",
     "any-graph-3-commands",

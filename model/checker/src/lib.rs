@@ -37,6 +37,7 @@ pub mod config;
 pub mod coverage;
 pub mod decisive_answers;
 pub mod diagram;
+mod embedded;
 pub mod exit_code;
 pub mod explanation;
 pub mod explorer;

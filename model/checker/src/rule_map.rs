@@ -7,18 +7,19 @@ use raft_core::Rule;
 
 use crate::baseline::Baseline;
 use crate::coverage::{decisive_in, excuse};
+use crate::embedded::embedded;
 use crate::mutants;
 
 /// The sources of raft-core, by file name.
-const SOURCES: &[(&str, &str)] = &[
-    ("election.rs", include_str!("../../core/src/election.rs")),
-    ("append_entries.rs", include_str!("../../core/src/append_entries.rs")),
-    ("replication.rs", include_str!("../../core/src/replication.rs")),
-    ("commit.rs", include_str!("../../core/src/commit.rs")),
-    ("snapshot.rs", include_str!("../../core/src/snapshot.rs")),
-    ("read_index.rs", include_str!("../../core/src/read_index.rs")),
-    ("step.rs", include_str!("../../core/src/step.rs")),
-    ("node.rs", include_str!("../../core/src/node.rs")),
+const SOURCES: &[(&str, &str)] = &embedded!["model/core/src", "":
+    "election.rs",
+    "append_entries.rs",
+    "replication.rs",
+    "commit.rs",
+    "snapshot.rs",
+    "read_index.rs",
+    "step.rs",
+    "node.rs",
 ];
 
 const ABOUT: &str = "\

@@ -22,18 +22,19 @@ const LONGEST_TEST: Duration = Duration::from_secs(20);
 const MOST_ERRORS: usize = 12;
 
 macro_rules! embedded {
-    ($folder:literal: $($name:literal)*) => { &[$(($name, include_str!(concat!($folder, $name)))),*] };
+    ($folder:expr; $($name:literal)*) => { &[$(($name, include_str!(concat!($folder, $name)))),*] };
 }
 
 /// The files of the harness that a generated test contains.
-pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../go/":
+pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../go/";
     "replay.go" "cluster.go" "heal.go" "server.go" "service.go" "clock.go" "labrpc.go" "fields.go");
 
-const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/":
+const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
     "go.mod" "inspect.go" "locks/locks.go" "main.go" "narrator.go" "probe.go" "race.go" "search.go"
     "stacks.go" "walk.go" "wire.go");
 
-const RAFTDRIVER: &[(&str, &str)] = embedded!("../../../adapters/go/raftdriver/":
+const RAFTDRIVER: &[(&str, &str)] = embedded!(
+    concat!("../", env!("REPOSITORY"), "/adapters/go/raftdriver/");
     "go.mod" "bubble.go" "calls.go" "disk.go" "driver.go" "host.go" "notation.go" "protocol.go"
     "reflect.go" "requests.go" "serve.go" "session.go" "stacks.go");
 

@@ -5,6 +5,7 @@ use std::path::Path;
 use raft_cli::name::{Meant, name_or_file};
 
 use super::file::{Scenario, ScenarioError};
+use crate::embedded::embedded;
 
 /// Returns the scenarios of `specs/scenarios` as they were when the program was built.
 ///
@@ -37,21 +38,21 @@ fn parse((name, text): &(&str, &str)) -> Result<Scenario, ScenarioError> {
 }
 
 /// Names and texts of the files of `specs/scenarios`.
-const EMBEDDED: &[(&str, &str)] = &[
-    ("figure-10", include_str!("../../../../specs/scenarios/figure-10.toml")),
-    ("figure-10-back", include_str!("../../../../specs/scenarios/figure-10-back.toml")),
-    ("figure-7", include_str!("../../../../specs/scenarios/figure-7.toml")),
-    ("figure-7-a-leads", include_str!("../../../../specs/scenarios/figure-7-a-leads.toml")),
-    ("figure-7-c-leads", include_str!("../../../../specs/scenarios/figure-7-c-leads.toml")),
-    ("figure-7-c-or-d", include_str!("../../../../specs/scenarios/figure-7-c-or-d.toml")),
-    ("figure-7-d-leads", include_str!("../../../../specs/scenarios/figure-7-d-leads.toml")),
-    ("figure-7-top-leads", include_str!("../../../../specs/scenarios/figure-7-top-leads.toml")),
-    ("figure-8-b", include_str!("../../../../specs/scenarios/figure-8-b.toml")),
-    ("figure-8-c", include_str!("../../../../specs/scenarios/figure-8-c.toml")),
-    ("figure-8-d", include_str!("../../../../specs/scenarios/figure-8-d.toml")),
-    ("figure-8-e", include_str!("../../../../specs/scenarios/figure-8-e.toml")),
-    ("figure-8-three", include_str!("../../../../specs/scenarios/figure-8-three.toml")),
-    ("retried-command", include_str!("../../../../specs/scenarios/retried-command.toml")),
-    ("split-vote", include_str!("../../../../specs/scenarios/split-vote.toml")),
-    ("stale-leader", include_str!("../../../../specs/scenarios/stale-leader.toml")),
+const EMBEDDED: &[(&str, &str)] = &embedded!["specs/scenarios", ".toml":
+    "figure-10",
+    "figure-10-back",
+    "figure-7",
+    "figure-7-a-leads",
+    "figure-7-c-leads",
+    "figure-7-c-or-d",
+    "figure-7-d-leads",
+    "figure-7-top-leads",
+    "figure-8-b",
+    "figure-8-c",
+    "figure-8-d",
+    "figure-8-e",
+    "figure-8-three",
+    "retried-command",
+    "split-vote",
+    "stale-leader",
 ];
