@@ -217,6 +217,10 @@ pub enum FindingKind {
     Stranger,
     /// It is reached at other addresses than the log says.
     Moved,
+    /// Its disk is nearly full.
+    LowSpace,
+    /// It applies entries too slowly, and takes no further ones for now.
+    Slow,
     /// A kind of a later release.
     #[serde(other)]
     Other,

@@ -9,6 +9,7 @@ use raft_core::{Index, NodeId, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::comparison::{Digest, Round};
+use crate::condition::Condition;
 use crate::wire::{self, Frame, MAX_ADDRESS, MAX_VOTERS};
 
 /// The frame by which a server asks for bulletins. Nobody leads term 0.
@@ -31,17 +32,22 @@ pub(crate) struct Bulletin {
     pub(crate) client_address: Option<String>,
     /// The members that it reaches elsewhere than the log says.
     pub(crate) reached: BTreeMap<NodeId, String>,
+    /// A part of its own behind the others, which earlier releases do not send.
+    #[serde(skip)]
+    pub(crate) condition: Option<Condition>,
 }
 
 impl Bulletin {
     /// Appends the bulletin to `out`, as a frame.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        wire::encode_body(&(TAG, self), out);
+        wire::encode_body(&(TAG, self, self.condition), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8]) -> Option<Bulletin> {
-        let bulletin: Bulletin = postcard::from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        let (bulletin, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        let bulletin =
+            Bulletin { condition: postcard::from_bytes(rest).unwrap_or(None), ..bulletin };
         let mut addresses = bulletin.reached.values().chain(&bulletin.client_address);
         let fits = addresses
             .all(|address| address.len() <= MAX_ADDRESS && !address.contains(char::is_control));

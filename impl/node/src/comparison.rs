@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use raft_core::{Index, Membership, NodeId};
 use serde::{Deserialize, Serialize};
 
-use crate::snapshot_store::Pace;
+use crate::pace::Pace;
 use crate::state_machine::SnapshotView;
 
 /// One comparison.

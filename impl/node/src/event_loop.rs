@@ -91,8 +91,6 @@ pub(crate) struct EventLoop {
     next_bulletin: Duration,
     /// The time at which the latest comparison began here.
     round_began: Duration,
-    /// Whether the state of this server is not that of the majority.
-    differs: bool,
     snapshot_rate: u64,
     /// The servers that were reported to belong to the cluster before a restore.
     of_former_cluster: BTreeSet<NodeId>,
@@ -130,7 +128,6 @@ impl EventLoop {
             monitor,
             next_bulletin: Duration::ZERO,
             round_began: Duration::ZERO,
-            differs: false,
             snapshot_rate: bounds.snapshot_rate,
             of_former_cluster: BTreeSet::new(),
             workers,
@@ -290,6 +287,7 @@ impl EventLoop {
             }
             Report::ViewFor(round, view) => self.digest(round, view),
             Report::SnapshotStored(name) => self.replica.snapshot_stored(name),
+            Report::SnapshotLacksSpace => self.replica.snapshot_lacks_space(self.now()),
             Report::AddressChecked(change, found) => {
                 self.replica.address_checked(self.now(), change, found);
             }
@@ -301,10 +299,10 @@ impl EventLoop {
     fn request(&mut self, request: Request) {
         match request {
             // Its answers would come from a wrong state. It is about to hand over.
-            Request::Propose(_, answer) if self.differs && self.replica.leads() => {
+            Request::Propose(_, answer) if self.replica.differs() && self.replica.leads() => {
                 let _ = answer.send(Err(ProposeError::NotLeader { leader: None }));
             }
-            Request::Read(answer) if self.differs && self.replica.leads() => {
+            Request::Read(answer) if self.replica.differs() && self.replica.leads() => {
                 let _ = answer.send(Err(ReadError::NotLeader { leader: None }));
             }
             // If nobody takes over, a command that is proposed now might not be answered in time.
@@ -331,6 +329,8 @@ impl EventLoop {
                 let _ = answer.send(self.replica.stepper().node().last_applied);
             }
             Request::Transfer(to, answer) => {
+                // A follower may just have begun to drain.
+                self.monitor();
                 let now = self.now();
                 self.waiting.transfer(&mut self.replica, now, to, answer);
             }
@@ -338,7 +338,7 @@ impl EventLoop {
                 let now = self.now();
                 self.waiting.change_member(&mut self.replica, now, change, answer);
             }
-            Request::Drain(draining) => self.replica.drain(draining || self.differs),
+            Request::Drain(draining) => self.replica.drain(draining),
             Request::Shutdown => self.begin_to_stop(),
         }
     }

@@ -3,6 +3,7 @@
 use raft_core::Index;
 
 use crate::address_book::Address;
+use crate::space::Space;
 
 /// Something about a member that an operator should know.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,4 +28,8 @@ pub enum Finding {
     },
     /// It is reached at other addresses than the log says.
     Moved(Address),
+    /// No more than twice its reserve is free on its disk.
+    LowSpace(Space),
+    /// Its state machine is so far behind that it takes no entries for now.
+    Slow,
 }

@@ -13,7 +13,8 @@ use crate::comparison::Comparison;
 use crate::finding::Finding;
 use crate::member_change::{MemberChange, MemberChangeError};
 use crate::members::Members;
-use crate::monitor::SharedMonitor;
+use crate::monitor::{Adjustment, SharedMonitor};
+use crate::space::{NoSpace, Space};
 use crate::wire::MAX_COMMAND;
 
 /// The reason why a command was not applied, or why its outcome is unknown.
@@ -78,8 +79,8 @@ pub enum TransferError {
     /// The target is this server itself, or not a member.
     #[error("the target must be another member")]
     BadTarget,
-    /// No target was named, and no follower has answered lately.
-    #[error("no follower has answered lately")]
+    /// No target was named, and no follower that could serve clients has answered lately.
+    #[error("no follower has answered lately, or those that have are not ready to lead")]
     NobodyAnswers,
     /// The leadership is being handed over to another server.
     #[error("the leadership is being handed over to {to}")]
@@ -286,6 +287,38 @@ impl NodeHandle {
         let (answer, answered) = oneshot::channel();
         self.requests.send(Request::Status(answer)).await.ok()?;
         answered.await.ok()
+    }
+
+    /// Returns whether this server has applied what the leader had committed when it was first heard after the
+    /// start. That stays so, also during an election.
+    pub fn has_caught_up(&self) -> bool {
+        self.monitor.lock().has_caught_up
+    }
+
+    /// Asks for the space for a command of this length, before it is [proposed](NodeHandle::propose). Commands that
+    /// do not make the state grow need not ask: they use the reserve. A server that does not lead refuses nothing.
+    ///
+    /// # Errors
+    ///
+    /// The leader has only its reserve left, or so many voters that the others are no majority.
+    pub fn claim_space(&self, length: usize) -> Result<(), NoSpace> {
+        self.monitor.lock().headroom.as_mut().map_or(Ok(()), |headroom| headroom.claim(length))
+    }
+
+    /// Returns the space on the disk of a member, if it has reported it lately.
+    pub fn space(&self, server: NodeId) -> Option<Space> {
+        self.monitor.lock().spaces.get(&server).copied()
+    }
+
+    /// Corrects each measurement of this server's space, for example by what the state machine needs. `adjust` is
+    /// called ten times a second, on a thread that may wait for the disk.
+    pub fn adjust_space(&self, adjust: impl Fn(Space) -> Space + Send + Sync + 'static) {
+        self.monitor.lock().adjustment = Some(Adjustment(Arc::new(adjust)));
+    }
+
+    /// Has [`StateMachine::sync`](crate::StateMachine::sync) called soon, even if nothing new is applied.
+    pub fn sync_state(&self) {
+        self.monitor.lock().wants_sync = true;
     }
 
     /// Returns what the node had noticed about the members at the latest call of [`status`](NodeHandle::status).

@@ -5,7 +5,6 @@
 //! leader that nobody knows yet. When the transfer has ended, the clients are sent to the new leader,
 //! or the commands are proposed here.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::{Node, NodeId, Role, Term};
@@ -50,20 +49,4 @@ impl Handover {
             None => (now >= self.until).then_some(Err(TransferError::NoLeader)),
         }
     }
-}
-
-/// Returns the follower that can take over soonest: of the voters that were heard since `since`, the one
-/// with the longest log. Returns none if `node` does not lead, or has heard nobody.
-pub(crate) fn best_target(
-    node: &Node,
-    heard: &BTreeMap<NodeId, Duration>,
-    since: Duration,
-) -> Option<NodeId> {
-    let Role::Leader(leadership) = &node.role else { return None };
-    let can = |id: &NodeId| {
-        node.membership.voters.contains(id) && heard.get(id).is_some_and(|heard| *heard >= since)
-    };
-    let followers = leadership.followers.iter().filter(|(id, _)| can(id));
-    // Of several with the same log, the first one.
-    followers.rev().max_by_key(|(_, progress)| progress.match_index).map(|(id, _)| *id)
 }

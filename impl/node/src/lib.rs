@@ -108,6 +108,7 @@ mod asked_change;
 mod backup;
 mod bulletin;
 mod comparison;
+mod condition;
 pub mod directory;
 mod error;
 mod event_loop;
@@ -126,6 +127,7 @@ mod node;
 mod node_log;
 pub mod node_stepper;
 mod options;
+mod pace;
 mod panic_supervisor;
 pub mod peer_message;
 pub mod pending_requests;
@@ -134,6 +136,8 @@ pub mod replica;
 pub mod replica_effect;
 pub mod snapshot_store;
 pub mod snapshot_transfer;
+mod space;
+mod space_watch;
 pub mod start;
 mod state_machine;
 pub mod timers;
@@ -143,6 +147,7 @@ mod workers;
 
 pub use address_book::{Address, AddressBook};
 pub use comparison::{Comparison, Digest};
+pub use condition::Condition;
 pub use error::NodeError;
 pub use finding::Finding;
 pub use handle::{
@@ -157,6 +162,7 @@ pub use node::RunningNode;
 pub use options::{Bounds, Options};
 pub use recovery::Recovery;
 pub use replica::PASSED_OVER;
+pub use space::{NoSpace, Space};
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
 
 /// The former name of [`node_stepper`].

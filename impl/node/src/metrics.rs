@@ -160,6 +160,18 @@ pub const METRICS: &[Metric] = &[
         "Connections with peers, after their greeting, by who dialled: this server (outgoing) or the \
          peer (incoming).",
     ),
+    gauge(
+        "raft_disk_free_bytes",
+        Unit::Bytes,
+        &[],
+        "Space that the server can still use on its disk.",
+    ),
+    gauge(
+        "raft_disk_reserve_bytes",
+        Unit::Bytes,
+        &[],
+        "Free space below which the server has none for writes that add data.",
+    ),
     histogram(
         "raft_disk_commit_seconds",
         Unit::Seconds,

@@ -2,6 +2,7 @@
 //! the event loop and the handles share it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,9 @@ use raft_core::{Index, Membership, NodeId};
 use crate::address_book::Address;
 use crate::bulletin::Bulletin;
 use crate::comparison::{Comparison, Digest, Round};
+use crate::condition::Condition;
 use crate::finding::Finding;
+use crate::space::{Headroom, Space};
 
 /// The time for which a bulletin says how a server is.
 const FRESH: Duration = Duration::from_secs(3);
@@ -22,6 +25,7 @@ pub(crate) const REACH: Duration = Duration::from_secs(10);
 pub(crate) struct SharedMonitor(Arc<Mutex<Monitor>>);
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub(crate) struct Monitor {
     /// This server's next bulletin.
     pub(crate) own: Bulletin,
@@ -42,6 +46,29 @@ pub(crate) struct Monitor {
     pub(crate) moved: BTreeMap<NodeId, Address>,
     /// The findings of the latest status.
     pub(crate) findings: Vec<(NodeId, Finding)>,
+    /// The conditions that the replica has not got yet.
+    pub(crate) conditions: BTreeMap<NodeId, Condition>,
+    /// The same for the space on the disk, with an index that was applied before it was measured.
+    pub(crate) measured: Option<(Space, Index)>,
+    pub(crate) needed_space: u64,
+    pub(crate) adjustment: Option<Adjustment>,
+    /// The space of each member that has reported it lately.
+    pub(crate) spaces: BTreeMap<NodeId, Space>,
+    /// On a leader, the space that is not claimed yet.
+    pub(crate) headroom: Option<Headroom>,
+    pub(crate) has_caught_up: bool,
+    /// Whether a handle has asked for a sync of the state machine.
+    pub(crate) wants_sync: bool,
+}
+
+/// A program's correction of the measured space.
+#[derive(Clone)]
+pub(crate) struct Adjustment(pub(crate) Arc<dyn Fn(Space) -> Space + Send + Sync>);
+
+impl fmt::Debug for Adjustment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Adjustment")
+    }
 }
 
 #[derive(Debug, Default)]
@@ -79,7 +106,8 @@ impl Connected {
     }
 
     pub(crate) fn tells(&self, bulletin: Bulletin) {
-        let Monitor { peers, went_back, .. } = &mut *self.0.lock();
+        let Monitor { peers, went_back, conditions, .. } = &mut *self.0.lock();
+        conditions.extend(bulletin.condition.map(|condition| (self.1, condition)));
         let heard = peers.entry(self.1).or_default();
         // What a server has applied is committed and on its disk, so it stays in its log.
         let had_more = |former: &Bulletin| {

@@ -21,6 +21,7 @@ use crate::node_log::NodeLog;
 use crate::options::Options;
 use crate::panic_supervisor::{self, Supervisor};
 use crate::recovery::{self, Mode, Recovery};
+use crate::space_watch::SpaceWatch;
 use crate::start::{self, Started, Startup, start};
 use crate::state_machine::StateMachine;
 use crate::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
@@ -180,6 +181,7 @@ impl RunningNode {
         let (members, known_members) = watch::channel(Members::of(&node));
         let handle = NodeHandle::new(requests, known_members.clone());
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
+        let data = directory.path("");
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
@@ -206,6 +208,8 @@ impl RunningNode {
                 supervisor.task("raft-listener", listener.run(socket));
                 let disk = Disk::start(log, &supervisor, reports.clone());
                 let machine = Machine::start(applier, &supervisor, reports.clone());
+                let _space =
+                    SpaceWatch::start(data, snapshots.clone(), monitor.clone(), &supervisor);
                 let workers = Workers { disk, machine, snapshots, supervisor, reports };
                 let (address, security) = (options.address.clone(), options.security.clone());
                 let caller = Caller { identity, address, security, refusals };

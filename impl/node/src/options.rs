@@ -46,7 +46,8 @@ pub struct Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
     /// A snapshot is taken when the log after the last one takes this many bytes, or a quarter of
-    /// that snapshot if that is more, but at most a quarter of `log_bytes`.
+    /// that snapshot if that is more, but at most a quarter of `log_bytes`. Servers take turns, so it
+    /// may be a quarter less, or half as much more.
     pub snapshot_log_bytes: u64,
     /// A leader that has stored a snapshot compacts its log when no follower needs the entries any
     /// more, and in any case when the log takes this many bytes.
@@ -61,7 +62,7 @@ pub struct Bounds {
     /// is unknown, or that its read was not served.
     pub request_timeout: Duration,
     /// Commands are refused, and entries from a leader dropped, when the state machine is this many
-    /// entries behind, unless it restores a snapshot.
+    /// entries behind, or an eighth of `log_bytes`, unless it restores a snapshot.
     pub apply_backlog: u64,
     /// A disk that has not finished a write for this time counts as one that hangs. A leader with such a disk
     /// can send heartbeats, but apply and answer nothing, so it hands over. Any other server with such a

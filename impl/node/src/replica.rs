@@ -6,6 +6,9 @@
 //! production, the caller is one task with a few threads ([`RunningNode`](crate::RunningNode)). A
 //! test can run the same replica on a simulated disk, network and clock, one effect at a time.
 
+mod backlog;
+mod compaction;
+mod conditions;
 mod followers;
 mod members;
 mod requests;
@@ -15,7 +18,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raft_core::{
-    Bytes, HaltReason, Index, Input, Mark, Message, Node, NodeId, Progress, ReadId, Role, TermAt,
+    Bytes, HaltReason, Index, Input, LogPosition, Mark, Message, Node, NodeId, ReadId, TermAt,
 };
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -23,6 +26,7 @@ use tracing::{info, warn};
 
 use crate::applier::{self, Done};
 use crate::asked_change::AskedChange;
+use crate::condition::Condition;
 use crate::handle::TransferError;
 use crate::handover::Handover;
 use crate::log_store::Durable;
@@ -34,8 +38,10 @@ use crate::options::Bounds;
 use crate::peer_message::PeerMessage;
 use crate::replica_effect::{IdleWorkers, MemberChangeId, ReaderId, ReplicaEffect, TransferId};
 use crate::snapshot_store::SnapshotName;
+use crate::space::Space;
 use crate::state_machine::SnapshotView;
 use crate::timers::{Timer, Timers, Timing};
+use backlog::Backlog;
 
 /// The maximum number of groups of reads that wait for a proof of leadership at the same time.
 /// Later reads wait and form one group.
@@ -50,9 +56,6 @@ pub const PASSED_OVER: u32 = 10;
 
 /// The longest time of a write that election timeouts take into account.
 const LONGEST_WRITE: Duration = Duration::from_secs(1);
-
-/// The factor by which the log may be longer while a follower fetches the entries after its snapshot.
-const LOG_FACTOR_AFTER_SNAPSHOT: u64 = 8;
 
 /// The interval at which sizes are measured and metrics are published.
 pub const HOUSEKEEPING: Duration = Duration::from_millis(100);
@@ -81,6 +84,7 @@ pub type Observer = Arc<Mutex<dyn Observe + Send>>;
 
 /// A server, without its threads.
 #[derive(Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub struct Replica {
     stepper: NodeStepper,
     timers: Timers,
@@ -116,6 +120,13 @@ pub struct Replica {
     /// The time at which each other server last answered this one as its leader.
     answered: BTreeMap<NodeId, Duration>,
     lost_entries: LostEntries,
+    /// The latest condition of each other server, and the time at which it arrived.
+    conditions: BTreeMap<NodeId, (Duration, Condition)>,
+    backlog: Backlog,
+    /// The space on the disk, and an index that was applied before that was measured.
+    space: Option<(Space, Index)>,
+    /// Whether the state is not that of the majority.
+    differs: bool,
     /// The last index of the log at each housekeeping of about the last second.
     log_ends: VecDeque<(Duration, Index)>,
     /// The time at which the write that the disk is working on was begun.
@@ -125,6 +136,8 @@ pub struct Replica {
     /// The time at which the state machine was last given a task.
     applied_at: Duration,
     snapshotting: Snapshotting,
+    /// The earliest time for another snapshot on a disk that is short of space.
+    next_snapshot: Duration,
     wants_view: bool,
     wants_sync: bool,
     /// The new snapshot at the base of the log, and the write that stores this base, until that
@@ -177,11 +190,16 @@ impl Replica {
             heard: BTreeMap::new(),
             answered: BTreeMap::new(),
             lost_entries: LostEntries::default(),
+            conditions: BTreeMap::new(),
+            backlog: Backlog::default(),
+            space: None,
+            differs: false,
             log_ends: VecDeque::new(),
             writing_since: None,
             catching_up: BTreeSet::new(),
             applied_at: now,
             snapshotting: Snapshotting::Idle,
+            next_snapshot: now,
             wants_view: false,
             wants_sync: false,
             new_base: None,
@@ -311,6 +329,7 @@ impl Replica {
         self.end_handover(now);
         self.end_member_changes();
         self.metrics.observe_leader(self.stepper.node());
+        self.backlog.update(self.stepper.node());
         let log = &self.stepper.node().log;
         if log.base().index > self.base {
             self.base = log.base().index;
@@ -386,8 +405,15 @@ impl Replica {
             }
             PeerMessage::Message(message) => {
                 self.metrics.received();
-                if let Message::AppendEntriesReply(reply) = &message {
-                    self.note_answer(now, from, reply);
+                match &message {
+                    Message::AppendEntriesReply(reply) => self.note_answer(now, from, reply),
+                    Message::AppendEntries(request)
+                        if self.stepper.heeds_leader(from, request.term) =>
+                    {
+                        let (term, index) = (request.term, request.leader_commit);
+                        self.backlog.hear_leader(LogPosition { term, index });
+                    }
+                    _ => {}
                 }
                 self.input(now, Input::Receive { from, message });
                 for (from, rejection) in self.stepper.take_rejections() {
@@ -395,22 +421,6 @@ impl Replica {
                     rejected_message(rejection).increment(1);
                 }
             }
-        }
-    }
-
-    fn apply_backlog(&self) -> u64 {
-        let node = self.stepper.node();
-        node.commit_index.since(node.last_applied)
-    }
-
-    /// Returns whether the state machine is too far behind for more entries from the leader. While it restores
-    /// a snapshot, which can take long, only the size of the log counts: a follower that accepted no entries
-    /// would not count for any majority.
-    fn refuses_entries(&self) -> bool {
-        if self.restores() {
-            self.log_bytes >= self.bounds.log_bytes
-        } else {
-            self.apply_backlog() > self.bounds.apply_backlog
         }
     }
 
@@ -444,7 +454,10 @@ impl Replica {
     /// vote starts one only if nobody else has become leader for long.
     fn passes_over(&mut self) -> bool {
         let node = self.stepper.node();
-        let waits = self.draining || self.restores() || !node.membership.is_voter(node.id());
+        let waits = self.draining
+            || self.differs
+            || self.restores()
+            || !node.membership.is_voter(node.id());
         if !waits || self.passed_over >= PASSED_OVER {
             return false;
         }
@@ -479,6 +492,7 @@ impl Replica {
                     effects.push(ReplicaEffect::SendSnapshot { to, offer });
                     effects.push(ReplicaEffect::Send { to, message });
                 }
+                message if self.is_unwanted(now, to, &message) => {}
                 message => {
                     effects
                         .push(ReplicaEffect::Send { to, message: PeerMessage::Message(message) });
@@ -541,68 +555,6 @@ impl Replica {
         self.log_bytes = log_bytes(self.stepper.node().log.entries());
         self.metrics.publish(&self.stepper, self.log_bytes);
         self.hand_over_if_due(now);
-        match self.snapshotting {
-            Snapshotting::Idle => {
-                // Long before commands are refused because of the size of the log.
-                let of_last = (self.metrics.snapshot_bytes / 4).min(self.bounds.log_bytes / 4);
-                let due = self.bounds.snapshot_log_bytes.max(of_last);
-                if self.log_bytes >= due {
-                    self.take_snapshot();
-                }
-            }
-            Snapshotting::Taking => {}
-            Snapshotting::Stored(name) => {
-                if self.may_compact(name.last_included.index, sending) {
-                    self.snapshotting = Snapshotting::Idle;
-                    self.catching_up.clear();
-                    let (index, handle) = (name.last_included.index, name.handle());
-                    self.input(now, Input::SnapshotTaken { index, handle });
-                    self.log_bytes = log_bytes(self.stepper.node().log.entries());
-                }
-            }
-        }
-    }
-
-    /// Begins to take a snapshot, unless one is being taken, the latest one covers everything that is
-    /// applied, or the log is about to be compacted with it. If a follower still needs the entries, the log
-    /// is compacted with the new snapshot.
-    pub fn take_snapshot(&mut self) {
-        let covered = match self.snapshotting {
-            Snapshotting::Taking => return,
-            Snapshotting::Idle => self.base,
-            // Otherwise frequent requests would put off the compaction for ever.
-            Snapshotting::Stored(name) if self.may_compact(name.last_included.index, false) => {
-                return;
-            }
-            Snapshotting::Stored(name) => name.last_included.index,
-        };
-        if self.stepper.node().last_applied > covered {
-            self.snapshotting = Snapshotting::Taking;
-            self.wants_view = true;
-        }
-    }
-
-    /// Returns whether the entries up to `index` may be removed. They are needed while a follower
-    /// lacks them, or while a snapshot is being sent whose receiver will need the entries after it.
-    /// A log that is too long is compacted in any case. That is later if a follower fetches the entries after
-    /// its snapshot: without them, it would need the next snapshot.
-    fn may_compact(&self, index: Index, sending: bool) -> bool {
-        let Role::Leader(leadership) = &self.stepper.node().role else { return true };
-        let lacks = |follower: &Progress| follower.match_index < index;
-        let needed = leadership.followers.values().any(lacks);
-        let since = self.kept_house.saturating_sub(self.timers.timing().election_max * PASSED_OVER);
-        let catches_up = self.catching_up.iter().any(|id| {
-            let is_heard = self.heard.get(id).is_some_and(|heard| *heard >= since);
-            is_heard && leadership.followers.get(id).is_some_and(lacks)
-        });
-        let Bounds { log_bytes, compaction_patience, .. } = self.bounds;
-        let limit = match (sending, catches_up) {
-            (true, _) => log_bytes / 2,
-            (false, true) => {
-                compaction_patience.saturating_mul(LOG_FACTOR_AFTER_SNAPSHOT).min(log_bytes / 2)
-            }
-            (false, false) => compaction_patience,
-        };
-        !(needed || sending) || self.log_bytes >= limit
+        self.compact_if_due(now, sending);
     }
 }

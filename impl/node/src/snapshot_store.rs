@@ -10,18 +10,15 @@ use std::fmt;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
 
 use raft_core::{Bytes, Index, LogPosition, Snapshot, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::directory::{Directory, File};
+use crate::pace::{Pace, Paced};
 use crate::state_machine::{SnapshotView, StateMachineError};
-
-/// The number of bytes of a snapshot that are written between two syncs. Small parts keep the
-/// disk's queue short, so that the syncs of the log stay fast.
-const SYNC_EVERY: u64 = 256 << 10;
 
 /// The number of bytes that are read at a time.
 const CHUNK: usize = 256 << 10;
@@ -115,6 +112,15 @@ pub enum SnapshotError {
     },
 }
 
+impl SnapshotError {
+    /// Returns whether a file could not grow. That has harmed nothing, and may be different later.
+    pub fn is_lack_of_space(&self) -> bool {
+        use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+        matches!(self, SnapshotError::Io { error, .. }
+            if matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge))
+    }
+}
+
 /// A directory of snapshots.
 #[derive(Clone, Debug)]
 pub struct SnapshotStore {
@@ -124,13 +130,32 @@ pub struct SnapshotStore {
     /// The snapshot that is being received, if this process has written all bytes that are in its
     /// file, and no sync of the file has failed.
     begun: Arc<Mutex<Option<SnapshotName>>>,
+    /// The number of bytes that may still be written.
+    allowed: Arc<AtomicU64>,
 }
 
 impl SnapshotStore {
     /// Creates a store for the snapshots in a directory. Files are written at a rate of `rate`
     /// bytes per second.
     pub fn new(directory: Arc<dyn Directory>, rate: u64) -> SnapshotStore {
-        SnapshotStore { directory, rate, begun: Arc::default() }
+        SnapshotStore { directory, rate, begun: Arc::default(), allowed: Arc::new(u64::MAX.into()) }
+    }
+
+    /// Limits what is written until the next call. A snapshot can be given up for lack of space, and a write of the
+    /// log cannot, so snapshots must not take the last of it.
+    pub fn allow(&self, bytes: u64) {
+        self.allowed.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns the size of all files, complete or not.
+    ///
+    /// # Errors
+    ///
+    /// The directory cannot be read.
+    pub fn bytes(&self) -> io::Result<u64> {
+        // A file may have been removed since it was listed.
+        let length = |name: &String| self.directory.open(name).and_then(|file| file.len()).ok();
+        Ok(self.directory.list()?.iter().filter_map(length).sum())
     }
 
     /// Writes a view durably to a file under its final name. A crash leaves either the complete
@@ -144,9 +169,23 @@ impl SnapshotStore {
         view: &dyn SnapshotView,
         term: Term,
     ) -> Result<SnapshotName, SnapshotError> {
+        self.write_view(view, term).inspect_err(|_| {
+            // If the removal fails as well, the first error is more useful.
+            let _ = self.directory.remove(TAKING);
+        })
+    }
+
+    fn write_view(
+        &self,
+        view: &dyn SnapshotView,
+        term: Term,
+    ) -> Result<SnapshotName, SnapshotError> {
         let file = self.directory.create(TAKING).map_err(self.io(TAKING))?;
-        let mut out = BufWriter::with_capacity(256 << 10, Paced::new(file, self.rate));
-        view.write_to(&mut out).map_err(SnapshotError::StateMachine)?;
+        let mut out = BufWriter::with_capacity(256 << 10, self.paced(file));
+        view.write_to(&mut out).map_err(|error| match out.get_ref().failure {
+            Some(kind) => self.io(TAKING)(io::Error::new(kind, error)),
+            None => SnapshotError::StateMachine(error),
+        })?;
         let paced = out.into_inner().map_err(|error| self.io(TAKING)(error.into_error()))?;
         paced.file.sync_data().map_err(self.io(TAKING))?;
         let name = SnapshotName {
@@ -156,6 +195,10 @@ impl SnapshotStore {
         };
         self.publish(TAKING, name)?;
         Ok(name)
+    }
+
+    fn paced(&self, file: File) -> Paced {
+        Paced::new(file, self.rate, self.allowed.clone())
     }
 
     fn publish(&self, part: &str, name: SnapshotName) -> Result<(), SnapshotError> {
@@ -303,7 +346,8 @@ impl SnapshotStore {
             }
         }
         *self.begun() = Some(name);
-        let paced = Paced { checksum, length, ..Paced::new(contents.file, self.rate) };
+        let mut paced = self.paced(contents.file);
+        (paced.checksum, paced.length) = (checksum, length);
         Ok(Incoming { store: self.clone(), name, part, paced })
     }
 
@@ -435,70 +479,5 @@ impl Incoming {
         }
         paced.file.sync_data().map_err(|error| store.give_up(&part, error))?;
         store.publish(&part, name)
-    }
-}
-
-/// The number of bytes of a snapshot that may pass at four times the rate. So a small snapshot is
-/// finished soon, and the log can be compacted soon.
-const BURST: u64 = 128 << 20;
-
-/// A limit on the rate of bytes. The first [`BURST`] bytes may pass at four times the rate.
-#[derive(Debug)]
-pub(crate) struct Pace {
-    /// The rate, in bytes per second.
-    rate: u64,
-    began: Instant,
-    pub(crate) passed: u64,
-}
-
-impl Pace {
-    pub(crate) fn new(rate: u64) -> Pace {
-        Pace { rate: rate.max(1), began: Instant::now(), passed: 0 }
-    }
-
-    /// Waits until the rate permits the bytes that have passed.
-    pub(crate) fn wait(&self) {
-        let burst = self.passed.min(BURST);
-        let quarters = 4 * u128::from(self.passed - burst) + u128::from(burst);
-        let nanoseconds = quarters * 250_000_000 / u128::from(self.rate);
-        let due = Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX));
-        std::thread::sleep(due.saturating_sub(self.began.elapsed()));
-    }
-}
-
-/// A file that is written at a limited rate, and synced as it grows.
-#[derive(Debug)]
-struct Paced {
-    file: File,
-    checksum: crc32fast::Hasher,
-    length: u64,
-    unsynced: u64,
-    pace: Pace,
-}
-
-impl Paced {
-    fn new(file: File, rate: u64) -> Paced {
-        let checksum = crc32fast::Hasher::new();
-        Paced { file, checksum, length: 0, unsynced: 0, pace: Pace::new(rate) }
-    }
-}
-
-impl Write for Paced {
-    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
-        self.file.write(self.length, data)?;
-        self.checksum.update(data);
-        self.length += data.len() as u64;
-        self.pace.passed += data.len() as u64;
-        self.unsynced += data.len() as u64;
-        if self.unsynced >= SYNC_EVERY {
-            self.file.sync_data()?;
-            self.unsynced = 0;
-            self.pace.wait();
-        }
-        Ok(data.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }

@@ -29,6 +29,7 @@ pub(crate) enum Report {
     /// The state at the index of a comparison, or none if the state machine has none to show.
     ViewFor(Round, Option<Box<dyn SnapshotView>>),
     SnapshotStored(SnapshotName),
+    SnapshotLacksSpace,
     /// Whether the right server answers at the new address of a member, or why not.
     AddressChecked(MemberChangeId, Result<(), String>),
     Failed(NodeError),
@@ -39,6 +40,10 @@ pub(crate) enum MachineJob {
     Run(Task),
     View,
     Sync,
+    /// Sync even if nothing new is applied. The number of clones tells whether such a job is unfinished.
+    SyncAnyway {
+        _unfinished: Arc<()>,
+    },
     /// Look whether the state is the one that a comparison waits for.
     Compare,
 }
@@ -69,7 +74,7 @@ impl<Job: Send + 'static> Worker<Job> {
         run: impl FnOnce(Receiver<Job>) + Send + 'static,
     ) -> Worker<Job> {
         // The event loop has at most one unfinished job of each kind.
-        let (jobs, inbox) = sync_channel(5);
+        let (jobs, inbox) = sync_channel(8);
         let thread = supervisor.thread(name, || run(inbox));
         let thread = thread.expect("the system has room for a thread");
         Worker { jobs, thread }
@@ -169,6 +174,7 @@ pub(crate) struct Machine {
     /// False after a task that the event loop ran itself took too long, until the thread gets a task.
     quick: bool,
     due: Arc<Mutex<DueView>>,
+    syncs: Arc<()>,
 }
 
 impl Machine {
@@ -183,7 +189,7 @@ impl Machine {
         let worker = Worker::start("raft-apply", supervisor, move |jobs| {
             do_tasks(&shared, &awaited, &jobs, &reports);
         });
-        Machine { applier, worker, quick: true, due }
+        Machine { applier, worker, quick: true, due, syncs: Arc::default() }
     }
 
     /// Has the thread report a view of the state at the index of a comparison, in the place of an earlier one.
@@ -192,6 +198,12 @@ impl Machine {
         let former = std::mem::replace(&mut *locked(&self.due), due);
         if !former.is_queued {
             self.submit(MachineJob::Compare);
+        }
+    }
+
+    pub(crate) fn sync_anyway(&self) {
+        if Arc::strong_count(&self.syncs) == 1 {
+            self.submit(MachineJob::SyncAnyway { _unfinished: self.syncs.clone() });
         }
     }
 
@@ -294,6 +306,7 @@ fn do_tasks(
                 Ok(None)
             }
             Ok(MachineJob::View) => lock().view().map(Report::View).map(Some),
+            Ok(MachineJob::SyncAnyway { _unfinished }) => lock().sync().map(|()| None),
             Ok(MachineJob::Sync) | Err(RecvTimeoutError::Timeout) => Ok(None),
             Err(RecvTimeoutError::Disconnected) => break,
         };
@@ -348,6 +361,10 @@ pub(crate) fn store_snapshot(
             Ok(name) => {
                 SnapshotOperation::Take.done(began, name.length);
                 Report::SnapshotStored(name)
+            }
+            Err(error) if error.is_lack_of_space() => {
+                tracing::warn!(%error, "the disk has no space for a snapshot; it is tried again");
+                Report::SnapshotLacksSpace
             }
             Err(error) => Report::Failed(NodeError::Snapshot(error)),
         };

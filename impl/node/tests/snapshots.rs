@@ -82,7 +82,9 @@ fn what_was_stored_is_read() {
 fn a_snapshot_that_could_not_be_finished_is_not_there() {
     let (directory, store) = store();
     assert!(matches!(store.store(&Broken, Term(1)), Err(SnapshotError::StateMachine(_))));
-    assert_eq!(files(&directory), ["taking"]);
+    assert!(files(&directory).is_empty());
+    // A crash leaves it.
+    std::fs::write(directory.path().join("taking"), "half").unwrap();
     store.clean(None).unwrap();
     assert_eq!(files(&directory), [] as [&str; 0]);
 }

@@ -99,7 +99,7 @@ pub(super) fn understand(
 fn refused(response: &HttpResponse) -> Result<Reply, String> {
     let Failure { outcome, .. } = parse(response)?;
     match (response.status, outcome) {
-        (307 | 503, Outcome::NotDone) => {
+        (307 | 503 | 507, Outcome::NotDone) => {
             Ok(Reply::NotDone(response.location.as_deref().and_then(server_at)))
         }
         (410, Outcome::Unknown) => Ok(Reply::SessionGone),

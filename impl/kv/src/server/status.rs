@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft_core::NodeId;
-use raft_node::{Address, Finding, NodeStatus, Replication};
+use raft_node::{Address, Finding, NodeStatus, Replication, Space};
 
 use crate::api::{self, FindingKind, Vote};
 use crate::config::Config;
@@ -127,7 +127,21 @@ pub(super) fn finding(here: u64, id: NodeId, finding: Finding) -> Option<api::Fi
                 id.0
             ),
         ),
+        Finding::LowSpace(space) => (FindingKind::LowSpace, low_space(id, space)),
+        Finding::Slow => (
+            FindingKind::Slow,
+            format!("{id} applies entries too slowly, and gets no more for now. Look at its disk."),
+        ),
         _ => return None,
     };
     Some(api::Finding { server: id.0, kind, message })
+}
+
+fn low_space(id: NodeId, space: Space) -> String {
+    let (free, reserve) = (space.free / 1_000_000, space.reserve / 1_000_000);
+    let state = if space.is_short() { "is full" } else { "is nearly full" };
+    format!(
+        "The disk of {id} {state}: {free} MB are free, and its reserve is {reserve} MB. Writes are refused \
+         unless a majority has more than its reserve. Delete keys, or enlarge the disk."
+    )
 }

@@ -23,6 +23,10 @@ impl EventLoop {
         let shared = self.monitor.clone();
         let monitor = &mut *shared.lock();
         let now = self.now();
+        self.exchange_conditions(now, monitor);
+        if std::mem::take(&mut monitor.wants_sync) {
+            self.workers.machine.sync_anyway();
+        }
         if let Some(round) = self.next_round(monitor) {
             (monitor.own.digest, monitor.is_urgent) = (Some((round, Digest::Pending)), true);
             self.round_began = now;
@@ -34,10 +38,29 @@ impl EventLoop {
         self.next_bulletin = now + BULLETINS;
         self.compare(monitor, now.saturating_sub(self.round_began));
         self.follow_moves(monitor);
-        monitor.own.applied = self.replica.stepper().node().last_applied;
         monitor.own.restores = self.replica.restores();
         for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.reads_bulletins(**id)) {
             peer.link.tell(monitor.own.clone());
+        }
+    }
+
+    /// Gives the replica what was measured and told, and the monitor what follows from it.
+    fn exchange_conditions(&mut self, now: Duration, monitor: &mut Monitor) {
+        for (from, condition) in std::mem::take(&mut monitor.conditions) {
+            self.replica.note_condition(now, from, condition);
+        }
+        let measured = monitor.measured.take();
+        if let Some((space, applied)) = measured {
+            self.replica.space_measured(space, applied);
+        }
+        let condition = self.replica.condition(now);
+        monitor.own.applied = condition.applied;
+        let former = monitor.own.condition.replace(condition);
+        monitor.is_urgent |= former.is_none_or(|former| condition.is_news(&former))
+            || monitor.has_caught_up != self.replica.has_caught_up()
+            || monitor.headroom.is_some() != self.replica.leads();
+        if measured.is_some() || monitor.is_urgent || now >= self.next_bulletin {
+            self.replica.publish(now, monitor);
         }
     }
 
@@ -66,10 +89,7 @@ impl EventLoop {
         let node = self.replica.stepper().node();
         monitor.compare(node.id(), &node.membership, age);
         let differs = matches!(monitor.differing.get(&node.id()), Some(Finding::Differs(_)));
-        if differs && !self.differs {
-            self.replica.drain(true);
-        }
-        self.differs = differs;
+        self.replica.set_differs(differs);
     }
 
     /// Computes the digest of a view on a new thread, which ends early if another comparison begins.
@@ -127,6 +147,7 @@ impl EventLoop {
         findings.extend(
             monitor.moved.iter().map(|(id, address)| (*id, Finding::Moved(address.clone()))),
         );
+        findings.extend(self.shortages(&monitor));
         for (&id, peer) in &mut status.peers {
             if monitor.went_back.contains(&id) || self.replica.went_back().contains(&id) {
                 findings.push((id, Finding::WentBack));
@@ -148,6 +169,16 @@ impl EventLoop {
         }
         monitor.findings = findings;
         status
+    }
+
+    /// Returns the members that lack space or will soon, and those whose state machines do not keep up.
+    fn shortages(&self, monitor: &Monitor) -> Vec<(NodeId, Finding)> {
+        let low = monitor.spaces.iter().filter(|(_, space)| space.free / 2 <= space.reserve);
+        let is_slow = |id: &&NodeId| {
+            self.replica.condition_of(self.now(), **id).is_some_and(|it| it.refuses_entries)
+        };
+        let slow = self.peers.keys().filter(is_slow).map(|id| (*id, Finding::Slow));
+        low.map(|(id, space)| (*id, Finding::LowSpace(*space))).chain(slow).collect()
     }
 
     /// Adds the refusals to the status of a member. A server with its id is not that member if the member is

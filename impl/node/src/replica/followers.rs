@@ -57,7 +57,7 @@ impl Replica {
     fn replication(&self, now: Duration, follower: NodeId, matched: Index) -> Replication {
         let limit = self.timers.timing().silence_limit();
         let needed = self.due_index().max(self.stepper.node().log.base().index).max(Index(1));
-        if self.answered.get(&follower).is_none_or(|time| now.saturating_sub(*time) > limit) {
+        if !self.has_answered(follower, now, limit) {
             Replication::Silent
         } else if matched < needed || self.lost_entries.is_in_doubt(follower) {
             Replication::Behind
@@ -94,7 +94,7 @@ impl Replica {
             leader: node.known_leader(),
             in_contact,
             transfer: self.stepper.transfer_target(),
-            draining: self.draining,
+            draining: self.draining || self.differs,
             last_index: node.log.last_index(),
             durable_index: node.durable_index(),
             commit_index: node.commit_index,

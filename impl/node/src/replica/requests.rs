@@ -8,7 +8,7 @@ use raft_core::{Bytes, Index, Input, NodeId, ReadId, ReadRefusal};
 
 use super::{PASSED_OVER, READ_GROUPS, Replica, Request};
 use crate::handle::{ProposeError, ReadError, TransferError};
-use crate::handover::{Handover, best_target};
+use crate::handover::Handover;
 use crate::metrics::{transfer_ended, transfer_refused};
 use crate::node_stepper::{Answer, ProposalId};
 use crate::replica_effect::{ReaderId, ReplicaEffect, TransferId};
@@ -28,7 +28,7 @@ impl Replica {
     pub fn propose(&mut self, now: Duration, command: Bytes) -> Result<ProposalId, ProposeError> {
         if self.commands() >= self.bounds.unanswered
             || self.log_bytes >= self.bounds.log_bytes
-            || self.apply_backlog() > self.bounds.apply_backlog
+            || self.is_backlogged()
         {
             self.metrics.overloaded();
             return Err(ProposeError::Overloaded);
@@ -117,8 +117,7 @@ impl Replica {
         let timeout = self.timers.longest_election();
         let to = match to {
             Some(to) => to,
-            None if node.is_leader() => best_target(node, &self.heard, now.saturating_sub(timeout))
-                .ok_or(TransferError::NobodyAnswers)?,
+            None if node.is_leader() => self.successor(now).ok_or(TransferError::NobodyAnswers)?.0,
             None => return Err(TransferError::NotLeader { leader: node.known_leader() }),
         };
         self.input(now, Input::TransferLeadership { to });
@@ -130,14 +129,12 @@ impl Replica {
         Ok(())
     }
 
-    /// Hands over if this server leads and should not: it drains, restores a snapshot, or its disk hangs.
+    /// Hands over if this server leads and another one would serve the clients better.
     pub(super) fn hand_over_if_due(&mut self, now: Duration) {
-        let disk_hangs = self.disk_hangs(now);
-        let should = self.draining || self.restores() || disk_hangs;
-        if !should || !self.leads() || now < self.next_handover {
+        if !self.leads() || now < self.next_handover || !self.has_better_successor(now) {
             return;
         }
-        if disk_hangs {
+        if self.disk_hangs(now) {
             let timeout = self.bounds.disk_timeout;
             tracing::warn!("the disk has not finished a write for {timeout:?}; handing over");
         }

@@ -1,0 +1,110 @@
+//! When a server takes a snapshot, and when it compacts its log.
+
+use std::time::Duration;
+
+use raft_core::{Index, Input, NodeId, Progress, Role};
+
+use super::{PASSED_OVER, Replica, Snapshotting};
+use crate::metrics::log_bytes;
+use crate::options::Bounds;
+
+/// The factor by which the log may be longer while a follower fetches the entries after its snapshot.
+const LOG_FACTOR_AFTER_SNAPSHOT: u64 = 8;
+
+/// The pause between two snapshots on a disk that is short of space.
+const PAUSE: Duration = Duration::from_secs(2);
+
+impl Replica {
+    /// Begins a snapshot or compacts the log, if that is due.
+    pub(super) fn compact_if_due(&mut self, now: Duration, sending: bool) {
+        match self.snapshotting {
+            Snapshotting::Idle => {
+                if self.snapshot_is_due(now) {
+                    self.take_snapshot();
+                }
+            }
+            Snapshotting::Taking => {}
+            Snapshotting::Stored(name) => {
+                if self.may_compact(name.last_included.index, sending) {
+                    self.snapshotting = Snapshotting::Idle;
+                    self.catching_up.clear();
+                    if self.is_short_of_space() {
+                        self.next_snapshot = now + PAUSE;
+                    }
+                    let (index, handle) = (name.last_included.index, name.handle());
+                    self.input(now, Input::SnapshotTaken { index, handle });
+                    self.log_bytes = log_bytes(self.stepper.node().log.entries());
+                }
+            }
+        }
+    }
+
+    /// All logs grow alike, and a snapshot slows its server down. So each server has a threshold of its own, and
+    /// waits a while for another one that is taking a snapshot: a majority stays fast.
+    fn snapshot_is_due(&self, now: Duration) -> bool {
+        let node = self.stepper.node();
+        // Long before commands are refused because of the size of the log.
+        let of_last = (self.metrics.snapshot_bytes / 4).min(self.bounds.log_bytes / 4);
+        let usual = self.bounds.snapshot_log_bytes.max(of_last);
+        let place = node.peers().filter(|id| *id < node.id()).count() as u64;
+        let own = usual - usual / 4 / (node.peers().count() as u64 + 1) * place;
+        let takes_one = |id| self.condition_of(now, id).is_some_and(|it| it.takes_snapshot);
+        let due = if node.peers().any(takes_one) { own.saturating_add(usual / 2) } else { own };
+        // What was deleted takes space until the next snapshot.
+        now >= self.next_snapshot && (self.log_bytes >= due || self.is_short_of_space())
+    }
+
+    /// Reports that the disk had no space for a snapshot. Another one is taken later.
+    pub fn snapshot_lacks_space(&mut self, now: Duration) {
+        self.snapshotting = Snapshotting::Idle;
+        self.next_snapshot = now + PAUSE;
+    }
+
+    /// Begins to take a snapshot, unless one is being taken, the latest one covers everything that is
+    /// applied, or the log is about to be compacted with it. If a follower still needs the entries, the log
+    /// is compacted with the new snapshot.
+    pub fn take_snapshot(&mut self) {
+        let covered = match self.snapshotting {
+            Snapshotting::Taking => return,
+            Snapshotting::Idle => self.base,
+            // Otherwise frequent requests would put off the compaction for ever.
+            Snapshotting::Stored(name) if self.may_compact(name.last_included.index, false) => {
+                return;
+            }
+            Snapshotting::Stored(name) => name.last_included.index,
+        };
+        if self.stepper.node().last_applied > covered {
+            self.snapshotting = Snapshotting::Taking;
+            self.wants_view = true;
+        }
+    }
+
+    /// Returns whether the entries up to `index` may be removed. They are needed while a follower
+    /// lacks them, or while a snapshot is being sent whose receiver will need the entries after it.
+    /// A log that is too long is compacted in any case. That is later if a follower fetches the entries after
+    /// its snapshot: without them, it would need the next snapshot.
+    fn may_compact(&self, index: Index, sending: bool) -> bool {
+        let Role::Leader(leadership) = &self.stepper.node().role else { return true };
+        let lacks = |follower: &Progress| follower.match_index < index;
+        let since = self.kept_house.saturating_sub(self.timers.timing().election_max * PASSED_OVER);
+        let fetches = |id: &NodeId| {
+            let is_heard = self.heard.get(id).is_some_and(|heard| *heard >= since);
+            is_heard && leadership.followers.get(id).is_some_and(lacks)
+        };
+        let needed = if self.is_short_of_space() {
+            leadership.followers.keys().any(fetches)
+        } else {
+            leadership.followers.values().any(lacks)
+        };
+        let catches_up = self.catching_up.iter().any(fetches);
+        let Bounds { log_bytes, compaction_patience, .. } = self.bounds;
+        let limit = match (sending, catches_up) {
+            (true, _) => log_bytes / 2,
+            (false, true) => {
+                compaction_patience.saturating_mul(LOG_FACTOR_AFTER_SNAPSHOT).min(log_bytes / 2)
+            }
+            (false, false) => compaction_patience,
+        };
+        !(needed || sending) || self.log_bytes >= limit
+    }
+}

@@ -1,0 +1,59 @@
+//! The space on the servers' disks. A cluster refuses to grow before they are full, because a server needs space
+//! to delete: for the entries that say so, and for the snapshot after which the log is compacted.
+
+use raft_core::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// The space that one byte of a command takes or reserves: in the log, in the copy that a compaction makes, in the
+/// next snapshot, and twice in a state machine whose pages are half full.
+pub(crate) const COST: u64 = 5;
+
+/// The space on the disk of one server, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Space {
+    /// What the server can still write.
+    pub free: u64,
+    /// The part of it that is kept for snapshots, and for commands that do not make the state grow.
+    pub reserve: u64,
+}
+
+impl Space {
+    /// Returns whether no more than the reserve is free.
+    pub fn is_short(self) -> bool {
+        self.free <= self.reserve
+    }
+}
+
+/// The reason why the state may not grow. The command was not and will not be applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the disk of {server} is nearly full: {} MB are free, and {} MB of them are its reserve. Delete data, or \
+     enlarge the disk",
+    free / 1_000_000, reserve.min(free) / 1_000_000
+)]
+pub struct NoSpace {
+    /// A server that is needed for the command.
+    pub server: NodeId,
+    /// Its free space, in bytes.
+    pub free: u64,
+    /// Its reserve, in bytes.
+    pub reserve: u64,
+}
+
+/// The space that further commands may take on a server, after those that are in the log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Headroom {
+    pub(crate) bytes: u64,
+    pub(crate) server: NodeId,
+    pub(crate) space: Space,
+}
+
+impl Headroom {
+    /// Takes the space for a command of this length.
+    pub(crate) fn claim(&mut self, length: usize) -> Result<(), NoSpace> {
+        let Headroom { bytes, server, space: Space { free, reserve } } = *self;
+        let left = bytes.checked_sub(COST.saturating_mul(length as u64));
+        self.bytes = left.ok_or(NoSpace { server, free, reserve })?;
+        Ok(())
+    }
+}
