@@ -55,7 +55,7 @@ impl RunningNode {
     }
 
     /// Returns the identity in the data, so that the files of a state machine can bear it too. Returns none if the
-    /// creation of the data was interrupted before it had one.
+    /// creation of the data was interrupted before it had one, and before the start that converts a log of layout 2.
     ///
     /// # Errors
     ///

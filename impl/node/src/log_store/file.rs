@@ -2,15 +2,16 @@
 
 use std::io;
 
-use raft_core::PersistentState;
+use raft_core::{PersistentState, Write};
 use redb::StorageBackend;
+use serde::Serialize;
 
 use super::record::{self, Body, Record, SECTOR};
 use super::{FORMAT, Identity, LogStoreError};
 
 #[derive(Debug)]
 pub(super) struct File {
-    backend: Box<dyn StorageBackend>,
+    pub(super) backend: Box<dyn StorageBackend>,
     pub(super) salt: u64,
     /// The offset of the next record.
     pub(super) end: u64,
@@ -20,17 +21,46 @@ pub(super) struct File {
     growth: (u64, u64),
 }
 
-/// Returns the identity in the first record, if the file begins as a log in this layout.
-pub(crate) fn owner(backend: &dyn StorageBackend) -> io::Result<Option<Identity>> {
+/// Returns what `find` finds in the first record, if the file begins as a log of any layout.
+pub(super) fn in_first_record<T>(
+    backend: &dyn StorageBackend,
+    find: impl FnOnce(&Record<'_>) -> Option<T>,
+) -> io::Result<Option<T>> {
     let mut sector = [0; SECTOR];
     if backend.len()? < SECTOR as u64 {
         return Ok(None);
     }
     backend.read(0, &mut sector)?;
-    Ok(record::read(&sector).and_then(|start| match start.body()? {
+    Ok(record::read(&sector).as_ref().and_then(find))
+}
+
+/// Returns the version of the layout, if the file begins as a log.
+pub(super) fn format(backend: &dyn StorageBackend) -> io::Result<Option<u32>> {
+    Ok(in_first_record(backend, |start| Some(start.format()))?.flatten())
+}
+
+/// Returns the identity in the first record, if the file begins as a log in this layout.
+pub(crate) fn owner(backend: &dyn StorageBackend) -> io::Result<Option<Identity>> {
+    in_first_record(backend, |start| match start.body()? {
         Body::Start { format: FORMAT, identity, .. } => Some(identity),
         _ => None,
-    }))
+    })
+}
+
+/// Fails if a later transaction was `written` than can be `read`.
+pub(super) fn check_nothing_is_lost(written: u64, read: u64) -> Result<(), LogStoreError> {
+    if written > read {
+        let what =
+            format!("transaction {written} was written, the last that can be read is {read}");
+        return Err(LogStoreError::Damaged(what));
+    }
+    Ok(())
+}
+
+pub(super) fn witness_is_gone() -> LogStoreError {
+    let what = "the file \"acknowledged\" beside it is gone or damaged; without it nobody can tell whether \
+                the log is complete";
+    LogStoreError::Damaged(what.to_owned())
 }
 
 /// The contents of a file, with the boundaries of its records.
@@ -46,6 +76,8 @@ pub(super) struct Outline {
     pub(super) end: usize,
     /// Whether the file has everything by itself: it is the very first file, or it has taken over.
     pub(super) complete: bool,
+    /// Whether the file has all parts of the state with which it was begun.
+    pub(super) has_parts: bool,
     /// The highest number of any record, including records after `end`.
     pub(super) highest: u64,
 }
@@ -53,19 +85,28 @@ pub(super) struct Outline {
 impl Outline {
     /// Returns the state after the last transaction.
     pub(super) fn state(&self) -> Result<PersistentState, LogStoreError> {
+        self.replay(|record| match record.body()? {
+            Body::Writes(writes) => Some(writes),
+            Body::Start { .. } | Body::TakesOver => Some(Vec::new()),
+        })
+    }
+
+    /// Returns the state after the writes that `decode` finds in the records.
+    pub(super) fn replay(
+        &self,
+        decode: impl Fn(&Record<'_>) -> Option<Vec<Write>>,
+    ) -> Result<PersistentState, LogStoreError> {
         let mut state = PersistentState::default();
         let mut at = 0;
         while at < self.end {
             let record = record::read(&self.bytes[at..]);
-            let body = record.as_ref().and_then(Record::body);
-            let (Some(record), Some(body)) = (record, body) else {
+            let writes = record.as_ref().and_then(&decode);
+            let (Some(record), Some(writes)) = (record, writes) else {
                 let what = format!("a record at byte {at} has a sound checksum and no meaning");
                 return Err(LogStoreError::Damaged(what));
             };
-            if let Body::Writes(writes) = body {
-                for write in &writes {
-                    state.write(write);
-                }
+            for write in &writes {
+                state.write(write);
             }
             at += record.size;
         }
@@ -95,7 +136,7 @@ impl File {
     }
 
     /// Adds a record. The record is durable after the next [`sync`](File::sync).
-    pub(super) fn append(&mut self, number: u64, body: &Body) -> io::Result<()> {
+    pub(super) fn append(&mut self, number: u64, body: &impl Serialize) -> io::Result<()> {
         let bytes = record::encode(number, self.salt, body);
         let end = self.end + bytes.len() as u64;
         if end > self.length {
@@ -123,6 +164,12 @@ impl File {
         self.backend.sync_data()
     }
 
+    /// Writes all records again, as they were read, and syncs them.
+    pub(super) fn write_all_again(&self, contents: &Outline) -> io::Result<()> {
+        self.backend.write(0, &contents.bytes[..contents.end.min(contents.bytes.len())])?;
+        self.backend.sync_data()
+    }
+
     pub(super) fn sync(&self) -> io::Result<()> {
         self.backend.sync_data()
     }
@@ -135,31 +182,43 @@ impl File {
     }
 
     /// Returns whether nothing was ever written to the file.
-    pub(super) fn is_blank(&self) -> io::Result<bool> {
+    fn is_blank(&self) -> io::Result<bool> {
         Ok(self.bytes()?.iter().all(|byte| *byte == 0))
     }
 
-    /// Returns the number of the first record, if the file begins as a log.
-    pub(super) fn first_number(&self) -> io::Result<Option<u64>> {
-        let mut sector = [0; SECTOR];
-        if self.backend.len()? < SECTOR as u64 {
-            return Ok(None);
+    /// Returns the number of the first record; none if the file is blank.
+    pub(super) fn first_number(&self) -> Result<Option<u64>, LogStoreError> {
+        let number = in_first_record(&*self.backend, |start| Some(start.number))?;
+        // The first record fits into a sector, so a power loss cannot tear it.
+        if number.is_none() && !self.is_blank()? {
+            return Err(LogStoreError::Damaged("a file of it does not begin as one".to_owned()));
         }
-        self.backend.read(0, &mut sector)?;
-        Ok(record::read(&sector).map(|start| start.number))
+        Ok(number)
     }
 
     /// Reads the file, without decoding its transactions. Returns none if the file does not begin
     /// as a log.
     pub(super) fn read(&self) -> Result<Option<Outline>, LogStoreError> {
+        self.read_as(FORMAT, |start| match start.body()? {
+            Body::Start { identity, parts, .. } => Some((identity, parts)),
+            _ => None,
+        })
+    }
+
+    /// Reads a file of a layout, in whose first record `decode` finds the identity and the number of parts.
+    pub(super) fn read_as(
+        &self,
+        format: u32,
+        decode: impl FnOnce(&Record<'_>) -> Option<(Identity, u64)>,
+    ) -> Result<Option<Outline>, LogStoreError> {
         let bytes = self.bytes()?;
         let Some(start) = record::read(&bytes) else { return Ok(None) };
         match start.format() {
-            Some(FORMAT) => {}
+            Some(found) if found == format => {}
             Some(other) => return Err(LogStoreError::Format(other)),
             None => return Ok(None),
         }
-        let Some(Body::Start { identity, parts, .. }) = start.body() else { return Ok(None) };
+        let Some((identity, parts)) = decode(&start) else { return Ok(None) };
         let (mut number, salt) = (start.number, start.salt);
         let (mut last, mut end, mut read) = (0, start.size, 0);
         let mut complete = number == 0;
@@ -180,6 +239,7 @@ impl File {
             .filter(|bytes| record::has_salt(bytes, salt))
             .filter_map(|bytes| record::read(bytes).map(|found| found.number))
             .fold(number, u64::max);
-        Ok(Some(Outline { bytes, identity, number, salt, last, end, complete, highest }))
+        let has_parts = read >= parts;
+        Ok(Some(Outline { bytes, identity, number, salt, last, end, complete, has_parts, highest }))
     }
 }

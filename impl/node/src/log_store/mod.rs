@@ -72,6 +72,7 @@
 //! write.)
 
 mod file;
+mod format_2;
 mod record;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -89,7 +90,7 @@ use record::{Body, SECTOR};
 
 use crate::snapshot_store::SnapshotName;
 
-/// The version of the layout that this program writes, and the only one that it reads.
+/// The version of the layout that this program writes. It also reads [`format_2`].
 const FORMAT: u32 = 5;
 
 /// The sizes of files. The defaults are for production. Small sizes make the store change files
@@ -184,7 +185,10 @@ pub enum LogStoreError {
         wanted: BTreeSet<NodeId>,
     },
     /// The log was written in another layout.
-    #[error("its layout has version {0}, this program reads version {FORMAT}")]
+    #[error(
+        "its layout has version {0}, this program reads versions 2 and {FORMAT}. Nothing was changed; run the \
+         release that has written it"
+    )]
     Format(u32),
     /// The contents of the log are inconsistent.
     #[error(
@@ -283,12 +287,14 @@ struct Checkpoint {
 ///
 /// # Errors
 ///
-/// The file belongs to another server, or cannot be read.
+/// The file belongs to another server, has an unknown layout, or cannot be read.
 pub fn check_identity(file: &dyn StorageBackend, wanted: &Identity) -> Result<(), LogStoreError> {
-    match file::owner(file)? {
-        Some(found) => found.check(wanted),
-        None => Ok(()),
-    }
+    let found = match file::format(file)? {
+        None | Some(FORMAT) => file::owner(file)?,
+        Some(format_2::VERSION) => format_2::owner(file, wanted)?,
+        Some(other) => return Err(LogStoreError::Format(other)),
+    };
+    found.map_or(Ok(()), |found| found.check(wanted))
 }
 
 /// A proof that a write and all writes before it are durable. Only a log store can create it, after
@@ -325,24 +331,16 @@ impl LogStore {
         let mut files = [File::new(first, sizes.growth)?, File::new(second, sizes.growth)?];
         let recorded = witness.read()?;
         let acknowledged = recorded.unwrap_or(0);
+        format_2::convert(&mut files, recorded, wanted, seed, sizes)?;
         let found = find_active(&files)?;
 
         let (number, highest) =
             found.as_ref().map_or((0, 0), |found| (found.contents.number, found.highest));
-        let written = acknowledged.max(highest);
-        if written > number {
-            return Err(LogStoreError::Damaged(format!(
-                "transaction {written} was written, the last that can be read is {number}"
-            )));
-        }
+        file::check_nothing_is_lost(acknowledged.max(highest), number)?;
         let Some(Found { active, contents, .. }) = found else {
             return LogStore::create(files, witness, wanted, seed, sizes);
         };
-        if recorded.is_none() {
-            let what = "the file \"acknowledged\" beside it is gone or damaged; without it nobody can \
-                        tell whether the log is complete";
-            return Err(LogStoreError::Damaged(what.to_owned()));
-        }
+        recorded.ok_or_else(file::witness_is_gone)?;
         let identity = contents.identity.clone();
         identity.check(wanted)?;
         let state = contents.state()?;
@@ -520,12 +518,6 @@ struct Found {
 /// otherwise the other one. Returns none if neither file was ever written.
 fn find_active(files: &[File; 2]) -> Result<Option<Found>, LogStoreError> {
     let begun = [files[0].first_number()?, files[1].first_number()?];
-    for (file, begun) in files.iter().zip(begun) {
-        // The first record fits into a sector, so a power loss cannot tear it.
-        if begun.is_none() && !file.is_blank()? {
-            return Err(LogStoreError::Damaged("a file of it does not begin as one".to_owned()));
-        }
-    }
     if begun == [None, None] {
         return Ok(None);
     }

@@ -14,6 +14,7 @@
 //! records.
 
 use raft_core::Write;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::Identity;
@@ -37,7 +38,7 @@ pub(super) enum Body {
 }
 
 /// The first bytes of the encodings of [`Body::Start`] and [`Body::TakesOver`].
-const START: u8 = 0;
+pub(super) const START: u8 = 0;
 const TAKES_OVER: u8 = 2;
 
 /// A complete record. Its body is decoded only on request.
@@ -66,6 +67,11 @@ impl Record<'_> {
 
     /// Decodes the body. Returns none if this program cannot decode it.
     pub(super) fn body(&self) -> Option<Body> {
+        self.decode()
+    }
+
+    /// Decodes the body of any layout.
+    pub(super) fn decode<B: DeserializeOwned>(&self) -> Option<B> {
         match postcard::take_from_bytes(self.body) {
             Ok((body, [])) => Some(body),
             _ => None,
@@ -74,7 +80,7 @@ impl Record<'_> {
 }
 
 /// Encodes a record, and fills it up with zeros to whole sectors.
-pub(super) fn encode(number: u64, salt: u64, body: &Body) -> Vec<u8> {
+pub(super) fn encode(number: u64, salt: u64, body: &impl Serialize) -> Vec<u8> {
     let mut bytes = vec![0; HEADER];
     bytes = postcard::to_extend(body, bytes).expect("plain data has a form in postcard");
     let length = u32::try_from(bytes.len() - HEADER).expect("a transaction is far below 4 GiB");

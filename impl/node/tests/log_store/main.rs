@@ -3,6 +3,7 @@
 mod disk;
 mod disks;
 mod faults;
+mod format_2;
 
 use disk::Disk;
 use disks::{Disks, append, compact, identity, some_write};
@@ -192,13 +193,12 @@ fn a_disk_that_voted_among_others_is_refused_and_not_touched() {
 }
 
 #[test]
-fn a_disk_of_an_earlier_layout_is_refused_and_not_begun_anew() {
+fn a_disk_of_a_later_layout_is_refused_and_not_begun_anew() {
     let disks = Disks::default();
     drop(disks.open().unwrap());
-    // Version 2 had no voters. The record belongs to server n1 of cluster "test", with disk 7, and
-    // has a valid checksum.
+    // The record has version 6, other fields than today, and a valid checksum.
     let mut record = disks.files[0].contents()[..512].to_vec();
-    let body = [&[0, 2, 4][..], b"test", &[1, 7, 0]].concat();
+    let body = [&[0, 6, 4][..], b"test", &[1, 7, 0]].concat();
     record[28..].fill(0);
     record[28..28 + body.len()].copy_from_slice(&body);
     record[4..8].copy_from_slice(&u32::try_from(body.len()).unwrap().to_le_bytes());
@@ -209,7 +209,7 @@ fn a_disk_of_an_earlier_layout_is_refused_and_not_begun_anew() {
     let files = [Disk::with(record.clone()), Disk::default(), disks.files[2].clone()];
     let old = Disks::new(files, Sizes::default());
     let refusal = old.open().unwrap_err();
-    assert!(matches!(refusal, LogStoreError::Format(2)), "{refusal}");
+    assert!(matches!(refusal, LogStoreError::Format(6)), "{refusal}");
     assert_eq!(old.files[0].contents(), record);
 }
 
