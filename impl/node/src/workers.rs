@@ -93,6 +93,10 @@ impl<Job: Send + 'static> Worker<Job> {
     }
 }
 
+/// The time without a job after which the disk's thread tidies the log, and the pause between two steps of that.
+const LOG_IDLE: Duration = Duration::from_millis(500);
+const TIDY_PAUSE: Duration = Duration::from_millis(5);
+
 /// The log, and a thread that makes writes durable in it, one transaction after the other.
 pub(crate) struct Disk {
     store: Arc<Mutex<LogStore>>,
@@ -110,10 +114,19 @@ impl Disk {
         let store = Arc::new(Mutex::new(store));
         let (shared, recorded) = (store.clone(), commits.clone());
         let worker = Worker::start("raft-disk", supervisor, move |jobs| {
-            for (mark, writes) in jobs {
-                let report = match commit(&shared, mark, writes, &recorded) {
-                    Ok(durable) => Report::Durable(durable),
-                    Err(error) => Report::Failed(error),
+            let mut pause = LOG_IDLE;
+            loop {
+                let report = match jobs.recv_timeout(std::mem::replace(&mut pause, LOG_IDLE)) {
+                    Ok((mark, writes)) => commit(&shared, mark, writes, &recorded)
+                        .map_or_else(Report::Failed, Report::Durable),
+                    Err(RecvTimeoutError::Timeout) => match locked(&shared).tidy() {
+                        Ok(has_more) => {
+                            pause = if has_more { TIDY_PAUSE } else { LOG_IDLE };
+                            continue;
+                        }
+                        Err(error) => Report::Failed(NodeError::Disk(error)),
+                    },
+                    Err(RecvTimeoutError::Disconnected) => return,
                 };
                 let failed = matches!(report, Report::Failed(_));
                 if reports.blocking_send(report).is_err() || failed {

@@ -16,7 +16,7 @@ pub(super) struct File {
     /// The offset of the next record.
     pub(super) end: u64,
     /// The length of the file.
-    length: u64,
+    pub(super) length: u64,
     /// The minimum and maximum growth at a time.
     growth: (u64, u64),
 }

@@ -16,6 +16,7 @@
 //! of them waits long. Then it writes the transactions that came meanwhile. All of that is synced.
 //! Then the store writes one more record, which states that this file takes over (`TakesOver`).
 //! When that record is also synced, transactions go to this file and no longer to the first one.
+//! That one is then shortened, step by step. It keeps its first record.
 //!
 //! At a start, the store opens the file that was begun later, if that file contains the `TakesOver`
 //! record. Otherwise it opens the other file, which has all transactions until then. The last
@@ -74,6 +75,7 @@
 mod file;
 mod format_2;
 mod record;
+mod tidy;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -87,6 +89,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) use file::owner;
 use file::{File, Outline};
 use record::{Body, SECTOR};
+use tidy::Activity;
 
 use crate::snapshot_store::SnapshotName;
 
@@ -271,6 +274,7 @@ pub struct LogStore {
     state: PersistentState,
     /// The number of the last transaction.
     number: u64,
+    activity: Activity,
     checkpoint: Option<Checkpoint>,
 }
 
@@ -358,6 +362,7 @@ impl LogStore {
             sizes,
             state: state.clone(),
             number,
+            activity: Activity::Writing,
             checkpoint: None,
         };
         Ok((store, state))
@@ -393,6 +398,7 @@ impl LogStore {
             sizes,
             state: state.clone(),
             number: 0,
+            activity: Activity::Writing,
             checkpoint: None,
         };
         Ok((store, state))
@@ -423,6 +429,15 @@ impl LogStore {
     ///
     /// The disk failed. Its contents are unknown now.
     pub fn commit(&mut self, writes: Vec<Write>) -> Result<(), LogStoreError> {
+        if std::mem::replace(&mut self.activity, Activity::Failed) == Activity::Failed {
+            return Err(io::Error::other("an earlier write has failed").into());
+        }
+        self.write_transaction(writes)?;
+        self.activity = Activity::Writing;
+        Ok(())
+    }
+
+    fn write_transaction(&mut self, writes: Vec<Write>) -> Result<(), LogStoreError> {
         let number = self.number + 1;
         let file = &mut self.files[self.active];
         let body = Body::Writes(writes);
@@ -444,6 +459,9 @@ impl LogStore {
             self.continue_checkpoint(written)?;
         } else if writes.iter().any(compacts) {
             self.begin_checkpoint()?;
+        } else {
+            // What stays saves the next turn of this file from growing.
+            self.trim_other(2 * self.sizes.worthwhile)?;
         }
         Ok(())
     }
@@ -475,12 +493,15 @@ impl LogStore {
         let Some(checkpoint) = &mut self.checkpoint else { return Ok(()) };
         let limit = other.end + (self.sizes.part as u64).max(2 * written);
         while other.end < limit {
-            if let Some(part) = checkpoint.parts.pop_front() {
-                other.append(checkpoint.number, &Body::Writes(vec![part]))?;
+            let appended = if let Some(part) = checkpoint.parts.pop_front() {
+                other.append(checkpoint.number, &Body::Writes(vec![part]))
             } else if let Some((number, writes)) = checkpoint.since.pop_front() {
-                other.append(number, &Body::Writes(writes))?;
+                other.append(number, &Body::Writes(writes))
             } else {
                 break;
+            };
+            if let Err(error) = appended {
+                return self.give_up_checkpoint(error);
             }
         }
         other.sync()?;

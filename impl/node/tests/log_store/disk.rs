@@ -52,6 +52,7 @@ pub(crate) struct Faults(Arc<Mutex<Counter>>);
 struct Counter {
     operations: u64,
     fails_at: Option<(u64, bool)>,
+    kind: Option<io::ErrorKind>,
 }
 
 impl Faults {
@@ -67,6 +68,11 @@ impl Faults {
         counter.fails_at = Some((counter.operations + after, true));
     }
 
+    /// Makes the failures say that the disk is full.
+    pub(crate) fn for_lack_of_room(&self) {
+        self.0.lock().unwrap().kind = Some(io::ErrorKind::StorageFull);
+    }
+
     /// Returns the number of operations so far.
     pub(crate) fn operations(&self) -> u64 {
         self.0.lock().unwrap().operations
@@ -77,7 +83,8 @@ impl Faults {
         let number = counter.operations;
         counter.operations += 1;
         let fails = counter.fails_at.is_some_and(|(at, on)| number == at || on && number > at);
-        if fails { Err(io::Error::other("the disk fails")) } else { Ok(()) }
+        let kind = counter.kind.unwrap_or(io::ErrorKind::Other);
+        if fails { Err(io::Error::new(kind, "the disk fails")) } else { Ok(()) }
     }
 }
 

@@ -112,6 +112,9 @@ impl Run {
 
     /// Plans a fault within the next `within` operations, or no fault.
     fn plan_fault(&mut self, within: u64) {
+        if self.random.random() {
+            self.disks.faults.for_lack_of_room();
+        }
         match self.random.random_range(0..6) {
             0..4 => self.disks.faults.fail_once(self.random.random_range(0..within)),
             4 => self.disks.faults.fail_from(self.random.random_range(0..within)),
@@ -165,6 +168,12 @@ impl Run {
                 return;
             }
             self.expected.state = next;
+            let idle_steps =
+                if self.random.random_ratio(1, 8) { self.random.random_range(1..12) } else { 0 };
+            if (0..idle_steps).any(|_| store.tidy().is_err()) {
+                assert!(store.commit(Vec::new()).is_err(), "it writes on after a failure");
+                return;
+            }
         }
     }
 }

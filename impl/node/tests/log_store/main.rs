@@ -123,6 +123,34 @@ fn the_files_take_turns_under_large_transactions_too_and_shrink_after_them() {
 }
 
 #[test]
+fn an_idle_log_gives_its_room_back_also_after_a_start() {
+    for restarts in [false, true] {
+        let disks = Disks::default();
+        let (mut store, state) = about_to_change_files(&disks);
+        if restarts {
+            store = disks.open_with(2).unwrap().0;
+        }
+        assert!(!store.tidy().unwrap(), "it is not known to be idle yet");
+        assert!((0..100).any(|_| !store.tidy().unwrap()), "it comes to an end");
+        let bytes: usize = disks.files.iter().map(|file| file.contents().len()).sum();
+        assert!(bytes < 5 << 20, "{bytes} bytes");
+        assert!(disks.after_power_loss(|| false).open().unwrap().1 == state);
+    }
+}
+
+#[test]
+fn a_change_of_files_that_finds_no_room_is_given_up_and_the_log_goes_on() {
+    let disks = Disks::default();
+    let (mut store, mut state) = about_to_change_files(&disks);
+    disks.faults.for_lack_of_room();
+    disks.faults.fail_once(2);
+    assert!((0..5).all(|_| !store.tidy().unwrap()));
+    assert_eq!(disks.files[1].contents().len(), 512);
+    store.commit(vec![append(&mut state, 100)]).unwrap();
+    assert!(disks.after_power_loss(|| false).open().unwrap().1 == state);
+}
+
+#[test]
 fn a_power_loss_while_the_files_change_loses_nothing() {
     let mut random = StdRng::seed_from_u64(3);
     for cut in 0..80 {

@@ -1,0 +1,78 @@
+//! How a log gives room back to the disk.
+
+use std::io::{self, ErrorKind};
+
+use super::record::SECTOR;
+use super::{LogStore, LogStoreError};
+
+/// What a log has done last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Activity {
+    Writing,
+    Tidying,
+    Resting,
+    /// An operation did not come to its end. Another thread may not know that yet, and must write nothing.
+    Failed,
+}
+
+impl LogStore {
+    /// Does a short step towards giving room back to the disk, and returns whether there is more to do. Does nothing
+    /// if there was a transaction since the last call: transactions do the same as they go.
+    ///
+    /// # Errors
+    ///
+    /// As for [`commit`](LogStore::commit).
+    pub fn tidy(&mut self) -> Result<bool, LogStoreError> {
+        match self.activity {
+            Activity::Writing => self.activity = Activity::Tidying,
+            Activity::Tidying => {
+                self.activity = Activity::Failed;
+                let has_more = self.tidy_step()?;
+                self.activity = if has_more { Activity::Tidying } else { Activity::Resting };
+                return Ok(has_more);
+            }
+            Activity::Resting | Activity::Failed => {}
+        }
+        Ok(false)
+    }
+
+    fn tidy_step(&mut self) -> Result<bool, LogStoreError> {
+        if self.checkpoint.is_some() {
+            let active = self.active;
+            self.continue_checkpoint(0)?;
+            // A change of files that was given up is not begun again at once.
+            return Ok(self.checkpoint.is_some() || self.active != active);
+        }
+        if self.trim_other(self.sizes.growth.0)? {
+            return Ok(true);
+        }
+        // A start tells by their first numbers which file was begun later, so these must differ.
+        if self.files[self.active].first_number()? < Some(self.number) {
+            self.begin_checkpoint()?;
+        }
+        Ok(self.checkpoint.is_some())
+    }
+
+    /// Shortens the file that is not in use by a step towards `keep` bytes, and returns whether it was longer. A
+    /// file system takes long to free much at once.
+    pub(super) fn trim_other(&mut self, keep: u64) -> io::Result<bool> {
+        let other = &mut self.files[1 - self.active];
+        let before = other.length;
+        other.shrink(
+            before.saturating_sub(4 * self.sizes.part as u64).max(keep).max(SECTOR as u64),
+        )?;
+        Ok(other.length < before)
+    }
+
+    /// Gives up the change of files if `error` says that the disk has no room for it. Nothing relies on the other
+    /// file before it takes over.
+    pub(super) fn give_up_checkpoint(&mut self, error: io::Error) -> Result<(), LogStoreError> {
+        if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
+            return Err(error.into());
+        }
+        self.checkpoint = None;
+        let other = &mut self.files[1 - self.active];
+        other.length = other.backend.len()?;
+        Ok(other.shrink(SECTOR as u64)?)
+    }
+}
