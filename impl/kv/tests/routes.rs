@@ -1,36 +1,66 @@
-//! The routes of a server whose node takes requests and never answers.
+//! The routes of a server whose node or disk never answers.
 
+use std::path::Path;
+
+use axum::Router;
 use axum::body::{Body, to_bytes};
 use hyper::Request;
 use hyper::header::HOST;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use metrics_exporter_prometheus::PrometheusBuilder;
+use raft_core::Index;
 use raft_kv::api::{Failure, Outcome};
 use raft_kv::server::Service;
 use raft_kv::store::KvStore;
 use raft_node::{Members, NodeHandle};
 use serde_json::json;
+use tokio::runtime::Builder;
 use tokio::sync::{mpsc, watch};
+
+const SERVER: &str = "127.0.0.1:7101";
+
+/// Returns the routes of a server with this data, and the inbox of its node.
+fn routes(data: &Path) -> (TowerToHyperService<Router>, mpsc::Receiver<raft_node::Request>) {
+    let config = json!({
+        "cluster": "test",
+        "id": 1,
+        "data": data,
+        "request_timeout": "50ms",
+        "members": [{ "id": 1, "peer": "127.0.0.1:7201", "client": SERVER }],
+    });
+    let config = serde_json::from_value(config).unwrap();
+    let store = KvStore::open(data, 1 << 20).unwrap();
+    let (requests, inbox) = mpsc::channel(16);
+    let node = NodeHandle::new(requests, watch::channel(Members::default()).1);
+    let metrics = PrometheusBuilder::new().build_recorder().handle();
+    (TowerToHyperService::new(Service::new(config, node, store.reader(), metrics).router()), inbox)
+}
+
+#[test]
+fn a_read_that_waits_for_the_disk_is_answered_in_time_and_stops_nothing_else() {
+    let directory = tempfile::tempdir().unwrap();
+    let (service, mut inbox) = routes(directory.path());
+    let runtime =
+        Builder::new_current_thread().enable_time().max_blocking_threads(1).build().unwrap();
+    // The only thread for the disk hangs until the test ends.
+    let (_end, ended) = std::sync::mpsc::channel::<()>();
+    runtime.spawn_blocking(move || ended.recv());
+    runtime.spawn(async move {
+        while let Some(raft_node::Request::Read(barrier)) = inbox.recv().await {
+            barrier.send(Ok(Index::ZERO)).unwrap();
+        }
+    });
+    for (path, status) in [("/v1/kv/key", 503), ("/v1/snapshot", 503), ("/metrics", 200)] {
+        let request = Request::get(path).header(HOST, SERVER).body(Body::empty()).unwrap();
+        assert_eq!(runtime.block_on(service.call(request)).unwrap().status(), status, "{path}");
+    }
+}
 
 #[tokio::test]
 async fn what_a_silent_node_was_asked_to_do_has_an_unknown_outcome() {
     let directory = tempfile::tempdir().unwrap();
-    let host = "127.0.0.1:7101";
-    let config = json!({
-        "cluster": "test",
-        "id": 1,
-        "data": directory.path(),
-        "request_timeout": "50ms",
-        "members": [{ "id": 1, "peer": "127.0.0.1:7201", "client": host }],
-    });
-    let config = serde_json::from_value(config).unwrap();
-    let store = KvStore::open(directory.path(), 1 << 20).unwrap();
-    let (requests, _inbox) = mpsc::channel(16);
-    let node = NodeHandle::new(requests, watch::channel(Members::default()).1);
-    let metrics = PrometheusBuilder::new().build_recorder().handle();
-    let router = Service::new(config, node, store.reader(), metrics).router();
-    let service = TowerToHyperService::new(router);
+    let (service, _inbox) = routes(directory.path());
     for (method, path) in [
         ("PUT", "/v1/kv/key"),
         ("DELETE", "/v1/members/3"),
@@ -39,7 +69,7 @@ async fn what_a_silent_node_was_asked_to_do_has_an_unknown_outcome() {
         ("DELETE", "/v1/drain"),
         ("POST", "/v1/snapshot"),
     ] {
-        let request = Request::builder().method(method).uri(path).header(HOST, host);
+        let request = Request::builder().method(method).uri(path).header(HOST, SERVER);
         let answer = service.call(request.body(Body::empty()).unwrap()).await.unwrap();
         let body = to_bytes(answer.into_body(), 1 << 10).await.unwrap();
         let failure: Failure = serde_json::from_slice(&body).unwrap();

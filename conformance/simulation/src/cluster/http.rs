@@ -140,7 +140,7 @@ impl HttpServer {
         // The configuration has the addresses of all servers, so the routes need no other members.
         let handle = NodeHandle::new(sender, watch::channel(Members::default()).1);
         Ok(HttpServer {
-            router: Routes::new(config, handle, reader, metrics).router(),
+            router: Arc::new(Routes::without_threads(config, handle, reader, metrics)).router(),
             address: client_address(id),
             requests,
             waiting: Waiting::default(),

@@ -88,15 +88,15 @@ impl AsyncWrite for Stream {
 
 /// A complete answer of a server.
 #[derive(Debug)]
-pub(super) struct Reply {
-    pub(super) status: StatusCode,
-    pub(super) headers: HeaderMap,
-    pub(super) body: Bytes,
+pub(crate) struct Reply {
+    pub(crate) status: StatusCode,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Bytes,
 }
 
 /// The reason why there is no answer.
 #[derive(Debug)]
-pub(super) enum Lost {
+pub(crate) enum Lost {
     /// The server has not received the request.
     NotSent(String),
     /// The server may have received the request or a part of it.
@@ -107,15 +107,15 @@ pub(super) enum Lost {
 
 /// A connection that is kept for the next request.
 #[derive(Debug)]
-pub(super) struct Connection {
-    pub(super) server: Address,
+pub(crate) struct Connection {
+    pub(crate) server: Address,
     sender: SendRequest<Full<Bytes>>,
 }
 
 impl Connection {
     /// Connects to a server, at the latest at `end`. A background task reads and writes as long as
     /// the connection exists.
-    pub(super) async fn open(
+    pub(crate) async fn open(
         server: &Address,
         tls: Option<&Tls>,
         end: Instant,
@@ -137,12 +137,12 @@ impl Connection {
     }
 
     /// Returns whether the connection can still be used, as far as the client knows.
-    pub(super) fn is_usable(&self) -> bool {
+    pub(crate) fn is_usable(&self) -> bool {
         self.sender.is_ready() && !self.sender.is_closed()
     }
 
     /// Sends a request and waits for the whole answer, at the latest until `end`.
-    pub(super) async fn exchange(
+    pub(crate) async fn exchange(
         &mut self,
         request: Request<Full<Bytes>>,
         end: Instant,

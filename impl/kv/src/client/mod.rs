@@ -24,7 +24,7 @@
 //! done: [`Error::outcome`] stays unknown until an attempt succeeds.
 
 mod address;
-mod connection;
+pub(crate) mod connection;
 mod error;
 mod requests;
 mod retry;

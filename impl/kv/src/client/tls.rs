@@ -54,7 +54,11 @@ impl Tls {
                     .map_err(|error| unusable(certificate, error))?
             }
         };
-        Ok(Tls { connector: TlsConnector::from(Arc::new(config)) })
+        Ok(Tls::with(Arc::new(config)))
+    }
+
+    pub(crate) fn with(config: Arc<ClientConfig>) -> Tls {
+        Tls { connector: TlsConnector::from(config) }
     }
 
     pub(super) async fn wrap(

@@ -98,7 +98,8 @@ pub const TABLES: &[Table] = &[
     Table {
         name: "tls",
         header: "[tls]",
-        sentence: "Certificates, as PEM files; paths are relative to the configuration. Without this \
+        sentence: "Certificates, as PEM files; paths are relative to the configuration. They are read again when \
+                   they change, and on SIGHUP. Without this \
                    table nothing is encrypted, and anybody who reaches the port for servers can speak \
                    as one of them.",
     },
@@ -131,6 +132,8 @@ pub const KEYS: &[Key] = &[
     key("", "max_connections_per_address", "number", Means("half of max_connections"), "How many of them one IPv4 address, or one IPv6 network of 64 bits, may have."),
     key("", "cache_mib", "MiB", Value("128"), "Memory that the key-value store may use as a cache."),
     key("", "request_timeout", "duration", Value("\"5s\""), "After this time a request is answered with outcome unknown."),
+    key("", "keep_alive", "duration", Value("\"1m 15s\""), "How long a connection stays open without a request; 1 s to 24 h. Keep it above the idle timeout of a load balancer."),
+    key("", "reserve_mib", "MiB", Value("16"), "Room on the disk that stays free besides that for the next snapshot; with less, values are refused (507). At least 1."),
     key("members", "id", "number", Refused, "Its number, at least 1, different from the others'."),
     key("members", "peer", "host:port", Refused, "Where the other servers reach it."),
     key("members", "client", "host:port", Refused, "Where clients reach it; they are sent there when it leads."),
@@ -143,10 +146,10 @@ pub const KEYS: &[Key] = &[
     key("stability", "check_quorum", "true or false", Value("true"), "Whether a leader that hears from no majority steps down, after one to two times election_min, and a server that hears from its leader grants no vote."),
     key("snapshots", "log_mib", "MiB", Value("32"), "A snapshot is taken when the log is this long, or a quarter of the last snapshot if that is more, at most 256 MiB; 1 to 256."),
     key("snapshots", "mib_per_second", "MiB/s", Value("16"), "How fast snapshots are written, but for their first 128 MiB, at 4 times that; at least 1."),
-    key("tls", "authority", "path", Refused, "The certificate of the authority that signs those of servers and clients."),
-    key("tls", "certificate", "path", Refused, "This server's certificate; it names node-ID, with this server's id, and the host that clients use."),
+    key("tls", "authority", "path", Refused, "The certificate of the authority that signs those of servers and clients (key usage keyCertSign); several while one replaces another."),
+    key("tls", "certificate", "path", Refused, "This server's certificate; it names node-ID, with this server's id, and the host that clients use. Key usage: digitalSignature. Extended key usages: both serverAuth and clientAuth, or no such extension."),
     key("tls", "key", "path", Refused, "The private key of the certificate."),
-    key("tls", "clients_need_certificates", "true or false", Value("false"), "Whether clients have to show a certificate of the authority."),
+    key("tls", "clients_need_certificates", "true or false", Value("false"), "Whether clients have to show a certificate of the authority (extended key usage clientAuth)."),
 ];
 
 /// Returns the keys of a table.

@@ -13,11 +13,12 @@
 //! ```
 //!
 //! [`KEYS`] describes every key. `raftd run --help` and the page `CONFIGURATION.md` are generated
-//! from it. A new key needs a field in [`Config`] and a line in [`KEYS`].
+//! from it. A new key needs a field in [`ServingConfig`] and a line in [`KEYS`].
 
 mod host;
 mod keys;
 mod mistake;
+mod serving;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -29,14 +30,25 @@ use raft_node::timers::Timing;
 use raft_node::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME};
 use raft_node::{Bounds, Options};
 use serde::{Deserialize, Serialize};
+use toml::de::{DeTable, Deserializer};
 
 pub use host::Host;
 use host::is_origin;
 pub use keys::{IfAbsent, KEYS, Key, TABLES, Table, help, of_table, page};
 use mistake::Source;
 pub use mistake::{ConfigError, KeyError};
+pub use serving::ServingConfig;
 
 /// What a file says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settings {
+    /// The server and its cluster.
+    pub config: Config,
+    /// The other keys.
+    pub serving: ServingConfig,
+}
+
+/// What a file says about a server and its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
@@ -276,6 +288,38 @@ fn request_timeout() -> Duration {
     Duration::from_secs(5)
 }
 
+impl From<Config> for Settings {
+    fn from(config: Config) -> Settings {
+        Settings { config, serving: ServingConfig::default() }
+    }
+}
+
+impl Settings {
+    /// Reads a configuration file, as [`Config::read`] describes.
+    ///
+    /// # Errors
+    ///
+    /// The file cannot be read, or its content cannot be used.
+    pub fn read(path: &Path) -> Result<Settings, ConfigError> {
+        let text = raft_cli::text::read(path)
+            .map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
+        let source = Source { path, text: &text };
+        let parsed = DeTable::parse(&text).and_then(|mut file| {
+            Ok((ServingConfig::take(&mut file)?, Config::deserialize(Deserializer::from(file))?))
+        });
+        let (serving, mut config) = parsed.map_err(|error| source.syntax(&error))?;
+        config.check().and(serving.check()).map_err(|error| source.mistake(&error))?;
+        let base = path.parent().filter(|_| path.is_file()).unwrap_or(Path::new(""));
+        config.data = base.join(&config.data);
+        if let Some(tls) = &mut config.tls {
+            for file in [&mut tls.authority, &mut tls.certificate, &mut tls.key] {
+                *file = base.join(&*file);
+            }
+        }
+        Ok(Settings { config, serving })
+    }
+}
+
 impl Config {
     /// Reads a configuration file; `-` is standard input. Relative paths in it are resolved against the
     /// directory of the file, or against the current one if it is a pipe.
@@ -284,19 +328,7 @@ impl Config {
     ///
     /// The file cannot be read, or its content cannot be used.
     pub fn read(path: &Path) -> Result<Config, ConfigError> {
-        let text = raft_cli::text::read(path)
-            .map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
-        let source = Source { path, text: &text };
-        let mut config: Config = toml::from_str(&text).map_err(|error| source.syntax(&error))?;
-        config.check().map_err(|error| source.mistake(&error))?;
-        let base = path.parent().filter(|_| path.is_file()).unwrap_or(Path::new(""));
-        config.data = base.join(&config.data);
-        if let Some(tls) = &mut config.tls {
-            for file in [&mut tls.authority, &mut tls.certificate, &mut tls.key] {
-                *file = base.join(&*file);
-            }
-        }
-        Ok(config)
+        Ok(Settings::read(path)?.config)
     }
 
     /// Checks the ranges of values, and the rules that relate several keys.

@@ -13,38 +13,26 @@ use crate::api::StoredSnapshot;
 const PART: u64 = 4 << 20;
 
 /// Returns the latest snapshot in a data directory, if there is one.
-pub(super) async fn latest(data: &Path) -> io::Result<Option<StoredSnapshot>> {
+pub(super) fn latest(data: &Path) -> io::Result<Option<StoredSnapshot>> {
     let directory = data.join(SNAPSHOT_DIRECTORY);
-    in_background(move || {
-        let mut latest: Option<SnapshotName> = None;
-        for entry in fs::read_dir(directory)? {
-            let name = entry?.file_name().to_str().and_then(|name| name.parse().ok());
-            latest = latest.into_iter().chain(name).max_by_key(|name| name.last_included.index);
-        }
-        Ok(latest.map(|name| StoredSnapshot {
-            name: name.to_string(),
-            index: name.last_included.index.0,
-            bytes: name.length,
-        }))
-    })
-    .await
+    let mut latest: Option<SnapshotName> = None;
+    for entry in fs::read_dir(directory)? {
+        let name = entry?.file_name().to_str().and_then(|name| name.parse().ok());
+        latest = latest.into_iter().chain(name).max_by_key(|name| name.last_included.index);
+    }
+    Ok(latest.map(|name| StoredSnapshot {
+        name: name.to_string(),
+        index: name.last_included.index.0,
+        bytes: name.length,
+    }))
 }
 
 /// Reads a part of a snapshot.
-pub(super) async fn part(data: &Path, name: SnapshotName, offset: u64) -> io::Result<Vec<u8>> {
+pub(super) fn part(data: &Path, name: SnapshotName, offset: u64) -> io::Result<Vec<u8>> {
     let path = data.join(SNAPSHOT_DIRECTORY).join(name.to_string());
-    in_background(move || {
-        let mut file = File::open(path)?;
-        file.seek(SeekFrom::Start(offset))?;
-        let mut part = Vec::new();
-        file.take(PART).read_to_end(&mut part)?;
-        Ok(part)
-    })
-    .await
-}
-
-async fn in_background<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(offset))?;
+    let mut part = Vec::new();
+    file.take(PART).read_to_end(&mut part)?;
+    Ok(part)
 }

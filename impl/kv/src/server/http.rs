@@ -1,5 +1,7 @@
 //! Connections of clients, with limits on their number, their waiting times and their memory.
 
+use std::convert::Infallible;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,18 +16,18 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{Semaphore, watch};
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use super::connections::{Connections, Full, Slot};
+use super::connections::{Connections, Full, Limits, Slot};
 use super::metrics::OpenConnection;
 use super::reply::Refusal;
 use super::requester::Requester;
 use crate::command::Owner;
 
-/// The time that a client has to send the head of a request or to complete a step of its TLS
-/// handshake. It is also the longest pause between two requests.
+/// The time that a client has for each step of its TLS handshake.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The maximum length of a request's head, in bytes. A percent-encoded key takes up to three times
@@ -42,29 +44,97 @@ const REFUSAL_PATIENCE: Duration = Duration::from_secs(1);
 /// The first byte of every TLS connection: the type of a record with a handshake message.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// The state that the connections of one listening address share.
-#[derive(Clone)]
-pub(super) struct HttpListener {
-    pub(super) router: Router,
+/// The time for which a port that closes still takes requests. They were sent before a client could know.
+const LAST_CALL: Duration = Duration::from_millis(100);
+
+/// After its last answer, a connection is read for at most this long, and until it has been quiet for [`QUIET`].
+const LINGER: Duration = Duration::from_secs(30);
+const QUIET: Duration = Duration::from_secs(2);
+
+/// How a port treats its connections.
+pub(super) struct Terms {
     pub(super) tls: Option<TlsAcceptor>,
-    pub(super) connections: Arc<Connections>,
-    pub(super) stop: watch::Receiver<bool>,
+    pub(super) limits: Limits,
+    /// The time that a client has for the head of its next request.
+    pub(super) keep_alive: Duration,
 }
 
-/// Accepts clients until told to stop.
-pub(super) async fn serve(socket: TcpListener, mut listener: HttpListener) {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Open,
+    /// Every answer is the last one on its connection.
+    LastCall,
+    /// Only requests that are under way are answered.
+    Closed,
+}
+
+/// An address at which a server speaks HTTP.
+pub(super) struct Port {
+    pub(super) address: SocketAddr,
+    router: watch::Sender<Router>,
+    stage: watch::Sender<Stage>,
+}
+
+impl Port {
+    /// Listens, and answers with `router`.
+    pub(super) fn open(address: SocketAddr, terms: Terms, router: Router) -> io::Result<Port> {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        // Connections of an earlier process may not be fully closed yet.
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        let (router, stage) = (watch::Sender::new(router), watch::Sender::new(Stage::Open));
+        let Terms { tls, limits, keep_alive } = terms;
+        let listener = HttpListener {
+            router: router.subscribe(),
+            tls,
+            keep_alive,
+            connections: Connections::new(limits),
+            stage: stage.subscribe(),
+        };
+        tokio::spawn(accept(socket.listen(1024)?, listener));
+        Ok(Port { address, router, stage })
+    }
+
+    /// Answers with another router from now on, also on the connections that are open.
+    pub(super) fn serve(&self, router: Router) {
+        drop(self.router.send_replace(router));
+    }
+
+    /// Ceases to listen. Waits until the requests under way are answered, for `patience` at most.
+    pub(super) async fn close(self, patience: Duration) {
+        self.stage.send_replace(Stage::LastCall);
+        sleep(LAST_CALL).await;
+        self.stage.send_replace(Stage::Closed);
+        if timeout(patience, self.stage.closed()).await.is_err() {
+            tracing::warn!("clients that are still sending or reading are cut off");
+        }
+    }
+}
+
+/// The state that the connections of one listening address share.
+#[derive(Clone)]
+struct HttpListener {
+    router: watch::Receiver<Router>,
+    tls: Option<TlsAcceptor>,
+    keep_alive: Duration,
+    connections: Arc<Connections>,
+    stage: watch::Receiver<Stage>,
+}
+
+/// Accepts clients until the port is closed.
+async fn accept(socket: TcpListener, listener: HttpListener) {
     let broken = metrics::counter!("http_broken_connections_total");
     let refusals = Arc::new(Semaphore::new(REFUSALS));
     loop {
         let accepted = tokio::select! {
             accepted = socket.accept() => accepted,
-            _ = listener.stop.wait_for(|stop| *stop) => return,
+            () = listener.closed() => return,
         };
         let (stream, client) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "cannot accept clients for the moment");
-                tokio::time::sleep(Duration::from_millis(100)).await;
+                sleep(Duration::from_millis(100)).await;
                 continue;
             }
         };
@@ -101,67 +171,105 @@ pub(super) async fn serve(socket: TcpListener, mut listener: HttpListener) {
 }
 
 impl HttpListener {
-    async fn welcome(self, stream: TcpStream, client: SocketAddr, slot: &Slot) -> Result<(), ()> {
-        let server = stream.local_addr().map_err(|_| ())?.ip().to_canonical();
-        let requester = Requester { client: client.ip().to_canonical(), server };
-        let Some(tls) = &self.tls else {
-            return connection(stream, self.router, requester, slot, self.stop).await;
+    async fn closed(&self) {
+        // An error means that the port is gone.
+        let _ = self.stage.clone().wait_for(|stage| *stage == Stage::Closed).await;
+    }
+
+    /// Waits for a step of a client that has no request under way: for `patience`, and briefly once the port is closed.
+    async fn wait<T>(
+        &self,
+        patience: Duration,
+        step: impl Future<Output = io::Result<T>>,
+    ) -> Result<T, ()> {
+        let is_over = async {
+            self.closed().await;
+            sleep(LAST_CALL).await;
         };
-        let mut first = [0];
-        let greeted = tokio::time::timeout(PATIENCE, stream.peek(&mut first)).await;
-        match greeted.map_err(|_| ())?.map_err(|_| ())? {
-            0 => return Ok(()),
-            _ if first != [TLS_HANDSHAKE] => {
+        tokio::select! {
+            done = timeout(patience, step) => done.map_err(drop)?.map_err(drop),
+            () = is_over => Err(()),
+        }
+    }
+
+    async fn welcome(
+        self,
+        mut stream: TcpStream,
+        client: SocketAddr,
+        slot: &Slot,
+    ) -> Result<(), ()> {
+        let server = stream.local_addr().map_err(drop)?.ip().to_canonical();
+        let requester = Requester { client: client.ip().to_canonical(), server };
+        let outcome = if let Some(tls) = &self.tls {
+            let mut first = [0];
+            if self.wait(PATIENCE, stream.peek(&mut first)).await? == 0 {
+                return Ok(());
+            }
+            if first != [TLS_HANDSHAKE] {
                 refuse(stream, &not_in_the_clear()).await;
                 return Err(());
             }
-            _ => {}
-        }
-        let accepted = tokio::time::timeout(PATIENCE, tls.accept(stream)).await;
-        let stream = accepted.map_err(|_| ())?.map_err(|_| ())?;
-        connection(stream, self.router, requester, slot, self.stop).await
+            let secure = self.wait(PATIENCE, tls.accept(&mut stream)).await?;
+            self.answer(secure, requester, slot).await
+        } else {
+            self.answer(&mut stream, requester, slot).await
+        };
+        let _ = timeout(LINGER, self.linger(stream)).await;
+        outcome
     }
-}
 
-async fn connection(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    router: Router,
-    requester: Requester,
-    slot: &Slot,
-    mut stop: watch::Receiver<bool>,
-) -> Result<(), ()> {
-    let router = TowerToHyperService::new(router);
-    let service = service_fn(|mut request: Request<Incoming>| {
-        request.extensions_mut().insert(requester);
-        let begun = slot.begin().map(|busy| (busy, router.call(request)));
-        async move {
-            let Some((busy, answer)) = begun else { return Ok(too_late()) };
-            let answer = answer.await;
-            drop(busy);
-            answer
+    /// Answers the requests of a connection.
+    async fn answer(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin,
+        requester: Requester,
+        slot: &Slot,
+    ) -> Result<(), ()> {
+        let service = service_fn(|mut request: Request<Incoming>| {
+            request.extensions_mut().insert(requester);
+            let router = TowerToHyperService::new(self.router.borrow().clone());
+            let begun = slot.begin().map(|busy| (busy, router.call(request)));
+            async move {
+                let Some((busy, answer)) = begun else { return Ok(too_late()) };
+                let Ok(mut answer) = answer.await;
+                drop(busy);
+                if *self.stage.borrow() != Stage::Open {
+                    answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                }
+                Ok::<_, Infallible>(answer)
+            }
+        });
+        let connection = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(self.keep_alive)
+            .half_close(true)
+            .max_buf_size(HEAD)
+            .serve_connection(TokioIo::new(stream), service);
+        let mut connection = std::pin::pin!(connection);
+        tokio::select! {
+            biased;
+            served = connection.as_mut() => return served.map_err(drop),
+            () = self.closed() => {}
         }
-    });
-    let connection = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(PATIENCE)
-        .max_buf_size(HEAD)
-        .serve_connection(TokioIo::new(stream), service);
-    let mut connection = std::pin::pin!(connection);
-    tokio::select! {
-        served = connection.as_mut() => return served.map_err(|_| ()),
-        _ = stop.wait_for(|stop| *stop) => {}
+        // A request in progress is still answered.
+        connection.as_mut().graceful_shutdown();
+        connection.await.map_err(drop)
     }
-    // A request in progress is still answered.
-    connection.as_mut().graceful_shutdown();
-    connection.await.map_err(|_| ())
+
+    /// Reads and drops what the client still sends. Closing a connection with unread data resets it, and many
+    /// clients read their answer only when they have sent the whole request (RFC 9112, section 9.6).
+    async fn linger(&self, mut stream: TcpStream) {
+        let _ = stream.shutdown().await;
+        let mut unread = vec![0; 16 << 10];
+        while let Ok(1..) = self.wait(QUIET, stream.read(&mut unread)).await {}
+    }
 }
 
 /// Returns the answer to a request that arrived just after its connection was closed to make room.
 fn too_late() -> Response {
-    let mut answer =
-        Refusal::overloaded("this connection was idle for longest and is closed").into_response();
-    answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-    answer
+    Refusal::overloaded("this connection was idle for longest and is closed")
+        .closing()
+        .into_response()
 }
 
 fn no_room(full: Full) -> Refusal {
@@ -186,8 +294,8 @@ async fn refuse(mut stream: TcpStream, refusal: &Refusal) {
         // resets it, and the client might not see the answer.
         let mut unread = [0; 1024];
         while stream.read(&mut unread).await? > 0 {}
-        std::io::Result::Ok(())
+        io::Result::Ok(())
     };
     // If the client does not read the refusal in time, the connection is closed anyway.
-    let _ = tokio::time::timeout(REFUSAL_PATIENCE, told).await;
+    let _ = timeout(REFUSAL_PATIENCE, told).await;
 }

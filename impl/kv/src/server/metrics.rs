@@ -14,7 +14,7 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use metrics_process::Collector;
 use raft_node::metrics::{Kind, Metric, counter, describe, gauge, histogram};
 
-use super::ServerError;
+use super::error::ServerError;
 use crate::api::Outcome;
 
 /// The metrics of a server in addition to those of its node.
@@ -53,6 +53,24 @@ const METRICS: &[Metric] = &[
         "http_broken_connections_total",
         &[],
         "Connections of clients that ended in an error: no HTTP, no TLS, broken off, or too slow.",
+    ),
+    gauge(
+        "raft_certificate_expiry_seconds",
+        Unit::Seconds,
+        &["file"],
+        "Time until the first certificate in the file (certificate or authority) expires; negative after that. \
+         Only with TLS.",
+    ),
+    gauge(
+        "raft_store_checked",
+        Unit::Count,
+        &[],
+        "1 when the check of the store's whole file after the start is over, 0 until then.",
+    ),
+    counter(
+        "raftd_dropped_log_lines_total",
+        &[],
+        "Lines of the log that were dropped because standard error was not read.",
     ),
     gauge("raftd_build_info", Unit::Count, &["version"], "1, with the version of the program."),
     Metric {
@@ -130,6 +148,8 @@ pub fn install() -> Result<PrometheusHandle, ServerError> {
     }
     drop(metrics::counter!("http_closed_idle_connections_total"));
     drop(metrics::counter!("http_refused_requests_total"));
+    drop(metrics::counter!("raftd_dropped_log_lines_total"));
+    drop(metrics::gauge!("raft_store_checked"));
     Ok(handle)
 }
 

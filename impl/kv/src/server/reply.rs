@@ -4,8 +4,11 @@ use axum::Json;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use hyper::header::{ETAG, HeaderName, HeaderValue, LOCATION, RETRY_AFTER};
-use raft_node::{MemberChangeError, ProposeError, ReadError, TransferError};
+use hyper::header::{
+    CONNECTION, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, LOCATION, RETRY_AFTER,
+    X_CONTENT_TYPE_OPTIONS,
+};
+use raft_node::{MemberChangeError, NoSpace, ProposeError, ReadError, TransferError};
 use serde::Serialize;
 
 use crate::api::{Deleted, Failure, Outcome, Session, Written};
@@ -62,6 +65,16 @@ impl Refusal {
         refusal.with(RETRY_AFTER, HeaderValue::from_static("0"))
     }
 
+    /// Creates the answer of a server that still reads its data. Another server can be asked at once.
+    pub(super) fn starting(progress: String) -> Refusal {
+        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "starting", progress)
+            .with(RETRY_AFTER, HeaderValue::from_static("0"))
+    }
+
+    pub(super) fn no_space(reason: NoSpace) -> Refusal {
+        Refusal::new(StatusCode::INSUFFICIENT_STORAGE, "no_space", reason.to_string())
+    }
+
     pub(super) fn too_large(what: &str, limit: usize) -> Refusal {
         let message = format!("{what} has at most {limit} bytes");
         Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", message)
@@ -97,6 +110,11 @@ impl Refusal {
         }
         bytes.extend([b"\r\n", body.as_slice()].concat());
         bytes
+    }
+
+    /// Makes this the last answer on its connection.
+    pub(super) fn closing(self) -> Refusal {
+        self.with(CONNECTION, HeaderValue::from_static("close"))
     }
 
     fn perhaps_done(mut self) -> Refusal {
@@ -247,9 +265,18 @@ pub(super) fn json(status: StatusCode, value: &impl Serialize) -> Response {
     (status, Json(value)).into_response()
 }
 
+/// Returns an answer with bytes that clients have stored. A browser must not take them for a page or a script.
+pub(super) fn stored(bytes: Vec<u8>) -> Response {
+    let mut response = Response::new(Body::from(bytes));
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response
+}
+
 /// Returns an answer with a value as raw bytes and its version.
 pub(super) fn value(version: u64, value: Vec<u8>) -> Response {
-    let mut response = Response::new(Body::from(value));
+    let mut response = stored(value);
     response.headers_mut().insert(ETAG, etag(version));
     response
 }

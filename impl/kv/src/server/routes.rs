@@ -9,20 +9,21 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Extension, Request, State};
 use axum::middleware::from_fn_with_state;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use axum::routing::{get, post};
-use http_body_util::BodyExt;
-use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use hyper::{HeaderMap, StatusCode, Uri};
 use metrics_exporter_prometheus::PrometheusHandle;
-use raft_core::{Bytes, Index, NodeId};
+use raft_core::{Bytes, NodeId};
 use raft_node::{
-    Address, MemberChange, MemberChangeError, NodeHandle, NodeStatus, ProposeError, ReadError,
-    TransferError,
+    Address, MemberChange, MemberChangeError, NodeHandle, ProposeError, ReadError, TransferError,
 };
 use tokio::sync::Semaphore;
+use tokio::time::{Instant as Deadline, timeout_at};
 
+use super::bodies::Bodies;
+use super::forward::{self, Forwarder};
 use super::headers::{expected_version, request_id, unconditional};
+use super::health::Health;
 use super::reply::{self, Refusal};
 use super::requester::{self, Rules, SessionOwner};
 use super::status::{describe, finding};
@@ -30,19 +31,16 @@ use super::{backup, comparisons, metrics};
 use crate::api::{
     ComparisonStarted, Drained, LeadershipTransferred, Members, NewMember, Report, SnapshotStarted,
 };
-use crate::command::{Answer, Command, MAX_KEY, MAX_VALUE, Operation};
+use crate::client::Tls;
+use crate::command::{Answer, Command, MAX_KEY, Operation};
 use crate::config::{Config, check_address};
 use crate::store::KvReader;
 
-/// The maximum number of bytes of request bodies in memory at the same time. Further requests are
-/// refused.
-const BODIES: usize = 64 << 20;
+/// The maximum number of threads that read the disk for requests.
+const READERS: usize = 128;
 
-/// The time that a client has to send a body.
-const BODY_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The time that the node has to report its status. After this time it counts as not alive.
-const LIFE_SIGN: Duration = Duration::from_secs(2);
+/// A limit on `request_timeout`, so that the time can be added to a clock.
+const LONGEST_WAIT: Duration = Duration::from_hours(24);
 
 /// The state that all request handlers share: the node, a reader of its state machine, the
 /// configuration, the metrics and the limit on bodies.
@@ -52,8 +50,10 @@ pub struct Service {
     node: NodeHandle,
     reader: KvReader,
     began: Instant,
-    metrics: PrometheusHandle,
-    bodies: Semaphore,
+    health: Arc<Health>,
+    bodies: Arc<Bodies>,
+    /// The places for threads that read the disk, if there are to be any.
+    readers: Option<Arc<Semaphore>>,
 }
 
 type Shared = State<Arc<Service>>;
@@ -67,14 +67,36 @@ impl Service {
         reader: KvReader,
         metrics: PrometheusHandle,
     ) -> Arc<Service> {
-        let (began, bodies) = (Instant::now(), Semaphore::new(BODIES));
-        Arc::new(Service { config, node, reader, began, metrics, bodies })
+        let readers = Some(Arc::new(Semaphore::new(READERS)));
+        Arc::new(Service { readers, ..Service::without_threads(config, node, reader, metrics) })
+    }
+
+    /// Creates a service that reads the disk on the thread that polls a request. This is for a simulation, whose disk
+    /// never makes a thread wait.
+    pub fn without_threads(
+        config: Config,
+        node: NodeHandle,
+        reader: KvReader,
+        metrics: PrometheusHandle,
+    ) -> Service {
+        let (health, bodies) =
+            (Health::new(&config, node.clone(), metrics), Arc::new(Bodies::new()));
+        Service { config, node, reader, began: Instant::now(), health, bodies, readers: None }
+    }
+
+    pub(super) fn health(&self) -> Arc<Health> {
+        self.health.clone()
     }
 
     /// Returns all routes. Each request carries a [`Requester`](super::Requester) as an extension;
     /// without one, the client's address counts as unknown.
     pub fn router(self: &Arc<Service>) -> Router {
-        let routes = Router::new()
+        self.router_with(None)
+    }
+
+    /// Returns all routes of a server that reaches the leader with `tls`.
+    pub(super) fn router_with(self: &Arc<Service>, tls: Option<Tls>) -> Router {
+        let mut routes = Router::new()
             .route("/v1/kv/{key}", get(read).put(put).delete(delete))
             .route("/v1/kv/{key}/append", post(append))
             .route("/v1/kv/{key}/cas", post(compare_and_set))
@@ -89,28 +111,31 @@ impl Service {
             .route("/v1/drain", post(drain).delete(end_drain))
             .route("/v1/verify", post(verify))
             .route("/v1/status", get(status))
-            .merge(health_routes());
-        self.finish(routes)
+            .with_state(self.clone());
+        if !self.config.allowed_origins.is_empty() {
+            let (bodies, timeout) =
+                (self.bodies.clone(), self.config.request_timeout.min(LONGEST_WAIT));
+            let forwarder = Arc::new(Forwarder { bodies, tls, timeout });
+            routes = routes.route_layer(from_fn_with_state(forwarder, forward::for_pages));
+        }
+        guarded(routes.merge(self.health.routes()).fallback(nothing_here), &self.config)
     }
 
     /// Returns the routes for health checks and metrics.
-    pub(super) fn health_router(self: &Arc<Service>) -> Router {
-        self.finish(health_routes())
-    }
-
-    fn finish(self: &Arc<Service>, routes: Router<Arc<Service>>) -> Router {
-        routes
-            .fallback(nothing_here)
-            .method_not_allowed_fallback(not_like_this)
-            .layer(from_fn_with_state(Rules::new(&self.config), requester::admit))
-            .layer(axum::middleware::from_fn(metrics::measure))
-            .with_state(self.clone())
+    pub(super) fn health_router(&self) -> Router {
+        guarded(self.health.routes().fallback(nothing_here), &self.config)
     }
 
     /// Replicates a command and waits for its answer.
     async fn submit(&self, uri: &Uri, headers: &HeaderMap, operation: Operation) -> Reply {
+        // A delete may need a session, and the number of sessions is limited.
+        let grows =
+            !matches!(operation, Operation::Delete { .. } | Operation::OpenSessionFor { .. });
         let command = Command { request: request_id(headers)?, operation };
         let command = command.encode().map_err(|e| Refusal::bad_request(e.to_string()))?;
+        if grows {
+            self.node.claim_space(command.len()).map_err(Refusal::no_space)?;
+        }
         let proposal = self.node.propose(Bytes::from(command));
         let Ok(answer) = tokio::time::timeout(self.config.request_timeout, proposal).await else {
             return Err(Refusal::unknown("the command was not committed in time; it still may be"));
@@ -152,57 +177,46 @@ impl Service {
         Refusal::elsewhere(&format!("{scheme}://{}{path}", leader.client))
     }
 
-    /// Reads a body, within the limits on one body and on all bodies together.
     async fn body(&self, headers: &HeaderMap, body: Body) -> Result<Bytes, Refusal> {
-        let announced = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok());
-        if announced
-            .and_then(|length| length.parse().ok())
-            .is_some_and(|n: u64| n > MAX_VALUE as u64)
-        {
-            return Err(Refusal::too_large("a value", MAX_VALUE));
-        }
-        match tokio::time::timeout(BODY_TIMEOUT, self.collect(body)).await {
-            Ok(collected) => collected.map(Bytes::from),
-            Err(_) => Err(Refusal::new(
-                StatusCode::REQUEST_TIMEOUT,
-                "slow_body",
-                format!("the body did not arrive within {} s", BODY_TIMEOUT.as_secs()),
-            )),
-        }
+        self.bodies.read(headers, body).await.map(Bytes::from)
     }
 
-    /// Collects a body from pieces of any size. Counts only the bytes that have arrived.
-    async fn collect(&self, mut body: Body) -> Result<Vec<u8>, Refusal> {
-        let mut collected = Vec::new();
-        let mut room =
-            self.bodies.try_acquire_many(0).map_err(|_| Refusal::overloaded("stopping"))?;
-        while let Some(frame) = body.frame().await {
-            let broken = |error| Refusal::bad_request(format!("the body is broken: {error}"));
-            let Ok(data) = frame.map_err(broken)?.into_data() else { continue };
-            if collected.len() + data.len() > MAX_VALUE {
-                return Err(Refusal::too_large("a value", MAX_VALUE));
-            }
-            let more = self.bodies.try_acquire_many(u32::try_from(data.len()).unwrap_or(u32::MAX));
-            let full = |_| Refusal::overloaded("too many bytes are being received");
-            room.merge(more.map_err(full)?);
-            collected.extend_from_slice(&data);
-        }
-        Ok(collected)
+    /// Reads the disk on another thread, and waits for that until `end`.
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        end: Deadline,
+        read: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        let Some(readers) = &self.readers else { return Ok(read()) };
+        let done = timeout_at(end, async {
+            // A read that hangs keeps its place after its request was answered.
+            let place = readers.clone().acquire_owned().await;
+            tokio::task::spawn_blocking(move || (read(), place).0).await
+        });
+        let done =
+            done.await.map_err(|_| Refusal::overloaded("the disk has not answered in time"))?;
+        done.map_err(|panic| storage(&panic))
+    }
+
+    /// Returns the time by which a request that arrives now has to be answered.
+    fn deadline(&self) -> Deadline {
+        Deadline::now() + self.config.request_timeout.min(LONGEST_WAIT)
     }
 }
 
-fn health_routes() -> Router<Arc<Service>> {
-    Router::new()
-        .route("/livez", get(is_alive))
-        .route("/readyz", get(is_ready))
-        .route("/healthz", get(is_ready))
-        .route("/metrics", get(exposed_metrics))
+/// Puts the check of `Host` and `Origin`, and the metrics, in front of routes.
+pub(super) fn guarded(routes: Router, config: &Config) -> Router {
+    routes
+        .method_not_allowed_fallback(not_like_this)
+        .layer(from_fn_with_state(Rules::new(config), requester::admit))
+        .layer(axum::middleware::from_fn(metrics::measure))
 }
 
 async fn read(State(service): Shared, uri: Uri) -> Reply {
     let key = key(&uri)?;
     let barrier = service.node.read_barrier();
-    match tokio::time::timeout(service.config.request_timeout, barrier).await {
+    let end = service.deadline();
+    match timeout_at(end, barrier).await {
         Ok(Ok(_)) => {}
         Ok(Err(ReadError::NotLeader { leader })) => return Err(service.elsewhere(leader, &uri)),
         Ok(Err(error)) => return Err(reply::not_read(error)),
@@ -211,13 +225,11 @@ async fn read(State(service): Shared, uri: Uri) -> Reply {
             return Err(Refusal::overloaded(message));
         }
     }
-    match service.reader.get(key.as_slice()) {
+    let reader = service.reader.clone();
+    match service.on_disk(end, move || reader.get(key.as_slice())).await? {
         Ok(Some(found)) => Ok(reply::value(found.version, found.value)),
         Ok(None) => Err(Refusal::new(StatusCode::NOT_FOUND, "not_found", "there is no such key")),
-        Err(error) => {
-            let status = StatusCode::INTERNAL_SERVER_ERROR;
-            Err(Refusal::new(status, "storage", error.to_string()))
-        }
+        Err(error) => Err(storage(&error)),
     }
 }
 
@@ -265,7 +277,8 @@ async fn take_snapshot(State(service): Shared) -> Reply {
 }
 
 async fn latest_snapshot(State(service): Shared) -> Reply {
-    match backup::latest(&service.config.data).await {
+    let data = service.config.data.clone();
+    match service.on_disk(service.deadline(), move || backup::latest(&data)).await? {
         Ok(Some(snapshot)) => Ok(reply::json(StatusCode::OK, &snapshot)),
         Ok(None) => Err(no_snapshot()),
         Err(error) => Err(storage(&error)),
@@ -277,8 +290,9 @@ async fn part_of_snapshot(State(service): Shared, uri: Uri) -> Reply {
     let name = segments.next().and_then(|name| name.parse().ok()).ok_or_else(no_snapshot)?;
     let offset = segments.next().and_then(|offset| offset.parse().ok());
     let offset = offset.ok_or_else(|| Refusal::bad_request("an offset is a number of bytes"))?;
-    match backup::part(&service.config.data, name, offset).await {
-        Ok(part) => Ok(part.into_response()),
+    let data = service.config.data.clone();
+    match service.on_disk(service.deadline(), move || backup::part(&data, name, offset)).await? {
+        Ok(part) => Ok(reply::stored(part)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(no_snapshot()),
         Err(error) => Err(storage(&error)),
     }
@@ -288,7 +302,7 @@ fn no_snapshot() -> Refusal {
     Refusal::new(StatusCode::NOT_FOUND, "no_snapshot", "there is no such snapshot here")
 }
 
-fn storage(error: &io::Error) -> Refusal {
+fn storage(error: &dyn std::error::Error) -> Refusal {
     Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, "storage", error.to_string())
 }
 
@@ -385,7 +399,7 @@ fn is_forced(uri: &Uri) -> Result<bool, Refusal> {
 
 /// Leaves the leadership to other servers from now on, and hands it over if this server leads.
 async fn drain(State(service): Shared) -> Reply {
-    service.node.drain(true).await;
+    service.in_time(service.node.drain(true)).await?;
     let leader = match service.in_time(service.node.transfer(None)).await? {
         Ok(leader) | Err(TransferError::OtherLeader { leader }) => Some(leader),
         Err(TransferError::NotLeader { leader }) => leader,
@@ -400,14 +414,15 @@ async fn drain(State(service): Shared) -> Reply {
 }
 
 async fn end_drain(State(service): Shared) -> Reply {
-    service.node.drain(false).await;
+    service.in_time(service.node.drain(false)).await?;
     let node = service.in_time(service.node.status()).await?;
     let node = node.ok_or_else(|| Refusal::overloaded("the server is stopping"))?;
     Ok(reply::json(StatusCode::OK, &Drained { leader: node.leader.map(|leader| leader.0) }))
 }
 
 async fn status(State(service): Shared) -> Reply {
-    let node = service.node.status().await;
+    let node = timeout_at(service.deadline(), service.node.status()).await;
+    let node = node.map_err(|_| Refusal::overloaded("the node has not answered in time"))?;
     let node = node.ok_or_else(|| Refusal::overloaded("the server is stopping"))?;
     let status =
         describe(&service.config, &node, service.began.elapsed(), |id| service.address(id));
@@ -422,46 +437,12 @@ async fn status(State(service): Shared) -> Reply {
 }
 
 async fn verify(State(service): Shared, uri: Uri) -> Reply {
-    let node = life_sign(&service).await?;
+    let node = service.health.life_sign().await?;
     if node.role != "leader" {
         return Err(service.elsewhere(node.leader, &uri));
     }
     service.node.compare_states();
     Ok(reply::json(StatusCode::ACCEPTED, &ComparisonStarted { index: node.last_index.0 }))
-}
-
-/// Returns the status of the node, or a refusal if the node does not answer within [`LIFE_SIGN`].
-async fn life_sign(service: &Service) -> Result<NodeStatus, Refusal> {
-    match tokio::time::timeout(LIFE_SIGN, service.node.status()).await {
-        Ok(Some(status)) => Ok(status),
-        Ok(None) => Err(Refusal::overloaded("the server is stopping")),
-        Err(_) => {
-            let message = format!("the node has not answered for {} s", LIFE_SIGN.as_secs());
-            Err(Refusal::overloaded(&message))
-        }
-    }
-}
-
-/// Reports whether the process and the task that owns the node are running.
-async fn is_alive(State(service): Shared) -> Reply {
-    life_sign(&service).await.map(|_| "ok\n".into_response())
-}
-
-/// Reports whether this server can serve clients or send them to the leader.
-async fn is_ready(State(service): Shared) -> Reply {
-    let status = life_sign(&service).await?;
-    if status.leader.is_none() {
-        Err(Refusal::no_leader())
-    } else if status.applied_index == Index::ZERO {
-        Err(Refusal::overloaded("the server has applied nothing yet"))
-    } else {
-        Ok("ok\n".into_response())
-    }
-}
-
-async fn exposed_metrics(State(service): Shared) -> Response {
-    let text = metrics::render(&service.metrics);
-    ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()
 }
 
 async fn nothing_here(uri: Uri) -> Refusal {

@@ -25,6 +25,10 @@ const FILE: &str = "state.redb";
 /// The name of a file in preparation. If it exists after a crash, its content is of no use.
 const NEW_FILE: &str = "state.redb.new";
 
+/// The name of an empty file which says that the file in use was found damaged. Another check might not find that:
+/// a damaged page gets a right checksum when a value on it changes.
+const DAMAGE_FILE: &str = "damaged";
+
 impl Place {
     pub(super) fn new(directory: Arc<dyn Directory>, cache_bytes: usize) -> Place {
         Place { directory, cache_bytes }
@@ -38,14 +42,41 @@ impl Place {
         self.directory.path(NEW_FILE)
     }
 
-    /// Opens the file. Creates an empty one if it does not exist.
-    pub(super) fn open(&self) -> Result<Database, StoreError> {
-        let there = self.directory.contains(FILE).map_err(file("look for", &self.path()))?;
-        if there {
-            let database = self.open_file(FILE)?;
-            self.remove_new()?;
-            return Ok(database);
+    /// Opens the file, or creates an empty one. Checks it if it has at most `checked_up_to` bytes, and returns
+    /// whether it did.
+    pub(super) fn open(&self, checked_up_to: u64) -> Result<(Database, bool), StoreError> {
+        let has = |name| {
+            self.directory.contains(name).map_err(file("look for", &self.directory.path(name)))
+        };
+        match (has(FILE)?, has(DAMAGE_FILE)?) {
+            (true, true) => Err(StoreError::Damaged { path: self.path() }),
+            (true, false) => {
+                let opened = self.open_file(FILE, checked_up_to)?;
+                self.remove_new()?;
+                Ok(opened)
+            }
+            (false, was_damaged) => {
+                if was_damaged {
+                    let path = self.directory.path(DAMAGE_FILE);
+                    self.directory.remove(DAMAGE_FILE).map_err(file("remove", &path))?;
+                }
+                Ok((self.install_empty()?, true))
+            }
         }
+    }
+
+    /// Opens the file in use a second time, without a lock.
+    pub(super) fn open_again(&self) -> io::Result<directory::File> {
+        self.directory.open(FILE)
+    }
+
+    pub(super) fn mark_damaged(&self) -> io::Result<()> {
+        self.directory.create(DAMAGE_FILE)?;
+        self.directory.sync()
+    }
+
+    /// Makes a file with the empty state the one in use.
+    pub(super) fn install_empty(&self) -> Result<Database, StoreError> {
         let database = self.create_new()?;
         state::begin_durable(&database)
             .and_then(|transaction| state::initialize(transaction, Index::ZERO))
@@ -54,7 +85,7 @@ impl Place {
         Ok(database)
     }
 
-    fn open_file(&self, name: &str) -> Result<Database, StoreError> {
+    fn open_file(&self, name: &str, checked_up_to: u64) -> Result<(Database, bool), StoreError> {
         let path = self.directory.path(name);
         let backend = self.directory.open_alone(name).map_err(|error| match error.kind() {
             ErrorKind::ResourceBusy => StoreError::InUse { path: path.clone() },
@@ -65,22 +96,16 @@ impl Place {
         if length == 0 && name == FILE {
             return Err(StoreError::Damaged { path });
         }
-        // The storage engine's documentation says that it may panic on some damage instead of
-        // reporting it.
+        let is_checked = length <= checked_up_to;
         let mut builder = Builder::new();
-        builder.set_cache_size(self.cache_bytes);
-        builder.set_check_integrity_on_open(true);
-        let open = || builder.create_with_backend(Backend(backend));
-        match catch_unwind(AssertUnwindSafe(open)) {
-            Ok(opened) => opened.map_err(|error| StoreError::open(path, error.into())),
-            Err(_) => Err(StoreError::Damaged { path }),
-        }
+        builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(is_checked);
+        unless_damaged(&path, || Ok((builder.create_with_backend(Backend(backend))?, is_checked)))
     }
 
     /// Creates an empty file next to the file in use.
     pub(super) fn create_new(&self) -> Result<Database, StoreError> {
         self.remove_new()?;
-        self.open_file(NEW_FILE)
+        Ok(self.open_file(NEW_FILE, 0)?.0)
     }
 
     /// Replaces the file in use with the new file, durably. The new file must have been synced.
@@ -127,6 +152,18 @@ impl StorageBackend for Backend {
 
     fn close(&self) -> io::Result<()> {
         self.0.close()
+    }
+}
+
+/// Reads a file that may be damaged. The storage engine's documentation says that it may panic on some damage
+/// instead of reporting it.
+pub(super) fn unless_damaged<T>(
+    path: &Path,
+    read: impl FnOnce() -> Result<T, redb::Error>,
+) -> Result<T, StoreError> {
+    match catch_unwind(AssertUnwindSafe(read)) {
+        Ok(read) => read.map_err(|error| StoreError::open(path.to_owned(), error)),
+        Err(_) => Err(StoreError::Damaged { path: path.to_owned() }),
     }
 }
 

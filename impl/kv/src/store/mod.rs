@@ -4,6 +4,7 @@
 //! but the store does not wait until they are on disk. After a crash the file has the state of the
 //! last [`sync`](StateMachine::sync), and the entries after it are applied again from the log.
 
+mod check;
 mod error;
 mod file;
 mod renumber;
@@ -11,6 +12,9 @@ mod restore;
 mod sessions;
 mod snapshot;
 mod state;
+#[cfg(test)]
+mod tests;
+mod usage;
 
 use std::fmt;
 use std::io::{self, Read};
@@ -24,13 +28,16 @@ use raft_node::log_store::Identity;
 use raft_node::{NodeError, SnapshotView, StateMachine, StateMachineError};
 use redb::{Database, ReadableDatabase};
 
+pub(crate) use check::Check;
+use check::Examined;
 pub use error::{SnapshotError, StoreError};
-use file::{Place, storage};
+use file::{Place, storage, unless_damaged};
 pub(crate) use renumber::renumber;
 use restore::SnapshotReader;
 pub use sessions::MAX_SESSIONS;
 use snapshot::View;
 use state::State;
+pub(crate) use usage::{SharedUsage, Usage};
 
 use crate::command::{Answer, Command};
 
@@ -48,6 +55,8 @@ pub struct Versioned {
 pub struct KvStore {
     place: Place,
     shared: Arc<Shared>,
+    usage: SharedUsage,
+    examined: Examined,
     /// The database that a restored database replaces at the next sync. It is kept open until then,
     /// because the lock on its file protects the directory.
     former: Option<Arc<Database>>,
@@ -67,13 +76,24 @@ struct Shared {
     path: PathBuf,
     /// The current database. Restoring a snapshot replaces it. A reader that still uses the former
     /// database keeps that one open.
-    database: RwLock<Arc<Database>>,
+    current: RwLock<Current>,
     applied: AtomicU64,
 }
 
+#[derive(Clone)]
+struct Current {
+    database: Arc<Database>,
+    /// Whether it is an empty one, which only holds the place of the next. It must not be read.
+    is_stand_in: bool,
+}
+
 impl Shared {
+    fn current(&self) -> Current {
+        self.current.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     fn database(&self) -> Arc<Database> {
-        Arc::clone(&self.database.read().unwrap_or_else(PoisonError::into_inner))
+        self.current().database
     }
 
     fn applied(&self) -> Index {
@@ -119,12 +139,19 @@ impl KvStore {
         directory: Arc<dyn Directory>,
         cache_bytes: usize,
     ) -> Result<KvStore, StoreError> {
+        Ok(KvStore::open_checking(directory, cache_bytes, u64::MAX)?.0)
+    }
+
+    /// Opens the store. A file of more than `at_once` bytes is not checked yet: its check is returned.
+    pub(crate) fn open_checking(
+        directory: Arc<dyn Directory>,
+        cache_bytes: usize,
+        at_once: u64,
+    ) -> Result<(KvStore, Option<Check>), StoreError> {
         let place = Place::new(directory, cache_bytes);
-        let (path, database) = (place.path(), place.open()?);
-        let meta = database.begin_read().map_err(redb::Error::from);
-        let meta = meta.and_then(|transaction| state::read_meta(&transaction));
+        let (path, (database, is_checked)) = (place.path(), place.open(at_once)?);
         let (layout, applied) =
-            meta.map_err(|source| StoreError::Open { path: path.clone(), source })?;
+            unless_damaged(&path, || state::read_meta(&database.begin_read()?))?;
         match layout {
             state::THIS_LAYOUT => {}
             state::FORMER_LAYOUT => state::update(&database).map_err(storage(&path))?,
@@ -133,16 +160,28 @@ impl KvStore {
                 return Err(StoreError::OtherLayout { path, found, expected });
             }
         }
-        let database = RwLock::new(Arc::new(database));
-        let shared = Arc::new(Shared { path, database, applied: AtomicU64::new(applied.0) });
-        Ok(KvStore {
+        let usage = SharedUsage::default();
+        *usage.lock() = unless_damaged(&path, || Usage::read(&database.begin_read()?, applied))?;
+        let (database, examined) = (Arc::new(database), Examined::default());
+        let prepare = || Check::prepare(&place, database.clone(), &examined);
+        let check = if is_checked { None } else { unless_damaged(&path, prepare)? };
+        let current = RwLock::new(Current { database, is_stand_in: false });
+        let shared = Arc::new(Shared { path, current, applied: AtomicU64::new(applied.0) });
+        let store = KvStore {
             place,
             shared,
+            usage,
+            examined,
             former: None,
             max_sessions: MAX_SESSIONS,
             server: None,
             stops_at_unknown_commands: false,
-        })
+        };
+        Ok((store, check))
+    }
+
+    pub(crate) fn usage(&self) -> SharedUsage {
+        self.usage.clone()
     }
 
     /// Makes the file bear the name of a server, unless it has one. Another server's file may have the same indexes
@@ -196,14 +235,51 @@ impl KvStore {
     ) -> Result<Vec<Bytes>, StateMachineError> {
         let (database, path) = (self.shared.database(), &self.shared.path);
         let transaction = state::begin(&database).map_err(storage(path))?;
-        let answers = State::open(&transaction, self.max_sessions)
-            .and_then(|mut state| state.apply(first, entries))
+        let (answers, turnover) = State::open(&transaction, self.max_sessions)
+            .and_then(|mut state| Ok((state.apply(first, entries)?, state.turnover)))
             .map_err(storage(path))?;
         if self.stops_at_unknown_commands {
             refuse_unknown(first, entries, &answers)?;
         }
         transaction.commit().map_err(storage(path))?;
+        self.usage.lock().count(entries.len(), turnover);
         Ok(answers)
+    }
+
+    fn commit_durably(&self) -> Result<(), StoreError> {
+        let (database, usage) = (self.shared.database(), *self.usage.lock());
+        let all = state::begin_durable(&database);
+        all.and_then(|all| usage.commit(all, self.applied()))
+            .map_err(storage(&self.shared.path))?;
+        self.usage.lock().unsynced = 0;
+        Ok(())
+    }
+
+    /// Gives the free pages of the file back to the disk, while readers wait. Does nothing if the file is being read.
+    fn compact(&self) -> Result<(), StoreError> {
+        let mut current = self.shared.current.write().unwrap_or_else(PoisonError::into_inner);
+        let Some(database) = Arc::get_mut(&mut current.database) else { return Ok(()) };
+        database.compact().map_err(storage(&self.shared.path))?;
+        drop(current);
+        self.usage.lock().compacted();
+        tracing::info!("the file of the store was compacted");
+        self.commit_durably()
+    }
+
+    /// Goes on to another database, and returns the former one.
+    fn replace(&self, next: Current) -> Arc<Database> {
+        self.examined.release();
+        let mut current = self.shared.current.write().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut *current, next).database
+    }
+
+    /// Removes the state, to make room for a restored one. After a crash the store is empty, and the node restores
+    /// the snapshot again.
+    fn discard(&mut self) -> Result<(), StoreError> {
+        let database = Arc::new(self.place.install_empty()?);
+        self.replace(Current { database, is_stand_in: true });
+        self.former = None;
+        Ok(())
     }
 
     fn prepare(&self, index: Index, data: &mut dyn Read) -> Result<Database, StoreError> {
@@ -222,6 +298,7 @@ impl KvStore {
                 .and_then(|transaction| state::claim(transaction, server))
                 .map_err(storage(&path))?;
         }
+        self.usage.lock().restored(reader.footprint);
         Ok(database)
     }
 }
@@ -269,26 +346,29 @@ impl StateMachine for KvStore {
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
+        if self.usage.lock().lacks_room_for_two {
+            self.discard()?;
+        }
         let prepared = self.prepare(index, data).inspect_err(|_| {
             // A file that cannot be removed does no harm, and the next start tries to remove it
             // again.
             let _ = self.place.remove_new();
         })?;
-        let mut database = self.shared.database.write().unwrap_or_else(PoisonError::into_inner);
-        let former = std::mem::replace(&mut *database, Arc::new(prepared));
-        drop(database);
+        let former = self.replace(Current { database: Arc::new(prepared), is_stand_in: false });
         self.shared.set_applied(index);
         self.former.get_or_insert(former);
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), StateMachineError> {
-        let database = self.shared.database();
-        let synced = state::begin_durable(&database).and_then(|all| Ok(all.commit()?));
-        synced.map_err(storage(&self.shared.path))?;
+        self.commit_durably()?;
         if self.former.is_some() {
             self.place.install_new()?;
             self.former = None;
+        }
+        let wants_compaction = std::mem::take(&mut self.usage.lock().wants_compaction);
+        if wants_compaction {
+            self.compact()?;
         }
         Ok(())
     }
@@ -312,7 +392,10 @@ impl KvReader {
     }
 
     fn read(&self, key: &[u8]) -> Result<Option<Versioned>, redb::Error> {
-        let database = self.shared.database();
+        let Current { database, is_stand_in } = self.shared.current();
+        if is_stand_in {
+            return Err(io::Error::other("a snapshot is being restored in its place").into());
+        }
         let table = database.begin_read()?.open_table(state::DATA)?;
         let Some(stored) = table.get(key)? else { return Ok(None) };
         let (version, value) = state::split_version(stored.value())?;

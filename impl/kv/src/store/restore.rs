@@ -10,7 +10,7 @@ use redb::Database;
 use super::error::SnapshotError;
 use super::sessions::{MAX_SESSIONS, Session, Sessions};
 use super::snapshot::{END, FORMAT, FORMER_FORMAT, KEY, MAGIC, SESSION};
-use super::state::{DATA, VERSION_LENGTH, begin};
+use super::state::{DATA, VERSION_LENGTH, begin, footprint};
 use crate::command::{Answer, MAX_ANSWER, MAX_KEY, MAX_VALUE, Owner};
 
 /// The number of bytes of records that are collected in memory before they are written to the
@@ -49,6 +49,8 @@ pub(super) struct SnapshotReader<'r> {
     last_key: Vec<u8>,
     last_client: u64,
     keys: u64,
+    /// The footprint of the keys so far.
+    pub(super) footprint: u64,
     sessions: u64,
     ended: bool,
 }
@@ -67,6 +69,7 @@ impl<'r> SnapshotReader<'r> {
             last_key: Vec::new(),
             last_client: 0,
             keys: 0,
+            footprint: 0,
             sessions: 0,
             ended: false,
         };
@@ -122,6 +125,7 @@ impl<'r> SnapshotReader<'r> {
             return self.damaged("a version is not in the log that the snapshot reflects");
         }
         self.keys += 1;
+        self.footprint += footprint(&key, &stored);
         self.last_key.clone_from(&key);
         Ok(Record::Key(key, stored))
     }

@@ -94,11 +94,24 @@ pub(super) fn split_version(stored: &[u8]) -> Result<(u64, &[u8]), redb::Error> 
     Ok((u64::from_le_bytes(*version), value))
 }
 
+/// Returns the bytes that a key and its value of [`DATA`] take in a snapshot.
+pub(super) fn footprint(key: &[u8], stored: &[u8]) -> u64 {
+    (1 + 2 * size_of::<u32>() + key.len() + stored.len()) as u64
+}
+
+/// The [footprints](footprint) of what a transaction has written, and of what it has overwritten or deleted.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Turnover {
+    pub(super) added: u64,
+    pub(super) removed: u64,
+}
+
 /// The tables in a write transaction.
 pub(super) struct State<'t> {
     data: Table<'t, &'static [u8], &'static [u8]>,
     sessions: Sessions<'t>,
     meta: Table<'t, &'static str, u64>,
+    pub(super) turnover: Turnover,
 }
 
 impl<'t> State<'t> {
@@ -110,6 +123,7 @@ impl<'t> State<'t> {
             data: transaction.open_table(DATA)?,
             sessions: Sessions::open(transaction, max_sessions)?,
             meta: transaction.open_table(META)?,
+            turnover: Turnover::default(),
         })
     }
 
@@ -151,8 +165,10 @@ impl<'t> State<'t> {
         match operation {
             Operation::Put { key, value } => self.write(index, key, &[value.as_slice()]),
             Operation::Delete { key } => {
-                let existed = self.data.remove(key.as_slice())?.is_some();
-                Ok(Answer::Deleted { existed })
+                let former = self.data.remove(key.as_slice())?;
+                let removed = former.map(|former| footprint(key.as_slice(), former.value()));
+                self.turnover.removed += removed.unwrap_or(0);
+                Ok(Answer::Deleted { existed: removed.is_some() })
             }
             Operation::Append { key, suffix } => self.append(index, key, suffix),
             Operation::CompareAndSet { key, expected, value } => {
@@ -196,14 +212,15 @@ impl<'t> State<'t> {
     /// Stores a value that is given in parts.
     fn write(&mut self, index: Index, key: &Bytes, value: &[&[u8]]) -> Result<Answer, redb::Error> {
         let length = value.iter().map(|part| part.len()).sum::<usize>();
-        let mut stored = self.data.insert_reserve(key.as_slice(), VERSION_LENGTH + length)?;
-        let (version, mut rest) = stored.as_mut().split_at_mut(VERSION_LENGTH);
-        version.copy_from_slice(&index.0.to_le_bytes());
+        let mut stored = Vec::with_capacity(VERSION_LENGTH + length);
+        stored.extend(index.0.to_le_bytes());
         for part in value {
-            let (here, behind) = rest.split_at_mut(part.len());
-            here.copy_from_slice(part);
-            rest = behind;
+            stored.extend_from_slice(part);
         }
+        if let Some(former) = self.data.insert(key.as_slice(), stored.as_slice())? {
+            self.turnover.removed += footprint(key.as_slice(), former.value());
+        }
+        self.turnover.added += footprint(key.as_slice(), &stored);
         Ok(Answer::Written { version: index.0, length: length as u64 })
     }
 }

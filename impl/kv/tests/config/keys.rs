@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use raft_kv::config::{
-    Config, IfAbsent, JoinConfig, KEYS, Key, Member, SnapshotConfig, StabilityConfig, TABLES,
-    TimingConfig, TlsConfig, help,
+    Config, IfAbsent, JoinConfig, KEYS, Key, Member, ServingConfig, SnapshotConfig,
+    StabilityConfig, TABLES, TimingConfig, TlsConfig, help,
 };
 use serde_aux::serde_introspection::serde_introspect;
 use toml::Value;
@@ -12,9 +12,9 @@ use toml::Value;
 use crate::{SMALLEST, read};
 
 /// Returns the names that serde accepts in a table.
-fn fields(table: &str) -> &'static [&'static str] {
-    match table {
-        "" => serde_introspect::<Config>(),
+fn fields(table: &str) -> Vec<&'static str> {
+    let fields = match table {
+        "" => &[serde_introspect::<Config>(), serde_introspect::<ServingConfig>()].concat()[..],
         "members" => serde_introspect::<Member>(),
         "join" => serde_introspect::<JoinConfig>(),
         "timing" => serde_introspect::<TimingConfig>(),
@@ -22,7 +22,8 @@ fn fields(table: &str) -> &'static [&'static str] {
         "snapshots" => serde_introspect::<SnapshotConfig>(),
         "tls" => serde_introspect::<TlsConfig>(),
         other => panic!("which type is [{other}]?"),
-    }
+    };
+    fields.to_vec()
 }
 
 /// Returns the smallest file of a server that joins a cluster and has certificates. Every table has only its
@@ -37,7 +38,8 @@ fn with_every_table() -> String {
 
 /// Returns the value of a key in a configuration, including default values.
 fn value(config: &Config, key: &Key) -> Option<Value> {
-    let all = Value::try_from(config).unwrap();
+    let mut all = Value::try_from(config).unwrap();
+    all.as_table_mut()?.extend(toml::Table::try_from(ServingConfig::default()).unwrap());
     let table = match key.table {
         "" => &all,
         "members" => &all["members"][0],

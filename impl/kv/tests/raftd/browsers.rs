@@ -1,7 +1,7 @@
 //! A page in a browser cannot make a server do anything, whatever host name the page uses.
 
 use crate::cluster::Cluster;
-use crate::raw::{ask, rest, say};
+use crate::raw::{ask, await_ok, get, rest, say};
 
 /// Starts three servers, and returns them with the leader's port for clients.
 fn led(extra: &str) -> (Cluster, u16) {
@@ -121,4 +121,34 @@ fn a_page_of_an_allowed_origin_is_served_and_may_read_the_answer() {
     let two = "Host: localhost\r\nOrigin: https://app.example\r\nOrigin: https://evil.example\r\n";
     assert_eq!(status_of(port, two), 403);
     assert_eq!(ask(cluster.health_ports[0], "GET /metrics HTTP/1.1", two).0, 403);
+}
+
+#[test]
+fn a_stored_page_is_not_served_as_a_page() {
+    let (cluster, port) = Cluster::single("").ready();
+    cluster.runtime.block_on(cluster.client().put(b"page", "<script>alert(1)</script>")).unwrap();
+    let (_, answer) = get(port, "/v1/kv/page");
+    assert!(answer.contains("content-type: application/octet-stream\r\n"), "{answer}");
+    assert!(answer.contains("x-content-type-options: nosniff\r\n"), "{answer}");
+}
+
+#[test]
+fn a_page_of_an_allowed_origin_reaches_the_leader_without_a_redirection() {
+    let (cluster, _) = led("allowed_origins = [\"https://app.example\"]");
+    let page = "Host: localhost\r\nOrigin: https://app.example\r\n";
+    for &port in &cluster.client_ports {
+        await_ok(port, "/readyz");
+        let create = format!(
+            "POST /v1/kv/{port}/cas HTTP/1.1\r\n{page}If-None-Match: *\r\nContent-Length: 5\r\n\
+             Connection: close\r\n\r\nvalue"
+        );
+        for status in ["200", "412"] {
+            let answer = rest(say(port, create.as_bytes()));
+            assert_eq!(&answer[9..12], status, "{answer}");
+        }
+        let (_, answer) = ask(port, &format!("GET /v1/kv/{port} HTTP/1.1"), page);
+        for part in ["allow-origin: https://app.example", "etag: ", "nosniff", "\r\n\r\nvalue"] {
+            assert!(answer.contains(part), "{answer}");
+        }
+    }
 }

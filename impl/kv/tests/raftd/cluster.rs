@@ -62,8 +62,8 @@ impl Ports {
         self.first + 1 + number
     }
 
-    fn three(&self, first: u16) -> Vec<u16> {
-        (first..first + 3).map(|number| self.at(number)).collect()
+    fn several(&self, first: u16, count: u16) -> Vec<u16> {
+        (first..first + count).map(|number| self.at(number)).collect()
     }
 }
 
@@ -71,18 +71,27 @@ impl Cluster {
     /// Configures three servers and creates their data, without starting them. The configurations contain
     /// the lines `extra`.
     pub(crate) fn new(extra: &str) -> Cluster {
+        Cluster::of(3, extra)
+    }
+
+    /// The same for one server.
+    pub(crate) fn single(extra: &str) -> Cluster {
+        Cluster::of(1, extra)
+    }
+
+    fn of(servers: u16, extra: &str) -> Cluster {
         let ports = Ports::reserve();
         let cluster = Cluster {
             directory: tempfile::tempdir().unwrap(),
-            peer_ports: ports.three(0),
-            client_ports: ports.three(3),
-            health_ports: ports.three(6),
+            peer_ports: ports.several(0, servers),
+            client_ports: ports.several(3, servers),
+            health_ports: ports.several(6, servers),
             ports,
             servers: vec![None, None, None],
             runtime: Runtime::new().unwrap(),
             extra: extra.to_owned(),
         };
-        for id in 1..=3 {
+        for id in 1..=servers.into() {
             std::fs::write(cluster.config(id), cluster.config_text(id, "test")).unwrap();
             init(&cluster.config(id));
         }
@@ -148,8 +157,19 @@ impl Cluster {
             .create(true)
             .open(self.path(&format!("node-{id}.log")))
             .unwrap();
-        let child = raftd(&self.config(id)).stderr(log).spawn().unwrap();
-        self.servers[Cluster::place(id)] = Some(child);
+        self.start_as(id, raftd(&self.config(id)).stderr(log));
+    }
+
+    pub(crate) fn start_as(&mut self, id: u64, command: &mut Command) {
+        self.servers[Cluster::place(id)] = Some(command.spawn().unwrap());
+    }
+
+    /// Starts a single server, and waits until it serves. Returns its port for clients too.
+    pub(crate) fn ready(mut self) -> (Cluster, u16) {
+        self.start(1);
+        self.runtime.block_on(self.client().get(b"anything")).unwrap();
+        let port = self.client_ports[0];
+        (self, port)
     }
 
     /// Returns the log of a server.
@@ -243,6 +263,7 @@ pub(crate) fn init(config: &Path) {
 pub(crate) fn raftd(config: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftd"));
     command.arg("run").arg("--config").arg(config).stdin(Stdio::null()).stdout(Stdio::null());
+    command.env_remove("NOTIFY_SOCKET");
     command
 }
 

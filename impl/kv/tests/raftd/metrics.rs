@@ -56,6 +56,7 @@ fn metrics_are_exposed_as_they_are_documented_and_by_the_rules() {
     ask(leads, "PUT /v1/kv/key", b"value");
     let exposed = metrics(leads);
 
+    let all = || all().filter(|metric| !metric.help.ends_with("Only with TLS."));
     let documented: BTreeSet<&str> = all().map(|metric| metric.name).collect();
     let there: BTreeSet<&str> = exposed.keys().map(String::as_str).collect();
     assert_eq!(there, documented);

@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use crate::cluster::PATIENCE;
+use crate::cluster::{PATIENCE, wait_for};
 
 /// Opens a connection and sends these bytes.
 pub(crate) fn say(port: u16, bytes: &[u8]) -> TcpStream {
@@ -27,6 +27,16 @@ pub(crate) fn ask(port: u16, line: &str, headers: &str) -> (u16, String) {
     let request = format!("{line}\r\n{headers}Connection: close\r\n\r\n");
     let answer = rest(say(port, request.as_bytes()));
     (answer[9..12].parse().unwrap(), answer)
+}
+
+pub(crate) fn get(port: u16, path: &str) -> (u16, String) {
+    ask(port, &format!("GET {path} HTTP/1.1"), "Host: localhost\r\n")
+}
+
+/// Waits until a server listens, and answers with 200.
+pub(crate) fn await_ok(port: u16, path: &str) {
+    wait_for("an open port", || TcpStream::connect(("127.0.0.1", port)).ok());
+    wait_for(path, || (get(port, path).0 == 200).then_some(()));
 }
 
 /// Returns the sum of a counter over its labels.

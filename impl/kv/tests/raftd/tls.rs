@@ -1,15 +1,16 @@
 //! TLS: servers and clients with the right certificate are served, and others are refused.
 
 use std::process::Command;
+use std::time::{Duration, UNIX_EPOCH};
 
 use raft_kv::client::{Client, Options, Tls};
 
-use crate::cluster::Cluster;
-use crate::raw::{ask, rest, say};
+use crate::cluster::{Cluster, wait_for};
+use crate::raw::{ask, await_ok, get, rest, say};
 
 fn certificates(cluster: &Cluster) {
     let made = Command::new(env!("CARGO_BIN_EXE_raftctl"))
-        .args(["cert", "--nodes", "3", "--out"])
+        .args(["cert", "--force", "--nodes", "3", "--out"])
         .arg(cluster.path("pki"))
         .output()
         .unwrap();
@@ -99,7 +100,91 @@ fn a_server_with_the_certificate_of_another_one_is_refused() {
     (1..=3).for_each(|id| cluster.start(id));
     let mut client = client(&cluster);
     cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
-    crate::cluster::wait_for("a word about it", || {
+    wait_for("a word about it", || {
         cluster.log(1).contains("the certificate does not name n3").then_some(())
     });
+}
+
+fn await_line(cluster: &Cluster, id: u64, words: &str) {
+    wait_for(words, || cluster.log(id).contains(words).then_some(()));
+}
+
+/// Starts a single server with certificates.
+fn single() -> Cluster {
+    let mut cluster = Cluster::single("");
+    certificates(&cluster);
+    configure(&cluster, 1, 1);
+    cluster.start(1);
+    await_ok(cluster.health_ports[0], "/readyz");
+    cluster
+}
+
+#[test]
+fn new_files_count_for_clients_and_for_peers_without_a_restart() {
+    let mut cluster = Cluster::new("");
+    certificates(&cluster);
+    (1..=2).for_each(|id| configure(&cluster, id, id));
+    cluster.start(1);
+    await_line(&cluster, 1, "serving");
+    // Of another authority. The second server and the client know only these.
+    certificates(&cluster);
+    await_line(&cluster, 1, "read again");
+    cluster.start(2);
+    cluster.runtime.block_on(client(&cluster).put(b"key", "value")).unwrap();
+    assert_eq!(cluster.runtime.block_on(client(&cluster).status()).unwrap().id, 1);
+}
+
+#[test]
+fn a_client_of_the_former_authority_is_refused() {
+    let cluster = single();
+    std::fs::rename(cluster.path("pki"), cluster.path("former")).unwrap();
+    certificates(&cluster);
+    await_line(&cluster, 1, "read again");
+    let is_served = |folder: &str| {
+        let [certificate, key] =
+            ["client.pem", "client.key"].map(|file| cluster.path(folder).join(file));
+        let tls = Some(Tls::read(&cluster.path("pki/ca.pem"), Some((&certificate, &key))).unwrap());
+        let server = format!("https://127.0.0.1:{}", cluster.client_ports[0]).parse().unwrap();
+        let options = Options { tls, deadline: Duration::ZERO, ..Options::default() };
+        cluster.runtime.block_on(Client::new(vec![server], options).unwrap().status()).is_ok()
+    };
+    assert_eq!(["pki", "former"].map(is_served), [true, false]);
+}
+
+#[test]
+fn sighup_has_the_certificates_read_again() {
+    let cluster = single();
+    cluster.signal(1, "HUP");
+    await_line(&cluster, 1, "read again");
+}
+
+#[test]
+fn a_certificate_that_peers_would_refuse_does_not_replace_one_that_works() {
+    let cluster = single();
+    for end in ["pem", "key"] {
+        let [from, to] =
+            ["client", "node-1"].map(|name| cluster.path(&format!("pki/{name}.{end}")));
+        std::fs::copy(from, to).unwrap();
+    }
+    await_line(&cluster, 1, "allow both serverAuth and clientAuth");
+    cluster.runtime.block_on(client(&cluster).put(b"key", "value")).unwrap();
+}
+
+#[test]
+fn a_certificate_that_expires_within_a_month_is_warned_of_and_measured() {
+    let cluster = single();
+    let mut soon = rcgen::CertificateParams::default();
+    soon.not_after = rcgen::date_time_ymd(1970, 1, 31) + UNIX_EPOCH.elapsed().unwrap();
+    let soon = soon.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().pem();
+    let authority = cluster.path("pki/ca.pem");
+    std::fs::write(&authority, std::fs::read_to_string(&authority).unwrap() + &soon).unwrap();
+    await_line(&cluster, 1, "ca.pem expires in 30.0 days");
+    assert!(!cluster.log(1).contains("node-1.pem expires"));
+    let (_, text) = get(cluster.health_ports[0], "/metrics");
+    let days = |file: &str| {
+        let name = format!("raft_certificate_expiry_seconds{{file=\"{file}\"}} ");
+        text.lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse::<f64>().unwrap()
+            / 86_400.0
+    };
+    assert!((days("authority") - 30.0).abs() < 0.1 && days("certificate") > 1000.0, "{text}");
 }

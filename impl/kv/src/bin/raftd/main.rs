@@ -5,6 +5,8 @@
 
 mod dev;
 mod fatal;
+mod stderr;
+mod supervision;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -12,12 +14,10 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand, ValueEnum};
 use raft_cli::output::{Output, complain};
 use raft_core::NodeId;
-use raft_kv::config::{self, Config, ConfigError};
-use raft_kv::server::{self, ServerError};
+use raft_kv::config::{self, Config, ConfigError, Settings};
+use raft_kv::server::{self, Server, ServerError};
 use raft_node::wire::MAX_ADDRESS;
 use raft_node::{AddressBook, Recovery};
-use tokio::io::AsyncReadExt;
-use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::EnvFilter;
 
 /// The server often allocates and frees memory for entries and for pages of the store. The system's
@@ -157,13 +157,13 @@ fn main() -> ExitCode {
     // A log that cannot be written must not stop a server.
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(std::io::stderr)
+        .with_writer(|| stderr::Stderr)
         .log_internal_errors(false);
     match args.log_format {
         LogFormat::Text => log.with_ansi(false).with_target(false).init(),
         LogFormat::Json => log.json().init(),
     }
-    match args.command {
+    let code = match args.command {
         Command::Dev(mut dev) => {
             dev.log_format = args.log_format;
             dev::run(&dev)
@@ -178,25 +178,33 @@ fn main() -> ExitCode {
         Command::Config(ConfigArgs { command: ConfigCommand::Check { config } }) => {
             check(&config.path(), args.log_format)
         }
-    }
+    };
+    stderr::finish();
+    code
 }
 
 fn run_one(args: RunArgs, format: LogFormat) -> ExitCode {
     let file = args.config.path();
-    let config = match Config::read(&file) {
-        Ok(config) => config,
+    let signals = match supervision::Signals::catch() {
+        Ok(signals) => signals,
+        Err(error) => return failed(ServerError::System(error), &file, format),
+    };
+    fatal::print_panics(format);
+    let settings = match Settings::read(&file) {
+        Ok(settings) => settings,
         Err(error) => return bad_config(error, format),
     };
     // The server needs file descriptors for its files and for thousands of connections.
     if let Err(error) = rlimit::increase_nofile_limit(1 << 16) {
         tracing::warn!(%error, "the limit on open files stays as it is");
     }
-    let until_stdin_ends = args.until_stdin_ends;
-    let served = server::metrics::install().and_then(|metrics| {
-        let stop = asked_to_stop(until_stdin_ends);
-        server::run_with_peers(config, &args.peers, args.trace_log, &metrics, stop)
-    });
-    match served {
+    let mut server = Server::new(settings);
+    (server.peers, server.trace_log) = (args.peers, args.trace_log);
+    server.reload = signals.hangup.clone();
+    server.report = supervision::notify;
+    let stop = signals.asked_to_stop(args.until_stdin_ends);
+    let ended = server::metrics::install().and_then(|metrics| server.run(&metrics, stop));
+    match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => failed(error, &file, format),
     }
@@ -296,27 +304,4 @@ fn bad_config(error: ConfigError, format: LogFormat) -> ExitCode {
         LogFormat::Text => complain(format_args!("{:?}", miette::Report::new(error))),
     }
     ExitCode::from(2)
-}
-
-/// Waits for SIGTERM or SIGINT, or for the end of standard input.
-async fn asked_to_stop(until_stdin_ends: bool) {
-    let (Ok(mut terminate), Ok(mut interrupt)) =
-        (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
-    else {
-        tracing::warn!("signals cannot be caught; SIGTERM ends the server at once");
-        return std::future::pending().await;
-    };
-    let stdin_ends = async {
-        if !until_stdin_ends {
-            return std::future::pending().await;
-        }
-        let mut byte = [0];
-        while !matches!(tokio::io::stdin().read(&mut byte).await, Ok(0) | Err(_)) {}
-    };
-    tokio::select! {
-        _ = terminate.recv() => {}
-        _ = interrupt.recv() => {}
-        () = stdin_ends => {}
-    }
-    tracing::info!("stopping");
 }

@@ -1,0 +1,71 @@
+//! The bodies of requests, with limits on their size and their time.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use http_body_util::BodyExt as _;
+use hyper::header::CONTENT_LENGTH;
+use hyper::{HeaderMap, StatusCode};
+use tokio::sync::Semaphore;
+
+use super::reply::Refusal;
+use crate::command::MAX_VALUE;
+
+/// The maximum number of bytes of request bodies in memory at the same time. Further requests are
+/// refused.
+const BODIES: usize = 64 << 20;
+
+/// The time that a client has to send a body.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The room for bodies that are being received.
+#[derive(Debug)]
+pub(super) struct Bodies(Semaphore);
+
+impl Bodies {
+    pub(super) fn new() -> Bodies {
+        Bodies(Semaphore::new(BODIES))
+    }
+
+    /// Reads a body. A refusal ends the connection, because the rest of the body is still on its way.
+    pub(super) async fn read(&self, headers: &HeaderMap, body: Body) -> Result<Vec<u8>, Refusal> {
+        self.within_limits(headers, body).await.map_err(Refusal::closing)
+    }
+
+    /// Reads a body, within the limits on one body and on all bodies together.
+    async fn within_limits(&self, headers: &HeaderMap, body: Body) -> Result<Vec<u8>, Refusal> {
+        let announced = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok());
+        if announced
+            .and_then(|length| length.parse().ok())
+            .is_some_and(|n: u64| n > MAX_VALUE as u64)
+        {
+            return Err(Refusal::too_large("a value", MAX_VALUE));
+        }
+        match tokio::time::timeout(TIMEOUT, self.collect(body)).await {
+            Ok(collected) => collected,
+            Err(_) => Err(Refusal::new(
+                StatusCode::REQUEST_TIMEOUT,
+                "slow_body",
+                format!("the body did not arrive within {} s", TIMEOUT.as_secs()),
+            )),
+        }
+    }
+
+    /// Collects a body from pieces of any size. Counts only the bytes that have arrived.
+    async fn collect(&self, mut body: Body) -> Result<Vec<u8>, Refusal> {
+        let mut collected = Vec::new();
+        let mut room = self.0.try_acquire_many(0).map_err(|_| Refusal::overloaded("stopping"))?;
+        while let Some(frame) = body.frame().await {
+            let broken = |error| Refusal::bad_request(format!("the body is broken: {error}"));
+            let Ok(data) = frame.map_err(broken)?.into_data() else { continue };
+            if collected.len() + data.len() > MAX_VALUE {
+                return Err(Refusal::too_large("a value", MAX_VALUE));
+            }
+            let more = self.0.try_acquire_many(u32::try_from(data.len()).unwrap_or(u32::MAX));
+            let full = |_| Refusal::overloaded("too many bytes are being received");
+            room.merge(more.map_err(full)?);
+            collected.extend_from_slice(&data);
+        }
+        Ok(collected)
+    }
+}

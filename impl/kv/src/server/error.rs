@@ -1,0 +1,70 @@
+//! The errors of a server, and their exit codes.
+
+use std::io;
+use std::net::SocketAddr;
+
+use raft_node::NodeError;
+use raft_node::log_store::LogStoreError;
+
+use crate::config::KeyError;
+use crate::store::StoreError;
+
+/// The reason why a server does not start, or has stopped.
+#[derive(Debug, thiserror::Error)]
+pub enum ServerError {
+    /// The configuration cannot be used.
+    #[error("bad configuration: {0}")]
+    Config(#[from] KeyError),
+    /// The server cannot listen on the address for clients or for health checks.
+    #[error("cannot listen for {whom} on {address}: {error}")]
+    Listen {
+        /// The purpose of the address: `clients` or `health`.
+        whom: &'static str,
+        /// The address.
+        address: SocketAddr,
+        /// The error of the operating system.
+        error: io::Error,
+    },
+    /// The key-value store cannot be opened.
+    #[error("{0}")]
+    Store(#[from] StoreError),
+    /// The node cannot start, or has failed.
+    #[error("{0}{commands}", commands = commands_after(.0))]
+    Node(#[from] NodeError),
+    /// The threads of the runtime or the recorder of metrics cannot be set up.
+    #[error("the system: {0}")]
+    System(io::Error),
+}
+
+/// Returns the commands that follow on an error of the node.
+fn commands_after(error: &NodeError) -> &'static str {
+    match error {
+        NodeError::NoData { .. } => ". The commands are `raftd init` and `raftctl member replace`",
+        NodeError::OpenLog { error: LogStoreError::OtherFounders { .. }, .. } => {
+            ". The command is `raftctl member`"
+        }
+        NodeError::OpenLog { error: LogStoreError::Damaged(_), .. } => {
+            ". The command is `raftctl member replace`"
+        }
+        _ => "",
+    }
+}
+
+impl ServerError {
+    /// Returns the exit code of a program that ends with this error: 2 for the configuration (also
+    /// if its members are not those of the data), 3 for the data or the disk, 4 for an address that
+    /// is taken, 70 for an internal error of the server.
+    pub fn exit_code(&self) -> u8 {
+        match self {
+            ServerError::Config(_)
+            | ServerError::Node(
+                NodeError::Config(_)
+                | NodeError::OpenLog { error: LogStoreError::OtherFounders { .. }, .. },
+            ) => 2,
+            ServerError::Listen { .. } | ServerError::Node(NodeError::Listen { .. }) => 4,
+            ServerError::Node(NodeError::Halt(_) | NodeError::Panicked(_))
+            | ServerError::System(_) => 70,
+            ServerError::Store(_) | ServerError::Node(_) => 3,
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! The life of a server: it listens, starts its node, serves, and stops.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use metrics_exporter_prometheus::PrometheusHandle;
+use raft_core::NodeId;
+use raft_node::{NodeError, NodeHandle, Options};
+use tokio::runtime::Handle;
+use tokio::sync::{oneshot, watch};
+use tokio::task::{JoinError, JoinSet, spawn_blocking};
+
+use super::certificates::Certificates;
+use super::connections::Limits;
+use super::error::ServerError;
+use super::http::{Port, Terms};
+use super::routes::{Service, guarded};
+use super::start::{self, Started};
+use super::volume::Volume;
+use super::{bodies, comparisons, health};
+use crate::config::Settings;
+
+/// The connections at the address for health checks. Only the operators of the server should be able to reach it.
+const HEALTH_LIMITS: Limits = Limits { connections: 64, per_address: 64 };
+
+/// The time for which the end of a server waits for threads that read the disk.
+const GOODBYE: Duration = Duration::from_millis(100);
+
+/// The time between two reports of a start.
+const REPORT: Duration = Duration::from_secs(1);
+
+/// What a server is doing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase<'t> {
+    /// It reads its data. The text says how far it is; it is reported again whenever it has got further.
+    Starting(&'t str),
+    /// It answers clients and other servers, with or without a leader.
+    Serving,
+    /// It hands over, answers what is under way, and closes its data.
+    Stopping,
+}
+
+/// A server that is about to [run](Server::run).
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Server {
+    /// Its configuration.
+    pub settings: Settings,
+    /// Addresses at which to look for servers that do not answer at their usual ones.
+    pub peers: Vec<(NodeId, String)>,
+    /// The file to which every step of the node is appended.
+    pub trace_log: Option<PathBuf>,
+    /// Setting this makes the server read its certificates again.
+    pub reload: Arc<AtomicBool>,
+    /// Is told what the server is doing.
+    pub report: fn(Phase<'_>),
+}
+
+/// Where a server is reached.
+struct Ports {
+    clients: Port,
+    health: Option<Port>,
+    certificates: Option<Arc<Certificates>>,
+}
+
+impl Server {
+    /// Returns a server with nothing but a configuration.
+    pub fn new(settings: Settings) -> Server {
+        Server {
+            settings,
+            peers: Vec::new(),
+            trace_log: None,
+            reload: Arc::default(),
+            report: |_| {},
+        }
+    }
+
+    /// Runs the server until `stop` completes or the node ends. If `stop` completes during the start, this returns at
+    /// once. The process may then end; otherwise the data is closed when the start is over.
+    ///
+    /// # Errors
+    ///
+    /// The server cannot start, or has failed.
+    pub fn run(
+        self,
+        metrics: &PrometheusHandle,
+        stop: impl Future<Output = ()>,
+    ) -> Result<(), ServerError> {
+        let config = &self.settings.config;
+        if let Err(doubt) = config.timing.check_units() {
+            tracing::warn!("{doubt}");
+        }
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(config.threads)
+            .thread_name("http")
+            .enable_all()
+            .build()
+            .map_err(ServerError::System)?;
+        runtime.spawn(upkeep(metrics.clone()));
+        let end = runtime.block_on(async {
+            let (mut stop, volume) = (pin!(stop), Volume::new(&config.data));
+            let mut options = config.node_options()?;
+            options.trace_log.clone_from(&self.trace_log);
+            let ports = self.listen(&volume, metrics)?;
+            options.security = ports.certificates.as_ref().map(Certificates::for_peers);
+            let started = tokio::select! {
+                started = self.start(options, volume) => started?,
+                () = &mut stop => {
+                    (self.report)(Phase::Stopping);
+                    return Ok(());
+                }
+            };
+            self.serve(started, ports, metrics, stop).await
+        });
+        runtime.shutdown_timeout(GOODBYE);
+        end
+    }
+
+    /// Begins to answer at all addresses for HTTP, before the data is touched.
+    fn listen(
+        &self,
+        volume: &Arc<Volume>,
+        metrics: &PrometheusHandle,
+    ) -> Result<Ports, ServerError> {
+        let Settings { config, serving } = &self.settings;
+        let watched = |files| Certificates::watched(files, NodeId(config.id), self.reload.clone());
+        let certificates = config.tls.as_ref().map(watched).transpose()?;
+        let starting = guarded(health::while_starting(volume.clone(), metrics.clone()), config);
+        let open = |whom, address: SocketAddr, tls, limits| {
+            let terms = Terms { tls, limits, keep_alive: serving.keep_alive };
+            Port::open(address, terms, starting.clone()).map_err(|error| ServerError::Listen {
+                whom,
+                address,
+                error,
+            })
+        };
+        let limits = Limits {
+            connections: config.max_connections,
+            per_address: config.connections_per_address(),
+        };
+        let tls = certificates.as_ref().map(Certificates::for_clients);
+        let clients = open("clients", config.client_address()?, tls, limits)?;
+        let health =
+            config.health_address()?.map(|address| open("health", address, None, HEALTH_LIMITS));
+        Ok(Ports { clients, health: health.transpose()?, certificates })
+    }
+
+    /// Starts the node on another thread, and reports how far that is.
+    async fn start(&self, options: Options, volume: Arc<Volume>) -> Result<Started, ServerError> {
+        let (done, mut started) = oneshot::channel();
+        let (settings, on) = (self.settings.clone(), volume.clone());
+        spawn_blocking(move || {
+            if let Err(Ok(unwanted)) = done.send(start::start(&settings, options, &on)) {
+                Handle::current().block_on(unwanted.node.handle.shutdown());
+            }
+        });
+        let mut reported = String::new();
+        loop {
+            let progress = volume.progress();
+            if progress != reported {
+                (self.report)(Phase::Starting(&progress));
+                reported = progress;
+            }
+            if let Ok(started) = tokio::time::timeout(REPORT, &mut started).await {
+                return started
+                    .map_err(|_| NodeError::Panicked("the start panicked".to_owned()))?;
+            }
+        }
+    }
+
+    /// Serves until there is a reason to stop, and stops.
+    async fn serve(
+        &self,
+        Started { node, reader, steward, check }: Started,
+        ports: Ports,
+        metrics: &PrometheusHandle,
+        stop: Pin<&mut impl Future<Output = ()>>,
+    ) -> Result<(), ServerError> {
+        let (config, handle) = (&self.settings.config, node.handle.clone());
+        self.introduce(&handle)?;
+        let service = Service::new(config.clone(), handle.clone(), reader, metrics.clone());
+        ports.clients.serve(
+            service.router_with(ports.certificates.as_ref().map(Certificates::for_forwarding)),
+        );
+        if let Some(port) = &ports.health {
+            port.serve(service.health_router());
+        }
+        let health = service.health();
+        drop(service);
+        let (clients, peers) = (ports.clients.address, node.address);
+        tracing::info!(id = config.id, cluster = config.cluster, %clients, %peers, "serving");
+        (self.report)(Phase::Serving);
+
+        let (check_rate, rate) = watch::channel(config.snapshots.mib_per_second << 22);
+        let mut checking = JoinSet::new();
+        checking.spawn_blocking(|| start::check(check, rate));
+        let mut checked = Ok(());
+        tokio::select! {
+            () = stop => {}
+            () = handle.ended() => {}
+            Some(Ok(Err(damage))) = checking.join_next() => checked = Err(damage),
+            () = comparisons::repeat(&handle) => {}
+            () = steward.reclaim(&handle) => {}
+            () = health.watch() => {}
+        }
+
+        (self.report)(Phase::Stopping);
+        health.begin_to_stop();
+        // A leader hands over while it still serves, so that its clients are sent to the next leader.
+        // The node logs the outcome.
+        handle.drain(true).await;
+        let _ = handle.transfer(None).await;
+        ports.clients.close(bodies::TIMEOUT.saturating_add(config.request_timeout)).await;
+        handle.shutdown().await;
+        let ended = spawn_blocking(|| node.join()).await.map_err(lost)?;
+        if matches!(ended, Err(NodeError::Panicked(_))) {
+            // The storage engine may panic at damage. The check tells that from a bug.
+            check_rate.send_replace(u64::MAX);
+        } else {
+            drop(check_rate);
+        }
+        if let Some(found) = checking.join_next().await {
+            checked = found.map_err(lost)?;
+        }
+        checked?;
+        Ok(ended?)
+    }
+
+    /// Tells the node the addresses that its options have no place for.
+    fn introduce(&self, node: &NodeHandle) -> Result<(), ServerError> {
+        node.announce_client_address(self.settings.config.own()?.0.client);
+        for (server, address) in &self.peers {
+            node.suggest_address(*server, address.clone());
+        }
+        Ok(())
+    }
+}
+
+/// Keeps the histograms small while nobody asks for them.
+async fn upkeep(metrics: PrometheusHandle) {
+    loop {
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        metrics.run_upkeep();
+    }
+}
+
+fn lost(thread: JoinError) -> ServerError {
+    ServerError::System(io::Error::other(thread))
+}

@@ -1,0 +1,70 @@
+//! Disks that are full, and room that comes back.
+
+use std::process::{Command, Stdio};
+
+use raft_kv::api::Outcome;
+use raft_kv::client::Error;
+
+use crate::cluster::{Cluster, wait_for};
+
+/// Starts the server, whose files can have 50 MiB at most.
+fn start_confined(cluster: &mut Cluster) {
+    let mut shell = Command::new("bash");
+    shell.args(["-c", "ulimit -f 51200 && exec \"$0\" run \"$1\"", env!("CARGO_BIN_EXE_raftd")]);
+    shell.env_remove("NOTIFY_SOCKET");
+    cluster.start_as(1, shell.arg(cluster.config(1)).stderr(Stdio::null()));
+}
+
+#[test]
+fn a_full_server_refuses_values_starts_again_and_takes_values_after_deletes() {
+    let mut cluster = Cluster::single("");
+    start_confined(&mut cluster);
+    let put = |cluster: &Cluster, key| {
+        cluster.runtime.block_on(cluster.client().put(&[key], vec![0; 500_000]))
+    };
+    let (stored, refusal) =
+        (0..100).find_map(|key| Some((key, put(&cluster, key).err()?))).unwrap();
+    assert!(
+        stored > 0 && matches!(refusal, Error::Refused { status: 507, .. }),
+        "{stored}: {refusal}"
+    );
+    assert_eq!(refusal.outcome(), Outcome::NotDone);
+    cluster.kill(1);
+    start_confined(&mut cluster);
+    let mut client = cluster.client();
+    for key in 0..=stored {
+        assert_eq!(cluster.runtime.block_on(client.get(&[key])).unwrap().is_some(), key < stored);
+        cluster.runtime.block_on(client.delete(&[key])).unwrap();
+    }
+    wait_for("room", || put(&cluster, 0).ok());
+}
+
+#[test]
+fn below_the_reserve_only_what_adds_to_the_state_is_refused() {
+    let (_cluster, port) = Cluster::single("reserve_mib = 1073741824").ready();
+    let status = |line: &str, headers: &str| {
+        crate::raw::ask(port, &format!("{line} HTTP/1.1"), &format!("Host: localhost\r\n{headers}"))
+            .0
+    };
+    wait_for("a refusal", || (status("PUT /v1/kv/k", "") == 507).then_some(()));
+    assert_eq!(status("POST /v1/kv/k/append", ""), 507);
+    assert_eq!(status("POST /v1/kv/k/cas", "If-None-Match: *\r\n"), 507);
+    assert_eq!(status("POST /v1/sessions", ""), 201);
+    assert_eq!(status("DELETE /v1/kv/k", ""), 200);
+}
+
+#[test]
+fn an_idle_server_gives_the_room_of_deleted_values_back() {
+    let (cluster, _) = Cluster::single("").ready();
+    let mut client = cluster.client();
+    for key in 0..12 {
+        cluster.runtime.block_on(client.put(&[key], vec![0; 1_000_000])).unwrap();
+    }
+    for key in 0..11 {
+        cluster.runtime.block_on(client.delete(&[key])).unwrap();
+    }
+    for file in ["kv/state.redb", "log-a", "log-b"] {
+        let path = cluster.path("node-1").join(file);
+        wait_for(file, || (path.metadata().unwrap().len() < 5 << 20).then_some(()));
+    }
+}
