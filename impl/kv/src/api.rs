@@ -39,6 +39,8 @@
 //! `Origin` header must name an allowed origin; any other origin is answered with 403. All other
 //! answers are a [`Failure`].
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// The request header that names the session ([`Session::client`]).
@@ -187,6 +189,9 @@ pub struct Report {
     /// The latest comparison of the states; `None` also while one is about to begin.
     #[serde(default)]
     pub comparison: Option<Comparison>,
+    /// The members that run each version. A member is missing if it is not connected, or runs 0.1.0.
+    #[serde(default)]
+    pub versions: BTreeMap<String, Vec<u64>>,
 }
 
 /// Something about a member that an operator should know.

@@ -126,6 +126,24 @@ pub enum Operation {
     },
 }
 
+impl Operation {
+    /// The highest [level](raft_node::Release::commands) of an operation.
+    pub(crate) const LEVEL: u32 = 0;
+
+    /// Returns the level that all members must know before a leader writes this operation. A new operation gets a
+    /// level above those of the last release.
+    pub(crate) fn level(&self) -> u32 {
+        match self {
+            Operation::Put { .. }
+            | Operation::Delete { .. }
+            | Operation::Append { .. }
+            | Operation::CompareAndSet { .. }
+            | Operation::OpenSession
+            | Operation::OpenSessionFor { .. } => 0,
+        }
+    }
+}
+
 /// The result of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::comparison::{Digest, Round};
 use crate::condition::Condition;
+use crate::release::Release;
 use crate::wire::{self, Frame, MAX_ADDRESS, MAX_VOTERS};
 
 /// The frame by which a server asks for bulletins. Nobody leads term 0.
@@ -35,19 +36,23 @@ pub(crate) struct Bulletin {
     /// A part of its own behind the others, which earlier releases do not send.
     #[serde(skip)]
     pub(crate) condition: Option<Condition>,
+    /// The next such part.
+    #[serde(skip)]
+    pub(crate) release: Option<Release>,
 }
 
 impl Bulletin {
     /// Appends the bulletin to `out`, as a frame.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        wire::encode_body(&(TAG, self, self.condition), out);
+        wire::encode_body(&(TAG, self, self.condition, &self.release), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8]) -> Option<Bulletin> {
         let (bulletin, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
-        let bulletin =
-            Bulletin { condition: postcard::from_bytes(rest).unwrap_or(None), ..bulletin };
+        let (condition, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let release = postcard::from_bytes(rest).unwrap_or(None).filter(Release::is_sound);
+        let bulletin = Bulletin { condition, release, ..bulletin };
         let mut addresses = bulletin.reached.values().chain(&bulletin.client_address);
         let fits = addresses
             .all(|address| address.len() <= MAX_ADDRESS && !address.contains(char::is_control));

@@ -14,6 +14,7 @@ use crate::finding::Finding;
 use crate::member_change::{MemberChange, MemberChangeError};
 use crate::members::Members;
 use crate::monitor::{Adjustment, SharedMonitor};
+use crate::release::Release;
 use crate::space::{NoSpace, Space};
 use crate::wire::MAX_COMMAND;
 
@@ -343,6 +344,27 @@ impl NodeHandle {
         self.monitor.lock().own.client_address = Some(address);
     }
 
+    /// Tells the other servers which release this one runs.
+    pub fn announce_release(&self, release: Release) {
+        self.monitor.lock().own.release = Some(release);
+    }
+
+    /// Returns the release of another server, if it is connected and has announced one.
+    pub fn release_of(&self, server: NodeId) -> Option<Release> {
+        self.monitor.lock().bulletin(server)?.release.clone()
+    }
+
+    /// Returns a member other than `own` that may not know the [commands](Release::commands) of a level. Such a
+    /// command must not be proposed then. Learners count, and so does a member that is down: it may come back with
+    /// an earlier release.
+    pub fn member_below(&self, level: u32, own: NodeId) -> Option<NodeId> {
+        if level == 0 {
+            return None;
+        }
+        let is_below = |id| self.release_of(id).is_none_or(|release| release.commands < level);
+        self.members().membership.members().into_iter().find(|id| *id != own && is_below(*id))
+    }
+
     /// Names an address at which to look for a server that does not answer at its usual one.
     pub fn suggest_address(&self, server: NodeId, address: String) {
         self.monitor.lock().suggested.insert(server, address);
@@ -402,6 +424,7 @@ impl NodeHandle {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::bulletin::Bulletin;
 
     #[tokio::test]
     async fn a_node_that_has_stopped_is_not_one_that_has_too_much_to_do() {
@@ -417,6 +440,29 @@ mod tests {
         let handle = NodeHandle::new(requests, watch::channel(Members::default()).1);
         assert_eq!(handle.propose(command).await, Err(ProposeError::Overloaded));
         assert_eq!(handle.read_barrier().await, Err(ReadError::Overloaded));
+    }
+
+    #[test]
+    fn a_new_command_waits_until_every_member_says_that_it_knows_it() {
+        let [own, voter, learner] = [1, 2, 3].map(NodeId);
+        let membership =
+            Membership { learners: [learner].into(), ..Membership::of_voters([own, voter].into()) };
+        let members = Members { membership: membership.into(), ..Members::default() };
+        let handle = NodeHandle::new(mpsc::channel(1).0, watch::channel(members).1);
+        let connect = |id, commands| {
+            let release = Some(Release { version: "1.0".to_owned(), commands });
+            let (connection, mut frame) = (handle.monitor.connected(id), Vec::new());
+            Bulletin { release, ..Bulletin::default() }.encode(&mut frame);
+            connection.tells(Bulletin::decode(&frame[crate::wire::HEADER..]).unwrap());
+            connection
+        };
+        let below = |level| handle.member_below(level, own);
+        assert_eq!([0, 1].map(below), [None, Some(voter)]);
+        let (of_voter, _of_learner) = (connect(voter, 2), connect(learner, 1));
+        assert_eq!([1, 2].map(below), [None, Some(learner)]);
+        drop(of_voter);
+        let _with_an_earlier_release = handle.monitor.connected(voter);
+        assert_eq!(below(1), Some(voter));
     }
 
     /// It may have appended an entry, or asked another server to take over.

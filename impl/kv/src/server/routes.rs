@@ -27,7 +27,7 @@ use super::health::Health;
 use super::reply::{self, Refusal};
 use super::requester::{self, Rules, SessionOwner};
 use super::status::{describe, finding};
-use super::{backup, comparisons, metrics};
+use super::{backup, comparisons, metrics, releases};
 use crate::api::{
     ComparisonStarted, Drained, LeadershipTransferred, Members, NewMember, Report, SnapshotStarted,
 };
@@ -67,6 +67,7 @@ impl Service {
         reader: KvReader,
         metrics: PrometheusHandle,
     ) -> Arc<Service> {
+        node.announce_release(releases::own());
         let readers = Some(Arc::new(Semaphore::new(READERS)));
         Arc::new(Service { readers, ..Service::without_threads(config, node, reader, metrics) })
     }
@@ -128,6 +129,7 @@ impl Service {
 
     /// Replicates a command and waits for its answer.
     async fn submit(&self, uri: &Uri, headers: &HeaderMap, operation: Operation) -> Reply {
+        releases::admit(&self.node, NodeId(self.config.id), &operation)?;
         // A delete may need a session, and the number of sessions is limited.
         let grows =
             !matches!(operation, Operation::Delete { .. } | Operation::OpenSessionFor { .. });
@@ -433,7 +435,8 @@ async fn status(State(service): Shared) -> Reply {
         .filter_map(|(id, found)| finding(status.id, id, found))
         .collect();
     let comparison = comparisons::latest(&service.node);
-    Ok(reply::json(StatusCode::OK, &Report { status, findings, comparison }))
+    let versions = releases::versions(&service.node, &status);
+    Ok(reply::json(StatusCode::OK, &Report { status, findings, comparison, versions }))
 }
 
 async fn verify(State(service): Shared, uri: Uri) -> Reply {

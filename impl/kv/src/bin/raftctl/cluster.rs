@@ -113,7 +113,7 @@ pub(crate) struct Seen {
 impl Seen {
     pub(crate) fn new(address: Address, report: Result<Report, Error>) -> Seen {
         match report {
-            Ok(Report { status, findings, comparison }) => {
+            Ok(Report { status, findings, comparison, .. }) => {
                 Seen { address, id: Some(status.id), status: Ok(status), findings, comparison }
             }
             Err(error) => Seen {

@@ -177,8 +177,20 @@ pub(crate) fn indexes(status: &Status) -> [u64; 4] {
     [status.last_index, status.commit_index, status.applied_index, status.snapshot_index]
 }
 
+/// Says which versions the servers run that have answered.
+fn versions(seen: &[Seen]) -> String {
+    let mut servers = BTreeMap::<_, Vec<_>>::new();
+    for status in statuses(seen) {
+        servers.entry(&status.program_version).or_default().push(format!("n{}", status.id));
+    }
+    let line = |(version, names): (_, Vec<_>)| {
+        wrapped(&format!("Version {version} runs on {}.", names.join(", ")))
+    };
+    servers.into_iter().map(line).collect()
+}
+
 fn summary(seen: &[Seen], agreement: Option<Agreement>) -> String {
-    let mut out = "\n".to_owned();
+    let mut out = "\n".to_owned() + &versions(seen);
     for server in seen {
         if let Err(error) = &server.status {
             let _ = writeln!(out, "{}: {}", server.name(), reason(server, error));
@@ -347,6 +359,17 @@ mod tests {
     }
 
     #[test]
+    fn an_upgrade_shows_and_costs_no_redundancy() {
+        let mut seen = sound();
+        seen[1].status.as_mut().expect("it answers").program_version = "1".to_owned();
+        let (text, redundant) = told(&seen);
+        assert!(
+            text.contains("Version 0 runs on n1, n3.\nVersion 1 runs on n2.\n") && redundant,
+            "{text}"
+        );
+    }
+
+    #[test]
     fn a_transfer_a_drain_and_a_lost_contact_are_told() {
         let mut seen = sound();
         seen[0].status.as_mut().expect("it answers").transfer_to = Some(2);
@@ -392,6 +415,7 @@ The others, as n1 sees them:
  n2      12 ms 123,456,789       0 current
  n3     83.4 s 123,000,000 456,789 refused
 
+Version 0 runs on n1, n2, n3.
 n1 refuses n3: n3 has been here with another data directory: either two servers have one id, or n3
     has lost its data, and then it could vote twice
 n1 leads term 3; 3 of 3 agree.
