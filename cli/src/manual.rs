@@ -37,7 +37,22 @@ pub(crate) fn write(program: Command, share: &Path) -> io::Result<()> {
         clap_complete::generate(shell, &mut program.clone(), name, &mut script);
         fs::write(made(folder)?.join(file), script)?;
     }
-    clap_mangen::generate_to(program, made("man/man1")?)
+    let mut program = program.disable_help_subcommand(true);
+    program.build();
+    write_pages(&program, &made("man/man1")?)
+}
+
+/// Writes the page of a command, and those of the commands below it.
+fn write_pages(command: &Command, folder: &Path) -> io::Result<()> {
+    let (man, mut page) = (clap_mangen::Man::new(command.clone()), Vec::new());
+    man.render(&mut page)?;
+    // The text after the options has tables, so its lines must not be filled.
+    let page = String::from_utf8_lossy(&page).replace(".SH EXTRA\n", ".SH NOTES\n.nf\n");
+    fs::write(folder.join(man.get_filename()), page)?;
+    command
+        .get_subcommands()
+        .filter(|it| !it.is_hide_set())
+        .try_for_each(|it| write_pages(it, folder))
 }
 
 #[cfg(test)]

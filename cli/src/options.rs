@@ -83,7 +83,8 @@ pub fn seeds(text: &str) -> Result<Range<u64>, String> {
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct ThreadsArgs {
     /// How many threads work [default: one for each processor]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(long, alias = "jobs", value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
 }
 

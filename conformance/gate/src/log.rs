@@ -83,6 +83,9 @@ struct FormArgs {
     /// Texts that do not fit are cut, with `..`, so that every event is one line
     #[arg(long, conflicts_with_all = ["json", "stats"])]
     cut: bool,
+    /// The default, for which the first release needed this option
+    #[arg(long = "wrap", hide = true, conflicts_with = "cut")]
+    _wrap: bool,
     /// Colours: if it is a terminal (and `NO_COLOR` is not set), always, or never
     #[arg(long, value_name = "WHEN", default_value = "auto", conflicts_with = "json")]
     color: Color,

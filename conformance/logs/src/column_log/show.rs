@@ -189,8 +189,15 @@ fn show_trace(
 }
 
 /// Reads a trace. Of a damaged trace, returns the part before the damage, and the error.
-fn read_trace(path: &Path, text: impl BufRead) -> (Option<ClusterTrace>, Option<LogError>) {
-    let (trace, damage) = match ClusterTrace::read_up_to_damage(text) {
+fn read_trace(path: &Path, mut text: impl BufRead) -> (Option<ClusterTrace>, Option<LogError>) {
+    // The buffer begins with the whole header, which has told the kind of the file.
+    let read = match text.fill_buf().map(ClusterTrace::read) {
+        Ok(Err(TraceError::OtherVersion { found: 1 })) => io::read_to_string(text)
+            .map_err(TraceError::Io)
+            .and_then(|text| Ok((raft_checker::trace_file::parse(&text)?, Ok(())))),
+        _ => ClusterTrace::read_up_to_damage(text),
+    };
+    let (trace, damage) = match read {
         Ok((trace, end)) => (Some(trace), end.err()),
         Err(error) => (None, Some(error)),
     };
