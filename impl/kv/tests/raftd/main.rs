@@ -18,6 +18,7 @@ mod moves;
 mod outcomes;
 mod programs;
 mod raw;
+mod released;
 mod restores;
 mod starts;
 mod tls;
