@@ -55,7 +55,20 @@ pub(crate) fn create_from(
     };
     snapshots.sync_names()?;
     new_history::mark(&**directory).map_err(io)?;
+    if renumber.is_some() {
+        directory.directory(new_history::FOUNDING).map_err(io)?;
+    }
+    begin_log(directory, identity, name, seed)
+}
 
+/// Creates a log that begins with a stored snapshot, which finishes the data.
+pub(crate) fn begin_log(
+    directory: &Arc<dyn Directory>,
+    identity: &Identity,
+    name: SnapshotName,
+    seed: u64,
+) -> Result<(), NodeError> {
+    let io = |error| NodeError::File { path: directory.path(UNFINISHED_FILE), error };
     let identity = Identity { backup: Some(name), ..identity.clone() };
     let (mut log, _) = start::create_log(directory, &identity, seed)?;
     let (term, index) = (name.last_included.term, name.last_included.index);
@@ -91,9 +104,9 @@ fn behind_gap(
 }
 
 /// A snapshot on the disk, as a view of its state.
-struct Stored {
-    snapshots: SnapshotStore,
-    name: SnapshotName,
+pub(crate) struct Stored {
+    pub(crate) snapshots: SnapshotStore,
+    pub(crate) name: SnapshotName,
 }
 
 impl SnapshotView for Stored {

@@ -3,14 +3,17 @@
 mod monitoring;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use raft_core::{Mark, Node, NodeId, Write};
+use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
 use tracing::{info, warn};
 
 use crate::address_book::AddressBook;
+use crate::dropped_elsewhere::DroppedElsewhere;
 use crate::error::NodeError;
 use crate::handle::{ProposeError, ReadError, Request};
 use crate::members::Members;
@@ -23,6 +26,7 @@ use crate::options::Options;
 use crate::panic_supervisor::Supervisor;
 use crate::peer_message::{FromPeer, PeerMessage};
 use crate::pending_requests::Waiting;
+use crate::relay::{self, Errand};
 use crate::replica::{Observer, Replica};
 use crate::replica_effect::{IdleWorkers, MemberChangeId, ReplicaEffect};
 use crate::snapshot_store::SnapshotStore;
@@ -40,8 +44,8 @@ const STOPPING: u32 = 3;
 /// to read, one to pass the message on, and one more.
 const LAST_CALLS: usize = 3;
 
-/// The longest time that the last write may have taken if this thread is to wait for the next one.
-const QUICK_WRITE: Duration = Duration::from_millis(10);
+/// The longest time that the last write, or the last task, may have taken if the next one is to be an errand.
+const QUICK: Duration = Duration::from_millis(2);
 
 /// The connections to another server, for messages and for snapshots.
 struct Peer {
@@ -98,6 +102,10 @@ pub(crate) struct EventLoop {
     trace: Option<Arc<Mutex<NodeLog>>>,
     waiting: Waiting,
     idle: IdleWorkers,
+    /// What this thread does when it has put down the event loop.
+    errand: Option<Errand>,
+    /// An unfinished errand has a clone. There is one at most, so a thread is left for the event loop.
+    errands: Arc<()>,
     /// The time at which the node stops at the latest, if it was asked to stop.
     stop_until: Option<Duration>,
     /// The longest election timeout.
@@ -134,10 +142,13 @@ impl EventLoop {
             trace,
             waiting: Waiting::default(),
             idle: IdleWorkers { disk: true, machine: true },
+            errand: None,
+            errands: Arc::default(),
             stop_until: None,
             election_max: timing.election_max,
         };
         event_loop.connect_members();
+        event_loop.monitor();
         event_loop
     }
 
@@ -188,17 +199,22 @@ impl EventLoop {
     }
 
     /// Runs until it is asked to stop, or has to stop because of an error.
-    pub(crate) async fn run(mut self, mut inboxes: Inboxes) -> Result<(), NodeError> {
-        let end = self.serve(&mut inboxes).await;
-        // After this the threads can no longer report, and they end.
-        drop(inboxes);
-        self.monitor.lock().own.digest = None;
-        self.workers.disk.finish();
-        self.workers.machine.finish();
+    pub(crate) fn run(self, runtime: &Runtime, inboxes: Inboxes) -> Result<(), NodeError> {
+        let (event_loop, end) = relay::run((Box::new(self), inboxes), |(mut this, mut inboxes)| {
+            match runtime.block_on(this.serve(&mut inboxes)) {
+                Ok(Some(errand)) => ControlFlow::Continue(((this, inboxes), errand)),
+                // Without the inboxes the threads can no longer report, and they end.
+                end => ControlFlow::Break((this, end.map(drop))),
+            }
+        });
+        event_loop.monitor.lock().own.digest = None;
+        event_loop.workers.disk.finish();
+        event_loop.workers.machine.finish();
         end
     }
 
-    async fn serve(&mut self, inboxes: &mut Inboxes) -> Result<(), NodeError> {
+    /// Runs until there is an errand. Returns none if the node may stop.
+    async fn serve(&mut self, inboxes: &mut Inboxes) -> Result<Option<Errand>, NodeError> {
         let Inboxes { panics, from_workers, from_peers, requests } = inboxes;
         loop {
             let deadline = self.began + self.deadline();
@@ -232,7 +248,14 @@ impl EventLoop {
             }
             if self.may_stop() {
                 info!("stopped");
-                return Ok(());
+                return Ok(None);
+            }
+            if self.errand.is_some() {
+                // The other servers work on the messages meanwhile.
+                if self.peers.values().any(|peer| peer.link.has_queued()) {
+                    tokio::task::yield_now().await;
+                }
+                return Ok(self.errand.take());
             }
         }
     }
@@ -258,9 +281,12 @@ impl EventLoop {
 
     fn receive(&mut self, FromPeer { from, message }: FromPeer) {
         // A server that has joined the former cluster greets like one that has joined this one.
-        if let (Some(backup), PeerMessage::Message(message)) =
-            (self.caller.identity.backup, &message)
-            && new_history::is_earlier(message, backup.last_included.index)
+        if let PeerMessage::Message(message) = &message
+            && new_history::is_foreign(
+                message,
+                &self.replica.stepper().node().log,
+                self.caller.identity.backup,
+            )
         {
             if self.of_former_cluster.insert(from) {
                 warn!(%from, "a server of the cluster before the restore is ignored; stop it");
@@ -281,8 +307,8 @@ impl EventLoop {
                 self.replica.applied(self.now(), done);
             }
             Report::View(view) => {
-                if let Some(effect) = self.replica.view(view) {
-                    self.execute(effect)?;
+                if let Some(effect) = self.replica.view(Box::new(DroppedElsewhere::new(view))) {
+                    self.execute(effect);
                 }
             }
             Report::ViewFor(round, view) => self.digest(round, view),
@@ -374,6 +400,9 @@ impl EventLoop {
         let sending = self.peers.values().any(|peer| peer.snapshot.is_receiving());
         self.replica.advance(self.now(), sending);
         self.follow_members()?;
+        for peer in self.peers.values_mut() {
+            peer.snapshot.end_unless(self.replica.led_term());
+        }
         self.monitor();
         loop {
             let effects = self.replica.effects(self.now(), self.idle);
@@ -384,12 +413,12 @@ impl EventLoop {
                 log.lock().unwrap_or_else(PoisonError::into_inner).flush();
             }
             for effect in effects {
-                self.execute(effect)?;
+                self.execute(effect);
             }
         }
     }
 
-    fn execute(&mut self, effect: ReplicaEffect) -> Result<(), NodeError> {
+    fn execute(&mut self, effect: ReplicaEffect) {
         match effect {
             ReplicaEffect::Send { to, message } => {
                 if let Some(peer) = self.peer(to) {
@@ -398,13 +427,13 @@ impl EventLoop {
             }
             ReplicaEffect::SendSnapshot { to, offer } => {
                 self.peer(to);
-                if let Some(peer) = self.peers.get(&to) {
+                if let Some(peer) = self.peers.get_mut(&to) {
                     let Workers { snapshots, supervisor, .. } = &self.workers;
-                    peer.snapshot.start(peer.dialler.clone(), offer, snapshots, supervisor);
+                    peer.snapshot.start(&peer.dialler, offer, snapshots, supervisor);
                 }
             }
-            ReplicaEffect::Commit { mark, writes } => self.commit(mark, writes)?,
-            ReplicaEffect::Apply { task, alone } => self.apply(task, alone)?,
+            ReplicaEffect::Commit { mark, writes } => self.commit(mark, writes),
+            ReplicaEffect::Apply { task, alone } => self.apply(task, alone),
             ReplicaEffect::TakeView => self.workers.machine.submit(MachineJob::View),
             ReplicaEffect::SyncState => self.workers.machine.submit(MachineJob::Sync),
             ReplicaEffect::StoreSnapshot { view, term } => {
@@ -426,7 +455,6 @@ impl EventLoop {
                 self.waiting.answer_member_change(id, result);
             }
         }
-        Ok(())
     }
 
     /// Greets a member at another address, in the background. The connection is for a snapshot, because one for
@@ -442,28 +470,39 @@ impl EventLoop {
         });
     }
 
-    /// Makes writes durable. The leader waits for the writes of the others, and using another thread would
-    /// only make it wait longer. So a server that does not lead writes on this thread, as long as its disk is
-    /// quick. While a slow disk writes, this thread answers heartbeats.
-    fn commit(&mut self, mark: Mark, writes: Vec<Write>) -> Result<(), NodeError> {
-        if self.replica.leads() || self.replica.write_time() > QUICK_WRITE {
-            self.idle.disk = false;
+    /// Makes writes durable. A leader with several clients has other work meanwhile, and so has any server whose
+    /// disk is slow.
+    fn commit(&mut self, mark: Mark, writes: Vec<Write>) {
+        self.idle.disk = false;
+        let alone = self.replica.commands() <= 1 && self.replica.reads() == 0;
+        if alone && self.may_leave(self.replica.write_time()) {
+            let errand = self.workers.disk.errand(mark, writes, self.workers.reports.clone());
+            self.leave_for("raft-disk", errand);
+        } else {
             self.workers.disk.submit(mark, writes);
-            return Ok(());
         }
-        let began = Instant::now();
-        let durable = self.workers.disk.commit(mark, writes)?;
-        // Messages of a leader may have arrived meanwhile, and are not read yet.
-        self.replica.stood_still(began.elapsed());
-        self.replica.durable(self.now(), &durable);
-        Ok(())
     }
 
-    fn apply(&mut self, task: Task, alone: bool) -> Result<(), NodeError> {
-        match self.workers.machine.run_or_submit(task, alone)? {
-            Some(done) => self.replica.applied(self.now(), done),
-            None => self.idle.machine = false,
+    fn apply(&mut self, task: Task, alone: bool) {
+        self.idle.machine = false;
+        let single = matches!(&task, Task::Apply { entries, .. } if entries.len() == 1);
+        if single && alone && self.may_leave(self.replica.apply_time()) {
+            let errand = self.workers.machine.errand(task, self.workers.reports.clone());
+            self.leave_for("raft-apply", errand);
+        } else {
+            self.workers.machine.submit(MachineJob::Run(task));
         }
-        Ok(())
+    }
+
+    fn may_leave(&self, expected: Duration) -> bool {
+        expected <= QUICK && Arc::strong_count(&self.errands) == 1
+    }
+
+    fn leave_for(&mut self, name: &'static str, work: impl FnOnce() + Send + 'static) {
+        let unfinished = self.errands.clone();
+        self.errand = Some(Box::new(self.workers.supervisor.guarded(name, move || {
+            work();
+            drop(unfinished);
+        })));
     }
 }

@@ -83,7 +83,11 @@ impl LostEntries {
         self.doubts.contains_key(&follower)
     }
 
-    /// Returns the followers that have lost entries since this server was started.
+    pub(crate) fn take_proven(&mut self) -> BTreeSet<NodeId> {
+        std::mem::take(&mut self.proven)
+    }
+
+    /// Returns the followers that have lost entries since they were last taken.
     pub(crate) fn proven(&self) -> &BTreeSet<NodeId> {
         &self.proven
     }

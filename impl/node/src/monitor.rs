@@ -1,7 +1,7 @@
 //! What a server knows of the others from their connections and their [bulletins](crate::bulletin). The listener,
 //! the event loop and the handles share it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -13,6 +13,8 @@ use crate::bulletin::Bulletin;
 use crate::comparison::{Comparison, Digest, Round};
 use crate::condition::Condition;
 use crate::finding::Finding;
+use crate::kept_findings::KeptFindings;
+use crate::snapshot_store::SnapshotName;
 use crate::space::{Headroom, Space};
 
 /// The time for which a bulletin says how a server is.
@@ -36,10 +38,9 @@ pub(crate) struct Monitor {
     /// Whether a handle has asked for a comparison that has not begun.
     pub(crate) wants_comparison: bool,
     pub(crate) comparison: Option<Comparison>,
-    /// The servers whose state has differed, and was not found equal since.
-    pub(crate) differing: BTreeMap<NodeId, Finding>,
-    /// The servers that were started with a log that lacks entries which they had applied.
-    pub(crate) went_back: BTreeSet<NodeId>,
+    pub(crate) kept: KeptFindings,
+    /// The backups in the greetings of members that were refused.
+    pub(crate) refused_backups: BTreeMap<NodeId, SnapshotName>,
     /// Addresses of other servers that an operator has named.
     pub(crate) suggested: BTreeMap<NodeId, String>,
     /// The members that are elsewhere than the log says.
@@ -106,14 +107,15 @@ impl Connected {
     }
 
     pub(crate) fn tells(&self, bulletin: Bulletin) {
-        let Monitor { peers, went_back, conditions, .. } = &mut *self.0.lock();
+        let Monitor { peers, kept, conditions, .. } = &mut *self.0.lock();
         conditions.extend(bulletin.condition.map(|condition| (self.1, condition)));
         let heard = peers.entry(self.1).or_default();
         // What a server has applied is committed and on its disk, so it stays in its log.
         let had_more = |former: &Bulletin| {
             former.start != bulletin.start && former.applied > bulletin.started_with
         };
-        if heard.latest.as_ref().is_some_and(had_more) && went_back.insert(self.1) {
+        if heard.latest.as_ref().is_some_and(had_more) {
+            kept.note_went_back(self.1);
             tracing::error!(server = %self.1, "it has come back with an older copy of its data");
         }
         (heard.latest, heard.arrived) = (Some(bulletin), Some(Instant::now()));
@@ -176,14 +178,15 @@ impl Monitor {
         };
         let digests = members.members().into_iter().map(|id| (id, digest(id))).collect();
         let comparison = Comparison::new(round.index, digests, members);
-        self.differing.retain(|id, _| {
+        self.kept.differing.retain(|id, _| {
             comparison.digests.get(id).is_some_and(|digest| Some(*digest) != comparison.agreed)
         });
         for server in comparison.differing() {
-            if !self.differing.contains_key(&server) {
+            if !self.kept.differing.contains_key(&server) {
                 tracing::error!(%server, index = %round.index, "its state differs from that of others");
             }
-            let finding = self.differing.entry(server).or_insert(Finding::Disputed(round.index));
+            let finding =
+                self.kept.differing.entry(server).or_insert(Finding::Disputed(round.index));
             if comparison.agreed.is_some() {
                 *finding = Finding::Differs(round.index);
             }
@@ -223,9 +226,9 @@ mod tests {
         for told in [bulletin(1, 0, 40), bulletin(1, 0, 50), bulletin(2, 50, 10)] {
             monitor.connected(TWO).tells(told);
         }
-        assert!(monitor.lock().went_back.is_empty());
+        assert!(!monitor.lock().kept.went_back(TWO));
         monitor.connected(TWO).tells(bulletin(3, 9, 60));
-        assert_eq!(monitor.lock().went_back, [TWO].into());
+        assert!(monitor.lock().kept.went_back(TWO));
     }
 
     #[test]

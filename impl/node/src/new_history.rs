@@ -8,9 +8,10 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use raft_core::{Index, Message};
+use raft_core::{Index, Log, Message};
 
 use crate::directory::Directory;
+use crate::snapshot_store::SnapshotName;
 use crate::state_machine::SnapshotView;
 
 /// Returns a view of the same state at a later index, as if blank entries had been applied up to there.
@@ -29,22 +30,32 @@ const PLACES: u64 = 100_000_000;
 /// The name of the file that is in the data directory until the new history has a trace log of its own.
 const MARK_FILE: &str = "new-history";
 
+/// The name of the directory that is in the data directory until the founders have agreed on their gap. The name of
+/// the cluster in which they do so begins with it.
+pub(crate) const FOUNDING: &str = "founding-after-restore";
+
 /// Returns the index at which a history begins that follows index `last`. `choice` selects one of many.
 pub(crate) fn first_index(last: Index, choice: u64) -> Index {
     let place = last.0.div_ceil(ROUND) + GAP / ROUND + choice % PLACES;
     Index(place.saturating_mul(ROUND))
 }
 
-/// Returns whether a message is from a leader or a candidate of an earlier history than the one that began at
-/// `first`. Its entries would be acknowledged here, because their indexes count as compacted.
-pub(crate) fn is_earlier(message: &Message, first: Index) -> bool {
-    match message {
-        Message::AppendEntries(request) => request.leader_commit < first,
-        Message::InstallSnapshot(request) => request.snapshot.last_included_index < first,
-        Message::RequestVote(request) => request.last_log.index < first,
-        Message::PreVote(request) => request.last_log.index < first,
-        _ => false,
-    }
+/// Returns whether a message is from a leader or a candidate of another history than that of `log`, which may have
+/// begun with a `backup`. Earlier entries would be acknowledged here, because their indexes count as compacted. A later
+/// snapshot would replace the state.
+///
+/// A server that has joined does not know where its history began. But no server of it is half a gap away.
+pub(crate) fn is_foreign(message: &Message, log: &Log, backup: Option<SnapshotName>) -> bool {
+    let index = match message {
+        Message::AppendEntries(request) => request.leader_commit,
+        Message::InstallSnapshot(request) => request.snapshot.last_included_index,
+        Message::RequestVote(request) => request.last_log.index,
+        Message::PreVote(request) => request.last_log.index,
+        _ => return false,
+    };
+    let last = log.last_index();
+    backup.is_some_and(|first| index < first.last_included.index)
+        || (last > Index::ZERO && index.0.abs_diff(last.0) > GAP / 2)
 }
 
 /// Notes durably that a new history begins in a data directory.
@@ -73,6 +84,8 @@ pub(crate) fn set_trace_log_aside(directory: &dyn Directory, trace_log: &Path) -
 
 #[cfg(test)]
 mod tests {
+    use raft_core::{LogPosition, PreVote, Snapshot, Term};
+
     use super::*;
     use crate::directory::OsDirectory;
 
@@ -81,6 +94,18 @@ mod tests {
         assert!(first_index(Index(1200), 0).since(Index(1200)) >= GAP);
         let last = (0..89).fold(Index(1200), |last, _| first_index(last, PLACES - 1));
         assert!(last.0 < 1 << 53);
+    }
+
+    #[test]
+    fn a_server_that_has_joined_ignores_other_histories_as_soon_as_it_has_one() {
+        let ignores = |own, theirs| {
+            let base = Snapshot { last_included_index: Index(own), ..Snapshot::none() };
+            let last_log = LogPosition { term: Term(9), index: Index(theirs) };
+            let message = Message::PreVote(PreVote { term: Term(9), last_log });
+            is_foreign(&message, &Log::new(base, Vec::new()), None)
+        };
+        assert!(ignores(GAP, 1200) && ignores(GAP, 2 * GAP));
+        assert!(!ignores(0, GAP) && !ignores(GAP + ROUND, GAP) && !ignores(GAP, GAP + ROUND));
     }
 
     #[test]

@@ -9,19 +9,20 @@ use raft_core::Config;
 use tokio::sync::{mpsc, watch};
 
 use crate::backup;
+use crate::caretaker::Caretaker;
 use crate::directory::{Directory, OsDirectory};
 use crate::error::NodeError;
 use crate::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
 use crate::handle::NodeHandle;
+use crate::kept_findings::KeptFindings;
 use crate::log_store::{Identity, Sizes};
 use crate::members::Members;
-use crate::net::{Caller, Greetings, Listener, Refusals};
+use crate::net::{Caller, Greetings, Listener, Reception, Refusals};
 use crate::new_history::{self, Renumber};
 use crate::node_log::NodeLog;
 use crate::options::Options;
 use crate::panic_supervisor::{self, Supervisor};
 use crate::recovery::{self, Mode, Recovery};
-use crate::space_watch::SpaceWatch;
 use crate::start::{self, Started, Startup, start};
 use crate::state_machine::StateMachine;
 use crate::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
@@ -88,7 +89,8 @@ impl RunningNode {
 
     /// As [`create_data_from`](RunningNode::create_data_from), for a state machine whose clients see indexes. The
     /// log goes on at least 10^12 indexes later, so those that the other cluster has used since are not used
-    /// again. The place depends on the backup and on the name of the new cluster, and on nothing else.
+    /// again. Call [`agree_on_gap`](RunningNode::agree_on_gap) before each start. Otherwise two clusters of one
+    /// name that begin with one backup use the same indexes.
     ///
     /// # Errors
     ///
@@ -181,43 +183,45 @@ impl RunningNode {
         let (members, known_members) = watch::channel(Members::of(&node));
         let handle = NodeHandle::new(requests, known_members.clone());
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
-        let data = directory.path("");
+        monitor.lock().kept = KeptFindings::read(&**directory)?;
+        let data = directory.clone();
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build()
                 .map_err(|error| NodeError::File { path: PathBuf::from("runtime"), error })?;
-            runtime.block_on(async move {
-                let (inbox, from_peers) = mpsc::channel(INBOX);
-                let (reports, from_workers) = mpsc::channel(16);
-                let (supervisor, panics) = Supervisor::new();
-                let refusals = Arc::new(Refusals::default());
-                let listener = Arc::new(Listener {
-                    identity: identity.clone(),
-                    security: options.security.clone(),
-                    snapshots: snapshots.clone(),
-                    inbox,
-                    refusals: refusals.clone(),
-                    live: std::sync::Mutex::default(),
-                    greetings: greetings.clone(),
-                    members: known_members,
-                    monitor: monitor.clone(),
-                    supervisor: supervisor.clone(),
-                });
-                let socket = tokio::net::TcpListener::from_std(socket).map_err(listen)?;
-                supervisor.task("raft-listener", listener.run(socket));
-                let disk = Disk::start(log, &supervisor, reports.clone());
-                let machine = Machine::start(applier, &supervisor, reports.clone());
-                let _space =
-                    SpaceWatch::start(data, snapshots.clone(), monitor.clone(), &supervisor);
-                let workers = Workers { disk, machine, snapshots, supervisor, reports };
-                let (address, security) = (options.address.clone(), options.security.clone());
-                let caller = Caller { identity, address, security, refusals };
-                let others = OtherServers { caller, greetings, members, monitor };
-                let event_loop = EventLoop::new(&options, node, others, workers, trace);
-                let inboxes = Inboxes { panics, from_workers, from_peers, requests: request_queue };
-                event_loop.run(inboxes).await
-            })
+            let entered = runtime.enter();
+            let (inbox, from_peers) = mpsc::channel(INBOX);
+            let (reports, from_workers) = mpsc::channel(16);
+            let (supervisor, panics) = Supervisor::new();
+            let refusals = Arc::new(Refusals::default());
+            let listener = Arc::new(Listener {
+                identity: identity.clone(),
+                security: options.security.clone(),
+                snapshots: snapshots.clone(),
+                inbox,
+                refusals: refusals.clone(),
+                live: std::sync::Mutex::default(),
+                reception: Reception::default(),
+                greetings: greetings.clone(),
+                members: known_members,
+                monitor: monitor.clone(),
+                supervisor: supervisor.clone(),
+            });
+            let socket = tokio::net::TcpListener::from_std(socket).map_err(listen)?;
+            supervisor.task("raft-listener", listener.run(socket));
+            let disk = Disk::start(log, &supervisor, reports.clone());
+            let machine = Machine::start(applier, &supervisor, reports.clone());
+            let _caretaker =
+                Caretaker::start(data, snapshots.clone(), monitor.clone(), &supervisor);
+            let workers = Workers { disk, machine, snapshots, supervisor, reports };
+            let (address, security) = (options.address.clone(), options.security.clone());
+            let caller = Caller { identity, address, security, refusals };
+            let others = OtherServers { caller, greetings, members, monitor };
+            let event_loop = EventLoop::new(&options, node, others, workers, trace);
+            let inboxes = Inboxes { panics, from_workers, from_peers, requests: request_queue };
+            drop(entered);
+            event_loop.run(&runtime, inboxes)
         };
         let thread = std::thread::Builder::new()
             .name("raft-event-loop".to_owned())
@@ -262,7 +266,7 @@ fn recover(options: &Options, mode: Mode) -> Result<Recovery, NodeError> {
 }
 
 /// Opens the data directory without creating it.
-fn existing_directory(options: &Options) -> Result<Arc<dyn Directory>, NodeError> {
+pub(crate) fn existing_directory(options: &Options) -> Result<Arc<dyn Directory>, NodeError> {
     if !options.data.is_dir() {
         return Err(NodeError::NoData { path: options.data.clone() });
     }
@@ -281,7 +285,7 @@ fn config(options: &Options) -> Config {
 
 /// Returns the identity that the disk must have, with what a new disk needs besides: a random name, and no
 /// backup.
-fn identity(options: &Options) -> Identity {
+pub(crate) fn identity(options: &Options) -> Identity {
     Identity {
         cluster: options.cluster.clone(),
         node: options.id,

@@ -1,9 +1,10 @@
 //! The trace log of one node, for `raftgate validate` and for people: see
 //! [`raft_trace::NodeRecord`].
 
-use std::fs::File;
-use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::Duration;
 
 use raft_core::{Config, Effect, Index, Input, Node, PersistentState};
 use raft_trace::{NodeDigest, NodeRecord};
@@ -11,10 +12,20 @@ use raft_trace::{NodeDigest, NodeRecord};
 use crate::directory::for_the_owner_alone;
 use crate::node_stepper::Observe;
 
+/// The time for which the node waits for a write. After that the file lags behind, until the disk has caught up.
+const PATIENCE: Duration = Duration::from_millis(100);
+
+/// The number of bytes that may wait for the disk. The file ends if there are more.
+const BACKLOG: usize = 64 << 20;
+
 /// A file to which every step of a node is appended.
 #[derive(Debug)]
 pub(crate) struct NodeLog {
-    out: BufWriter<File>,
+    /// The records that the thread which writes the file has not got yet.
+    out: Vec<u8>,
+    writes: SyncSender<Vec<u8>>,
+    written: Receiver<io::Result<()>>,
+    is_writing: bool,
     next: u64,
     failed: bool,
 }
@@ -34,21 +45,39 @@ impl NodeLog {
             file.seek(SeekFrom::End(-1))?;
             file.read_exact(&mut last)?;
         }
-        let mut log = NodeLog { out: BufWriter::new(file), next: 1, failed: false };
-        if last != [b'\n'] {
-            log.out.write_all(b"\n")?;
-        }
+        let mut out = if last == [b'\n'] { Vec::new() } else { vec![b'\n'] };
         let start = NodeRecord::Start { config: config.clone(), state: state.clone(), applied };
-        start.write(&mut log.out)?;
-        log.out.flush()?;
-        Ok(log)
+        start.write(&mut out)?;
+        file.write_all(&out)?;
+        NodeLog::to(file)
+    }
+
+    fn to(mut file: impl Write + Send + 'static) -> io::Result<NodeLog> {
+        let ((writes, jobs), (results, written)) = (sync_channel::<Vec<u8>>(1), sync_channel(1));
+        let write = move || jobs.iter().try_for_each(|job| results.send(file.write_all(&job)));
+        std::thread::Builder::new().name("raft-trace".to_owned()).spawn(write)?;
+        Ok(NodeLog { out: Vec::new(), writes, written, is_writing: false, next: 1, failed: false })
     }
 
     /// Writes the buffered records to the file. Must be called before any effect of their steps is
     /// visible outside the node.
     pub(crate) fn flush(&mut self) {
-        let flushed = self.out.flush();
-        self.complain(flushed);
+        self.await_write(Duration::ZERO);
+        if self.is_writing && self.out.len() > BACKLOG {
+            self.complain(Err(io::Error::other("its disk is too slow")));
+        } else if !self.is_writing && !self.out.is_empty() {
+            self.is_writing = self.writes.send(std::mem::take(&mut self.out)).is_ok();
+            self.await_write(PATIENCE);
+        }
+    }
+
+    fn await_write(&mut self, patience: Duration) {
+        if self.is_writing
+            && let Ok(result) = self.written.recv_timeout(patience)
+        {
+            self.is_writing = false;
+            self.complain(result);
+        }
     }
 
     /// Reports the first failure to write the log. The failure does not stop the node, because the
@@ -62,8 +91,18 @@ impl NodeLog {
     }
 }
 
+impl Drop for NodeLog {
+    fn drop(&mut self) {
+        self.await_write(PATIENCE);
+        self.flush();
+    }
+}
+
 impl Observe for NodeLog {
     fn step(&mut self, input: &Input, effects: &[Effect], node: &Node) {
+        if self.failed {
+            return;
+        }
         let record = NodeRecord::Step {
             seq: self.next,
             input: input.clone(),
@@ -73,5 +112,21 @@ impl Observe for NodeLog {
         self.next += 1;
         let written = record.write(&mut self.out);
         self.complain(written);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_takes_nothing_stops_no_node_and_fills_no_memory() {
+        let (_unread, pipe) = io::pipe().unwrap();
+        let mut log = NodeLog::to(pipe).unwrap();
+        for fails in [false, true] {
+            log.out = vec![0; BACKLOG + 1];
+            log.flush();
+            assert_eq!(log.failed, fails);
+        }
     }
 }

@@ -34,14 +34,22 @@ impl Supervisor {
         name: &'static str,
         work: impl FnOnce() + Send + 'static,
     ) -> io::Result<JoinHandle<()>> {
+        thread::Builder::new().name(name.to_owned()).spawn(self.guarded(name, work))
+    }
+
+    /// Returns the work, with a report in the place of a panic.
+    pub(crate) fn guarded<Work: FnOnce() + Send + 'static>(
+        &self,
+        name: &'static str,
+        work: Work,
+    ) -> impl FnOnce() + Send + use<Work> {
         let supervisor = self.clone();
-        let guarded = move || {
+        move || {
             // The node stops, so nothing that the closure touched is used again.
             if let Err(panic) = catch_unwind(AssertUnwindSafe(work)) {
                 supervisor.report(name, &*panic);
             }
-        };
-        thread::Builder::new().name(name.to_owned()).spawn(guarded)
+        }
     }
 
     /// Starts a task. Must be called on a Tokio runtime.

@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use raft_core::{
-    Bytes, HaltReason, Index, Input, LogPosition, Mark, Message, Node, NodeId, ReadId, TermAt,
+    Bytes, HaltReason, Index, Input, LogPosition, Mark, Message, Node, NodeId, ReadId, Term, TermAt,
 };
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -135,6 +135,10 @@ pub struct Replica {
     catching_up: BTreeSet<NodeId>,
     /// The time at which the state machine was last given a task.
     applied_at: Duration,
+    /// Whether it still works on that task.
+    applies: bool,
+    /// The time that it took for the task before.
+    apply_time: Duration,
     snapshotting: Snapshotting,
     /// The earliest time for another snapshot on a disk that is short of space.
     next_snapshot: Duration,
@@ -198,6 +202,8 @@ impl Replica {
             writing_since: None,
             catching_up: BTreeSet::new(),
             applied_at: now,
+            applies: false,
+            apply_time: Duration::ZERO,
             snapshotting: Snapshotting::Idle,
             next_snapshot: now,
             wants_view: false,
@@ -245,6 +251,12 @@ impl Replica {
         self.stepper.node().is_leader()
     }
 
+    /// Returns the term that this server leads. A snapshot that it has offered in another one would be refused, so its
+    /// transfer should end.
+    pub fn led_term(&self) -> Option<Term> {
+        self.leads().then_some(self.stepper.node().current_term)
+    }
+
     /// Returns the reason why the node has halted, if it has.
     pub fn halted(&self) -> Option<HaltReason> {
         self.stepper.halted()
@@ -286,6 +298,10 @@ impl Replica {
     /// Returns how long the disk took for the last write, up to one second.
     pub fn write_time(&self) -> Duration {
         self.timers.write_time()
+    }
+
+    pub(crate) fn apply_time(&self) -> Duration {
+        self.apply_time
     }
 
     /// Returns whether the disk has been writing for longer than [`Bounds::disk_timeout`].
@@ -362,6 +378,7 @@ impl Replica {
 
     /// Reports that the state machine has completed its task.
     pub fn applied(&mut self, now: Duration, done: Done) {
+        (self.applies, self.apply_time) = (false, now.saturating_sub(self.applied_at));
         self.stepper.answer_applied(done.index, done.answers);
         self.input(now, Input::Applied { index: done.index });
     }
@@ -544,7 +561,7 @@ impl Replica {
                 break;
             }
         }
-        self.applied_at = now;
+        (self.applied_at, self.applies) = (now, true);
         Some(ReplicaEffect::Apply { task, alone: self.stepper.unanswered() <= 1 })
     }
 

@@ -12,12 +12,14 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use raft_core::{Bytes, Index, LogPosition, Snapshot, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::directory::{Directory, File};
 use crate::pace::{Pace, Paced};
+use crate::partial_snapshots::{PARTS, Parts};
 use crate::state_machine::{SnapshotView, StateMachineError};
 
 /// The number of bytes that are read at a time.
@@ -127,9 +129,7 @@ pub struct SnapshotStore {
     directory: Arc<dyn Directory>,
     /// The rate at which files are written, in bytes per second.
     rate: u64,
-    /// The snapshot that is being received, if this process has written all bytes that are in its
-    /// file, and no sync of the file has failed.
-    begun: Arc<Mutex<Option<SnapshotName>>>,
+    parts: Arc<Mutex<Parts>>,
     /// The number of bytes that may still be written.
     allowed: Arc<AtomicU64>,
 }
@@ -138,7 +138,7 @@ impl SnapshotStore {
     /// Creates a store for the snapshots in a directory. Files are written at a rate of `rate`
     /// bytes per second.
     pub fn new(directory: Arc<dyn Directory>, rate: u64) -> SnapshotStore {
-        SnapshotStore { directory, rate, begun: Arc::default(), allowed: Arc::new(u64::MAX.into()) }
+        SnapshotStore { directory, rate, parts: Arc::default(), allowed: Arc::new(u64::MAX.into()) }
     }
 
     /// Limits what is written until the next call. A snapshot can be given up for lack of space, and a write of the
@@ -322,9 +322,9 @@ impl SnapshotStore {
     /// The file system fails.
     pub fn receive(&self, name: SnapshotName) -> Result<Incoming, SnapshotError> {
         let part = format!("{INCOMING}{name}");
-        // Only one snapshot is received at a time, the newest. Partial files of other snapshots are
-        // of no use.
-        self.remove_all(|file| file.starts_with(INCOMING) && file != part)?;
+        let known = self.parts().take(&part);
+        // It is in use from now on, however long the reading takes.
+        self.parts().note(&part, 0, crc32fast::Hasher::new());
         let there = self.directory.contains(&part).map_err(self.io(&part))?;
         let opened = if there { self.directory.open(&part) } else { self.directory.create(&part) };
         let mut file = opened.map_err(self.io(&part))?;
@@ -333,35 +333,65 @@ impl SnapshotStore {
             file = self.directory.create(&part).map_err(self.io(&part))?;
             length = 0;
         }
-        let ours = self.begun().take() == Some(name);
-        let mut contents = Contents { file, offset: 0, length };
-        let mut checksum = crc32fast::Hasher::new();
+        self.make_room(&part, name.length - length)?;
+        let (offset, mut checksum) =
+            known.filter(|(known, _)| *known == length).unwrap_or_default();
+        let mut contents = Contents { file, offset, length };
         let mut buffer = vec![0; usize::try_from(length).unwrap_or(CHUNK).min(CHUNK)];
         while contents.offset < length {
             let read = contents.read(&mut buffer).map_err(self.io(&part))?;
             checksum.update(&buffer[..read]);
-            if !ours {
-                let written = contents.file.write(contents.offset - read as u64, &buffer[..read]);
-                written.map_err(self.io(&part))?;
-            }
+            let written = contents.file.write(contents.offset - read as u64, &buffer[..read]);
+            written.map_err(self.io(&part))?;
         }
-        *self.begun() = Some(name);
+        self.parts().note(&part, length, checksum.clone());
         let mut paced = self.paced(contents.file);
         (paced.checksum, paced.length) = (checksum, length);
         Ok(Incoming { store: self.clone(), name, part, paced })
     }
 
+    /// Removes the parts of other snapshots: those that were not continued for longest if there are too many, and all
+    /// if the `missing` bytes of this one need their space.
+    fn make_room(&self, part: &str, missing: u64) -> Result<(), SnapshotError> {
+        let fits = missing <= self.allowed.load(Ordering::Relaxed);
+        let mut others = self.directory.list().map_err(self.io(""))?;
+        others.retain(|file| file.starts_with(INCOMING) && file != part);
+        others.sort_by_cached_key(|file| self.parts().rank(file));
+        for file in others.iter().skip(if fits { PARTS - 1 } else { 0 }) {
+            self.directory.remove(file).map_err(self.io(file))?;
+        }
+        if fits { Ok(()) } else { Err(self.io(part)(io::ErrorKind::StorageFull.into())) }
+    }
+
+    /// Removes the parts of snapshots that nobody will continue: the server has `applied` all that they cover, or
+    /// nothing was added for the time of `patience`.
+    ///
+    /// # Errors
+    ///
+    /// The file system fails.
+    pub fn remove_abandoned(
+        &self,
+        applied: Index,
+        patience: Duration,
+    ) -> Result<(), SnapshotError> {
+        self.remove_all(|file| {
+            let Some(name) = file.strip_prefix(INCOMING) else { return false };
+            name.parse().is_ok_and(|name: SnapshotName| name.last_included.index <= applied)
+                || self.parts().unused_for(file) >= patience
+        })
+    }
+
     /// Removes a file that could not be written or synced. Its contents can be read, but may never
     /// reach the disk, and a later sync would not report that.
     fn give_up(&self, part: &str, error: io::Error) -> SnapshotError {
-        *self.begun() = None;
+        self.parts().take(part);
         // If the removal fails as well, the first error is more useful.
         let _ = self.directory.remove(part);
         self.io(part)(error)
     }
 
-    fn begun(&self) -> MutexGuard<'_, Option<SnapshotName>> {
-        self.begun.lock().unwrap_or_else(PoisonError::into_inner)
+    fn parts(&self) -> MutexGuard<'_, Parts> {
+        self.parts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn io(&self, name: &str) -> impl FnOnce(io::Error) -> SnapshotError + use<> {
@@ -461,7 +491,9 @@ impl Incoming {
             return Err(SnapshotError::Damaged { path, reason });
         }
         let added = self.paced.write_all(data);
-        added.map_err(|error| self.store.give_up(&self.part, error))
+        added.map_err(|error| self.store.give_up(&self.part, error))?;
+        self.store.parts().note(&self.part, end, self.paced.checksum.clone());
+        Ok(())
     }
 
     /// Makes the file durable and gives it its final name.

@@ -79,7 +79,7 @@ const STALLS: u32 = 3;
 
 /// The transfer of snapshots to one follower, over several connections.
 ///
-/// A leader always offers its newest snapshot, and a receiver keeps the parts of only one snapshot.
+/// A leader always offers its newest snapshot, and the parts of one are of no use for the next.
 /// If the connection breaks again and again while new snapshots are taken, no snapshot would ever
 /// arrive completely. So an unfinished transfer is continued, as long as the offers have the same
 /// term. The file stays readable as long as it is open here, even after it was removed.

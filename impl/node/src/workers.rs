@@ -142,10 +142,19 @@ impl Disk {
         self.worker.submit((mark, writes));
     }
 
-    /// Makes writes durable on the calling thread. The disk's thread must not have an unfinished
-    /// job.
-    pub(crate) fn commit(&self, mark: Mark, writes: Vec<Write>) -> Result<Durable, NodeError> {
-        commit(&self.store, mark, writes, &self.commits)
+    /// Returns the same work for another thread. The disk's thread must not have an unfinished job.
+    pub(crate) fn errand(
+        &self,
+        mark: Mark,
+        writes: Vec<Write>,
+        reports: mpsc::Sender<Report>,
+    ) -> impl FnOnce() + Send + use<> {
+        let (store, commits) = (self.store.clone(), self.commits.clone());
+        move || {
+            let durable = commit(&store, mark, writes, &commits);
+            // The send fails only if the node has stopped.
+            let _ = reports.blocking_send(durable.map_or_else(Report::Failed, Report::Durable));
+        }
     }
 
     pub(crate) fn finish(self) {
@@ -176,16 +185,10 @@ const IDLE: Duration = Duration::from_secs(10);
 /// The number of applied entries after which the state machine is made durable in any case.
 const UNSYNCED: u64 = 5_000_000;
 
-/// The maximum time that the state machine may take for a small task if the event loop is to run the
-/// next one itself.
-const QUICK: Duration = Duration::from_millis(1);
-
 /// The state machine, and a thread that runs its tasks.
 pub(crate) struct Machine {
     applier: Arc<Mutex<Applier>>,
     worker: Worker<MachineJob>,
-    /// False after a task that the event loop ran itself took too long, until the thread gets a task.
-    quick: bool,
     due: Arc<Mutex<DueView>>,
     syncs: Arc<()>,
 }
@@ -202,7 +205,7 @@ impl Machine {
         let worker = Worker::start("raft-apply", supervisor, move |jobs| {
             do_tasks(&shared, &awaited, &jobs, &reports);
         });
-        Machine { applier, worker, quick: true, due, syncs: Arc::default() }
+        Machine { applier, worker, due, syncs: Arc::default() }
     }
 
     /// Has the thread report a view of the state at the index of a comparison, in the place of an earlier one.
@@ -230,31 +233,19 @@ impl Machine {
         self.worker.submit(job);
     }
 
-    /// Runs a task on the calling thread if it is a single entry and `alone` is set: at most one
-    /// client waits, and passing the task to the thread and back would take longer than applying
-    /// it. Any other task is passed to the thread, and none is returned: under load, the disk may
-    /// make the task slow, and the event loop must send heartbeats. The thread must not have another
-    /// unfinished task.
-    pub(crate) fn run_or_submit(
-        &mut self,
+    /// Returns a task as work for another thread. The state machine's thread must not have an unfinished task.
+    pub(crate) fn errand(
+        &self,
         task: Task,
-        alone: bool,
-    ) -> Result<Option<Done>, NodeError> {
-        let single = matches!(&task, Task::Apply { entries, .. } if entries.len() == 1);
-        if single
-            && alone
-            && self.quick
-            && locked(&self.due).round.is_none()
-            && let Ok(mut applier) = self.applier.try_lock()
-        {
-            let began = Instant::now();
-            let done = applier.run(task)?;
-            self.quick = began.elapsed() < QUICK;
-            return Ok(Some(done));
+        reports: mpsc::Sender<Report>,
+    ) -> impl FnOnce() + Send + use<> {
+        let (applier, due) = (self.applier.clone(), self.due.clone());
+        move || {
+            // The lock is kept for the report, so that no view of the new state is reported before it.
+            let mut applier = locked(&applier);
+            let done = run_task(&mut applier, task, &due, &reports);
+            deliver(&reports, done.map(Report::Applied).map(Some));
         }
-        self.quick = true;
-        self.submit(MachineJob::Run(task));
-        Ok(None)
     }
 
     pub(crate) fn finish(self) {

@@ -128,9 +128,9 @@ impl Directory for Gated {
     }
 }
 
-/// A state machine that answers each command with the command itself.
+/// A state machine that answers each command with the command itself, when it has passed a gate.
 #[derive(Default)]
-struct Echo(Index);
+struct Echo(Index, Arc<Gate>);
 
 impl StateMachine for Echo {
     fn applied(&self) -> Index {
@@ -138,6 +138,7 @@ impl StateMachine for Echo {
     }
 
     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
+        self.1.pass();
         self.0 = first.prev().plus(entries.len());
         let answer = |entry: &Entry| match &entry.payload {
             raft_core::Payload::Command(command) => command.clone(),
@@ -201,6 +202,24 @@ async fn a_command_is_neither_durable_nor_answered_while_the_disk_is_still_busy_
 
     gate.set_closed(false);
     assert_eq!(proposing.await.unwrap(), Ok(Bytes::from("second")));
+    node.handle.shutdown().await;
+    node.join().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_answers_while_a_state_machine_that_was_quick_hangs() {
+    let place = tempfile::tempdir().unwrap();
+    let founders = BTreeMap::from([(NodeId(1), "127.0.0.1:1".to_owned())]);
+    let address = ([127, 0, 0, 1], 0).into();
+    let options = Options::new("gated", NodeId(1), founders, address, place.path().to_owned());
+    RunningNode::create_data(&options).unwrap();
+    let gate = Arc::<Gate>::default();
+    gate.set_closed(true);
+    let node = RunningNode::start(options, Box::new(Echo(Index::ZERO, gate.clone()))).unwrap();
+    gate.wait_for_somebody();
+    let status = tokio::time::timeout(Duration::from_secs(10), node.handle.status()).await;
+    assert_eq!(status.unwrap().unwrap().applied_index, Index::ZERO);
+    gate.set_closed(false);
     node.handle.shutdown().await;
     node.join().unwrap();
 }

@@ -31,9 +31,12 @@ impl StateMachine for Counting {
     }
 
     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
-        // The first entry is the blank entry of the new leader.
-        assert!(first == Index(1) || self.panics != PanicsIn::Apply, "the state is inconsistent");
         self.applied = first.plus(entries.len()).prev();
+        // The first entry is the blank entry of the new leader.
+        assert!(
+            self.applied == Index(1) || self.panics != PanicsIn::Apply,
+            "the state is inconsistent"
+        );
         Ok(vec![Bytes::empty(); entries.len()])
     }
 
@@ -108,7 +111,5 @@ fn a_panic_while_the_state_is_frozen_ends_the_server() {
 
 #[test]
 fn a_panic_of_the_state_machine_ends_the_server() {
-    let reason = end(PanicsIn::Apply);
-    // The owner applies a single entry itself, so the panic may be in either thread.
-    assert!(reason.ends_with(" panicked (the state is inconsistent)"), "{reason}");
+    assert_eq!(end(PanicsIn::Apply), "raft-apply panicked (the state is inconsistent)");
 }

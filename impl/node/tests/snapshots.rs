@@ -120,6 +120,46 @@ fn the_current_snapshot_and_newer_ones_are_kept() {
     assert_eq!(files(&directory), ["notes.txt", &current.to_string()]);
 }
 
+/// Receives one more byte of the snapshot at this index. Returns the number of bytes that were there.
+fn continues(store: &SnapshotStore, index: u64) -> u64 {
+    let name = format!("snapshot-{index}-1-100-00000000").parse().unwrap();
+    let mut incoming = store.receive(name).unwrap();
+    let here = incoming.length();
+    incoming.add(here, b"x").unwrap();
+    here
+}
+
+#[test]
+fn the_parts_of_the_four_latest_transfers_are_kept() {
+    let (_directory, store) = store();
+    assert_eq!(
+        [1, 2, 3, 4, 1, 5, 1, 2].map(|index| continues(&store, index)),
+        [0, 0, 0, 0, 1, 0, 2, 0]
+    );
+}
+
+#[test]
+fn parts_that_nobody_will_continue_are_removed() {
+    let (directory, store) = store();
+    for index in [5, 6] {
+        continues(&store, index);
+    }
+    store.remove_abandoned(Index(5), Duration::MAX).unwrap();
+    assert_eq!(files(&directory), ["incoming-snapshot-6-1-100-00000000"]);
+    store.remove_abandoned(Index(5), Duration::ZERO).unwrap();
+    assert!(files(&directory).is_empty());
+}
+
+#[test]
+fn a_snapshot_without_space_leaves_nothing_behind() {
+    let (directory, store) = store();
+    store.allow(1000);
+    for length in [2000, 1 << 20] {
+        assert!(store.store(&View(data(length)), Term(1)).unwrap_err().is_lack_of_space());
+        assert!(files(&directory).is_empty());
+    }
+}
+
 #[test]
 fn a_broken_transfer_goes_on_where_it_was() {
     let (_from, source) = store();
@@ -151,16 +191,13 @@ fn what_arrives_damaged_is_thrown_away() {
 }
 
 #[test]
-fn only_the_newest_transfer_is_kept() {
+fn only_the_newest_transfer_is_kept_if_it_needs_the_space() {
     let (directory, store) = store();
-    let at = |index| SnapshotName {
-        last_included: LogPosition { term: Term(1), index: Index(index) },
-        length: 10,
-        checksum: 1,
-    };
-    drop(store.receive(at(1)).unwrap());
-    drop(store.receive(at(2)).unwrap());
-    assert_eq!(files(&directory), [format!("incoming-{}", at(2))]);
+    continues(&store, 1);
+    store.allow(99);
+    let name = "snapshot-2-1-100-00000000".parse().unwrap();
+    assert!(store.receive(name).unwrap_err().is_lack_of_space());
+    assert_eq!(files(&directory), ["incoming-snapshot-2-1-100-00000000"]);
 }
 
 #[test]

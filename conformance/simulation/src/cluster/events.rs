@@ -6,6 +6,7 @@ use std::time::Duration;
 use raft_core::{Message, NodeId};
 use raft_node::node_stepper::Task;
 use raft_node::peer_message::PeerMessage;
+use raft_node::snapshot_store::SnapshotError;
 use raft_node::wire::Frame;
 use raft_trace::Action;
 use rand::RngExt;
@@ -39,6 +40,10 @@ impl Cluster {
         }
         if host.disk_hangs && matches!(event, Event::Commit { .. } | Event::Store { .. }) {
             host.hanging.push(event);
+            return Ok(());
+        }
+        if host.troubles.machine_stalls && matches!(event, Event::Apply { .. }) {
+            host.stalled = Some(event);
             return Ok(());
         }
         let done = match event {
@@ -150,12 +155,34 @@ impl Cluster {
 
     fn store(&mut self, id: NodeId) -> Result<(), Failure> {
         let host = &mut self.hosts[place(id)];
+        let clock = host.clock(self.now);
         match &mut host.running {
             Some(running) => {
                 host.storing = false;
-                running.store_snapshot()
+                match running.store_snapshot() {
+                    Err(error)
+                        if error.downcast_ref().is_some_and(SnapshotError::is_lack_of_space) =>
+                    {
+                        running.replica.snapshot_lacks_space(clock);
+                        self.forget_start_of_snapshot(id);
+                        Ok(())
+                    }
+                    stored => stored,
+                }
             }
             None => Ok(()),
+        }
+    }
+
+    /// Takes a snapshot that was given up out of the record. For the model, it has never begun.
+    fn forget_start_of_snapshot(&mut self, server: NodeId) {
+        let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(recorded) = &mut checks.recorded else { return };
+        let start = Action::StartSnapshot { server };
+        let Some(at) = recorded.iter().rposition(|action| *action == start) else { return };
+        recorded.remove(at);
+        for crash in self.hosts.iter_mut().filter_map(|host| host.crashed_at.as_mut()) {
+            *crash -= usize::from(*crash > at);
         }
     }
 
@@ -176,6 +203,8 @@ impl Cluster {
         if let Err(failure) = running.take_orders(clock) {
             return self.stop(id, &failure);
         }
+        self.transfers.end_unless(id, running.replica.led_term());
+        self.spread_condition(id);
         self.see_to_orders(id);
         self.send_all(id);
         self.tell_all(id);

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, NodeId, PersistentState, Term, TermAt, Write};
+use raft_node::Condition;
 use raft_node::node_stepper::ProposalId;
 use raft_node::replica::Observer;
 use raft_node::replica_effect::IdleWorkers;
@@ -28,6 +29,13 @@ pub enum Survives {
     Anything,
 }
 
+/// The troubles of a machine that outlast its process.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Troubles {
+    pub(super) disk_is_full: bool,
+    pub(super) machine_stalls: bool,
+}
+
 /// A machine of the cluster.
 pub struct Host {
     /// The set-up of its server.
@@ -50,6 +58,11 @@ pub struct Host {
     pub(super) disk_hangs: bool,
     /// The writes that wait until the disk does not hang any more.
     pub(super) hanging: Vec<Event>,
+    pub(super) troubles: Troubles,
+    /// The task that waits until the state machine does not stall any more.
+    pub(super) stalled: Option<Event>,
+    /// The condition that it has told last, and when.
+    pub(super) bulletin: (Duration, Condition),
     /// The expected state of the state machine.
     pub reference: Reference,
     /// Commands of clients that are not answered.
@@ -94,6 +107,9 @@ impl Host {
             held: Vec::new(),
             disk_hangs: false,
             hanging: Vec::new(),
+            troubles: Troubles::default(),
+            stalled: None,
+            bulletin: (Duration::ZERO, Condition::default()),
             reference: Reference::new(sessions),
             proposed: Proposed::new(),
             done: HashSet::new(),

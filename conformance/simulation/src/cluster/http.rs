@@ -120,6 +120,7 @@ struct Exchange {
 /// The HTTP server of one process.
 pub(super) struct HttpServer {
     router: Router,
+    pub(super) handle: NodeHandle,
     address: String,
     requests: mpsc::Receiver<node::Request>,
     /// The clients that wait for the replica.
@@ -140,7 +141,9 @@ impl HttpServer {
         // The configuration has the addresses of all servers, so the routes need no other members.
         let handle = NodeHandle::new(sender, watch::channel(Members::default()).1);
         Ok(HttpServer {
-            router: Arc::new(Routes::without_threads(config, handle, reader, metrics)).router(),
+            router: Arc::new(Routes::without_threads(config, handle.clone(), reader, metrics))
+                .router(),
+            handle,
             address: client_address(id),
             requests,
             waiting: Waiting::default(),

@@ -6,6 +6,7 @@
 //! of a cluster cuts connections, crashes and starts servers, and reads the answers to clients.
 
 pub mod checks;
+mod conditions;
 mod event_queue;
 mod events;
 mod faults;
@@ -359,6 +360,7 @@ impl Cluster {
         self.http_clock.advance_to(self.now);
         let (servers, request_timeout) = (self.options.servers, self.options.request_timeout);
         let host = &mut self.hosts[place(id)];
+        let clock = host.clock(self.now);
         let (Some(running), false) = (&mut host.running, host.paused) else { return Ok(None) };
         if host.http.is_none() {
             match running.reader.reader() {
@@ -373,6 +375,7 @@ impl Cluster {
         }
         let incarnation = host.incarnation;
         let Some(http) = &mut host.http else { return Ok(None) };
+        running.replica.inform(clock, &http.handle);
         self.exchanges += 1;
         let exchange = ExchangeId(self.exchanges);
         http.receive(exchange, request)?;
@@ -508,6 +511,8 @@ impl Cluster {
     pub fn fix_disk(&mut self, id: NodeId) {
         self.hosts[place(id)].disk.fail(None);
         self.set_disk_hangs(id, false);
+        self.set_disk_full(id, false);
+        self.set_machine_stalls(id, false);
     }
 
     /// Makes one operation of a server's disk fail, after `after` others.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_core::{InstallSnapshot, Message, NodeId};
+use raft_core::{InstallSnapshot, Message, NodeId, Term};
 use raft_node::snapshot_store::SnapshotName;
 use raft_node::snapshot_transfer::{Attempt, Outbound, Receiving};
 use raft_node::wire::Frame;
@@ -31,6 +31,7 @@ const FRAMES: u64 = 20;
 struct Transfer {
     from: NodeId,
     to: NodeId,
+    term: Term,
     /// The attempt; `None` after the connection broke. Another attempt may begin when this transfer
     /// ends.
     attempt: Option<Attempt>,
@@ -57,6 +58,12 @@ impl Transfers {
         let expected =
             |((sender, _), until): (&(NodeId, NodeId), &Duration)| *sender == from && *until > now;
         self.under_way.values().any(receives) || self.expected.iter().any(expected)
+    }
+
+    /// Ends a server's transfers of other terms than the one that it leads.
+    pub(super) fn end_unless(&mut self, id: NodeId, leads: Option<Term>) {
+        self.under_way.retain(|_, transfer| transfer.from != id || Some(transfer.term) == leads);
+        self.expected.retain(|(from, _), _| *from != id || leads.is_some());
     }
 
     /// Breaks the connections of a server that is gone.
@@ -103,11 +110,16 @@ impl Cluster {
         let Ok(attempt) = attempt else { return };
         self.transfers.begun += 1;
         let number = self.transfers.begun;
-        let attempt = Some(attempt);
-        let transfer = Transfer { from, to, attempt, receiving: None, frames: 0 };
+        let (term, attempt) = (attempt.offer.term, Some(attempt));
+        let transfer = Transfer { from, to, term, attempt, receiving: None, frames: 0 };
         self.transfers.under_way.insert(number, transfer);
         let time = self.network.latency(from, to, &mut self.random);
         self.events.push(self.now + time, Event::Transfer(number));
+    }
+
+    /// Returns whether a server receives a snapshot.
+    pub fn receives_snapshot(&self) -> bool {
+        self.transfers.under_way.values().any(|transfer| transfer.receiving.is_some())
     }
 
     pub(super) fn go_on_with_transfer(&mut self, number: u64) -> Result<(), Failure> {
@@ -166,6 +178,10 @@ impl Cluster {
         let Some(receiving) = &mut transfer.receiving else {
             let offer = over_the_wire(&Frame::SnapshotOffer(attempt.offer.clone()))?;
             let Frame::SnapshotOffer(offer) = offer else { return Err("not an offer".into()) };
+            // A new offer ends the transfer before it.
+            self.transfers
+                .under_way
+                .retain(|_, other| other.to != transfer.to || other.receiving.is_none());
             let receiving = Receiving::begin(&offer, &running.snapshots)?;
             attempt.go_on_at(receiving.here());
             transfer.receiving = Some(receiving);

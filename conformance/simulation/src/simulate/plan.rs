@@ -41,7 +41,7 @@ pub enum Fault {
     PowerLoss,
     /// All machines lose their power.
     Blackout,
-    /// A disk fails.
+    /// A disk fails, or is full for a while.
     DiskError,
     /// Disks are slow.
     SlowDisks,
@@ -54,13 +54,13 @@ pub enum Fault {
     /// Replies are delayed just before the leader is isolated, and reach it when there is another
     /// leader.
     LateReplies,
-    /// State machines are slow.
+    /// State machines are slow, and one stalls for a while.
     SlowMachines,
     /// A server is killed, and a copy of its log with a flipped bit is opened.
     BitRot,
     /// A connection is cut and restored again and again.
     Flapping,
-    /// An operator has the leader hand over, or drains a server.
+    /// An operator has the leader hand over, also while a snapshot is sent, or drains a server.
     Transfer,
     /// An operator changes the members of the cluster.
     MemberChange,
@@ -268,6 +268,9 @@ impl Plan {
             }
             None => {}
         }
+        if self.has(Fault::Transfer) && cluster.receives_snapshot() {
+            cluster.transfer(None);
+        }
         if self.random.random_range(0..8) == 0 {
             clients.burst(cluster.now(), self.random.random_range(100..400) * MS);
         }
@@ -329,13 +332,13 @@ impl Plan {
             Fault::PowerLoss => self.lose_power(cluster, id)?,
             Fault::Blackout => self.black_out(cluster)?,
             Fault::HangingDisk => cluster.set_disk_hangs(id, true),
+            Fault::DiskError if self.random.random_range(0..3) == 0 => {
+                cluster.set_disk_full(id, true);
+            }
+            Fault::SlowMachines => cluster.set_machine_stalls(id, true),
             Fault::DiskError => cluster.fail_disk(id, self.random.random_range(0..12)),
             Fault::BitRot => cluster.flip_bit(id)?,
-            Fault::SlowDisks
-            | Fault::SlowServers
-            | Fault::SlowMachines
-            | Fault::Drift
-            | Fault::LostAnswers => {}
+            Fault::SlowDisks | Fault::SlowServers | Fault::Drift | Fault::LostAnswers => {}
         }
         Ok(())
     }
@@ -374,7 +377,9 @@ impl Plan {
         }
         cluster.set_paused(id, false);
         cluster.set_disk_hangs(id, false);
+        cluster.set_disk_full(id, false);
         for id in cluster.ids() {
+            cluster.set_machine_stalls(id, false);
             if self.random.random() {
                 cluster.start(id)?;
             }

@@ -1,5 +1,6 @@
 //! Tests that a seed determines the run of a simulated cluster, and that no property is broken.
 
+mod conditions;
 mod older_copies;
 mod partial_partitions;
 mod removals;

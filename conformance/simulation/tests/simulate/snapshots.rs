@@ -34,7 +34,7 @@ fn come_late(cluster: &mut Cluster) {
 }
 
 /// Lets time pass while values of 2,000 bytes are written repeatedly, under two keys in turn.
-fn write_for(cluster: &mut Cluster, time: Duration) {
+pub(crate) fn write_for(cluster: &mut Cluster, time: Duration) {
     let end = cluster.now() + time;
     let mut count = 0_u64;
     while cluster.now() < end && cluster.broken().is_none() {
@@ -67,4 +67,22 @@ fn what_follows_a_snapshot_waits_in_the_log_for_a_link_that_breaks_all_the_time(
         |id| cluster.running(id).expect("nobody stops").replica.stepper().node().commit_index;
     let behind = commit(leader).since(commit(LATE));
     assert!(behind < 5, "{behind} entries are missing");
+}
+
+#[test]
+fn a_snapshot_arrives_although_no_leader_stays_for_a_whole_transfer() {
+    let mut cluster = cluster(1 << 30);
+    cluster.network.isolate(LATE, true);
+    write_for(&mut cluster, Duration::from_secs(5));
+    // The twenty frames of a snapshot take two seconds.
+    cluster.network.heal();
+    cluster.network.slowness = Duration::from_millis(100);
+    cluster.network.set_slow(LATE, true);
+    for turn in 0..20 {
+        cluster.transfer(Some(NodeId(1 + turn % 2)));
+        write_for(&mut cluster, Duration::from_secs(1));
+    }
+    assert!(cluster.checks().elections >= 20);
+    let applied = cluster.running(LATE).unwrap().reader_applied();
+    assert!(applied.0 + 20 > cluster.checks().decided.len() as u64, "it has applied {applied}");
 }

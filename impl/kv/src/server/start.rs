@@ -13,7 +13,7 @@ use super::error::ServerError;
 use super::space::Steward;
 use super::volume::{STORE_DIRECTORY, Volume};
 use crate::config::Settings;
-use crate::store::{Check, KvReader, KvStore, StoreError};
+use crate::store::{Check, KvReader, KvStore, StoreError, renumber};
 
 /// The length up to which the file of the store is checked before it is used. That takes about 0.1 s.
 const CHECKED_AT_ONCE: u64 = 32 << 20;
@@ -37,6 +37,7 @@ pub(super) fn start(
     volume: &Arc<Volume>,
 ) -> Result<Started, ServerError> {
     RunningNode::check_identity(&options)?;
+    RunningNode::agree_on_gap(&options, renumber)?;
     let path = options.data.clone();
     let data =
         volume.around(OsDirectory::at(&path).map_err(|error| NodeError::File { path, error })?);

@@ -55,6 +55,10 @@ fn a_server_with_an_older_copy_of_its_data_catches_up_and_is_named() {
     cluster.start(2);
     says(&cluster, &["status"], 0, "replace n2");
     write_everywhere(&cluster, "later");
+    wait_for("findings on a disk", || cluster.path("node-1/findings").exists().then_some(()));
+    (1..=3).for_each(|id| cluster.kill(id));
+    (1..=3).for_each(|id| cluster.start(id));
+    says(&cluster, &["status"], 0, "replace n2");
 }
 
 #[test]
@@ -67,7 +71,7 @@ fn the_state_of_another_server_is_refused() {
 }
 
 #[test]
-fn a_state_that_differs_is_found_and_is_not_served() {
+fn a_state_that_differs_is_found_and_is_not_served_until_it_is_equal() {
     let mut cluster = Cluster::started("");
     write_everywhere(&cluster, "right");
     cluster.terminate(2);
@@ -87,6 +91,17 @@ fn a_state_that_differs_is_found_and_is_not_served() {
         raftctl(&cluster, &["transfer", "2"]);
         assert_eq!(says(&cluster, &["get", "key"], 0, "").trim(), "right");
     }
+
+    wait_for("its findings on the disk", || cluster.path("node-2/findings").exists().then_some(()));
+    (1..=3).for_each(|id| cluster.kill(id));
+    std::fs::remove_file(cluster.path("node-2/kv/state.redb")).unwrap();
+    cluster.start(2);
+    assert!(wait_for("its status", || cluster.status(2)).draining, "it was not compared yet");
+    for id in [1, 3] {
+        cluster.start(id);
+    }
+    says(&cluster, &["verify"], 0, "EQUAL");
+    wait_for("server 2 to serve again", || (!cluster.status(2)?.draining).then_some(()));
 }
 
 #[test]

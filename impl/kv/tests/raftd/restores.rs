@@ -3,6 +3,7 @@
 use raft_kv::client::Client;
 
 use crate::cluster::{Cluster, wait_for};
+use crate::findings::says;
 use crate::member_changes::{joins, member, raftctl, raftd};
 use crate::members::{Processes, start};
 
@@ -33,13 +34,35 @@ fn backup(cluster: &Cluster) -> String {
 }
 
 fn restore(cluster: &mut Cluster, name: &str, backup: &str) {
-    for id in 1..=3 {
+    create_from(cluster, &[1, 2, 3], name, backup);
+    (1..=3).for_each(|id| cluster.start(id));
+}
+
+fn create_from(cluster: &mut Cluster, ids: &[u64], name: &str, backup: &str) {
+    for &id in ids {
         cluster.kill(id);
         std::fs::remove_dir_all(cluster.path(&format!("node-{id}"))).unwrap();
         std::fs::write(cluster.config(id), cluster.config_text(id, name)).unwrap();
         raftd("init", &cluster.config(id), &["--backup", backup]);
     }
-    (1..=3).for_each(|id| cluster.start(id));
+}
+
+#[test]
+fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_earlier_restore() {
+    let mut cluster = Cluster::started("");
+    put(&cluster, "key");
+    let backup = backup(&cluster);
+    create_from(&mut cluster, &[1, 2, 3], "test", &backup);
+    (1..=2).for_each(|id| cluster.start(id));
+    let first = put(&cluster, "key");
+    cluster.start(3);
+    says(&cluster, &["verify"], 0, "EQUAL");
+
+    create_from(&mut cluster, &[1, 2], "test", &backup);
+    cluster.start(1);
+    wait_for("a refusal", || cluster.log(1).contains("cannot join it").then_some(()));
+    cluster.start(2);
+    assert!(put(&cluster, "key").abs_diff(first) > 500_000);
 }
 
 #[test]
@@ -49,7 +72,7 @@ fn histories_that_follow_the_same_one_have_numbers_far_from_it_and_from_each_oth
     let earlier = backup(&cluster);
     let mut numbers = vec![put(&cluster, "key")];
     let later = backup(&cluster);
-    for (name, backup) in [("test", &later), ("test", &earlier), ("again", &earlier)] {
+    for (name, backup) in [("test", &later), ("test", &earlier), ("test", &earlier)] {
         restore(&mut cluster, name, backup);
         assert_eq!(version(&cluster, "kept"), Some(kept));
         let number = put(&cluster, "key");

@@ -37,6 +37,9 @@ impl EventLoop {
         }
         self.next_bulletin = now + BULLETINS;
         self.compare(monitor, now.saturating_sub(self.round_began));
+        for server in self.replica.take_went_back() {
+            monitor.kept.note_went_back(server);
+        }
         self.follow_moves(monitor);
         monitor.own.restores = self.replica.restores();
         for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.reads_bulletins(**id)) {
@@ -88,7 +91,7 @@ impl EventLoop {
         }
         let node = self.replica.stepper().node();
         monitor.compare(node.id(), &node.membership, age);
-        let differs = matches!(monitor.differing.get(&node.id()), Some(Finding::Differs(_)));
+        let differs = matches!(monitor.kept.differing.get(&node.id()), Some(Finding::Differs(_)));
         self.replica.set_differs(differs);
     }
 
@@ -143,13 +146,13 @@ impl EventLoop {
         let mut status = self.replica.status(self.now());
         let mut monitor = self.monitor.lock();
         let due = self.replica.due_index().min(status.commit_index);
-        let mut findings = Vec::from_iter(monitor.differing.clone());
+        let mut findings = Vec::from_iter(monitor.kept.differing.clone());
         findings.extend(
             monitor.moved.iter().map(|(id, address)| (*id, Finding::Moved(address.clone()))),
         );
         findings.extend(self.shortages(&monitor));
         for (&id, peer) in &mut status.peers {
-            if monitor.went_back.contains(&id) || self.replica.went_back().contains(&id) {
+            if monitor.kept.went_back(id) {
                 findings.push((id, Finding::WentBack));
             }
             findings.extend(self.add_refusals(&monitor, id, peer).map(|finding| (id, finding)));
@@ -158,7 +161,8 @@ impl EventLoop {
             findings.extend(failing.map(|it| (id, Finding::NotReached(it.address.clone()))));
             peer.receives_snapshot =
                 self.peers.get(&id).is_some_and(|link| link.snapshot.is_receiving());
-            let has_state = monitor.has_applied(id, due) && !monitor.differing.contains_key(&id);
+            let has_state =
+                monitor.has_applied(id, due) && !monitor.kept.differing.contains_key(&id);
             peer.replication = peer.replication.map(|by_answers| match by_answers {
                 _ if peer.refused.is_some() || peer.refuses.is_some() => Replication::Refused,
                 _ if peer.receives_snapshot => Replication::Snapshot,

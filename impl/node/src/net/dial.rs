@@ -168,6 +168,10 @@ impl Link {
         self.fails.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn has_queued(&self) -> bool {
+        self.queue.capacity() < QUEUE
+    }
+
     /// Queues a bulletin. If the queue is full, the next one says the same.
     pub(crate) fn tell(&self, bulletin: Bulletin) {
         let _ = self.queue.try_send(Outgoing::Bulletin(Box::new(bulletin)));

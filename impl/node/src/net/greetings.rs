@@ -27,6 +27,8 @@ const NEW_FILE: &str = "peers-new";
 pub(crate) struct Greetings {
     directory: Arc<dyn Directory>,
     known: Mutex<GreetedServers>,
+    /// Held while the file is written. `known` is not, because the event loop reads it.
+    writing: Mutex<()>,
 }
 
 #[derive(Debug, Default)]
@@ -47,7 +49,7 @@ impl Greetings {
         let disks = read(&*directory)
             .map_err(|error| NodeError::File { path: directory.path(PEERS_FILE), error })?;
         let known = Mutex::new(GreetedServers { disks, addresses: BTreeMap::new() });
-        Ok(Greetings { directory, known })
+        Ok(Greetings { directory, known, writing: Mutex::default() })
     }
 
     /// Stores the greeting of a server, unless that server has greeted with another disk before. Returns
@@ -57,21 +59,20 @@ impl Greetings {
     ///
     /// The file cannot be written. Nothing is stored.
     pub(super) fn store(&self, hello: &Hello) -> io::Result<bool> {
-        let GreetedServers { disks, addresses } =
-            &mut *self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        match disks.get(&hello.from) {
-            Some(disk) if *disk != hello.disk => return Ok(false),
-            Some(_) => {}
-            None if disks.len() == SERVERS => return Ok(false),
-            None => {
-                let mut more = disks.clone();
-                more.insert(hello.from, hello.disk);
-                write(&*self.directory, &more)?;
-                *disks = more;
+        let known = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.disk(hello.from).is_none() {
+            let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut disks = known().disks.clone();
+            if disks.len() < SERVERS && disks.insert(hello.from, hello.disk).is_none() {
+                write(&*self.directory, &disks)?;
+                known().disks = disks;
             }
         }
-        addresses.insert(hello.from, hello.address.clone());
-        Ok(true)
+        let is_stored = self.disk(hello.from) == Some(hello.disk);
+        if is_stored {
+            known().addresses.insert(hello.from, hello.address.clone());
+        }
+        Ok(is_stored)
     }
 
     /// Returns the name of the disk with which a server is accepted.

@@ -20,13 +20,15 @@ use tracing::{debug, info, warn};
 
 use super::refusals::Origin;
 use super::{
-    By, Connection, GREETING, Greetings, MAX_GREETING, NetError, Refusals, Security, Stream,
+    By, Connection, GREETING, Greetings, MAX_GREETING, NetError, Reception, Refusals, Security,
+    Stream, blocking,
 };
 use crate::bulletin::{Bulletin, READS_BULLETINS};
 use crate::log_store::{Identity, ids};
 use crate::members::Members;
 use crate::metrics::{Direction, OpenConnection, rejected_frame};
 use crate::monitor::SharedMonitor;
+use crate::new_history::FOUNDING;
 use crate::panic_supervisor::Supervisor;
 use crate::peer_message::{FromPeer, PeerMessage};
 use crate::snapshot_store::{SnapshotName, SnapshotStore};
@@ -42,6 +44,7 @@ pub(crate) struct Listener {
     pub(crate) identity: Identity,
     pub(crate) security: Option<Security>,
     pub(crate) snapshots: SnapshotStore,
+    pub(crate) reception: Reception,
     pub(crate) inbox: mpsc::Sender<FromPeer>,
     pub(crate) refusals: Arc<Refusals>,
     /// The newest connection of each server for each purpose. It replaces the previous one.
@@ -140,7 +143,7 @@ impl Listener {
         }
     }
 
-    async fn greet(&self, stream: TcpStream) -> Result<(Connection, Hello), NetError> {
+    async fn greet(self: &Arc<Self>, stream: TcpStream) -> Result<(Connection, Hello), NetError> {
         super::prepare(&stream)?;
         let ip = stream.peer_addr()?.ip().to_canonical();
         let mut certificate = None;
@@ -169,7 +172,10 @@ impl Listener {
             }
             Err(error) => return Err(error),
         };
-        if let Err(objection) = self.examine(ip, &hello, certificate.as_ref()) {
+        // The first greeting of a server is written to the disk.
+        let (listener, claimed) = (self.clone(), hello.clone());
+        let examined = blocking(move || listener.examine(ip, &claimed, certificate.as_ref()));
+        if let Err(objection) = examined.await? {
             let why = objection.to_string();
             warn!(from = %hello.from, address = hello.address, %ip, why, "a server was refused");
             connection.send(&Frame::Refused(why)).await?;
@@ -199,6 +205,11 @@ impl Listener {
         if let Err(objection) = &examined
             && self.members.borrow().membership.members().contains(&hello.from)
         {
+            self.monitor.lock().refused_backups.extend(hello.backup.map(|name| (from, name)));
+            // A founder that comes late learns the gap from this server's greeting, and then greets again.
+            if hello.cluster.starts_with(FOUNDING) {
+                return examined;
+            }
             let why = objection.to_string();
             self.refusals.note(hello.from, By::Us, Instant::now(), &why);
             self.refusals
@@ -250,7 +261,9 @@ impl Listener {
             let end = match purpose {
                 Purpose::Messages => listener.messages(connection, from).await,
                 Purpose::Snapshot => {
-                    super::snapshot::receive(connection, from, &listener.snapshots, &listener.inbox)
+                    listener
+                        .reception
+                        .receive(connection, from, &listener.snapshots, &listener.inbox)
                         .await
                 }
             };

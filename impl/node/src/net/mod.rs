@@ -19,14 +19,14 @@ use std::time::Duration;
 use raft_core::NodeId;
 use rustls::pki_types::ServerName;
 use std::sync::Arc;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 pub(crate) use dial::{Caller, Dialler, Link};
 pub(crate) use greetings::Greetings;
 pub(crate) use listen::Listener;
 pub(crate) use refusals::{By, Refusals};
-pub(crate) use snapshot::SnapshotLink;
+pub(crate) use snapshot::{Reception, SnapshotLink};
 
 use crate::bulletin::Bulletin;
 use crate::wire::{self, Frame, HEADER, Header, Hello, WireError};
@@ -96,13 +96,14 @@ impl NetError {
 
 /// A connection that carries frames.
 pub(crate) struct Connection {
-    stream: Box<dyn Stream>,
+    /// Header and body of a short frame are read with one call of the system.
+    stream: BufReader<Box<dyn Stream>>,
     buffer: Vec<u8>,
 }
 
 impl Connection {
     fn new(stream: Box<dyn Stream>) -> Connection {
-        Connection { stream, buffer: Vec::new() }
+        Connection { stream: BufReader::new(stream), buffer: Vec::new() }
     }
 
     /// Dials a server and greets it.
@@ -187,6 +188,15 @@ impl Connection {
         self.buffer.shrink_to(256 << 10);
         Ok(frame)
     }
+}
+
+/// Runs file operations on a thread where they do not delay other tasks.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| match error.try_into_panic() {
+        // The calling task has to panic as well.
+        Ok(panic) => std::panic::resume_unwind(panic),
+        Err(error) => io::Error::other(error),
+    })
 }
 
 /// Configures a connection to send small messages immediately and to detect a broken connection.

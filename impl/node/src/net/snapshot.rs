@@ -4,15 +4,17 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use raft_core::{InstallSnapshot, Message, NodeId};
-use tokio::sync::mpsc;
+use raft_core::{InstallSnapshot, Message, NodeId, Term};
+use tokio::sync::{OwnedMutexGuard, mpsc, watch};
+use tokio::task::AbortHandle;
 use tracing::{debug, info, warn};
 
-use super::{Connection, Dialler, NetError};
+use super::{Connection, Dialler, NetError, blocking};
+use crate::dropped_elsewhere::DroppedElsewhere;
 use crate::metrics::{Direction, OpenConnection, SnapshotOperation};
 use crate::panic_supervisor::Supervisor;
 use crate::peer_message::{FromPeer, PeerMessage};
-use crate::snapshot_store::{SnapshotError, SnapshotStore};
+use crate::snapshot_store::SnapshotStore;
 use crate::snapshot_transfer::{Attempt, Outbound, Receiving};
 use crate::wire::{CHUNK, Frame, MAX_BODY};
 
@@ -24,58 +26,82 @@ const SILENCE: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_millis(500);
 
 /// The transfers of snapshots to one server, one at a time.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SnapshotLink(Arc<Mutex<Progress>>);
-
 #[derive(Debug, Default)]
-struct Progress {
-    /// Whether a transfer is running.
-    busy: bool,
+pub(crate) struct SnapshotLink(Option<Transfers>);
+
+/// The task that sends the snapshots of one term. It ends when this is dropped.
+#[derive(Debug)]
+struct Transfers {
+    term: Term,
+    offers: mpsc::Sender<InstallSnapshot>,
+    sender: Arc<Sender>,
+    task: AbortHandle,
+}
+
+impl Drop for Transfers {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+#[derive(Debug)]
+struct Sender {
+    dialler: Dialler,
+    store: SnapshotStore,
     /// The time at which the receiver last accepted a part. None if the transfer is complete or
     /// given up, or if the receiver cannot be reached.
-    took: Option<Instant>,
-    outbound: Outbound,
+    took: Mutex<Option<Instant>>,
 }
 
 impl SnapshotLink {
     /// Returns whether the receiver is receiving a snapshot, or is about to continue with one.
     pub(crate) fn is_receiving(&self) -> bool {
-        self.lock().took.is_some_and(|took| took.elapsed() < SILENCE)
+        let took = self.0.as_ref().and_then(|transfers| *transfers.sender.took());
+        took.is_some_and(|took| took.elapsed() < SILENCE)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Progress> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Ends a transfer of another term than the one that this server leads.
+    pub(crate) fn end_unless(&mut self, leads: Option<Term>) {
+        self.0.take_if(|transfers| Some(transfers.term) != leads);
     }
 
     /// Begins to send a snapshot, or continues the one that a broken connection left unfinished,
     /// unless a transfer is running. Must be called on a Tokio runtime.
     pub(crate) fn start(
-        &self,
-        dialler: Dialler,
+        &mut self,
+        dialler: &Dialler,
         offer: InstallSnapshot,
         store: &SnapshotStore,
         supervisor: &Supervisor,
     ) {
-        let mut progress = self.lock();
-        if progress.busy {
-            return;
-        }
-        let peer = dialler.hello.to;
-        let attempt = match progress.outbound.attempt(offer, store, CHUNK) {
-            Ok(attempt) => attempt,
-            Err(error) => return debug!(%peer, %error, "a snapshot cannot be sent"),
-        };
-        progress.busy = true;
-        drop(progress);
-        let link = self.clone();
-        supervisor.task("raft-send-snapshot", async move {
-            let index = attempt.offer.snapshot.last_included_index;
-            match link.send(&dialler, attempt).await {
+        self.end_unless(Some(offer.term));
+        let transfers = self.0.get_or_insert_with(|| {
+            let (dialler, store) = (dialler.clone(), store.clone());
+            let sender = Arc::new(Sender { dialler, store, took: Mutex::default() });
+            let (offers, offered) = mpsc::channel(1);
+            let task = supervisor.task("raft-send-snapshot", sender.clone().run(offered));
+            Transfers { term: offer.term, offers, sender, task }
+        });
+        // The leader repeats its offer with each heartbeat.
+        let _ = transfers.offers.try_send(offer);
+    }
+}
+
+impl Sender {
+    fn took(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.took.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn run(self: Arc<Self>, mut offers: mpsc::Receiver<InstallSnapshot>) {
+        let peer = self.dialler.hello.to;
+        let mut outbound = DroppedElsewhere::new(Outbound::default());
+        while let Some(offer) = offers.recv().await {
+            let index = offer.snapshot.last_included_index;
+            match self.send(&mut outbound, offer).await {
                 Ok(()) => info!(%peer, %index, "the snapshot is there"),
                 Err(error) => {
-                    // If the server cannot be reached, the connection for messages reports that
-                    // already.
-                    if link.lock().took.is_some() {
+                    // If the server cannot be reached, the connection for messages reports that already.
+                    if self.took().is_some() {
                         warn!(%peer, %index, %error, "a snapshot did not arrive; it is tried again");
                         SnapshotOperation::Send.failed();
                     } else {
@@ -84,22 +110,21 @@ impl SnapshotLink {
                     tokio::time::sleep(RETRY).await;
                 }
             }
-            link.lock().busy = false;
-        });
+            // An offer that was made meanwhile is out of date.
+            let _ = offers.try_recv();
+        }
     }
 
     /// Sends a snapshot. When this returns without an error, the receiver has stored the snapshot.
-    async fn send(&self, dialler: &Dialler, mut attempt: Attempt) -> Result<(), NetError> {
-        let sent = match dialler.dial().await {
-            Ok(mut connection) => self.send_on(&mut connection, &mut attempt).await,
-            Err(error) => {
-                self.lock().took = None;
-                Err(error)
-            }
-        };
-        let mut progress = self.lock();
-        if sent.is_ok() || !progress.outbound.broke(attempt) {
-            progress.took = None;
+    async fn send(&self, outbound: &mut Outbound, offer: InstallSnapshot) -> Result<(), NetError> {
+        let mut connection = self.dialler.dial().await.inspect_err(|_| *self.took() = None)?;
+        let (mut former, store) = (std::mem::take(outbound), self.store.clone());
+        let attempt = blocking(move || former.attempt(offer, &store, CHUNK)).await??;
+        let mut attempt = DroppedElsewhere::new(attempt);
+        let sent = self.send_on(&mut connection, &mut attempt).await;
+        let _file = DroppedElsewhere::new(attempt.sending.clone());
+        if sent.is_ok() || !outbound.broke(attempt.into_inner()) {
+            *self.took() = None;
         }
         sent
     }
@@ -118,10 +143,10 @@ impl SnapshotLink {
         };
         attempt.go_on_at(offset);
         loop {
-            self.lock().took = Some(Instant::now());
+            *self.took() = Some(Instant::now());
             let mut sending = attempt.sending.clone();
             let read = blocking(move || sending.next_chunk().map(|chunk| (sending, chunk)));
-            let (sending, chunk) = read.await?;
+            let (sending, chunk) = read.await??;
             attempt.sending = sending;
             let Some(chunk) = chunk else { break };
             silent(connection.send(&chunk)).await?;
@@ -141,26 +166,44 @@ async fn silent<T>(future: impl Future<Output = Result<T, NetError>>) -> Result<
     tokio::time::timeout(SILENCE, future).await.unwrap_or(Err(NetError::Slow))
 }
 
-/// Receives a snapshot, stores it durably, and only then passes its message to the node.
-pub(super) async fn receive(
-    mut connection: Connection,
-    from: NodeId,
-    store: &SnapshotStore,
-    inbox: &mpsc::Sender<FromPeer>,
-) -> Result<(), NetError> {
-    // A leader that only wants to know who answers here offers no snapshot.
-    let Frame::SnapshotOffer(offer) = silent(connection.receive(MAX_BODY)).await? else {
-        return Err(NetError::OutOfTurn);
-    };
-    let received = receive_and_store(connection, offer, from, store, inbox).await;
-    if received.is_err() {
-        SnapshotOperation::Receive.failed();
+/// The reception of snapshots, one at a time. A new offer ends the transfer before it: a former leader may not know
+/// yet that it is deposed.
+#[derive(Debug, Default)]
+pub(crate) struct Reception {
+    offered: watch::Sender<()>,
+    /// Held until the last operation on the file has ended, which may be after the end of its connection.
+    turn: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Reception {
+    /// Receives a snapshot, stores it durably, and only then passes its message to the node.
+    pub(super) async fn receive(
+        &self,
+        mut connection: Connection,
+        from: NodeId,
+        store: &SnapshotStore,
+        inbox: &mpsc::Sender<FromPeer>,
+    ) -> Result<(), NetError> {
+        // A leader that only wants to know who answers here offers no snapshot.
+        let Frame::SnapshotOffer(offer) = silent(connection.receive(MAX_BODY)).await? else {
+            return Err(NetError::OutOfTurn);
+        };
+        self.offered.send_replace(());
+        let mut next_offer = self.offered.subscribe();
+        let received = async {
+            let turn = self.turn.clone().lock_owned().await;
+            receive_and_store(connection, turn, offer, from, store, inbox).await
+        };
+        tokio::select! {
+            received = received => received.inspect_err(|_| SnapshotOperation::Receive.failed()),
+            _ = next_offer.changed() => Ok(()),
+        }
     }
-    received
 }
 
 async fn receive_and_store(
     mut connection: Connection,
+    turn: OwnedMutexGuard<()>,
     offer: InstallSnapshot,
     from: NodeId,
     store: &SnapshotStore,
@@ -168,38 +211,22 @@ async fn receive_and_store(
 ) -> Result<(), NetError> {
     let began = Instant::now();
     let (offered, store) = (offer.clone(), store.clone());
-    let mut receiving = blocking(move || Receiving::begin(&offered, &store)).await?;
+    let open = move || Receiving::begin(&offered, &store).map(|receiving| (receiving, turn));
+    let (mut receiving, mut turn) = blocking(open).await??;
     connection.send(&Frame::SnapshotWanted(receiving.here())).await?;
     while !receiving.is_complete() {
         let Frame::SnapshotChunk(chunk) = silent(connection.receive(MAX_BODY)).await? else {
             return Err(NetError::OutOfTurn);
         };
-        receiving = blocking(move || {
-            receiving.add(&chunk)?;
-            Ok(receiving)
-        })
-        .await?;
+        let add = move || receiving.add(&chunk).map(|()| (receiving, turn));
+        (receiving, turn) = blocking(add).await??;
     }
     let length = receiving.here();
-    blocking(move || receiving.finish()).await?;
+    blocking(move || receiving.finish().map(|()| drop(turn))).await??;
     SnapshotOperation::Receive.done(began, length);
     let message = PeerMessage::Message(Message::InstallSnapshot(offer));
     if inbox.send(FromPeer { from, message }).await.is_err() {
         return Ok(());
     }
     connection.send(&Frame::SnapshotStored).await
-}
-
-/// Runs file operations on a thread where they do not delay other tasks.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, SnapshotError> + Send + 'static,
-) -> Result<T, NetError> {
-    match tokio::task::spawn_blocking(work).await {
-        Ok(result) => Ok(result?),
-        Err(error) => match error.try_into_panic() {
-            // The calling task has to panic as well.
-            Ok(panic) => std::panic::resume_unwind(panic),
-            Err(error) => Err(NetError::Io(std::io::Error::other(error))),
-        },
-    }
 }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use raft_core::{Membership, NodeId, Term};
+use raft_core::{InstallSnapshot, Membership, NodeId, ReadRound, Snapshot, Term};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::WebPkiClientVerifier;
@@ -24,7 +24,7 @@ use crate::log_store::Identity;
 use crate::members::Members;
 use crate::monitor::SharedMonitor;
 use crate::panic_supervisor::Supervisor;
-use crate::snapshot_store::SnapshotStore;
+use crate::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::wire::{self, Frame, Hello, Purpose, VERSION};
 
 const ONE: NodeId = NodeId(1);
@@ -107,6 +107,7 @@ impl One {
             inbox: sender,
             refusals: refusals.clone(),
             live: std::sync::Mutex::default(),
+            reception: super::Reception::default(),
             greetings: greetings.clone(),
             members: known,
             monitor: SharedMonitor::default(),
@@ -305,4 +306,79 @@ async fn a_server_that_answers_in_another_wire_format_counts_as_one_that_refuses
     let (theirs, ours) = (VERSION + 1, VERSION);
     let words = format!("wire format version {theirs}, this program speaks version {ours}");
     assert_eq!(why, Some(words));
+}
+
+#[tokio::test]
+async fn a_server_that_comes_back_is_found_while_a_former_address_of_it_is_silent() {
+    let one = One::listens(None).await;
+    let usual = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = usual.local_addr().unwrap().to_string();
+    let dialler = Dialler { address, ..one.dialler(hello(TWO, 2), None) };
+    dialler.detours.offer(vec![silent.local_addr().unwrap().to_string()]);
+    let server = one.address;
+    tokio::spawn(async move {
+        drop(usual.accept().await?);
+        let _unanswered = silent.accept().await?;
+        let (mut second, _) = usual.accept().await?;
+        tokio::io::copy_bidirectional(&mut second, &mut TcpStream::connect(server).await?).await
+    });
+    dialler.dial().await.unwrap();
+    assert_eq!(dialler.detours.taken(), None);
+}
+
+/// The name of a snapshot of four bytes.
+const SNAPSHOT: &str = "snapshot-7-1-4-00000000";
+
+fn offer(term: u64) -> InstallSnapshot {
+    let name: SnapshotName = SNAPSHOT.parse().unwrap();
+    let snapshot = Snapshot {
+        last_included_index: name.last_included.index,
+        last_included_term: name.last_included.term,
+        handle: name.handle(),
+        membership: None,
+    };
+    InstallSnapshot { term: Term(term), snapshot, read_round: ReadRound(0) }
+}
+
+async fn is_closed(mut connection: Connection) -> bool {
+    matches!(
+        tokio::time::timeout(3 * super::GREETING, connection.receive(MAX_GREETING)).await,
+        Ok(Err(_))
+    )
+}
+
+#[tokio::test]
+async fn the_offer_of_the_next_leader_ends_the_transfer_of_the_former_one() {
+    let one = One::listens(None).await;
+    let offers = async |from: NodeId| {
+        let hello = Hello { purpose: Purpose::Snapshot, ..hello(from, from.0) };
+        let mut connection = one.dialler(hello, None).dial().await.unwrap();
+        connection.send(&Frame::SnapshotOffer(offer(from.0))).await.unwrap();
+        connection
+    };
+    let mut former = offers(TWO).await;
+    assert_eq!(former.receive(MAX_GREETING).await.unwrap(), Frame::SnapshotWanted(0));
+    let mut next = offers(THREE).await;
+    assert!(is_closed(former).await);
+    assert_eq!(next.receive(MAX_GREETING).await.unwrap(), Frame::SnapshotWanted(0));
+}
+
+#[tokio::test]
+async fn a_leader_that_is_deposed_ends_its_transfer() {
+    let one = One::listens(None).await;
+    std::fs::write(one.directory.path().join(SNAPSHOT), "four").unwrap();
+    let store = SnapshotStore::new(OsDirectory::at(one.directory.path()).unwrap(), u64::MAX);
+    let receiver = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = receiver.local_addr().unwrap().to_string();
+    let dialler = Dialler { address, ..one.dialler(hello(TWO, 2), None) };
+    let mut link = super::SnapshotLink::default();
+    link.start(&dialler, offer(2), &store, &Supervisor::new().0);
+    let mut connection = Connection::new(Box::new(receiver.accept().await.unwrap().0));
+    connection.receive(MAX_GREETING).await.unwrap();
+    link.end_unless(Some(Term(2)));
+    connection.send(&Frame::Welcome).await.unwrap();
+    assert_eq!(connection.receive(MAX_GREETING).await.unwrap(), Frame::SnapshotOffer(offer(2)));
+    link.end_unless(None);
+    assert!(is_closed(connection).await);
 }

@@ -79,12 +79,26 @@ impl Replica {
         }
     }
 
+    /// Returns whether a server that was sent the snapshot, or a part of it, still needs entries up to `index`. A
+    /// former leader keeps both for it: if each leader began with a new snapshot, frequent elections would keep all
+    /// of them from arriving.
+    fn may_resume_transfer(&self, index: Index) -> bool {
+        let needs_it = |id: &NodeId| {
+            self.condition_of(self.kept_house, *id).is_some_and(|it| it.applied < index)
+        };
+        self.catching_up.iter().any(needs_it)
+            && self.log_bytes < self.bounds.log_bytes / 2
+            && !self.is_short_of_space()
+    }
+
     /// Returns whether the entries up to `index` may be removed. They are needed while a follower
     /// lacks them, or while a snapshot is being sent whose receiver will need the entries after it.
     /// A log that is too long is compacted in any case. That is later if a follower fetches the entries after
     /// its snapshot: without them, it would need the next snapshot.
     fn may_compact(&self, index: Index, sending: bool) -> bool {
-        let Role::Leader(leadership) = &self.stepper.node().role else { return true };
+        let Role::Leader(leadership) = &self.stepper.node().role else {
+            return !self.may_resume_transfer(index);
+        };
         let lacks = |follower: &Progress| follower.match_index < index;
         let since = self.kept_house.saturating_sub(self.timers.timing().election_max * PASSED_OVER);
         let fetches = |id: &NodeId| {
@@ -98,7 +112,7 @@ impl Replica {
         };
         let catches_up = self.catching_up.iter().any(fetches);
         let Bounds { log_bytes, compaction_patience, .. } = self.bounds;
-        let limit = match (sending, catches_up) {
+        let limit = match (sending || self.may_resume_transfer(index), catches_up) {
             (true, _) => log_bytes / 2,
             (false, true) => {
                 compaction_patience.saturating_mul(LOG_FACTOR_AFTER_SNAPSHOT).min(log_bytes / 2)

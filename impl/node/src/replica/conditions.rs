@@ -101,8 +101,14 @@ impl Replica {
         self.differs
     }
 
+    fn cannot_serve(&self, now: Duration) -> bool {
+        self.differs || self.restores() || self.disk_hangs(now)
+    }
+
     pub(super) fn fitness(&self, now: Duration) -> Fitness {
-        if self.differs || self.restores() || self.disk_hangs(now) || self.is_backlogged() {
+        let machine_hangs =
+            self.applies && now.saturating_sub(self.applied_at) >= self.bounds.disk_timeout;
+        if self.cannot_serve(now) || machine_hangs || self.is_backlogged() {
             Fitness::Unable
         } else if self.draining {
             Fitness::Drains
@@ -147,8 +153,11 @@ impl Replica {
     pub(super) fn has_better_successor(&self, now: Duration) -> bool {
         let is_at_least = |least| self.successor(now).is_some_and(|(_, fitness)| fitness >= least);
         match self.fitness(now) {
-            Fitness::Unable => is_at_least(Fitness::Drains),
-            Fitness::Drains | Fitness::Behind => is_at_least(Fitness::ShortOfSpace),
+            _ if self.cannot_serve(now) => is_at_least(Fitness::Drains),
+            // Under a load that is too much for all, another leader would do no better.
+            Fitness::Unable | Fitness::Drains | Fitness::Behind => {
+                is_at_least(Fitness::ShortOfSpace)
+            }
             Fitness::ShortOfSpace => {
                 is_at_least(Fitness::Fit)
                     && self.headroom_of_majority(now).is_some_and(|it| it.bytes > 0)

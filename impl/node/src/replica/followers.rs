@@ -38,6 +38,10 @@ impl Replica {
         self.lost_entries.proven()
     }
 
+    pub(crate) fn take_went_back(&mut self) -> BTreeSet<NodeId> {
+        self.lost_entries.take_proven()
+    }
+
     /// Notes where the log ends now.
     pub(super) fn note_log_end(&mut self, now: Duration) {
         self.log_ends.push_back((now, self.stepper.node().log.last_index()));

@@ -220,12 +220,6 @@ fn init(file: &Path, backup: Option<&Path>, format: LogFormat) -> ExitCode {
     }
     let Config { cluster, id, data, .. } = &config;
     let data = data.display();
-    if backup.is_some() {
-        complain(format_args!(
-            "note: if a cluster \"{cluster}\" has begun with this backup before and has served clients, give\n\
-             this one another name. Otherwise both give out the same versions and sessions."
-        ));
-    }
     say(&format!("OK: {data} is the data of server {id} of cluster \"{cluster}\" now\n"), format)
 }
 

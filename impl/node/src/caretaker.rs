@@ -1,9 +1,13 @@
-//! The thread that measures the space on the disk. A file system can take any time for that.
+//! The thread that looks after the data directory: it measures the space, removes abandoned snapshots, and stores
+//! the findings. A file system can take any time for that.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
+use std::time::Duration;
 
+use crate::directory::Directory;
 use crate::monitor::SharedMonitor;
 use crate::panic_supervisor::Supervisor;
 use crate::replica::HOUSEKEEPING;
@@ -13,31 +17,44 @@ use crate::space::Space;
 /// The reserve of a server without data. Snapshots leave half of it to the log and the state machine.
 const LEAST_RESERVE: u64 = 16 << 20;
 
-/// Measures until this is dropped.
-pub(crate) struct SpaceWatch {
+/// The time after which the part of a snapshot is removed if no leader has continued it.
+const ABANDONED: Duration = Duration::from_mins(10);
+
+/// Works until this is dropped.
+pub(crate) struct Caretaker {
     _goes_on: SyncSender<()>,
 }
 
-impl SpaceWatch {
+impl Caretaker {
     pub(crate) fn start(
-        data: PathBuf,
+        data: Arc<dyn Directory>,
         snapshots: SnapshotStore,
         monitor: SharedMonitor,
         supervisor: &Supervisor,
-    ) -> SpaceWatch {
+    ) -> Caretaker {
         let (goes_on, ended) = sync_channel(0);
+        let mut stored = monitor.lock().kept.clone();
         let watch = move || {
             loop {
-                if let Err(error) = measure(&data, &snapshots, &monitor) {
+                if let Err(error) = measure(&data.path(""), &snapshots, &monitor) {
                     tracing::debug!(%error, "the space on the disk is not known");
+                }
+                let applied = monitor.lock().own.applied;
+                if let Err(error) = snapshots.remove_abandoned(applied, ABANDONED) {
+                    tracing::debug!(%error, "the part of a snapshot stays on the disk");
+                }
+                let kept = monitor.lock().kept.clone();
+                // After a failure, the next round tries again.
+                if kept != stored && kept.write(&*data).is_ok() {
+                    stored = kept;
                 }
                 if ended.recv_timeout(HOUSEKEEPING) != Err(RecvTimeoutError::Timeout) {
                     return;
                 }
             }
         };
-        supervisor.thread("raft-space", watch).expect("the system has room for a thread");
-        SpaceWatch { _goes_on: goes_on }
+        supervisor.thread("raft-caretaker", watch).expect("the system has room for a thread");
+        Caretaker { _goes_on: goes_on }
     }
 }
 

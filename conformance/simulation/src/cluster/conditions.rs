@@ -1,0 +1,55 @@
+//! Disks that are full, state machines that stall, and the way in which servers learn that of each other.
+
+use std::time::Duration;
+
+use raft_core::NodeId;
+use raft_node::Space;
+
+use super::Cluster;
+use super::network::place;
+
+/// The time between two bulletins, as in production.
+const BULLETINS: Duration = Duration::from_millis(200);
+
+const RESERVE: u64 = 1 << 20;
+
+impl Cluster {
+    /// Fills a server's disk, or gives it space again. The reserve that is left takes the writes of the log and of the
+    /// state machine, and no snapshot.
+    pub fn set_disk_full(&mut self, id: NodeId, full: bool) {
+        self.hosts[place(id)].troubles.disk_is_full = full;
+    }
+
+    /// Makes a server's state machine stall in its next task, or lets it go on.
+    pub fn set_machine_stalls(&mut self, id: NodeId, stalls: bool) {
+        let host = &mut self.hosts[place(id)];
+        host.troubles.machine_stalls = stalls;
+        if let Some(event) = host.stalled.take_if(|_| !stalls) {
+            self.events.push(self.now, event);
+        }
+    }
+
+    /// Lets a server measure its disk, and tell its condition to the servers that it reaches.
+    pub(super) fn spread_condition(&mut self, id: NodeId) {
+        let host = &mut self.hosts[place(id)];
+        let clock = host.clock(self.now);
+        let Some(running) = &mut host.running else { return };
+        let spare = if host.troubles.disk_is_full { 0 } else { 1 << 40 };
+        let applied = running.replica.stepper().node().last_applied;
+        running.snapshots.allow(spare);
+        running.replica.space_measured(Space { free: RESERVE + spare, reserve: RESERVE }, applied);
+        let condition = running.replica.condition(clock);
+        let (time, former) = host.bulletin;
+        if self.now < time + BULLETINS && !condition.is_news(&former) {
+            return;
+        }
+        host.bulletin = (self.now, condition);
+        for other in &mut self.hosts {
+            let clock = other.clock(self.now);
+            let hears = other.id() != id && !other.paused && self.network.connects(id, other.id());
+            if let Some(running) = other.running.as_mut().filter(|_| hears) {
+                running.replica.note_condition(clock, id, condition);
+            }
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Servers that start, that are slow, or whose disks are full, and what the others make of that.
+
+use std::time::Duration;
+
+use raft_core::NodeId;
+use raft_node::replica::Replica;
+use raft_node::{Bounds, Members, NodeHandle};
+use raft_simulation::cluster::host::Survives;
+use raft_simulation::cluster::{Cluster, Options, Span};
+use tokio::sync::{mpsc, watch};
+
+use crate::snapshots::write_for;
+
+const SECOND: Duration = Duration::from_secs(1);
+const ONE: NodeId = NodeId(1);
+const TWO: NodeId = NodeId(2);
+const THREE: NodeId = NodeId(3);
+
+/// Returns three servers, of which the first one leads.
+fn cluster_within(bounds: Bounds) -> Cluster {
+    let mut cluster = Cluster::new(Options { bounds, ..Options::new(3, 1) }).unwrap();
+    write_for(&mut cluster, SECOND);
+    cluster.transfer(Some(ONE));
+    write_for(&mut cluster, SECOND);
+    assert_eq!(cluster.leaders(), [ONE]);
+    cluster
+}
+
+fn cluster() -> Cluster {
+    cluster_within(Bounds::default())
+}
+
+fn replica(cluster: &Cluster, id: NodeId) -> &Replica {
+    &cluster.running(id).unwrap().replica
+}
+
+/// Lets a second pass, and returns the handle of the leader.
+fn leader(cluster: &mut Cluster) -> NodeHandle {
+    cluster.run_for(SECOND).unwrap();
+    let handle = NodeHandle::new(mpsc::channel(1).0, watch::channel(Members::default()).1);
+    replica(cluster, cluster.leaders()[0]).inform(cluster.now(), &handle);
+    handle
+}
+
+#[test]
+fn a_server_has_caught_up_when_it_has_applied_what_was_committed_and_stays_so() {
+    for stopped in [&[THREE][..], &[ONE, TWO, THREE]] {
+        let mut cluster = cluster();
+        for id in stopped {
+            cluster.crash(*id, Survives::All).unwrap();
+        }
+        write_for(&mut cluster, SECOND);
+        cluster.set_machine_stalls(THREE, true);
+        for id in stopped {
+            cluster.start(*id).unwrap();
+        }
+        write_for(&mut cluster, SECOND);
+        assert!(!replica(&cluster, THREE).has_caught_up());
+        cluster.set_machine_stalls(THREE, false);
+        write_for(&mut cluster, SECOND);
+        cluster.network.isolate(THREE, true);
+        write_for(&mut cluster, SECOND);
+        assert!(replica(&cluster, THREE).has_caught_up());
+    }
+}
+
+#[test]
+fn the_fittest_follower_takes_over() {
+    for trouble in [Cluster::set_machine_stalls, Cluster::set_disk_full, Cluster::drain] {
+        let mut cluster = cluster();
+        trouble(&mut cluster, TWO, true);
+        write_for(&mut cluster, SECOND / 2);
+        let elections = cluster.checks().elections;
+        cluster.transfer(None);
+        write_for(&mut cluster, SECOND);
+        assert_eq!(cluster.leaders(), [THREE]);
+        assert_eq!(cluster.checks().elections, elections + 1);
+    }
+}
+
+#[test]
+fn a_drained_server_takes_over_if_no_other_can_and_only_on_request() {
+    let mut cluster = cluster();
+    cluster.set_machine_stalls(TWO, true);
+    cluster.drain(THREE, true);
+    write_for(&mut cluster, 2 * SECOND);
+    let elections = cluster.checks().elections;
+    cluster.drain(ONE, true);
+    write_for(&mut cluster, SECOND);
+    cluster.transfer(None);
+    write_for(&mut cluster, SECOND);
+    assert_eq!(cluster.leaders(), [THREE]);
+    assert_eq!(cluster.checks().elections, elections + 1);
+}
+
+#[test]
+fn a_leader_whose_state_machine_stalls_hands_over() {
+    let mut cluster = cluster();
+    cluster.set_machine_stalls(ONE, true);
+    write_for(&mut cluster, 2 * SECOND);
+    assert!(matches!(cluster.leaders()[..], [TWO | THREE]));
+}
+
+#[test]
+fn a_slow_follower_neither_takes_nor_is_sent_more_than_its_bound() {
+    // An eighth of that is fifty values.
+    let mut cluster = cluster_within(Bounds { log_bytes: 800_000, ..Bounds::default() });
+    cluster.set_machine_stalls(TWO, true);
+    let sent = cluster.counters.bytes;
+    write_for(&mut cluster, 10 * SECOND);
+    let status = replica(&cluster, TWO).status(cluster.now());
+    assert!(status.last_index.since(status.applied_index) <= 52, "{status:?}");
+    assert!(cluster.counters.bytes - sent < 400_000);
+    cluster.set_machine_stalls(TWO, false);
+    cluster.run_for(SECOND).unwrap();
+    assert_eq!(cluster.host(TWO).reference.applied, cluster.host(ONE).reference.applied);
+}
+
+#[test]
+fn the_state_may_grow_while_a_majority_has_space() {
+    let mut cluster = cluster();
+    cluster.set_disk_full(ONE, true);
+    assert_eq!(leader(&mut cluster).claim_space(1), Ok(()), "another server leads");
+    cluster.crash(THREE, Survives::All).unwrap();
+    cluster.run_for(3 * SECOND).unwrap();
+    assert_eq!(leader(&mut cluster).claim_space(1).unwrap_err().server, ONE);
+    cluster.set_disk_full(ONE, false);
+    let handle = leader(&mut cluster);
+    assert_eq!(
+        [(); 2].map(|()| handle.claim_space(1 << 37).is_ok()),
+        [true, false],
+        "claims add up"
+    );
+}
+
+#[test]
+fn a_snapshot_that_has_no_space_is_taken_when_there_is_some() {
+    let mut cluster = cluster_within(Bounds { snapshot_log_bytes: 50_000, ..Bounds::default() });
+    for full in [true, false] {
+        cluster.set_disk_full(TWO, full);
+        write_for(&mut cluster, 3 * SECOND);
+        assert_eq!(replica(&cluster, TWO).status(cluster.now()).snapshot_index.0 == 0, full);
+    }
+}
+
+#[test]
+fn servers_take_their_snapshots_in_turns() {
+    let mut cluster = cluster_within(Bounds { snapshot_log_bytes: 60_000, ..Bounds::default() });
+    // A snapshot takes five times as long.
+    cluster.options.disk = Span(SECOND / 12, SECOND / 12);
+    let mut counts = [0; 4];
+    for _ in 0..100 {
+        write_for(&mut cluster, SECOND / 10);
+        counts
+            [cluster.ids().filter(|id| cluster.running(*id).unwrap().storing.is_some()).count()] +=
+            1;
+    }
+    assert!(counts[1] > 20 && counts[2..] == [0, 0], "{counts:?}");
+}
