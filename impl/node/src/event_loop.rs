@@ -4,12 +4,14 @@ mod monitoring;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use raft_core::{Mark, Node, NodeId, Write};
 use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
+use tokio::time::Sleep;
 use tracing::{info, warn};
 
 use crate::address_book::AddressBook;
@@ -84,6 +86,8 @@ pub(crate) struct Inboxes {
 pub(crate) struct EventLoop {
     replica: Replica,
     began: Instant,
+    /// Rings at the next deadline, or before. Setting it for each event would cost a call of the system.
+    alarm: Pin<Box<Sleep>>,
     peers: BTreeMap<NodeId, Peer>,
     caller: Caller,
     /// The addresses of the founders, according to this server's configuration.
@@ -128,6 +132,7 @@ impl EventLoop {
         let mut event_loop = EventLoop {
             replica: Replica::new(node, timing, bounds, Duration::ZERO, seed, observer),
             began: Instant::now(),
+            alarm: Box::pin(tokio::time::sleep(Duration::ZERO)),
             peers: BTreeMap::new(),
             caller,
             founders: options.founders.clone(),
@@ -217,14 +222,17 @@ impl EventLoop {
     async fn serve(&mut self, inboxes: &mut Inboxes) -> Result<Option<Errand>, NodeError> {
         let Inboxes { panics, from_workers, from_peers, requests } = inboxes;
         loop {
-            let deadline = self.began + self.deadline();
+            let deadline = (self.began + self.deadline()).into();
+            if self.alarm.is_elapsed() || deadline < self.alarm.deadline() {
+                self.alarm.as_mut().reset(deadline);
+            }
             tokio::select! {
                 biased;
                 Some(panic) = panics.recv() => return Err(NodeError::Panicked(panic)),
                 Some(report) = from_workers.recv() => self.report(report)?,
                 Some(message) = from_peers.recv() => self.receive(message),
                 Some(request) = requests.recv() => self.request(request),
-                () = tokio::time::sleep_until(deadline.into()) => {}
+                () = &mut self.alarm => {}
             }
             // All other input that has already arrived shares the same transaction and messages.
             while let Ok(report) = from_workers.try_recv() {

@@ -34,6 +34,7 @@ pub(super) const VERSION_LENGTH: usize = size_of::<u64>();
 pub(super) fn initialize(transaction: WriteTransaction, applied: Index) -> Result<(), redb::Error> {
     {
         let mut state = State::open(&transaction, MAX_SESSIONS)?;
+        state.sessions()?;
         state.meta.insert(LAYOUT, THIS_LAYOUT)?;
         state.meta.insert(APPLIED, applied.0)?;
     }
@@ -109,7 +110,10 @@ pub(super) struct Turnover {
 /// The tables in a write transaction.
 pub(super) struct State<'t> {
     data: Table<'t, &'static [u8], &'static [u8]>,
-    sessions: Sessions<'t>,
+    /// Opened when a command needs them: their four tables take time to open, and a client waits.
+    sessions: Option<Sessions<'t>>,
+    transaction: &'t WriteTransaction,
+    max_sessions: u64,
     meta: Table<'t, &'static str, u64>,
     pub(super) turnover: Turnover,
 }
@@ -121,9 +125,18 @@ impl<'t> State<'t> {
     ) -> Result<State<'t>, redb::Error> {
         Ok(State {
             data: transaction.open_table(DATA)?,
-            sessions: Sessions::open(transaction, max_sessions)?,
+            sessions: None,
+            transaction,
+            max_sessions,
             meta: transaction.open_table(META)?,
             turnover: Turnover::default(),
+        })
+    }
+
+    fn sessions(&mut self) -> Result<&mut Sessions<'t>, redb::Error> {
+        Ok(match &mut self.sessions {
+            Some(sessions) => sessions,
+            closed => closed.insert(Sessions::open(self.transaction, self.max_sessions)?),
         })
     }
 
@@ -151,11 +164,11 @@ impl<'t> State<'t> {
         let Some(request) = request else {
             return Ok(self.perform(index, &operation)?.encode());
         };
-        match self.sessions.admit(index, request)? {
+        match self.sessions()?.admit(index, request)? {
             Admission::Answered(answer) => Ok(answer),
             Admission::New { owner } => {
                 let answer = self.perform(index, &operation)?.encode();
-                self.sessions.remember(index, owner, request, answer.as_slice())?;
+                self.sessions()?.remember(index, owner, request, answer.as_slice())?;
                 Ok(answer)
             }
         }
@@ -185,7 +198,7 @@ impl<'t> State<'t> {
     }
 
     fn open_session(&mut self, index: Index, owner: Owner) -> Result<Answer, redb::Error> {
-        let client = self.sessions.create(index, owner)?;
+        let client = self.sessions()?.create(index, owner)?;
         Ok(Answer::SessionOpened { client })
     }
 

@@ -143,10 +143,12 @@ impl File {
             let growth = end.next_power_of_two().clamp(self.growth.0, self.growth.1);
             let grown = end.next_multiple_of(growth);
             self.backend.set_len(grown)?;
-            let zeros = vec![0; usize::try_from(growth).unwrap_or(SECTOR)];
+            // Linux caches a file in units as large as its writes, and goes through a whole unit at each sync.
+            let piece = growth.min(32 << 10);
+            let zeros = vec![0; usize::try_from(piece).unwrap_or(SECTOR)];
             let mut at = self.length;
             while at < grown {
-                let part = (grown - at).min(growth);
+                let part = (grown - at).min(piece);
                 self.backend.write(at, &zeros[..usize::try_from(part).unwrap_or(SECTOR)])?;
                 at += part;
             }

@@ -79,6 +79,7 @@ mod tidy;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::{
     Entry, Index, LogWrite, Mark, NodeId, Payload, PersistentState, VoteRecord, Write,
@@ -221,16 +222,20 @@ impl From<io::Error> for LogStoreError {
 
 /// The number of the last acknowledged transaction, in a separate file.
 #[derive(Debug)]
-struct Witness(Box<dyn StorageBackend>);
+struct Witness {
+    file: Box<dyn StorageBackend>,
+    /// Whether this process has given the file its length.
+    is_sized: AtomicBool,
+}
 
 impl Witness {
     /// Returns the number, or none if the file is blank or damaged.
     fn read(&self) -> io::Result<Option<u64>> {
         let mut bytes = [0; 12];
-        if self.0.len()? < bytes.len() as u64 {
+        if self.file.len()? < bytes.len() as u64 {
             return Ok(None);
         }
-        self.0.read(0, &mut bytes)?;
+        self.file.read(0, &mut bytes)?;
         let ([n0, n1, n2, n3, n4, n5, n6, n7, ..], [.., c0, c1, c2, c3]) = (bytes, bytes);
         let number = [n0, n1, n2, n3, n4, n5, n6, n7];
         let whole = crc32fast::hash(&number) == u32::from_le_bytes([c0, c1, c2, c3]);
@@ -242,10 +247,11 @@ impl Witness {
         let mut bytes = [0; 12];
         bytes[..8].copy_from_slice(&number);
         bytes[8..].copy_from_slice(&crc32fast::hash(&number).to_le_bytes());
-        if self.0.len()? < bytes.len() as u64 {
-            self.0.set_len(bytes.len() as u64)?;
+        // Asking for the length each time would make Linux journal the time of each write.
+        if !self.is_sized.swap(true, Ordering::Relaxed) && self.file.len()? < bytes.len() as u64 {
+            self.file.set_len(bytes.len() as u64)?;
         }
-        self.0.write(0, &bytes)
+        self.file.write(0, &bytes)
     }
 }
 
@@ -330,7 +336,7 @@ impl LogStore {
         seed: u64,
         sizes: Sizes,
     ) -> Result<(LogStore, PersistentState), LogStoreError> {
-        let witness = Witness(files.witness);
+        let witness = Witness { file: files.witness, is_sized: false.into() };
         let [first, second] = files.logs;
         let mut files = [File::new(first, sizes.growth)?, File::new(second, sizes.growth)?];
         let recorded = witness.read()?;
@@ -383,7 +389,7 @@ impl LogStore {
         }
         // From here on the witness exists. It fits into one sector, so that no power loss tears it.
         witness.write(0)?;
-        witness.0.sync_data()?;
+        witness.file.sync_data()?;
         files[0].begin(salt(seed, 0));
         let start = Body::Start { format: FORMAT, identity: identity.clone(), parts: 0 };
         files[0].append(0, &start)?;
