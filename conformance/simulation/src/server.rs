@@ -130,7 +130,7 @@ pub struct Running {
     pub reader: LazyStore,
     /// Whether the disk and the state machine accept effects. At first both always do, because
     /// orders wait here.
-    pub idle: IdleWorkers,
+    pub free: IdleWorkers,
     log: LogStore,
     applier: Applier,
     batch: usize,
@@ -174,7 +174,7 @@ impl Running {
             snapshots: started.snapshots,
             state: started.state,
             reader,
-            idle: IDLE,
+            free: IDLE,
             batch,
             log: started.log,
             applier: started.applier,
@@ -221,7 +221,7 @@ impl Running {
             snapshots,
             state: self.state.clone(),
             reader,
-            idle: self.idle,
+            free: self.free,
             batch: self.batch,
             log: open_log(&disk, setup)?.0,
         };
@@ -234,7 +234,7 @@ impl Running {
     ///
     /// Fails if the server has to stop.
     pub fn take_orders(&mut self, now: Duration) -> Result<(), Failure> {
-        for effect in self.replica.effects(now, self.idle) {
+        for effect in self.replica.effects(now, self.free) {
             match effect {
                 ReplicaEffect::Send { to, message } => {
                     let mut bytes = Vec::new();
@@ -362,6 +362,16 @@ impl Running {
             self.replica.snapshot_stored(name);
         }
         Ok(())
+    }
+
+    /// The former name of [`receive`](Running::receive).
+    ///
+    /// # Errors
+    ///
+    /// As for that function.
+    #[deprecated(note = "its name is `receive`")]
+    pub fn hear(&mut self, now: Duration, from: NodeId, bytes: &[u8]) -> Result<(), Failure> {
+        self.receive(now, from, bytes)
     }
 
     /// Passes bytes from the connection for messages to the replica.

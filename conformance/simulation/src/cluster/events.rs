@@ -114,7 +114,7 @@ impl Cluster {
         let host = &mut self.hosts[place(id)];
         let clock = host.clock(self.now);
         let Some(running) = &mut host.running else { return Ok(()) };
-        running.idle.machine = true;
+        running.free.machine = true;
         let steps = match running.tasks.front() {
             Some(Task::Apply { entries, .. }) => entries.len(),
             Some(Task::Restore(_)) => 1,
@@ -213,7 +213,7 @@ impl Cluster {
         let host = &mut self.hosts[place(id)];
         host.look_at_timer(clock);
         let Some(running) = &host.running else { return };
-        let wake = host.when(running.replica.deadline(running.idle)).max(self.now);
+        let wake = host.when(running.replica.deadline(running.free)).max(self.now);
         if wake < host.wakes_at {
             host.wakes_at = wake;
             self.events.push(wake, Event::Wake(id));
@@ -224,14 +224,14 @@ impl Cluster {
         let host = &mut self.hosts[place(id)];
         let incarnation = host.incarnation;
         let Some(running) = &mut host.running else { return };
-        if running.idle.disk && !running.writes.is_empty() {
-            running.idle.disk = false;
+        if running.free.disk && !running.writes.is_empty() {
+            running.free.disk = false;
             host.committing = running.writes.len();
             let time = self.now + self.options.disk.pick(&mut self.random);
             self.events.push(time, Event::Commit { server: id, incarnation });
         }
-        if running.idle.machine && !running.tasks.is_empty() {
-            running.idle.machine = false;
+        if running.free.machine && !running.tasks.is_empty() {
+            running.free.machine = false;
             let restores = matches!(running.tasks.front(), Some(Task::Restore(_)));
             let time = self.options.apply.pick(&mut self.random);
             let time = self.now + if restores { time * 10 } else { time };

@@ -164,7 +164,7 @@ impl Host {
         self.disk.fail(None);
         let mut running =
             Running::start(&self.setup, &self.disk, self.clock(now), seed, Some(observer))?;
-        running.idle = IdleWorkers { disk: true, machine: true };
+        running.free = IdleWorkers { disk: true, machine: true };
         running.reader.set_max_sessions(self.sessions);
         self.incarnation += 1;
         self.stopped = None;
@@ -227,7 +227,7 @@ impl Host {
     /// Makes the oldest writes durable, and reports this.
     pub(super) fn commit(&mut self, clock: Duration, count: usize) -> Result<(), Failure> {
         let Some(running) = &mut self.running else { return Ok(()) };
-        running.idle.disk = true;
+        running.free.disk = true;
         let writes: Vec<Write> =
             running.writes.iter().take(count).map(|(_, write)| write.clone()).collect();
         running.commit(clock, count)?;
