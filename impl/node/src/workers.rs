@@ -126,7 +126,12 @@ impl Disk {
                         }
                         Err(error) => Report::Failed(NodeError::Disk(error)),
                     },
-                    Err(RecvTimeoutError::Disconnected) => return,
+                    Err(RecvTimeoutError::Disconnected) => {
+                        if let Err(error) = locked(&shared).finish_checkpoint() {
+                            tracing::warn!(%error, "the log was not shortened; the next start takes longer");
+                        }
+                        return;
+                    }
                 };
                 let failed = matches!(report, Report::Failed(_));
                 if reports.blocking_send(report).is_err() || failed {

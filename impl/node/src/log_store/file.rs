@@ -7,6 +7,7 @@ use redb::StorageBackend;
 use serde::Serialize;
 
 use super::record::{self, Body, Record, SECTOR};
+use super::window::Window;
 use super::{FORMAT, Identity, LogStoreError};
 
 #[derive(Debug)]
@@ -63,16 +64,19 @@ pub(super) fn witness_is_gone() -> LogStoreError {
     LogStoreError::Damaged(what.to_owned())
 }
 
-/// The contents of a file, with the boundaries of its records.
+/// The contents of a file.
 #[derive(Debug)]
 pub(super) struct Outline {
-    bytes: Vec<u8>,
+    /// The bytes up to `end` that may not be durable: the last record, or all records of a former layout.
+    doubtful: Vec<u8>,
+    doubtful_from: usize,
+    state: PersistentState,
+    /// The offset of the first record that cannot be decoded.
+    meaningless: Option<usize>,
     pub(super) identity: Identity,
     /// The number of the last transaction.
     pub(super) number: u64,
     pub(super) salt: u64,
-    /// The offset of the last record.
-    last: usize,
     pub(super) end: usize,
     /// Whether the file has everything by itself: it is the very first file, or it has taken over.
     pub(super) complete: bool,
@@ -85,32 +89,10 @@ pub(super) struct Outline {
 impl Outline {
     /// Returns the state after the last transaction.
     pub(super) fn state(&self) -> Result<PersistentState, LogStoreError> {
-        self.replay(|record| match record.body()? {
-            Body::Writes(writes) => Some(writes),
-            Body::Start { .. } | Body::TakesOver => Some(Vec::new()),
-        })
-    }
-
-    /// Returns the state after the writes that `decode` finds in the records.
-    pub(super) fn replay(
-        &self,
-        decode: impl Fn(&Record<'_>) -> Option<Vec<Write>>,
-    ) -> Result<PersistentState, LogStoreError> {
-        let mut state = PersistentState::default();
-        let mut at = 0;
-        while at < self.end {
-            let record = record::read(&self.bytes[at..]);
-            let writes = record.as_ref().and_then(&decode);
-            let (Some(record), Some(writes)) = (record, writes) else {
-                let what = format!("a record at byte {at} has a sound checksum and no meaning");
-                return Err(LogStoreError::Damaged(what));
-            };
-            for write in &writes {
-                state.write(write);
-            }
-            at += record.size;
-        }
-        Ok(state)
+        let Some(at) = self.meaningless else { return Ok(self.state.clone()) };
+        Err(LogStoreError::Damaged(format!(
+            "a record at byte {at} has a sound checksum and no meaning"
+        )))
     }
 }
 
@@ -159,16 +141,10 @@ impl File {
         Ok(())
     }
 
-    /// Writes the last record again, as it was read, and syncs it.
+    /// Writes the last record again, as it was read, and syncs it. In a former layout, these are all records.
     pub(super) fn write_last_again(&self, contents: &Outline) -> io::Result<()> {
-        let Outline { bytes, last, end, .. } = contents;
-        self.backend.write(*last as u64, &bytes[*last..*end])?;
-        self.backend.sync_data()
-    }
-
-    /// Writes all records again, as they were read, and syncs them.
-    pub(super) fn write_all_again(&self, contents: &Outline) -> io::Result<()> {
-        self.backend.write(0, &contents.bytes[..contents.end.min(contents.bytes.len())])?;
+        let Outline { doubtful, doubtful_from, .. } = contents;
+        self.backend.write(*doubtful_from as u64, doubtful)?;
         self.backend.sync_data()
     }
 
@@ -176,16 +152,9 @@ impl File {
         self.backend.sync_data()
     }
 
-    fn bytes(&self) -> io::Result<Vec<u8>> {
-        let length = self.backend.len()?;
-        let mut bytes = vec![0; usize::try_from(length).map_err(io::Error::other)?];
-        self.backend.read(0, &mut bytes)?;
-        Ok(bytes)
-    }
-
     /// Returns whether nothing was ever written to the file.
     fn is_blank(&self) -> io::Result<bool> {
-        Ok(self.bytes()?.iter().all(|byte| *byte == 0))
+        Ok(Window::new(&*self.backend)?.bytes(0..usize::MAX)?.iter().all(|byte| *byte == 0))
     }
 
     /// Returns the number of the first record; none if the file is blank.
@@ -198,23 +167,28 @@ impl File {
         Ok(number)
     }
 
-    /// Reads the file, without decoding its transactions. Returns none if the file does not begin
-    /// as a log.
+    /// Reads the file. Returns none if it does not begin as a log.
     pub(super) fn read(&self) -> Result<Option<Outline>, LogStoreError> {
-        self.read_as(FORMAT, |start| match start.body()? {
+        let writes = |record: &Record<'_>| match record.body()? {
+            Body::Writes(writes) => Some(writes),
+            Body::Start { .. } | Body::TakesOver => Some(Vec::new()),
+        };
+        self.read_as(FORMAT, writes, |start| match start.body()? {
             Body::Start { identity, parts, .. } => Some((identity, parts)),
             _ => None,
         })
     }
 
     /// Reads a file of a layout, in whose first record `decode` finds the identity and the number of parts.
+    /// `writes` decodes the other records.
     pub(super) fn read_as(
         &self,
         format: u32,
+        writes: impl Fn(&Record<'_>) -> Option<Vec<Write>>,
         decode: impl FnOnce(&Record<'_>) -> Option<(Identity, u64)>,
     ) -> Result<Option<Outline>, LogStoreError> {
-        let bytes = self.bytes()?;
-        let Some(start) = record::read(&bytes) else { return Ok(None) };
+        let mut window = Window::new(&*self.backend)?;
+        let Some(start) = window.record(0)? else { return Ok(None) };
         match start.format() {
             Some(found) if found == format => {}
             Some(other) => return Err(LogStoreError::Format(other)),
@@ -222,9 +196,10 @@ impl File {
         }
         let Some((identity, parts)) = decode(&start) else { return Ok(None) };
         let (mut number, salt) = (start.number, start.salt);
-        let (mut last, mut end, mut read) = (0, start.size, 0);
+        let (mut end, mut read) = (start.size, 0);
+        let (mut state, mut meaningless, mut doubtful_from) = (PersistentState::default(), None, 0);
         let mut complete = number == 0;
-        while let Some(next) = bytes.get(end..).and_then(record::read) {
+        while let Some(next) = window.record(end)? {
             let takes_over = next.takes_over();
             let expected = if read < parts || takes_over { number } else { number + 1 };
             if next.salt != salt || next.number != expected {
@@ -232,16 +207,37 @@ impl File {
             }
             complete |= takes_over && read >= parts;
             number = next.number;
-            last = end;
+            match writes(&next).filter(|_| meaningless.is_none()) {
+                Some(writes) => writes.iter().for_each(|write| state.write(write)),
+                None => meaningless = meaningless.or(Some(end)),
+            }
+            if format == FORMAT {
+                doubtful_from = end;
+            }
             end += next.size;
             read += 1;
+            window.forget_before(doubtful_from);
         }
-        let behind = (end..bytes.len()).step_by(SECTOR).map(|place| &bytes[place..]);
+        let doubtful = window.bytes(doubtful_from..end)?.to_vec();
+        let rest = window.bytes(end..usize::MAX)?;
+        let behind = (0..rest.len()).step_by(SECTOR).map(|place| &rest[place..]);
         let highest = behind
             .filter(|bytes| record::has_salt(bytes, salt))
             .filter_map(|bytes| record::read(bytes).map(|found| found.number))
             .fold(number, u64::max);
         let has_parts = read >= parts;
-        Ok(Some(Outline { bytes, identity, number, salt, last, end, complete, has_parts, highest }))
+        Ok(Some(Outline {
+            doubtful,
+            doubtful_from,
+            state,
+            meaningless,
+            identity,
+            number,
+            salt,
+            end,
+            complete,
+            has_parts,
+            highest,
+        }))
     }
 }

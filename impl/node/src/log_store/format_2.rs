@@ -98,8 +98,8 @@ pub(super) fn convert(
     let identity = &contents.identity;
     identity.check(wanted)?;
     if is_former[place] {
-        let (state, number) = (contents.replay(writes)?, contents.number.saturating_add(1));
-        files[place].write_all_again(&contents)?;
+        let (state, number) = (contents.state()?, contents.number.saturating_add(1));
+        files[place].write_last_again(&contents)?;
         files[1 - place].begin(salt(seed, number));
         take_over(&mut files[1 - place], number, identity, &state, sizes)?;
         retire(&mut files[place], identity)?;
@@ -125,7 +125,7 @@ fn furthest(
     let mut whole = Vec::new();
     for (place, file) in files.iter().enumerate() {
         let contents = if is_former[place] {
-            file.read_as(VERSION, |record| start(record, wanted))?.filter(|it| it.has_parts)
+            file.read_as(VERSION, writes, |record| start(record, wanted))?.filter(|it| it.has_parts)
         } else {
             file.read()?.filter(|it| it.complete)
         };

@@ -76,6 +76,7 @@ mod file;
 mod format_2;
 mod record;
 mod tidy;
+mod window;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -486,7 +487,9 @@ impl LogStore {
         let other = &mut self.files[1 - self.active];
         other.shrink(2 * self.sizes.worthwhile.max(2 * live as u64))?;
         other.begin(salt);
-        other.append(number, &start)?;
+        if let Err(error) = other.append(number, &start) {
+            return self.give_up_checkpoint(error);
+        }
         other.sync()?;
         self.checkpoint = Some(Checkpoint { number, parts, since: VecDeque::new() });
         Ok(())

@@ -120,6 +120,12 @@ pub(super) fn read(bytes: &[u8]) -> Option<Record<'_>> {
     Some(Record { number: number(8), salt: number(16), size, body: &record[HEADER..] })
 }
 
+/// Returns the number of bytes that a record which begins here says it has.
+pub(super) fn announced_length(bytes: &[u8]) -> Option<usize> {
+    let length = u32::from_le_bytes(*bytes.strip_prefix(&MAGIC)?.first_chunk()?);
+    HEADER.checked_add(length.try_into().ok()?)
+}
+
 /// Returns whether a record with this salt may begin here.
 pub(super) fn has_salt(bytes: &[u8], salt: u64) -> bool {
     bytes.get(0..4) == Some(&MAGIC) && bytes.get(16..24) == Some(&salt.to_le_bytes())

@@ -36,6 +36,18 @@ impl LogStore {
         Ok(false)
     }
 
+    /// Completes a change of files that is under way, so that the next start does not read what was compacted.
+    ///
+    /// # Errors
+    ///
+    /// As for [`commit`](LogStore::commit).
+    pub fn finish_checkpoint(&mut self) -> Result<(), LogStoreError> {
+        while self.checkpoint.is_some() && self.activity != Activity::Failed {
+            self.tidy()?;
+        }
+        Ok(())
+    }
+
     fn tidy_step(&mut self) -> Result<bool, LogStoreError> {
         if self.checkpoint.is_some() {
             let active = self.active;
@@ -46,6 +58,9 @@ impl LogStore {
         if self.trim_other(self.sizes.growth.0)? {
             return Ok(true);
         }
+        // Behind its last record, the file in use has what is left of its former turn.
+        let file = &mut self.files[self.active];
+        file.shrink(file.end.next_multiple_of(self.sizes.growth.1))?;
         // A start tells by their first numbers which file was begun later, so these must differ.
         if self.files[self.active].first_number()? < Some(self.number) {
             self.begin_checkpoint()?;

@@ -151,6 +151,15 @@ fn a_change_of_files_that_finds_no_room_is_given_up_and_the_log_goes_on() {
 }
 
 #[test]
+fn a_start_after_a_finished_change_of_files_does_not_need_the_former_one() {
+    let mut disks = Disks::default();
+    let (mut store, state) = about_to_change_files(&disks);
+    store.finish_checkpoint().unwrap();
+    disks.files[0] = Disk::default();
+    assert!(disks.open().unwrap().1 == state);
+}
+
+#[test]
 fn a_power_loss_while_the_files_change_loses_nothing() {
     let mut random = StdRng::seed_from_u64(3);
     for cut in 0..80 {
