@@ -6,7 +6,7 @@ use axum::body::Body;
 use http_body_util::BodyExt as _;
 use hyper::header::CONTENT_LENGTH;
 use hyper::{HeaderMap, StatusCode};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::reply::Refusal;
 use crate::command::MAX_VALUE;
@@ -25,6 +25,12 @@ pub(super) struct Bodies(Semaphore);
 impl Bodies {
     pub(super) fn new() -> Bodies {
         Bodies(Semaphore::new(BODIES))
+    }
+
+    /// Takes room for some bytes, until the result is dropped.
+    pub(super) fn room(&self, bytes: usize) -> Result<SemaphorePermit<'_>, Refusal> {
+        let room = self.0.try_acquire_many(u32::try_from(bytes).unwrap_or(u32::MAX));
+        room.map_err(|_| Refusal::overloaded("too many bytes are being received"))
     }
 
     /// Reads a body. A refusal ends the connection, because the rest of the body is still on its way.
@@ -54,16 +60,14 @@ impl Bodies {
     /// Collects a body from pieces of any size. Counts only the bytes that have arrived.
     async fn collect(&self, mut body: Body) -> Result<Vec<u8>, Refusal> {
         let mut collected = Vec::new();
-        let mut room = self.0.try_acquire_many(0).map_err(|_| Refusal::overloaded("stopping"))?;
+        let mut room = self.room(0)?;
         while let Some(frame) = body.frame().await {
             let broken = |error| Refusal::bad_request(format!("the body is broken: {error}"));
             let Ok(data) = frame.map_err(broken)?.into_data() else { continue };
             if collected.len() + data.len() > MAX_VALUE {
                 return Err(Refusal::too_large("a value", MAX_VALUE));
             }
-            let more = self.0.try_acquire_many(u32::try_from(data.len()).unwrap_or(u32::MAX));
-            let full = |_| Refusal::overloaded("too many bytes are being received");
-            room.merge(more.map_err(full)?);
+            room.merge(self.room(data.len())?);
             collected.extend_from_slice(&data);
         }
         Ok(collected)

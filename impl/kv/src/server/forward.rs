@@ -28,6 +28,9 @@ const MEANINGFUL: [&str; 4] = ["if-match", "if-none-match", "raft-client", "raft
 /// The number of redirections that are followed. The leader may have changed just now.
 const HOPS: usize = 2;
 
+/// What a connection to the leader counts for among the bodies. That limits the number of connections too.
+const BUFFERS: usize = 64 << 10;
+
 #[derive(Debug)]
 pub(super) struct Forwarder {
     pub(super) bodies: Arc<Bodies>,
@@ -50,6 +53,7 @@ pub(super) async fn for_pages(
     let mut answer = next.run(Request::from_parts(head.clone(), Body::from(body.clone()))).await;
     for _ in 0..HOPS {
         let Some(leader) = redirection(&answer) else { break };
+        let _room = forwarder.bodies.room(body.len() + BUFFERS)?;
         answer =
             Box::pin(forwarder.ask(&leader, &head, body.clone(), end)).await.map_err(|lost| {
                 match lost {

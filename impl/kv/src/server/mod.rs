@@ -11,6 +11,7 @@ mod headers;
 mod health;
 mod http;
 pub mod metrics;
+mod readers;
 mod releases;
 mod reply;
 mod requester;

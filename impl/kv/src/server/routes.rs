@@ -17,13 +17,13 @@ use raft_core::{Bytes, NodeId};
 use raft_node::{
     Address, MemberChange, MemberChangeError, NodeHandle, ProposeError, ReadError, TransferError,
 };
-use tokio::sync::Semaphore;
 use tokio::time::{Instant as Deadline, timeout_at};
 
 use super::bodies::Bodies;
 use super::forward::{self, Forwarder};
 use super::headers::{expected_version, request_id, unconditional};
 use super::health::Health;
+use super::readers::Readers;
 use super::reply::{self, Refusal};
 use super::requester::{self, Rules, SessionOwner};
 use super::status::{describe, finding};
@@ -35,9 +35,6 @@ use crate::client::Tls;
 use crate::command::{Answer, Command, MAX_KEY, Operation};
 use crate::config::{Config, check_address};
 use crate::store::KvReader;
-
-/// The maximum number of threads that read the disk for requests.
-const READERS: usize = 128;
 
 /// A limit on `request_timeout`, so that the time can be added to a clock.
 const LONGEST_WAIT: Duration = Duration::from_hours(24);
@@ -52,8 +49,8 @@ pub struct Service {
     began: Instant,
     health: Arc<Health>,
     bodies: Arc<Bodies>,
-    /// The places for threads that read the disk, if there are to be any.
-    readers: Option<Arc<Semaphore>>,
+    /// The threads that read the disk, if there are to be any.
+    readers: Option<Readers>,
 }
 
 type Shared = State<Arc<Service>>;
@@ -68,7 +65,7 @@ impl Service {
         metrics: PrometheusHandle,
     ) -> Arc<Service> {
         node.announce_release(releases::own());
-        let readers = Some(Arc::new(Semaphore::new(READERS)));
+        let readers = Some(Readers::default());
         Arc::new(Service { readers, ..Service::without_threads(config, node, reader, metrics) })
     }
 
@@ -190,14 +187,8 @@ impl Service {
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Refusal> {
         let Some(readers) = &self.readers else { return Ok(read()) };
-        let done = timeout_at(end, async {
-            // A read that hangs keeps its place after its request was answered.
-            let place = readers.clone().acquire_owned().await;
-            tokio::task::spawn_blocking(move || (read(), place).0).await
-        });
-        let done =
-            done.await.map_err(|_| Refusal::overloaded("the disk has not answered in time"))?;
-        done.map_err(|panic| storage(&panic))
+        let done = timeout_at(end, readers.run(read)).await;
+        done.map_err(|_| Refusal::overloaded("the disk has not answered in time"))?
     }
 
     /// Returns the time by which a request that arrives now has to be answered.

@@ -41,6 +41,8 @@ pub(super) struct Steward {
     margin: u64,
     /// The most that the store keeps in memory without having written it: half of its cache.
     write_buffer: u64,
+    /// The bytes of a log that an idle server replaces, unless its state is far larger.
+    long_log: u64,
     /// The result of the latest look at the disk.
     snapshots: Mutex<Snapshots>,
     lacks_spare: Once,
@@ -69,6 +71,7 @@ impl Steward {
             usage,
             margin: serving.reserve_mib << 20,
             write_buffer: (config.cache_mib as u64) << 19,
+            long_log: config.snapshots.log_mib << 21,
             snapshots: Mutex::default(),
             lacks_spare: Once::new(),
         };
@@ -143,12 +146,14 @@ impl Steward {
         }
     }
 
-    /// Returns whether most of what the snapshot and the log hold is deleted or overwritten.
+    /// Returns whether most of what the snapshot and the log hold is deleted or overwritten, or a burst has left
+    /// a long log, which every start would read.
     fn is_snapshot_due(&self, usage: Usage, status: &NodeStatus) -> bool {
         let snapshots = *self.snapshots.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_obsolete = snapshots.largest + status.log_bytes > 2 * (usage.bytes + WORTHWHILE);
+        let is_long = status.log_bytes > self.long_log.max(usage.bytes / 32);
         // With more files, the last snapshot has not replaced its predecessor yet.
-        snapshots.files <= 1
-            && snapshots.largest + status.log_bytes > 2 * (usage.bytes + WORTHWHILE)
+        snapshots.files <= 1 && (is_obsolete || is_long)
     }
 }
 

@@ -37,7 +37,7 @@ pub(super) fn start(
     volume: &Arc<Volume>,
 ) -> Result<Started, ServerError> {
     RunningNode::check_identity(&options)?;
-    RunningNode::agree_on_gap(&options, renumber)?;
+    volume.await_founders(|| RunningNode::agree_on_gap(&options, renumber))?;
     let path = options.data.clone();
     let data =
         volume.around(OsDirectory::at(&path).map_err(|error| NodeError::File { path, error })?);

@@ -10,6 +10,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
 
 use raft_node::directory::{Directory, File};
 use raft_node::start::SNAPSHOT_DIRECTORY;
@@ -32,6 +33,8 @@ pub(super) struct Volume {
     read: AtomicU64,
     /// The last [`Part`] of which a file was read.
     reached: AtomicU8,
+    /// Since when the start has been waiting for other servers, if it does.
+    waiting: Mutex<Option<Instant>>,
 }
 
 /// The parts of the data, in the order in which a start reads them.
@@ -45,7 +48,12 @@ enum Part {
 impl Volume {
     pub(super) fn new(data: &Path) -> Arc<Volume> {
         let spare = Mutex::new(data.join(SPARE_FILE));
-        Arc::new(Volume { spare, read: AtomicU64::new(0), reached: AtomicU8::new(0) })
+        Arc::new(Volume {
+            spare,
+            read: AtomicU64::new(0),
+            reached: AtomicU8::new(0),
+            waiting: Mutex::default(),
+        })
     }
 
     /// Returns the data directory, with its files on this volume.
@@ -53,8 +61,23 @@ impl Volume {
         Arc::new(OnVolume { inner: data, volume: self.clone(), part: Part::Log })
     }
 
+    /// Runs the step of a start that waits for other servers. Its time counts as progress.
+    pub(super) fn await_founders<T>(&self, agree: impl FnOnce() -> T) -> T {
+        let set = |since| *self.waiting.lock().unwrap_or_else(PoisonError::into_inner) = since;
+        set(Some(Instant::now()));
+        let agreed = agree();
+        set(None);
+        agreed
+    }
+
     /// Says how far the start is.
     pub(super) fn progress(&self) -> String {
+        let waiting = *self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(seconds @ 1..) = waiting.map(|since| since.elapsed().as_secs()) {
+            return format!(
+                "starting: restoring the backup with a majority of the founders, for {seconds} s"
+            );
+        }
         let steps = ["opening the store", "reading the log", "loading the snapshot"];
         let step = steps[usize::from(self.reached.load(Ordering::Relaxed))];
         format!("starting: {step}, {} KiB read", self.read.load(Ordering::Relaxed) >> 10)
@@ -76,13 +99,15 @@ impl Volume {
         Ok(wanted.saturating_sub(held))
     }
 
-    /// Gives up a part of the spare room. Returns false if there is none.
-    fn release(&self) -> io::Result<bool> {
+    /// Gives up a part of the spare room. Returns false if there is no more than `kept`.
+    fn release(&self, kept: u64) -> io::Result<bool> {
         let path = self.spare.lock().unwrap_or_else(PoisonError::into_inner);
         let file = OpenOptions::new().write(true).open(&*path)?;
         let held = file.metadata()?.len();
-        file.set_len(held.saturating_sub(STEP))?;
-        Ok(held > 0)
+        if held > kept {
+            file.set_len(held.saturating_sub(STEP))?;
+        }
+        Ok(held > kept)
     }
 }
 
@@ -95,16 +120,21 @@ struct OnVolume<T> {
 }
 
 impl<T> OnVolume<T> {
-    /// Repeats an operation while it finds the disk full and there is spare room. Snapshots can wait, and get none.
+    /// Repeats an operation while it finds the disk full and there is spare room.
     fn with_room<R>(&self, operation: impl Fn(&T) -> io::Result<R>) -> io::Result<R> {
+        let kept = match self.part {
+            Part::Store => 0,
+            // A change of the log's files takes all that it gets before it gives up. The store writes meanwhile.
+            Part::Log => 8 * STEP,
+            Part::Snapshots => u64::MAX,
+        };
         loop {
             match operation(&self.inner) {
                 Err(error)
                     if matches!(
                         error.kind(),
                         ErrorKind::StorageFull | ErrorKind::QuotaExceeded
-                    ) && self.part != Part::Snapshots
-                        && self.volume.release().unwrap_or(false) => {}
+                    ) && self.volume.release(kept).unwrap_or(false) => {}
                 result => return result,
             }
         }
@@ -200,25 +230,26 @@ impl StorageBackend for OnVolume<File> {
 mod tests {
     use super::*;
 
-    /// Writes `steps` to a full disk with four steps of spare room. Returns whether that succeeds, and what is left.
+    /// Writes `steps` to a full disk with twelve steps of spare room. Returns whether that succeeds, and what is left.
     fn write_to_full_disk(part: Part, steps: u64) -> (bool, u64) {
         let data = tempfile::tempdir().unwrap();
         let volume = Volume::new(data.path());
-        volume.keep_spare(4 * STEP, 1 << 30).unwrap();
+        volume.keep_spare(12 * STEP, 1 << 30).unwrap();
         let left = || fs::metadata(data.path().join(SPARE_FILE)).unwrap().len() / STEP;
         let write =
-            |(): &()| if 4 - left() < steps { Err(ErrorKind::StorageFull.into()) } else { Ok(()) };
+            |(): &()| if 12 - left() < steps { Err(ErrorKind::StorageFull.into()) } else { Ok(()) };
         (OnVolume { inner: (), volume, part }.with_room(write).is_ok(), left())
     }
 
     #[test]
     fn a_write_to_a_full_disk_gets_as_much_spare_room_as_it_needs() {
-        assert_eq!(write_to_full_disk(Part::Log, 3), (true, 1));
-        assert_eq!(write_to_full_disk(Part::Store, 5), (false, 0));
+        assert_eq!(write_to_full_disk(Part::Log, 3), (true, 9));
+        assert_eq!(write_to_full_disk(Part::Log, 5), (false, 8));
+        assert_eq!(write_to_full_disk(Part::Store, 13), (false, 0));
     }
 
     #[test]
     fn a_snapshot_gets_no_spare_room() {
-        assert_eq!(write_to_full_disk(Part::Snapshots, 1), (false, 4));
+        assert_eq!(write_to_full_disk(Part::Snapshots, 1), (false, 12));
     }
 }

@@ -12,7 +12,7 @@ use std::collections::btree_map::Entry;
 use std::fmt;
 use std::io;
 use std::ops::{ControlFlow, Range};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use raft_node::directory::File;
 use redb::{
@@ -40,16 +40,28 @@ pub(crate) struct Check {
 
 /// The file under a check, until the check is over or the store goes on to another file.
 #[derive(Clone, Default)]
-pub(super) struct Examined(Arc<Mutex<Option<Image>>>);
+pub(super) struct Examined {
+    image: Arc<Mutex<Option<Image>>>,
+    /// Whether snapshots may be written, as soon as that is known.
+    verdict: Arc<OnceLock<bool>>,
+}
 
 impl Examined {
     /// Closes the file, so that it does not keep its room on the disk. The check ends at its next read.
     pub(super) fn release(&self) {
         *self.lock() = None;
+        // A snapshot of a file that was replaced is obsolete anyway.
+        let _ = self.verdict.set(true);
+    }
+
+    /// Waits for the end of the check, and returns whether the file has passed. Damage in a snapshot would get a right
+    /// checksum, and replace the sound snapshot and log.
+    pub(super) fn passes(&self) -> bool {
+        *self.verdict.wait()
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Image>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.image.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn with<T>(&self, access: impl FnOnce(&mut Image) -> io::Result<T>) -> io::Result<T> {
@@ -65,6 +77,7 @@ impl fmt::Debug for Examined {
 
 impl Drop for Check {
     fn drop(&mut self) {
+        let _ = self.examined.verdict.set(false);
         self.examined.release();
     }
 }
@@ -81,7 +94,6 @@ impl Check {
         let (length, written) = (file.len()?, BTreeMap::new());
         *examined.lock() =
             Some(Image { file, length, written, _pinned: (database.begin_read()?, database) });
-        let check = Check { place: place.clone(), examined: examined.clone() };
         let overlay = Overlay {
             examined: examined.clone(),
             before_read: Box::new(|_| ControlFlow::Continue(())),
@@ -94,7 +106,7 @@ impl Check {
         };
         begin_durable(&second)?.commit()?;
         second.close()?;
-        Ok(Some(check))
+        Ok(Some(Check { place: place.clone(), examined: examined.clone() }))
     }
 
     /// Verifies every page. `pace` is called with the length of each read, and may wait or end the check. Returns
@@ -129,6 +141,7 @@ impl Check {
         {
             tracing::warn!(%error, "the next start will not know of the damage");
         }
+        let _ = self.examined.verdict.set(matches!(checked, Ok(true)));
         checked
     }
 }

@@ -165,6 +165,9 @@ impl KvStore {
         let (database, examined) = (Arc::new(database), Examined::default());
         let prepare = || Check::prepare(&place, database.clone(), &examined);
         let check = if is_checked { None } else { unless_damaged(&path, prepare)? };
+        if check.is_none() {
+            examined.release();
+        }
         let current = RwLock::new(Current { database, is_stand_in: false });
         let shared = Arc::new(Shared { path, current, applied: AtomicU64::new(applied.0) });
         let store = KvStore {
@@ -341,7 +344,8 @@ impl StateMachine for KvStore {
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         let path = &self.shared.path;
-        let view = View::new(self.shared.database(), path.clone()).map_err(storage(path))?;
+        let view = View::new(self.shared.database(), path.clone(), self.examined.clone())
+            .map_err(storage(path))?;
         Ok(Box::new(view))
     }
 

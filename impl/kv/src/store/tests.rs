@@ -78,7 +78,10 @@ fn a_file_in_which_the_check_finds_a_changed_bit_is_refused_until_it_is_removed(
     values.step_by(100).for_each(|page| page[7] ^= 1);
     fs::write(file(&dir), bytes).unwrap();
     let (store, check) = open(&dir).expect("opening does not verify the values");
+    let view = store.snapshot().unwrap();
+    let early = std::thread::spawn(move || view.write_to(&mut io::sink()));
     assert!(matches!(run(check), Err(StoreError::Damaged { .. })));
+    early.join().unwrap().expect_err("the damage gets into no snapshot");
     drop(store);
     assert!(matches!(open(&dir), Err(StoreError::Damaged { .. })));
     fs::remove_file(file(&dir)).unwrap();
@@ -89,6 +92,7 @@ fn a_file_in_which_the_check_finds_a_changed_bit_is_refused_until_it_is_removed(
 #[test]
 fn a_check_that_is_ended_early_finds_no_damage() {
     let (dir, store) = filled();
+    let state = snapshot(&store);
     drop(store);
     for reads in [0, 1, 50] {
         let (_store, check) = open(&dir).unwrap();
@@ -103,8 +107,9 @@ fn a_check_that_is_ended_early_finds_no_damage() {
         assert!(!check.unwrap().run(pace).unwrap());
     }
     let (mut store, check) = open(&dir).unwrap();
-    store.restore(store.applied(), &mut snapshot(&store).as_slice()).unwrap();
+    store.restore(store.applied(), &mut state.as_slice()).unwrap();
     assert!(!run(check).unwrap());
+    assert_eq!(snapshot(&store), state);
 }
 
 #[test]
@@ -119,7 +124,8 @@ fn the_store_knows_the_length_of_its_next_snapshot() {
     assert!(knows(&store));
     // Without a sync, the number in the file is out of date, as after an earlier release.
     drop(store);
-    let (mut store, _) = open(&dir).unwrap();
+    let (mut store, check) = open(&dir).unwrap();
+    run(check).unwrap();
     assert!(knows(&store));
     store.restore(index, &mut earlier.as_slice()).unwrap();
     assert!(knows(&store));
@@ -153,5 +159,5 @@ fn a_state_that_makes_room_for_a_restored_one_is_not_read_as_empty() {
     assert!(store.reader().get(b"0001").unwrap().is_some());
     store.sync().unwrap();
     drop(store);
-    assert_eq!(snapshot(&open(&dir).unwrap().0), state);
+    assert_eq!(snapshot(&KvStore::open(dir.path(), 0).unwrap()), state);
 }

@@ -74,3 +74,22 @@ fn pass_on() {
         CHANGED.notify_all();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_beyond_the_limit_are_dropped_and_counted() {
+        let _not_read = io::stderr().lock();
+        Stderr.write_all(b"\n").unwrap();
+        while !queue().is_writing {
+            std::thread::yield_now();
+        }
+        for _ in 0..WAITING / 1024 + 7 {
+            Stderr.write_all(&[b'\n'; 1024]).unwrap();
+        }
+        let waiting = std::mem::take(&mut queue().lines).len();
+        assert_eq!((waiting, queue().dropped), (WAITING, 7));
+    }
+}
