@@ -2,7 +2,9 @@
 
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 
-use raft_core::{Effect, Input, Message, Write};
+use raft_core::{
+    AppendEntries, AppendOutcome, Effect, Input, Message, Node, ReadRound, Term, Write,
+};
 
 use super::attacks::write_vote;
 use super::bugs::bug;
@@ -35,6 +37,29 @@ pub(super) fn all() -> Vec<Mutant> {
             stays_leader,
             Property::ElectionSafety,
         ),
+        lab(
+            "LA-05",
+            "the winner of an election raises its term once more",
+            winner_raises_its_term,
+            Property::VotesAreFacts,
+        ),
+        lab(
+            "LA-06",
+            "a leader that steps down sends heartbeats in the new term",
+            heartbeats_go_on,
+            Property::NothingRejected,
+        ),
+        lab(
+            "LA-07",
+            "a conflict of terms does not move next_index back",
+            conflict_tells_nothing,
+            Property::CanRecover,
+        )
+        .on(&["recover-3"]),
+        bug("LA-08", "students", "an installed snapshot keeps the term of the one before")
+            .with(Change::Input(with_the_old_term))
+            .breaks(Property::SnapshotIsPrefix)
+            .on(&["snapshot-3"]),
     ]
 }
 
@@ -74,4 +99,50 @@ fn stays_leader(moment: &Moment<'_>, outcome: Outcome<'_>) {
     if moment.before.is_leader() && outcome.node.current_term > moment.before.current_term {
         outcome.node.role = moment.before.role.clone();
     }
+}
+
+fn winner_raises_its_term(moment: &Moment<'_>, mut outcome: Outcome<'_>) {
+    if outcome.node.is_leader() && !moment.before.is_leader() {
+        outcome.node.current_term = outcome.node.current_term.next();
+        write_vote(&mut outcome);
+    }
+}
+
+fn heartbeats_go_on(moment: &Moment<'_>, Outcome { node, effects, .. }: Outcome<'_>) {
+    if moment.before.is_leader() && !node.is_leader() {
+        let heartbeat = Message::AppendEntries(AppendEntries {
+            term: node.current_term,
+            prev_log: node.log.last(),
+            entries: Vec::new(),
+            leader_commit: node.commit_index,
+            read_round: ReadRound(0),
+        });
+        let others = node.config.voters.iter().filter(|it| **it != node.id());
+        let after = node.disk.unsynced_vote;
+        effects.extend(others.map(|to| Effect::Send {
+            to: *to,
+            message: heartbeat.clone(),
+            after,
+        }));
+    }
+}
+
+/// A leader of raft-core goes back at any hint, so this follower gives none.
+fn conflict_tells_nothing(moment: &Moment<'_>, outcome: Outcome<'_>) {
+    for effect in outcome.effects {
+        if let Effect::Send { message: Message::AppendEntriesReply(reply), .. } = effect
+            && let AppendOutcome::Conflict { prev_log_index, .. } = reply.outcome
+            && prev_log_index <= moment.before.log.last_index()
+        {
+            reply.outcome = AppendOutcome::StaleTerm;
+        }
+    }
+}
+
+fn with_the_old_term(node: &Node, mut input: Input) -> Input {
+    if let Input::Receive { message: Message::InstallSnapshot(request), .. } = &mut input {
+        // raft-core rejects a snapshot of term 0.
+        request.snapshot.last_included_term = node.log.base().term.max(Term(1));
+    }
+    input
 }

@@ -174,7 +174,7 @@ fn mutants_break_the_properties_that_the_registry_names() {
         }
         killed += 1;
     }
-    assert_eq!(killed, 50);
+    assert_eq!(killed, 52);
 }
 
 #[test]
