@@ -21,7 +21,13 @@ pub fn wrapped(text: &str, width: usize) -> Vec<String> {
         .word_separator(WordSeparator::AsciiSpace)
         .word_splitter(WordSplitter::NoHyphenation)
         .subsequent_indent("  ");
-    textwrap::wrap(text, options).into_iter().map(String::from).collect()
+    // textwrap indents the line after a line break too, but measures it with the initial indent.
+    let wrap = |(number, line): (usize, &str)| {
+        let indent = if number == 0 || line.is_empty() { "" } else { "  " };
+        let lines = textwrap::wrap(line, options.clone().initial_indent(indent));
+        lines.into_iter().map(String::from).collect::<Vec<_>>()
+    };
+    text.split('\n').enumerate().flat_map(wrap).collect()
 }
 
 /// Breaks a text into indented lines of at most [`WIDTH`] columns. A word is never broken.
