@@ -53,6 +53,7 @@ impl Filter<'_> {
 /// Shows lines one by one, so that it can follow a test that runs.
 pub struct Columns<'f> {
     filter: Filter<'f>,
+    mark: Option<&'f str>,
     width: usize,
     coloured: bool,
     servers: BTreeSet<usize>,
@@ -71,6 +72,7 @@ impl<'f> Columns<'f> {
         let servers = servers.iter().copied().collect();
         Columns {
             filter,
+            mark: None,
             width,
             coloured,
             servers,
@@ -81,10 +83,18 @@ impl<'f> Columns<'f> {
         }
     }
 
+    /// Sets the text directly before the number of a line's server. Without one, the server is guessed.
+    #[must_use]
+    pub fn server_after(self, mark: Option<&'f str>) -> Columns<'f> {
+        Columns { mark, ..self }
+    }
+
     /// Returns the text for a line. A heading comes before it if the columns have changed.
     pub fn show(&mut self, line: &str) -> String {
         let plain = without_escapes(line);
-        let Some(line) = Line::parse(&plain) else { return format!("{}\n", plain.trim_end()) };
+        let Some(line) = Line::parse(&plain, self.mark) else {
+            return format!("{}\n", plain.trim_end());
+        };
         let style = self.style(line.topic);
         if !self.filter.passes(&line) {
             self.hidden += 1;
@@ -109,7 +119,8 @@ impl<'f> Columns<'f> {
     pub fn summary(&self) -> String {
         match (self.shown, self.hidden) {
             (0, 0) => {
-                "\nNo line names a server. Print lines such as: 001234 VOTE S1 asks for votes\n"
+                "\nNo line names a server. Print lines such as: 001234 VOTE S1 asks for votes\n\
+                 Or say what stands before its number, with --server-after TEXT.\n"
                     .to_owned()
             }
             (_, 0) => String::new(),

@@ -485,6 +485,10 @@ pub(crate) struct ColumnsArgs {
     #[arg(long, value_delimiter = ',', value_name = "SERVERS")]
     pub(crate) only: Vec<usize>,
 
+    /// The text directly before the number of a line's server, as in me= [default: a guess]
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    pub(crate) server_after: Option<String>,
+
     #[command(flatten)]
     pub(crate) table: TableArgs,
 }

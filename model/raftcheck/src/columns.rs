@@ -17,7 +17,8 @@ pub(crate) fn run(args: &ColumnsArgs) -> Result<Exit, Failure> {
     let mut text = raft_cli::text::open(&args.file).map_err(failed)?;
     let filter = Filter { topics: &args.topic, not_topics: &args.not_topic, servers: &args.only };
     let (mut out, mut line) = (Output::stdout(), Vec::new());
-    let mut columns = Columns::new(filter, args.table.width(), out.has_colours());
+    let mut columns = Columns::new(filter, args.table.width(), out.has_colours())
+        .server_after(args.server_after.as_deref());
     while !out.is_closed()
         && text.by_ref().take(LONGEST_LINE).read_until(b'\n', &mut line).map_err(failed)? > 0
     {

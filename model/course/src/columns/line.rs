@@ -21,6 +21,21 @@ const SERVER_WORDS: [&str; 14] = [
 /// A number after one of these is no server.
 const OTHER_WORDS: [&str; 3] = ["t", "term", "index"];
 
+/// The beginnings of lines of the tester and of Go. They say why a test fails, so no filter may hide them.
+const TESTER_WORDS: [&str; 11] = [
+    "Test (",
+    "Fatal: ",
+    "apply error",
+    "=== ",
+    "--- FAIL",
+    "FAIL ",
+    "ok ",
+    "panic: ",
+    "created by ",
+    "6.5840/",
+    "6.824/",
+];
+
 /// The course's tests have at most seven servers, so a server is one digit.
 fn digit(word: &str) -> Option<usize> {
     word.parse().ok().filter(|_| word.len() == 1)
@@ -37,23 +52,27 @@ pub(super) struct Line<'l> {
 
 impl<'l> Line<'l> {
     /// Returns none for a line of the tester, and for any other that names no server.
-    pub(super) fn parse(line: &'l str) -> Option<Line<'l>> {
+    pub(super) fn parse(line: &'l str, mark: Option<&str>) -> Option<Line<'l>> {
+        let server = |text| mark.map_or_else(|| server(text), |mark| server_after(mark, text));
         if line.starts_with([' ', '\t']) && line.contains(".go:") {
             return None;
         }
         let (mut time, mut topic, mut text) = ("", "", line.trim());
         while let Some((word, rest)) = text.split_once(' ') {
+            if is_of_the_tester(text) {
+                break;
+            }
             let bare = word.trim_matches(['[', ']', ':']);
             if is_time(bare) {
                 time = bare; // a date comes before the time of day
             } else if topic.is_empty() && is_topic(word, bare) && server(rest).is_some() {
                 topic = bare;
-            } else {
+            } else if !word.contains(".go:") {
                 break;
             }
             text = rest.trim_start();
         }
-        let server = server(text)?;
+        let server = server(text).filter(|_| !is_of_the_tester(text))?;
         Some(Line {
             time,
             topic,
@@ -61,6 +80,10 @@ impl<'l> Line<'l> {
             text: text.strip_prefix(&format!("S{server} ")).unwrap_or(text),
         })
     }
+}
+
+fn is_of_the_tester(text: &str) -> bool {
+    TESTER_WORDS.iter().any(|it| text.starts_with(it))
 }
 
 fn is_time(word: &str) -> bool {
@@ -78,7 +101,13 @@ fn is_topic(word: &str, bare: &str) -> bool {
     is_marked && is_word && server(bare).is_none()
 }
 
-/// Returns the first number that begins the text, stands in brackets, or follows a word for a server.
+fn server_after(mark: &str, text: &str) -> Option<usize> {
+    text.split(mark)
+        .skip(1)
+        .find_map(|rest| digit(rest.split(|it: char| !it.is_ascii_digit()).next()?))
+}
+
+/// Returns the first number that begins the text, stands in brackets or before an arrow, or follows a word for a server.
 fn server(text: &str) -> Option<usize> {
     let mut rest = text;
     while let Some(begin) = rest.find(|it: char| it.is_ascii_digit()) {
@@ -91,10 +120,10 @@ fn server(text: &str) -> Option<usize> {
             .unwrap_or_default();
         let is_among = |words: &[&str]| words.iter().any(|it| it.eq_ignore_ascii_case(word));
         let begins = word.is_empty() && rest.len() == text.len();
-        let is_bracketed =
-            before.ends_with('[') && after.starts_with(']') && !is_among(&OTHER_WORDS);
+        let is_bracketed = before.ends_with('[') && after.starts_with(']');
+        let is_marked = (is_bracketed || after.starts_with("->")) && !is_among(&OTHER_WORDS);
         if let Some(server) =
-            digit(number).filter(|_| begins || is_bracketed || is_among(&SERVER_WORDS))
+            digit(number).filter(|_| begins || is_marked || is_among(&SERVER_WORDS))
         {
             return Some(server);
         }
@@ -110,7 +139,7 @@ mod tests {
     #[test]
     fn the_lectures_format_has_all_four_parts() {
         let line = Line { time: "008258", topic: "LOG1", server: 2, text: "-> S0 sends 3 entries" };
-        assert_eq!(Line::parse("008258 LOG1 S2 -> S0 sends 3 entries\r\n"), Some(line));
+        assert_eq!(Line::parse("008258 LOG1 S2 -> S0 sends 3 entries\r\n", None), Some(line));
     }
 
     #[test]
@@ -121,15 +150,23 @@ mod tests {
             ("term 4 server 2 wins", "", ""),
             ("15ms INFO Term[1] Candidate[2] wins", "15ms", "INFO"),
             ("2: wins", "", ""),
+            ("12:00:07 raft.go:88: 2 wins", "12:00:07", ""),
+            ("vote 2->0", "", ""),
             ("[R2] 赢了", "", ""),
         ];
         for (text, time, topic) in formats {
             assert_eq!(
-                Line::parse(text).map(|it| (it.time, it.topic, it.server)),
+                Line::parse(text, None).map(|it| (it.time, it.topic, it.server)),
                 Some((time, topic, 2)),
                 "{text}"
             );
         }
+    }
+
+    #[test]
+    fn a_mark_takes_the_place_of_the_guess() {
+        let server = |mark| Line::parse("leader 4 #17 #2 wins", mark).map(|it| it.server);
+        assert_eq!([None, Some("#"), Some("me=")].map(server), [Some(4), Some(2), None]);
     }
 
     #[test]
@@ -138,9 +175,14 @@ mod tests {
             "Test (3A): initial election ...",
             "  ... Passed --   3.0  3",
             "    config.go:9: server 1 lags",
+            "ok   6.5840/raft 3.1s",
+            "FAIL 6.5840/raft1 3.1s",
+            "6.5840/raft.(*Raft).ticker(0x0)",
+            "panic: runtime error: index out of range [2] with length 2",
+            "2026/03/01 12:00:07 apply error: server 1 apply out of order",
             "",
         ] {
-            assert_eq!(Line::parse(text), None, "{text}");
+            assert_eq!(Line::parse(text, None), None, "{text}");
         }
     }
 }
