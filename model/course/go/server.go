@@ -94,6 +94,7 @@ func newServer(solution Solution, me, servers int, disk persister, send network,
 	s.await("Make", func() {
 		in := []reflect.Value{ends, reflect.ValueOf(me).Convert(parameter(1)), reflect.ValueOf(s.disk), applyCh}
 		s.raft = reflect.ValueOf(s.Make).Call(in)[0].Interface().(peer)
+		runtime.GOMAXPROCS(1) // some solutions ask for more in Make
 		close(s.made)
 	})
 	s.look()

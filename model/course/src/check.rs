@@ -30,6 +30,12 @@ const TIME_FOR_RACES: Duration = Duration::from_secs(3);
 /// The time in which further runs with the same damage are looked for. The shortest one is shown.
 const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
 
+/// The most runs that are tried as tests. One that depends on the order of goroutines may pass there.
+const MOST_SUSPECTS: usize = 3;
+
+const NO_RECOVERIES: &str = "A search that proved nothing was begun again without healing the network. From there \
+    on, only random runs have checked can-recover.";
+
 /// The options of a check.
 pub struct Options<'o> {
     /// The stages to check.
@@ -56,7 +62,7 @@ enum Task {
 }
 
 /// What a check does, each with the most that it takes of the time limit, in percent. What is quick comes first, so
-/// that most mistakes are found within seconds.
+/// that most mistakes are found within seconds. A search is left out if a larger one has ended before it.
 const TASKS: [(Task, u32); 23] = [
     (Task::Walk(Elections, 3), 1),
     (Task::Walk(Replication, 3), 3),
@@ -73,7 +79,6 @@ const TASKS: [(Task, u32); 23] = [
     (Task::Walk(Snapshots, 3), 6),
     (Task::Walk(Replication, 5), 3),
     (Task::Walk(Crashes, 5), 2),
-    (Task::Search(Plan::of(Replication, 2, 1)), 30),
     (Task::Search(Plan::of(Crashes, 2, 1)), 30),
     (
         Task::Search(Plan {
@@ -83,10 +88,11 @@ const TASKS: [(Task, u32); 23] = [
         }),
         8,
     ),
-    (Task::Search(Plan::of(Snapshots, 1, 2)), 12),
+    (Task::Search(Plan::of(Replication, 2, 2)), 60),
+    (Task::Search(Plan::of(Replication, 2, 1)), 30),
     (Task::Search(Plan::of(Replication, 1, 2)), 10),
     (Task::Search(Plan::of(Elections, 3, 0)), 10),
-    (Task::Search(Plan::of(Replication, 2, 2)), 100),
+    (Task::Search(Plan::of(Snapshots, 1, 2)), 12),
     (Task::Search(Plan::of(Crashes, 2, 2)), 100),
 ];
 
@@ -112,18 +118,29 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Repo
         report.races = Some(races(detector, deadline.renewed(TIME_FOR_RACES))?);
     }
     let deadline = deadline.renewed(options.time_limit);
-    let mut check =
-        Check { options, harness, deadline, report, left_out: LeftOut::default(), seed: 1 };
-    if let Some((script, damage)) = check.find()? {
+    let mut check = Check {
+        options,
+        harness,
+        deadline,
+        report,
+        left_out: LeftOut::default(),
+        seed: 1,
+        done: 0,
+    };
+    for _ in 0..MOST_SUSPECTS {
+        let Some((script, damage)) = check.find()? else { break };
         (options.progress)("shortening a run");
         let script = check.shortest(&script, damage)?;
         (options.progress)("testing the run");
-        check.report.finding =
-            Finding::of(&workshop, &mut check.harness, &script, damage, deadline)?;
-        if check.report.finding.is_none() {
-            check
+        match Finding::of(&workshop, &mut check.harness, &script, damage, deadline)? {
+            Some(finding) if finding.confirmed => {
+                check.report.finding = Some(finding);
+                break;
+            }
+            Some(suspect) => _ = check.report.finding.get_or_insert(suspect),
+            None => check
                 .report
-                .doubt(script.stage(), "A run broke a property, but not when it was taken again.");
+                .doubt(script.stage(), "A run broke a property, but not when it was taken again."),
         }
     }
     Ok(check.report.conclude(began.elapsed(), deadline.is_interrupted()))
@@ -153,11 +170,13 @@ struct Check<'c> {
     left_out: LeftOut,
     /// The first seed that no random run has had.
     seed: u64,
+    /// The number of tasks that have ended without a run.
+    done: usize,
 }
 
 impl Check<'_> {
     fn find(&mut self) -> Result<Found, Error> {
-        for (task, percent) in TASKS {
+        while let Some(&(task, percent)) = TASKS.get(self.done) {
             let stage = match task {
                 Task::Walk(stage, _) => stage,
                 Task::Search(plan) => plan.stage(),
@@ -169,7 +188,9 @@ impl Check<'_> {
                     (self.options.progress)(&format!("{stage}: random runs"));
                     self.walk(stage, &Script::empty(servers, 0), time)?
                 }
-                Task::Search(plan) if plan.fits(&self.harness.profile) => {
+                Task::Search(plan)
+                    if plan.fits(&self.harness.profile) && !self.report.has_covered(plan) =>
+                {
                     (self.options.progress)(&format!("{stage}: {plan}"));
                     self.search(plan, time)?
                 }
@@ -178,6 +199,7 @@ impl Check<'_> {
             if found.is_some() {
                 return Ok(found);
             }
+            self.done += 1;
         }
         // Where no search can end, random runs get the rest of the time.
         match Stage::ALL.into_iter().rfind(|stage| self.report.is_open(*stage)) {
@@ -230,6 +252,15 @@ impl Check<'_> {
                     "The field {field} gets new values without end. The searches ignore it."
                 ));
                 self.left_out.fields.push(field.to_owned());
+                again = true;
+            } else if matches!(report.obstacle, Some(Obstacle::Forgotten(_)))
+                && !plan.failing_calls
+                && self.left_out.has_recoveries(plan)
+            {
+                // Recoveries have failing calls and further terms. Often the fields show enough without those.
+                self.report.stage(plan.stage()).searches.push(Searched::of(plan, &report));
+                self.report.notes.push(NO_RECOVERIES.to_owned());
+                self.left_out.properties.insert(Property::CanRecover);
                 again = true;
             }
             if !again || deadline.is_over() {

@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::figure_2::{Deviation, first_deviation};
 use crate::harness::{Harness, Tell};
 use crate::scene::{Damage, Failure, name};
-use crate::script::Script;
+use crate::script::{Do, Script};
 use crate::stage::Stage;
 use crate::story;
 use crate::test_file::TestFile;
@@ -22,6 +22,12 @@ const TIME_TO_TELL: Duration = Duration::from_secs(20);
 
 /// How often a run is taken until it does its damage again. Go chooses at random in a `select`.
 const ATTEMPTS: usize = 20;
+
+const SLOW_SERVICE: &str = "A service is slow in this run. The course's tester reads applyCh at once, so its tests \
+    seldom or never take this run. Raft has to cope with a service that takes its time.";
+
+const RESTARTED_SERVICE: &str = "A crash leaves a service only its snapshot, so it needs the later commands again. The \
+    course's tests of this stage do not ask for that, but the later labs do.";
 
 /// A run that breaks a property.
 #[derive(Debug, Serialize)]
@@ -38,6 +44,8 @@ pub struct Finding {
     deviation: Option<Deviation>,
     /// The first step whose request is later than labrpc would let it be.
     late_request: Option<usize>,
+    /// Whether a service stops reading `applyCh` in the run.
+    slow_service: bool,
     /// Whether the test has failed in the same way on the unchanged solution.
     pub(crate) confirmed: bool,
     /// The run as a Go test.
@@ -95,6 +103,7 @@ impl Finding {
             steps: script.steps.len(),
             cut: run.len() < played.steps.len(),
             late_request: script.late_request().map(|step| step.n),
+            slow_service: script.steps.iter().any(|step| step.what == Do::Pause),
             test: file.text(&format!("{}{package}", workshop.sources.prefix)),
             log: story::log(&played, &run),
             failure,
@@ -127,8 +136,12 @@ impl Finding {
         parts.extend(self.deviation.as_ref().map(|it| wrap(&it.to_string())));
         parts.extend(self.late_request.map(|step| wrap(&format!(
             "The request of step {step} arrives late. labrpc delays a request by 27 ms at most, so the course's tests \
-             show this only if a goroutine is held up as well. Raft has to cope with any delay."
+             seldom or never take this run. Raft has to cope with any delay."
         ))));
+        parts.extend(self.slow_service.then(|| wrap(SLOW_SERVICE)));
+        if (self.failure.property, self.stage) == (Damage::AppliedInOrder, Stage::Crashes) {
+            parts.push(wrap(RESTARTED_SERVICE));
+        }
         parts.push(wrap(if self.confirmed {
             "Confirmed: as a Go test, this run fails on your unchanged code."
         } else {

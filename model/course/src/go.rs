@@ -53,6 +53,7 @@ impl Go {
     pub(crate) fn build(
         &self,
         module: &Path,
+        scratch: &Path,
         args: &[&str],
         deadline: Deadline<'_>,
     ) -> Result<(), Error> {
@@ -65,6 +66,8 @@ impl Go {
             ("GOWORK", "off"),
             ("GOTOOLCHAIN", "local"),
         ]);
+        // Go leaves its temporary files behind if it is ended.
+        command.env("GOTMPDIR", scratch);
         match finish(command.args(args).current_dir(module), deadline)? {
             _ if deadline.is_interrupted() => Err(Error::Interrupted),
             (Some(true), _) => Ok(()),

@@ -106,16 +106,9 @@ impl Searched {
                 Some(format!("{} gets new values without end", growth.field))
             }
             Some(Obstacle::Forgotten(it)) => {
-                let input = it
-                    .input
-                    .split(" {")
-                    .next()
-                    .unwrap_or_default()
-                    .rsplit(' ')
-                    .next()
-                    .unwrap_or_default();
+                let input = kind_of_input(&it.input);
                 Some(format!(
-                    "at the input \"{input}\", the time or a local variable decides more than the fields of Raft show"
+                    "at {input}, the time or a local variable decides more than the fields of Raft show"
                 ))
             }
             Some(Obstacle::Driver(error)) if error.problem.contains("deterministic") => {
@@ -129,6 +122,18 @@ impl Searched {
         };
         let (states, seconds) = (report.summary.distinct_states, report.summary.seconds);
         Searched { plan, complete: report.holds(), states, seconds, obstacle }
+    }
+}
+
+/// Returns the lab's words for an input that a search has described.
+fn kind_of_input(description: &str) -> &str {
+    let head = description.split(" {").next().unwrap_or_default();
+    match head.rsplit(' ').next().unwrap_or_default() {
+        _ if head.contains("client:") => "Start",
+        _ if head.contains("fails:") => "a call that fails",
+        "timeout" => "an election timeout",
+        "heartbeat" => "a heartbeat",
+        message => message,
     }
 }
 
@@ -182,6 +187,14 @@ impl Report {
     /// Returns whether a stage is checked, and none of its searches has come to its end.
     pub(crate) fn is_open(&self, stage: Stage) -> bool {
         self.is_checked(stage) && !self.stages[stage as usize].searches.iter().any(|it| it.complete)
+    }
+
+    /// Returns whether an ended search of the same stage has had all runs of this one.
+    pub(crate) fn has_covered(&self, plan: Plan) -> bool {
+        self.stages[plan.stage() as usize]
+            .searches
+            .iter()
+            .any(|it| it.complete && it.plan.covers(plan))
     }
 
     /// Keeps a stage from holding.
@@ -288,15 +301,19 @@ impl StageReport {
             return;
         }
         let searches =
-            self.searches.iter().map(|Searched { plan, complete, states, seconds, .. }| {
-                let extent = if *complete { "all" } else { "not ended after" };
+            self.searches.iter().map(|Searched { plan, complete, states, seconds, obstacle }| {
+                let extent = match (complete, obstacle) {
+                    (true, _) => "all",
+                    (_, Some(_)) => "given up after",
+                    _ => "not ended after",
+                };
                 format!("{plan}: {extent} {} states, {seconds:.1} s", count(*states))
             });
         let obstacle = self
             .searches
             .iter()
             .find_map(|it| it.obstacle.as_ref())
-            .map(|it| format!("A search proves nothing: {it}."));
+            .map(|it| format!("A search that was given up proves nothing: {it}."));
         for line in searches
             .chain([format!("{runs} random runs")])
             .chain(obstacle)

@@ -21,7 +21,7 @@ use crate::stage::{Profile, Stage};
 const GRACE: Duration = Duration::from_secs(1);
 
 /// The bounds of a search.
-#[derive(Clone, Copy, Debug, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Plan {
     pub(crate) servers: u64,
@@ -63,6 +63,15 @@ impl Plan {
         }
     }
 
+    /// Returns whether another search differs only by fewer terms or commands.
+    pub(crate) fn covers(self, other: Plan) -> bool {
+        self == Plan {
+            terms: self.terms.max(other.terms),
+            commands: self.commands.max(other.commands),
+            ..other
+        }
+    }
+
     /// Returns whether everything that the search needs is written.
     pub(crate) fn fits(self, profile: &Profile) -> bool {
         (self.commands == 0 || profile.features.commands)
@@ -92,8 +101,15 @@ impl fmt::Display for Plan {
 pub(crate) struct LeftOut {
     /// Fields that count without end.
     pub(crate) fields: Vec<String>,
-    /// Properties that were broken without damage.
+    /// Properties that were broken without damage, or that keep a search from its end.
     pub(crate) properties: PropertySet,
+}
+
+impl LeftOut {
+    /// Returns whether a search heals the network in a sample of its states.
+    pub(crate) fn has_recoveries(&self, plan: Plan) -> bool {
+        plan.commands > 0 && !self.properties.contains(Property::CanRecover)
+    }
 }
 
 /// Explores until the end, a violation, or the deadline.
@@ -121,7 +137,7 @@ pub(crate) fn explore(
         crashes: any(plan.crashes),
         snapshots: any(plan.snapshots),
         failing_calls: plan.failing_calls,
-        recovery: if plan.commands > 0 { Recovery::Sample } else { Recovery::None },
+        recovery: if left_out.has_recoveries(plan) { Recovery::Sample } else { Recovery::None },
         ..Bounds::default()
     };
     // Many correct solutions let commitIndex go back, or note their leader in votedFor.
@@ -171,5 +187,17 @@ impl Connection for Until<'_, Box<dyn Connection + '_>> {
             });
         }
         self.0.ask(request)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Plan, Stage};
+
+    #[test]
+    fn a_search_covers_only_those_with_less_of_the_same() {
+        let plan = |terms, commands| Plan::of(Stage::Replication, terms, commands);
+        let others = [plan(1, 2), plan(3, 1), plan(1, 3), plan(1, 1).late()];
+        assert_eq!(others.map(|other| plan(2, 2).covers(other)), [true, false, false, false]);
     }
 }

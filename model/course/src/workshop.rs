@@ -130,6 +130,7 @@ impl<'w> Workshop<'w> {
         let (package, output) = (self.folder.path().join(package), program.to_string_lossy());
         match self.go.build(
             &package,
+            self.folder.path(),
             &[args, &["-o", &output]].concat(),
             deadline.renewed(LONGEST_BUILD),
         ) {
