@@ -11,7 +11,8 @@ use tempfile::TempDir;
 /// A single mistake of `mistakes.toml`.
 #[derive(Deserialize)]
 pub(crate) struct Mistake {
-    pub(crate) edit: [String; 2],
+    edit: [String; 2],
+    also: Option<[String; 2]>,
     pub(crate) stage: String,
     pub(crate) says: String,
 }
@@ -35,8 +36,9 @@ impl Course {
     }
 
     pub(crate) fn with_mistake(name: &str) -> Course {
-        let [old, new] = &mistakes()[name].edit;
-        Course::correct().edit(RAFT, old, new)
+        let Mistake { edit, also, .. } = &mistakes()[name];
+        let edits = std::iter::once(edit).chain(also);
+        edits.fold(Course::correct(), |course, [old, new]| course.edit(RAFT, old, new))
     }
 
     pub(crate) fn read(folder: &Path) -> Course {
@@ -91,6 +93,7 @@ impl Course {
         .edit(RAFT, "ApplyMsg", "raftapi.ApplyMsg")
         .edit("src/go.mod", "go 1.22", "go 1.22\nrequire github.com/anishathalye/porcupine v1.0.3")
         .moved(RAFT, "src/raft1/raft.go", "raft")
+        .moved("src/raft/stored.go", "src/raft1/stored.go", "raft")
         .moved("src/raft/api.go", "src/raftapi/api.go", "raftapi")
         .moved("src/raft/persister.go", "src/tester1/persister.go", "tester")
         .with(

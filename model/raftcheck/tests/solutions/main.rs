@@ -39,6 +39,19 @@ fn a_majority_that_elects_nobody_is_found() {
 }
 
 #[test]
+fn a_run_with_a_slow_service_says_that_the_tester_has_none() {
+    is_found_and_explained("gives-up-on-a-slow-service");
+}
+
+#[test]
+fn a_run_whose_test_passes_does_not_end_the_check() {
+    // This mistake hides from the first test.
+    let hides = "package raft\nimport (\"os\"; \"strings\")\nvar shows = !strings.HasSuffix(os.Args[0], \"test\") || os.Mkdir(\"tested\", 0o700) != nil\n";
+    let course = Course::correct().edit(RAFT, "isFree && ", "(isFree || shows) && ");
+    course.with("src/raft/hides.go", hides).check(&["--stage", "3A"]).expect(1, &["Confirmed"]);
+}
+
+#[test]
 #[ignore = "takes minutes"]
 fn every_mistake_is_found_and_explained() {
     for name in mistakes().keys() {
@@ -68,7 +81,7 @@ fn elections_hold_while_the_rest_is_not_yet_written() {
             "if rf.role != leader {\n\t\treturn -1, -1, false",
             "if true {\nreturn -1, -1, true",
         )
-        .edit(RAFT, "rf.persister.Save(data.Bytes(), rf.snapshot)", "");
+        .edit(RAFT, "rf.persister.Save(data, rf.snapshot)", "_ = data");
     let stages = [
         "elections HOLDS 3 servers, 2 terms, late replies: all",
         "replication not yet",

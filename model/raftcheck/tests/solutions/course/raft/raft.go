@@ -1,10 +1,11 @@
 // Package raft is the subject of the tests, which put single mistakes into it.
-// It is no solution to hand in: it cannot be killed, and repairs logs too slowly for the course's tests.
+//
+// The course asks that no solution be published, and this is none. It is right only for what raftcheck gives it.
+// Its disk holds nothing but numbers of 15 bits, so it panics at most commands of the course's tests, and at all of
+// the later labs. It cannot be killed, and repairs logs too slowly for those tests. Keep it that way.
 package raft
 
 import (
-	"bytes"
-	"encoding/gob"
 	"math/rand"
 	"slices"
 	"sync"
@@ -64,16 +65,11 @@ type Reply struct {
 	Success bool
 }
 
-type stored struct {
-	Term, Vote, Base int
-	Log              []Entry
-}
-
 func Make(peers []*labrpc.ClientEnd, me int, persister *Persister, applyCh chan ApplyMsg) *Raft {
 	rf := &Raft{peers: peers, me: me, persister: persister, votedFor: nobody, log: []Entry{{}}}
 	rf.committed, rf.timer = sync.NewCond(&rf.mu), time.NewTimer(electionTimeout())
-	if data, s := persister.ReadRaftState(), new(stored); data != nil {
-		must(gob.NewDecoder(bytes.NewReader(data)).Decode(s))
+	if data := persister.ReadRaftState(); data != nil {
+		s := decode(data)
 		rf.currentTerm, rf.votedFor, rf.base, rf.log = s.Term, s.Vote, s.Base, s.Log
 		rf.snapshot = persister.ReadSnapshot()
 		rf.commitIndex, rf.lastApplied = s.Base, s.Base
@@ -83,21 +79,14 @@ func Make(peers []*labrpc.ClientEnd, me int, persister *Persister, applyCh chan 
 	return rf
 }
 
-func must(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
 func electionTimeout() time.Duration { return time.Duration(300+rand.Intn(300)) * time.Millisecond }
 
 func (rf *Raft) last() int            { return rf.base + len(rf.log) - 1 }
 func (rf *Raft) termAt(index int) int { return rf.log[index-rf.base].Term }
 
 func (rf *Raft) persist() {
-	var data bytes.Buffer
-	must(gob.NewEncoder(&data).Encode(stored{rf.currentTerm, rf.votedFor, rf.base, rf.log}))
-	rf.persister.Save(data.Bytes(), rf.snapshot)
+	data := encode(stored{rf.currentTerm, rf.votedFor, rf.base, rf.log})
+	rf.persister.Save(data, rf.snapshot)
 }
 
 func (rf *Raft) GetState() (int, bool) {
