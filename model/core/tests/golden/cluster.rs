@@ -99,6 +99,11 @@ impl Cluster {
         self.servers.keys().copied().collect()
     }
 
+    /// Returns the node of a server that is up.
+    pub(crate) fn node(&self, id: NodeId) -> Option<&Node> {
+        Some(&self.servers.get(&id)?.process.as_ref()?.node)
+    }
+
     /// Returns the output since the last call.
     pub(crate) fn take_output(&mut self) -> String {
         std::mem::take(&mut self.output)
