@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use raft_core::{
     AppendEntries, Bytes, Config, DISK_LIMIT, Effect, Entry, Index, Input, InstallSnapshot,
-    LeaderStability, Limits, Log, LogPosition, Membership, Message, NUMBER_LIMIT, Node, NodeId,
-    Paper, Payload, PersistentState, PreVote, PreVoteReply, ReadRound, Rejection, Rule, Snapshot,
-    Term, step,
+    LeaderStability, Limits, Log, LogPosition, Mark, Membership, Message, NUMBER_LIMIT, Node,
+    NodeId, Paper, Payload, PersistentState, PreVote, PreVoteReply, ReadRound, Rejection, Rule,
+    Snapshot, Term, step,
 };
 use serde::Deserialize;
 use serde::de::value::{BoolDeserializer, BytesDeserializer, Error};
@@ -100,6 +100,31 @@ fn the_additions_to_figure_2_are_on_unless_they_are_turned_off() {
 #[test]
 fn the_name_of_a_rule_has_a_hyphen_between_its_words() {
     assert_eq!(Rule::OneVotePerTerm.name(), "one-vote-per-term");
+}
+
+#[test]
+fn a_log_agrees_at_its_base_only_if_index_and_term_allow_it() {
+    let log = Log::new(snapshot(at(2, 2), None), Vec::new());
+    let agrees = [at(2, 2), at(1, 2), at(2, 1)].map(|limit| log.last_within(limit));
+    assert_eq!(agrees, [Some(at(2, 2)), None, None]);
+}
+
+#[test]
+fn members_keep_the_context_of_their_change() {
+    let voters = std::collections::BTreeSet::from([NodeId(1)]);
+    let mut node = Node::boot(&Paper, Config { voters: voters.clone(), ..config() }).unwrap();
+    let change = Input::ChangeMembers { voters, learners: [NodeId(2)].into(), context: "a".into() };
+    let durable = |mark| Input::Durable { mark: Mark(mark) };
+    for input in [Input::ElectionTimeout, durable(1), durable(2), change] {
+        step(&Paper, &mut node, input, &mut Vec::new());
+    }
+    assert_eq!(node.membership.context.as_slice(), b"a");
+}
+
+#[test]
+fn every_byte_has_a_readable_form() {
+    let all = Bytes::from((0..=u8::MAX).collect::<Vec<u8>>());
+    assert_eq!(Bytes::deserialize(serde_json::json!(all)).unwrap(), all);
 }
 
 /// A format that is not for people.

@@ -65,6 +65,7 @@ scripts! {
         entries_travel_in_batches_within_a_window
         next_index_does_not_go_back_behind_match_index;
     commitment:
+        a_state_machine_may_report_an_index_again
         a_committed_entry_is_applied_when_it_is_durable_here
         a_durable_write_does_not_vouch_for_an_entry_that_replaced_its_own
         a_follower_commits_no_further_than_the_last_entry_of_the_request
@@ -76,6 +77,7 @@ scripts! {
         an_entry_of_the_leaders_own_term_commits_all_before_it_figure_8_e
         two_of_five_servers_are_no_majority;
     persistence:
+        entries_before_an_overwritten_one_still_wait_for_their_write
         a_crash_takes_only_what_was_not_durable
         a_repeated_append_is_answered_at_once_and_confirms_only_what_is_durable
         a_repeated_request_vote_is_answered_only_when_the_vote_is_durable
@@ -83,6 +85,7 @@ scripts! {
         one_answer_of_the_disk_may_finish_several_writes
         what_a_state_machine_has_kept_is_committed;
     snapshots:
+        a_follower_whose_next_entry_was_compacted_gets_one_snapshot
         a_snapshot_refused_for_its_old_term_is_not_taken_for_installed
         a_follower_that_lags_behind_is_sent_the_snapshot
         a_heartbeat_repeats_a_snapshot_that_was_lost
@@ -110,6 +113,7 @@ scripts! {
         no_read_before_an_entry_of_the_own_term_is_committed
         waiting_reads_are_refused_when_the_leader_steps_down;
     wrong_inputs:
+        timeout_now_of_a_second_leader_is_rejected
         a_leader_that_lacks_what_is_committed_is_rejected
         a_message_that_contradicts_itself_is_rejected
         a_second_leader_of_a_term_is_rejected
@@ -141,6 +145,11 @@ scripts! {
         the_target_is_brought_up_to_date_first
         timeout_now_of_an_earlier_term_is_ignored;
     membership:
+        a_candidate_asks_no_learner
+        a_joint_configuration_is_left_only_when_both_majorities_have_it
+        a_learner_that_never_answered_has_not_caught_up
+        a_change_of_learners_is_under_way_until_it_is_committed
+        a_server_that_is_no_member_starts_no_election
         a_change_is_refused_with_its_reason
         a_configuration_that_is_overwritten_is_not_in_force_any_more
         a_leader_that_is_removed_steps_down_when_that_is_committed
