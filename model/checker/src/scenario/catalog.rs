@@ -52,6 +52,7 @@ const EMBEDDED: &[(&str, &str)] = &embedded!["specs/scenarios", ".toml":
     "figure-8-d",
     "figure-8-e",
     "figure-8-three",
+    "older-copy",
     "retried-command",
     "split-vote",
     "stale-leader",
