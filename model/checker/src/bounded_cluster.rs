@@ -26,6 +26,7 @@ use crate::cluster::local_action::LocalAction;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
 use crate::config::{BoundedConfig, Network};
+use crate::growth::Growth;
 use crate::message_relevance::relevance;
 use crate::properties::can_recover::KnownRecoveries;
 use crate::properties::{PropertySet, View, WitnessSet};
@@ -43,6 +44,8 @@ pub struct BoundedCluster {
     renamings: Vec<Renaming>,
     known_recoveries: KnownRecoveries,
     restarts_apart: bool,
+    ends_search: PropertySet,
+    growth: Option<Growth>,
 }
 
 /// A server, with the view of it that the properties of the cluster use.
@@ -108,16 +111,20 @@ pub fn bounded_model(
     symmetry: bool,
     protocol: impl Protocol + Send + Sync + 'static,
 ) -> BoundedModel {
-    let mut config = config.clone();
+    model_of(BoundedCluster::new(config.clone(), Network::Bounded, protocol), symmetry)
+}
+
+/// Returns the same as [`bounded_model`], for a cluster that was made with [`Network::Bounded`].
+pub fn model_of(mut system: BoundedCluster, symmetry: bool) -> BoundedModel {
+    let config = &mut system.config;
     if config.network == Network::Any {
         config.bounds.limit_free_actions(1);
     }
-    let before = config.script().start(&protocol).used;
+    let before = config.script().start(&*system.protocol).used;
     let bounds = bounded_network::Bounds {
         in_flight: config.bounds.in_flight,
         repeats: config.bounds.duplicates.saturating_sub(before.duplicates),
     };
-    let system = BoundedCluster::new(config, Network::Bounded, protocol);
     bounded_network::Model::new(Arc::new(system), bounds, symmetry)
 }
 
@@ -188,6 +195,8 @@ impl BoundedCluster {
             renamings,
             known_recoveries,
             restarts_apart: false,
+            ends_search: PropertySet::all().that_end_search(),
+            growth: None,
         }
     }
 
@@ -198,9 +207,45 @@ impl BoundedCluster {
         BoundedCluster { restarts_apart: true, ..self }
     }
 
+    /// Lets a search go on after a property is broken.
+    #[must_use]
+    pub fn past_violations(self) -> BoundedCluster {
+        BoundedCluster { ends_search: PropertySet::default(), ..self }
+    }
+
+    /// Lets a search over any network give up if a part of a server grows without end.
+    #[must_use]
+    pub fn watching_growth(self) -> BoundedCluster {
+        BoundedCluster { growth: Some(Growth::new(&self.config.bounds)), ..self }
+    }
+
+    /// Returns the part of a server that was seen to grow without end, such as `node.current_term`.
+    pub fn growing_counter(&self) -> Option<&str> {
+        self.growth.as_ref()?.counter()
+    }
+
     /// Returns the configuration.
     pub fn config(&self) -> &BoundedConfig {
         &self.config
+    }
+
+    /// Returns a server after an action once more, if the action may happen any number of times.
+    fn again(&self, server: &Server, action: &Action) -> Option<Server> {
+        let BoundedConfig { settings, bounds, .. } = &self.config;
+        let first = match action {
+            Action::Deliver(_) | Action::Heartbeat { .. } | Action::CheckQuorum { .. } => None,
+            Action::Crash { .. } if bounds.crashes == ANY => None,
+            Action::TransferLeadership { .. } if bounds.transfers == ANY => {
+                Some(Action::EndTransfer { server: server.id })
+            }
+            _ => return None,
+        };
+        let mut after = server.clone();
+        for action in first.iter().chain([action]).chain(&restart_after(&self.config, action)) {
+            after.run(settings, &*self.protocol, action).ok()?;
+        }
+        keep_earliest_copies(&mut after);
+        Some(after)
     }
 }
 
@@ -273,6 +318,9 @@ impl System for BoundedCluster {
                 witnessed.extend(restarted.witnessed);
             }
         }
+        if let Some(growth) = self.growth.as_ref().filter(|_| after != server.server) {
+            growth.watch(&after, |server| self.again(server, &action));
+        }
         Some(Step {
             server: ViewedServer::from(after),
             sent: reaction.sent,
@@ -334,7 +382,11 @@ impl System for BoundedCluster {
     }
 
     fn ends_search(&self) -> u64 {
-        PropertySet::all().that_end_search().bits().into()
+        self.ends_search.bits().into()
+    }
+
+    fn is_endless(&self) -> bool {
+        self.growing_counter().is_some()
     }
 
     fn progress(&self, servers: &[&ViewedServer], used: Used) -> u64 {

@@ -230,6 +230,8 @@ struct Explored {
     /// The run, the properties that it breaks, and whether it is known to be a shortest one.
     run: Option<(Run, bool)>,
     complete: bool,
+    /// The part of a server that grows without end.
+    growing_counter: Option<String>,
 }
 
 fn over_any_network(
@@ -242,7 +244,8 @@ fn over_any_network(
     let identity = identity(config, scale.identity);
     let scale = Scale { identity, ..scale.clone() };
     let rules = Noting::default();
-    let system = Arc::new(BoundedCluster::new(config.clone(), Network::Any, rules.clone()));
+    let system = BoundedCluster::new(config.clone(), Network::Any, rules.clone());
+    let system = Arc::new(system.watching_growth());
     let Options { threads, symmetry, .. } = options;
     let how = any_network::Options { threads, symmetry, ..any_network::Options::default() };
     let mut explored = any_network::explore_at_scale(&system, how, &scale, control)?;
@@ -293,6 +296,7 @@ fn over_any_network(
         violated: !broken.that_end_search().is_empty(),
         run,
         complete: outcome.complete,
+        growing_counter: system.growing_counter().map(str::to_owned),
     })
 }
 
@@ -341,6 +345,7 @@ fn over_bounded_network(
         violated: found.violated,
         run,
         complete: found.complete,
+        growing_counter: None,
     }
 }
 
@@ -439,8 +444,12 @@ fn report(
     Report {
         name: config.name.clone(),
         verdict,
-        incomplete_because: (verdict == Verdict::Incomplete)
-            .then(|| why_incomplete(options, control)),
+        incomplete_because: (verdict == Verdict::Incomplete).then(|| {
+            explored
+                .growing_counter
+                .as_deref()
+                .map_or_else(|| why_incomplete(options, control), why_endless)
+        }),
         network,
         any_crashes: config.bounds.crashes == ANY && network == config.network,
         server_tuples: explored.kept.map(|kept| kept.tuples),
@@ -482,6 +491,12 @@ fn why_incomplete(options: Options, control: &Control) -> &'static str {
         Some(reason) => reason.sentence(),
         None => "the search did not come to its end",
     }
+}
+
+/// Reports hold static texts, so this one is leaked, once for a check.
+fn why_endless(counter: &str) -> &'static str {
+    let advice = "bound the action that raises it, or use --network bounded";
+    format!("{counter} grows without end; {advice}").leak()
 }
 
 fn is_simulation(options: Options) -> bool {

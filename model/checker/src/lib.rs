@@ -42,6 +42,7 @@ pub mod exit_code;
 pub mod explanation;
 pub mod explorer;
 pub mod features;
+mod growth;
 pub mod log_figure;
 mod message_relevance;
 pub mod mutants;

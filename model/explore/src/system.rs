@@ -79,6 +79,12 @@ pub trait System: Send + Sync {
         u64::MAX
     }
 
+    /// Returns whether the system has turned out to have states without end. Then a search over any network gives
+    /// up.
+    fn is_endless(&self) -> bool {
+        false
+    }
+
     /// Returns a number for the progress of the servers. States are expanded in ascending order of
     /// this number, which saves work if steps increase it. Nothing else depends on it.
     fn progress(&self, servers: &[&Self::Server], used: Self::Used) -> u64;

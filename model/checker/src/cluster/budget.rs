@@ -22,14 +22,15 @@ pub const ANY: u8 = u8::MAX;
 #[serde(deny_unknown_fields)]
 pub struct Bounds {
     /// No election timeout leads beyond this term.
+    #[serde(deserialize_with = "number_or_any::terms")]
     pub max_term: u64,
     /// How many commands clients propose.
-    #[serde(deserialize_with = "number_or_any::number")]
+    #[serde(deserialize_with = "number_or_any::entries")]
     pub proposals: u8,
     /// How often a leader's heartbeat timer runs out.
     pub heartbeats: u8,
     /// How many reads clients begin.
-    #[serde(default, deserialize_with = "number_or_any::number")]
+    #[serde(default, deserialize_with = "number_or_any::reads")]
     pub reads: u8,
     /// How many crashes happen, or [`ANY`]. Restarts are free.
     #[serde(default, with = "number_or_any")]
@@ -44,7 +45,7 @@ pub struct Bounds {
     #[serde(default, with = "number_or_any")]
     pub transfers: u8,
     /// How often an operator asks a leader to replace the members of the cluster.
-    #[serde(default, deserialize_with = "number_or_any::number")]
+    #[serde(default, deserialize_with = "number_or_any::entries")]
     pub changes: u8,
     /// The members for which the operator asks.
     #[serde(default)]
@@ -311,7 +312,7 @@ pub mod number_or_any {
     ///
     /// If it is neither, or too large.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
-        deserializer.deserialize_any(Bound { may_be_any: true })
+        deserializer.deserialize_any(Bound { raises: None })
     }
 
     /// Reads the bound on an action that has to have one: each adds an entry, or a number of its own.
@@ -320,11 +321,24 @@ pub mod number_or_any {
     ///
     /// If it is no number, or too large.
     pub fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
-        deserializer.deserialize_any(Bound { may_be_any: false })
+        deserializer.deserialize_any(Bound { raises: Some("a counter") })
+    }
+
+    pub(super) fn terms<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+        deserializer.deserialize_any(Bound { raises: Some("current_term") }).map(u64::from)
+    }
+
+    pub(super) fn entries<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
+        deserializer.deserialize_any(Bound { raises: Some("the log") })
+    }
+
+    pub(super) fn reads<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
+        deserializer.deserialize_any(Bound { raises: Some("read_round") })
     }
 
     struct Bound {
-        may_be_any: bool,
+        /// The counter that each such action raises. Without one, the bound may be `any`.
+        raises: Option<&'static str>,
     }
 
     impl Visitor<'_> for Bound {
@@ -332,11 +346,10 @@ pub mod number_or_any {
 
         fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
             write!(out, "a number up to {}", ANY - 1)?;
-            if self.may_be_any {
-                write!(out, ", or \"{WORD}\"")
-            } else {
-                write!(out, " (only crashes, snapshots and transfers may be \"{WORD}\")")
+            if self.raises.is_none() {
+                write!(out, ", or \"{WORD}\"")?;
             }
+            Ok(())
         }
 
         fn visit_u64<E: Error>(self, number: u64) -> Result<u8, E> {
@@ -352,10 +365,13 @@ pub mod number_or_any {
         }
 
         fn visit_str<E: Error>(self, word: &str) -> Result<u8, E> {
-            if self.may_be_any && word == WORD {
-                Ok(ANY)
-            } else {
-                Err(E::invalid_value(Unexpected::Str(word), &self))
+            match self.raises {
+                _ if word != WORD => Err(E::invalid_value(Unexpected::Str(word), &self)),
+                None => Ok(ANY),
+                Some(counter) => Err(E::custom(format!(
+                    "{counter} would grow without end: write a number (only crashes, snapshots and \
+                     transfers may be \"{WORD}\")"
+                ))),
             }
         }
     }

@@ -3,9 +3,11 @@
 
 mod bounded;
 mod counts;
+mod growth;
 mod plain;
 mod pruning;
 mod runs;
+
 mod uncounted;
 
 use std::path::Path;

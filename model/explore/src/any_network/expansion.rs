@@ -113,6 +113,7 @@ impl<S: System> Expansion<'_, S> {
         let broken = self.lock_observed().findings.broken;
         self.control.stopped().is_some()
             || self.inboxes.local.system.ends_search() & broken != 0
+            || self.inboxes.local.system.is_endless()
             || (self.until_broken != 0 && self.until_broken & !broken == 0)
             || self.expanded.load(Ordering::Relaxed) >= self.most_expanded
     }

@@ -85,6 +85,11 @@ pub struct Exploration<S: System> {
 }
 
 impl<S: System> Exploration<S> {
+    /// Returns the system that was explored.
+    pub fn system(&self) -> &S {
+        &self.inboxes.local.system
+    }
+
     /// Returns a run that breaks the property of a bit, if the search has found one. No step can be
     /// left out of it.
     ///
