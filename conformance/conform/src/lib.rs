@@ -58,7 +58,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raft_checker::any_network::{Exploration, Options};
-use raft_checker::bounded_cluster::{BoundedCluster, as_actions, bounded_model};
+use raft_checker::bounded_cluster::{BoundedCluster, as_actions, model_of};
 use raft_checker::bounded_network::level::Goal;
 use raft_checker::config::{BoundedConfig, Network};
 use raft_checker::control::Control;
@@ -183,8 +183,9 @@ impl Conformed {
     }
 }
 
-/// The number of states after which a search that removes no messages gives up.
-const MOST_WITH_ALL_MESSAGES: u64 = 600_000;
+/// The most states of a configuration that is also explored without removing messages, which takes three to
+/// eleven times as many.
+const SMALL: u64 = 100_000;
 
 /// Adds the local transitions of a configuration to `paths`. Returns whether everything was explored.
 ///
@@ -192,43 +193,44 @@ const MOST_WITH_ALL_MESSAGES: u64 = 600_000;
 /// reaches: every message is an input of its receiver in every later state. If there are too many states for
 /// it, both networks are explored. With a queued disk, only the bounded network is: the search over any network
 /// forgets later copies of messages that wait for a write, and production does not.
+///
+/// A broken property ends no search here: production has to do what the model does, right or wrong.
 fn explore(
     config: &BoundedConfig,
     paths: &mut PathsBuilder,
     threads: usize,
     control: &Control,
 ) -> bool {
-    let any_network = config.network == Network::Any && config.settings.disk == DiskMode::Atomic;
-    let search = |prune, most_expanded| {
-        let cluster =
-            BoundedCluster::new(config.clone(), Network::Any, Paper).with_restarts_apart();
-        let options = Options { threads, prune, most_expanded, ..Options::default() };
-        searches::over_any_network(cluster, options, control)
+    let cluster = |network| BoundedCluster::new(config.clone(), network, Paper).past_violations();
+    let search = |prune| {
+        let cluster = cluster(Network::Any).with_restarts_apart().watching_growth();
+        searches::over_any_network(
+            cluster,
+            Options { threads, prune, ..Options::default() },
+            control,
+        )
     };
     let add = |paths: &mut PathsBuilder, exploration: Exploration<BoundedCluster>| {
         paths.add(as_actions(exploration.all_local_transitions()), control);
         exploration.outcome.complete
     };
     // Each exploration is freed before the next one begins.
-    if any_network {
-        let with_all_messages = search(false, MOST_WITH_ALL_MESSAGES);
-        if with_all_messages.outcome.complete {
-            return add(paths, with_all_messages);
+    if config.network == Network::Any && config.settings.disk == DiskMode::Atomic {
+        let with_relevant_messages = search(true);
+        let outcome = &with_relevant_messages.outcome;
+        if !outcome.complete {
+            return false;
         }
+        if outcome.kept.states <= SMALL || !outcome.removals_hold {
+            drop(with_relevant_messages);
+            return add(paths, search(false));
+        }
+        add(paths, with_relevant_messages);
     }
-    let model = bounded_model(config, true, Paper);
+    let model = model_of(cluster(Network::Bounded), true);
     let outcome = searches::in_level_order(&model, Goal::Violation, threads, control);
     paths.add(as_actions(model.local_transitions()), control);
-    drop(model);
-    if !any_network || !outcome.complete {
-        return outcome.complete && outcome.found_at.is_none();
-    }
-    let with_relevant_messages = search(true, u64::MAX);
-    if with_relevant_messages.outcome.removals_hold {
-        return add(paths, with_relevant_messages);
-    }
-    drop(with_relevant_messages);
-    add(paths, search(false, u64::MAX))
+    outcome.complete
 }
 
 /// The progress of a check, for display.

@@ -261,7 +261,7 @@ impl Run {
                         && !config.complete
                         && config.covered() == config.known()
                     {
-                        // A cluster that breaks a property is not explored further.
+                        // A cluster with a counter that grows is not explored further.
                         let why = format!("see `raftcheck check {name}`");
                         let _ = writeln!(out, "    {name}: not explored to its end; {why}");
                     }
