@@ -7,7 +7,9 @@ mod conform;
 mod failure;
 mod lab;
 mod log;
+mod mutate;
 mod parallel_runs;
+mod repository;
 mod run;
 mod simulate;
 mod validate;
@@ -36,6 +38,7 @@ struct Args {
 enum Command {
     Run(run::Args),
     Merge(run::MergeArgs),
+    Mutate(mutate::Args),
     Conform(conform::Args),
     Simulate(simulate::Args),
     Validate(validate::Args),
@@ -61,6 +64,7 @@ fn run(args: &Args) -> Result<Exit, Failure> {
     match &args.command {
         Command::Run(args) => run::run(args),
         Command::Merge(args) => run::merge(args),
+        Command::Mutate(args) => mutate::run(args),
         Command::Conform(args) => conform::run(args),
         Command::Simulate(args) => simulate::run(args),
         Command::Validate(args) => validate::run(args),

@@ -30,11 +30,12 @@ use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
 
 use self::cache::{Cache, file_name};
-use self::plan::{Check, PLAN, Plan, Tier};
+use self::plan::{Check, Plan, Tier};
 use self::programs::{PROGRAMS, Programs};
 use self::results::{Change, CheckResult, Results, SCHEMA, Shard, Status};
 use self::runner::{Ended, Job};
 use crate::failure::Failure;
+use crate::repository::{CORE, PLAN, root, target};
 pub(crate) use merge::{Args as MergeArgs, run as merge};
 
 /// Run the checks of a tier, and write a report.
@@ -49,7 +50,8 @@ pub(crate) struct Args {
     /// How much time the run is worth
     #[arg(long, value_enum, value_name = "TIER", default_value = "smoke")]
     tier: Tier,
-    /// Name the rules that have changed since a commit, and try their mutants first
+    /// Name the rules that have changed since a commit, and try their mutants first. Except in the quick
+    /// tier, also name the changed lines of raft-core in which its tests notice no mistake
     #[arg(long, value_name = "COMMIT")]
     since: Option<String>,
     /// Run checks that passed before as well
@@ -88,6 +90,12 @@ const CHANGED_RULES: &str = "mutants of the changed rules";
 
 /// The time that the mutants of changed rules may take.
 const CHANGED_RULES_BUDGET: Duration = Duration::from_mins(2);
+
+/// The name of the check that puts mistakes into the changed lines of raft-core.
+const CHANGED_LINES: &str = "mistakes in the changed lines";
+
+/// The time that it may take, with the installation of cargo-mutants.
+const CHANGED_LINES_BUDGET: Duration = Duration::from_mins(15);
 
 /// A check with everything that is known about it before it runs.
 struct Planned {
@@ -148,21 +156,6 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     Ok(verdict.exit())
 }
 
-/// Returns the folder above this one that has a plan.
-fn root() -> Result<PathBuf, Failure> {
-    let here = std::env::current_dir()
-        .map_err(|source| Failure::Read { path: PathBuf::from("."), source })?;
-    let root = here.ancestors().find(|folder| folder.join(PLAN).is_file());
-    root.map(Path::to_owned).ok_or_else(|| Failure::Input {
-        what: format!("there is no {PLAN} in {} or above", here.display()),
-        advice: "run it in a clone of the repository; nothing was checked".to_owned(),
-    })
-}
-
-fn target(root: &Path) -> PathBuf {
-    std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), |dir| root.join(dir))
-}
-
 /// Builds the programs, and goes on as the program that was built: this one may be of older sources.
 /// Returns only if that fails. Builds with the profile of the tests: after a change, that takes seconds,
 /// and the release profile minutes.
@@ -213,6 +206,7 @@ fn planned(
     let mut checks = in_shard(of_tier, args.shard);
     if args.shard.is_none_or(|shard| shard.index == 1) {
         checks.extend(change.and_then(of_changed_rules));
+        checks.extend(change.filter(|_| args.tier != Tier::Quick).and_then(of_changed_lines));
     }
     let decided = |check: Check| {
         let reads = check.reads.iter().filter_map(|name| keys.get(name.as_str()));
@@ -262,6 +256,19 @@ fn of_changed_rules(change: &Change) -> Option<Check> {
         command: words.chain(change.mutants.iter().cloned()).collect(),
         reports: true,
         // It depends on what has changed. A run of it says little about the next one.
+        reads: Vec::new(),
+    })
+}
+
+/// Returns the check that puts mistakes into the changed lines; none if raft-core has not changed.
+fn of_changed_lines(change: &Change) -> Option<Check> {
+    change.files.iter().any(|file| file.starts_with(CORE)).then(|| Check {
+        name: CHANGED_LINES.to_owned(),
+        about: "The tests of raft-core notice a mistake in each changed line of it.".to_owned(),
+        tiers: Vec::new(),
+        budget: CHANGED_LINES_BUDGET,
+        command: ["raftgate", "mutate", "--since", &change.since].map(str::to_owned).to_vec(),
+        reports: false,
         reads: Vec::new(),
     })
 }
@@ -328,7 +335,8 @@ impl Gate {
             };
             progress.clear();
             self.print(&result);
-            if !result.unchanged && planned.check.name != CHANGED_RULES {
+            if !result.unchanged && ![CHANGED_RULES, CHANGED_LINES].contains(&result.name.as_str())
+            {
                 cache.put(&result);
             }
             results.push(result);

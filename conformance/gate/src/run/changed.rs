@@ -4,16 +4,13 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::path::Path;
-use std::process::Command;
 
 use raft_checker::mutants;
 use raft_core::Rule;
 
 use super::results::Change;
 use crate::failure::Failure;
-
-/// The transition functions.
-const CORE: &str = "model/core/src/";
+use crate::repository::{CORE, git};
 
 /// Returns what has changed since a commit.
 pub(crate) fn since(root: &Path, reference: &str) -> Result<Change, Failure> {
@@ -49,20 +46,6 @@ pub(crate) fn commit(root: &Path) -> Option<String> {
     let head = git(root, &["rev-parse", "--short=12", "HEAD"]).ok()?;
     let status = git(root, &["status", "--porcelain"]).ok()?;
     Some(format!("{}{}", head.trim(), if status.trim().is_empty() { "" } else { "+" }))
-}
-
-fn git(root: &Path, arguments: &[&str]) -> Result<String, Failure> {
-    let failed = |reason: String| Failure::Input {
-        what: format!("git {}: {}", arguments.join(" "), reason.trim()),
-        advice: "name a commit, a branch or a tag; nothing was checked".to_owned(),
-    };
-    let output = Command::new("git").current_dir(root).args(arguments).output();
-    let output = output.map_err(|error| failed(error.to_string()))?;
-    if output.status.success() {
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-    } else {
-        Err(failed(String::from_utf8_lossy(&output.stderr).into_owned()))
-    }
 }
 
 /// Returns the changed parts of files in a diff without context: the lines in the new file. A part

@@ -9,9 +9,7 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
 use crate::failure::Failure;
-
-/// The plan's place below the root of the repository.
-pub(crate) const PLAN: &str = "specs/gate.toml";
+use crate::repository::PLAN;
 
 /// How much time a run of the gate is worth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]

@@ -4,6 +4,7 @@
 mod conform;
 mod lab;
 mod log;
+mod mutate;
 mod run;
 mod saved_files;
 mod validate;

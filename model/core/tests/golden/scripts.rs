@@ -156,6 +156,7 @@ scripts! {
         a_new_server_learns_first_and_votes_later
         a_server_that_is_removed_may_be_needed_once_more
         members_that_are_overwritten_behind_other_entries_are_not_in_force_any_more
+        the_new_voters_alone_commit_nothing_in_a_joint_configuration
         the_next_leader_finishes_a_change;
 }
 

@@ -1,0 +1,159 @@
+//! `raftgate mutate`: changes lines of raft-core, one at a time, and names the changes that no test notices.
+
+mod cargo_mutants;
+mod explanations;
+mod mutation;
+mod page;
+
+use std::path::{Path, PathBuf};
+
+use raft_checker::exit_code::Exit;
+use raft_checker::text_width::wrap;
+use raft_cli::interrupt::Interrupt;
+use raft_cli::output::Output;
+
+use self::cargo_mutants::{CargoMutants, Tests};
+use self::explanations::{EXPLANATIONS, Explanations};
+use self::mutation::{Mutation, Outcome};
+use crate::failure::Failure;
+use crate::repository::{CORE, git, root, target};
+
+/// The page of the results for all of raft-core.
+const PAGE: &str = "specs/mutations.md";
+
+/// Change lines of raft-core, one at a time, and name the changes that its tests do not notice.
+///
+/// cargo-mutants makes the changes, in a copy of the sources. It is installed into the target folder if it is
+/// missing. Ends with 5 if a change is neither noticed nor explained in specs/mutations.toml, or if
+/// specs/mutations.md is out of date, and with 6 if not all changes were tried.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Change only the lines that differ from a commit
+    #[arg(long, value_name = "COMMIT")]
+    since: Option<String>,
+    /// Do not try again what the last run has noticed: for use after adding tests
+    #[arg(long)]
+    resume: bool,
+    /// Write specs/mutations.md
+    #[arg(long, conflicts_with = "since")]
+    write: bool,
+}
+
+pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
+    // Ctrl-C reaches cargo-mutants as well. This program stays, to save the outcomes so far.
+    let _interrupt = Interrupt::listen();
+    let root = root()?;
+    let explanations = Explanations::read(&root)?;
+    let (mutations, obstacle) = try_all(args, &root, &explanations)?;
+    let mut out = Output::stdout();
+    if let Some(obstacle) = obstacle {
+        writeln!(out, "INCOMPLETE: cargo-mutants {obstacle}.");
+        out.finish()?;
+        return Ok(Exit::Incomplete);
+    }
+    let mut is_fine = print(&mut out, &mutations, &explanations);
+    if args.since.is_none() {
+        for change in explanations.unused(&mutations) {
+            let text = format!("Remove from {EXPLANATIONS} what is noticed or gone: {change}");
+            writeln!(out, "{}", wrap(&text, ""));
+            is_fine = false;
+        }
+        let (path, page) = (root.join(PAGE), page::page(&mutations, &explanations));
+        if args.write {
+            write(&path, &page)?;
+        } else if raft_cli::text::read(&path).ok() != Some(page) {
+            writeln!(out, "{PAGE} is out of date: run `raftgate mutate --resume --write`.");
+            is_fine = false;
+        }
+    }
+    out.finish()?;
+    Ok(if is_fine { Exit::Fine } else { Exit::Vacuous })
+}
+
+/// Returns the changes with their outcomes, and the reason if not all were tried.
+fn try_all(
+    args: &Args,
+    root: &Path,
+    explanations: &Explanations,
+) -> Result<(Vec<Mutation>, Option<&'static str>), Failure> {
+    let folder = target(root).join("raftgate/mutate");
+    std::fs::create_dir_all(&folder)
+        .map_err(|source| Failure::Folder { path: folder.clone(), source })?;
+    let diff = args.since.as_ref().map(|since| write_diff(root, since, &folder)).transpose()?;
+    let tool = CargoMutants::find_or_install(root, &folder, diff)?;
+    let mut mutations = tool.list()?;
+    let last_run = folder.join(if args.since.is_some() { "changed.json" } else { "all.json" });
+    if args.resume {
+        resume(&mut mutations, &last_run)?;
+    }
+    // The golden scripts notice most changes, in a fraction of the time of all tests.
+    let tried = tool.try_unnoticed(mutations.iter_mut(), Tests::Golden).and_then(|()| {
+        // Random tests with false inputs may or may not notice a harmless change, and the page must not vary.
+        let open = mutations.iter_mut().filter(|mutation| explanations.of(mutation).is_none());
+        tool.try_unnoticed(open, Tests::All)
+    });
+    write(&last_run, &serde_json::json!(mutations).to_string())?;
+    Ok((mutations, tried.err()))
+}
+
+fn write_diff(root: &Path, since: &str, folder: &Path) -> Result<PathBuf, Failure> {
+    let plain = ["diff", "--no-color", "--no-ext-diff", "--src-prefix=a/", "--dst-prefix=b/"];
+    let mut diff = git(root, &[&plain[..], &[since, "--", CORE]].concat())?;
+    // A new file is in no diff until it is added.
+    for file in git(root, &["ls-files", "--others", "--exclude-standard", CORE])?.lines() {
+        let text = read(&root.join(file))?;
+        let lines = text.lines().count();
+        let head = format!("diff --git a/{file} b/{file}\n--- /dev/null\n+++ b/{file}\n");
+        diff.extend([head, format!("@@ -0,0 +1,{lines} @@\n")]);
+        diff.extend(text.lines().flat_map(|line| ["+", line, "\n"]));
+    }
+    let path = folder.join("changed.diff");
+    write(&path, &diff)?;
+    Ok(path)
+}
+
+/// Takes over the outcomes of the last run, for lines that are still the same.
+fn resume(mutations: &mut [Mutation], last_run: &Path) -> Result<(), Failure> {
+    let known = read(last_run).ok().and_then(|text| serde_json::from_str(&text).ok());
+    let known: Vec<Mutation> = known.ok_or_else(|| Failure::Input {
+        what: format!("there are no results of an earlier run in {}", last_run.display()),
+        advice: "leave out --resume".to_owned(),
+    })?;
+    for mutation in mutations {
+        let is_same = |old: &&Mutation| old.name == mutation.name && old.line == mutation.line;
+        mutation.outcome = known.iter().find(is_same).map_or(Outcome::Unnoticed, |old| old.outcome);
+    }
+    Ok(())
+}
+
+/// Prints the changes that are neither noticed nor explained, and a verdict. Returns whether there are none.
+fn print(out: &mut Output, mutations: &[Mutation], explanations: &Explanations) -> bool {
+    let with = |outcome| mutations.iter().filter(move |mutation| mutation.outcome == outcome);
+    let (explained, open): (Vec<_>, Vec<_>) =
+        with(Outcome::Unnoticed).partition(|mutation| explanations.of(mutation).is_some());
+    for Mutation { name, line, .. } in &open {
+        writeln!(out, "\n{}\n    {line}", wrap(name, ""));
+    }
+    let verdict = if open.is_empty() { "WATCHED" } else { "UNNOTICED" };
+    let summary = format!(
+        "{verdict}: of {} changes, {} fail a test, {} do not compile, {} are explained, and nobody notices {}.",
+        mutations.len(),
+        with(Outcome::Noticed).count(),
+        with(Outcome::DoesNotCompile).count(),
+        explained.len(),
+        open.len()
+    );
+    writeln!(out, "\n{}", wrap(&summary, ""));
+    if !open.is_empty() {
+        writeln!(out, "Add a test to model/core/tests, or the reason to {EXPLANATIONS}.");
+    }
+    open.is_empty()
+}
+
+fn read(path: &Path) -> Result<String, Failure> {
+    raft_cli::text::read(path).map_err(|source| Failure::Read { path: path.to_owned(), source })
+}
+
+fn write(path: &Path, text: &str) -> Result<(), Failure> {
+    std::fs::write(path, text).map_err(|source| Failure::Folder { path: path.to_owned(), source })
+}

@@ -1,0 +1,143 @@
+//! Runs cargo-mutants on raft-core.
+
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use raft_cli::cargo::cargo;
+use raft_cli::output::complain;
+
+use super::mutation::{Mutation, Outcome};
+use crate::failure::Failure;
+
+/// Other releases make other changes.
+const VERSION: &str = "27.1.0";
+
+/// Each job builds in a copy of its own.
+const MOST_JOBS: usize = 4;
+
+/// The exit codes of a run that came to its end: all caught, some missed, some did not end.
+const ENDED: [i32; 3] = [0, 2, 3];
+
+/// The tests that judge a change.
+#[derive(Clone, Copy)]
+pub(super) enum Tests {
+    Golden,
+    All,
+}
+
+pub(super) struct CargoMutants<'a> {
+    program: PathBuf,
+    root: &'a Path,
+    folder: &'a Path,
+    /// Limits the changes to the lines of a diff.
+    diff: Option<PathBuf>,
+}
+
+impl<'a> CargoMutants<'a> {
+    /// Finds the program in `folder` or on the path, or installs it into `folder`.
+    pub(super) fn find_or_install(
+        root: &'a Path,
+        folder: &'a Path,
+        diff: Option<PathBuf>,
+    ) -> Result<CargoMutants<'a>, Failure> {
+        let own = folder.join("bin/cargo-mutants");
+        let found = [own.clone(), "cargo-mutants".into()].into_iter().find(|it| has_version(it));
+        if found.is_none() {
+            complain(format!("Installing cargo-mutants {VERSION} into {}.", folder.display()));
+            let mut install = cargo();
+            install.args(["install", "cargo-mutants", "--locked", "--debug", "--version", VERSION]);
+            install.arg("--root").arg(folder).env_remove("RUSTFLAGS");
+            if !install.status().is_ok_and(|status| status.success()) {
+                return Err(failed("cannot be installed"));
+            }
+        }
+        Ok(CargoMutants { program: found.unwrap_or(own), root, folder, diff })
+    }
+
+    /// Returns the changes that it can make.
+    pub(super) fn list(&self) -> Result<Vec<Mutation>, Failure> {
+        let mut list = self.command();
+        let listed = list.args(["--list", "--colors=never"]).stderr(Stdio::inherit()).output();
+        let listed = listed.ok().filter(|listed| listed.status.success());
+        let listed = listed.ok_or_else(|| failed("cannot list the changes"))?;
+        let named = |name| {
+            let unknown = || failed(&format!("names no line of raft-core with {name:?}"));
+            Mutation::named(self.root, name).ok_or_else(unknown)
+        };
+        String::from_utf8_lossy(&listed.stdout).lines().map(named).collect()
+    }
+
+    /// Tries the changes that are not noticed so far. Notes their outcomes, also if it returns the reason why
+    /// it has not tried all.
+    pub(super) fn try_unnoticed<'m>(
+        &self,
+        all: impl Iterator<Item = &'m mut Mutation>,
+        tests: Tests,
+    ) -> Result<(), &'static str> {
+        let mut open: Vec<_> = all.filter(|it| it.outcome == Outcome::Unnoticed).collect();
+        if open.is_empty() {
+            return Ok(());
+        }
+        let (which, selection) = match tests {
+            Tests::Golden => ("the golden scripts", "--cargo-arg=--test=golden"),
+            Tests::All => ("all tests of raft-core", "--cargo-arg=--tests"),
+        };
+        complain(format!("Trying {} changes with {which}.", open.len()));
+        let results = self.folder.join("mutants.out");
+        let _ = std::fs::remove_dir_all(&results);
+        let jobs = std::thread::available_parallelism().map_or(1, NonZero::get).min(MOST_JOBS);
+        let mut run = self.command();
+        run.args([selection, "--profile=mutations", "--cap-lints=true", "--gitignore=true"]);
+        run.args(["--minimum-test-timeout=5", &format!("--jobs={jobs}"), "--output"])
+            .arg(self.folder);
+        run.args(open.iter().map(|mutation| format!("--re=^{}$", escaped(&mutation.name))));
+        // The long runs notice that something differs, and not that it is wrong.
+        run.args(["--", "--", "--skip=long_runs"]);
+        let code = run.stdout(std::io::stderr()).status().ok().and_then(|status| status.code());
+        for (list, outcome) in [
+            ("caught.txt", Outcome::Noticed),
+            ("timeout.txt", Outcome::Noticed),
+            ("unviable.txt", Outcome::DoesNotCompile),
+        ] {
+            let names = std::fs::read_to_string(results.join(list)).unwrap_or_default();
+            let listed = open.iter_mut().filter(|it| names.lines().any(|name| name == it.name));
+            listed.for_each(|mutation| mutation.outcome = outcome);
+        }
+        match code {
+            Some(code) if ENDED.contains(&code) => Ok(()),
+            Some(4) => Err("needs tests that pass: run `cargo test -p raft-core`"),
+            _ => Err("did not come to its end; --resume goes on"),
+        }
+    }
+
+    fn command(&self) -> Command {
+        let mut command = Command::new(&self.program);
+        command.args(["mutants", "--package=raft-core", "--no-shuffle"]).current_dir(self.root);
+        // Jobs must not share a target folder, and each change is built on top of the last one.
+        command.env_remove("CARGO_TARGET_DIR").env("CARGO_INCREMENTAL", "1");
+        command.env_remove("UPDATE_GOLDENFILES");
+        if let Some(diff) = &self.diff {
+            command.arg("--in-diff").arg(diff);
+        }
+        command
+    }
+}
+
+fn has_version(program: &Path) -> bool {
+    let said = Command::new(program).args(["mutants", "--version"]).output();
+    said.is_ok_and(|said| String::from_utf8_lossy(&said.stdout).trim_end().ends_with(VERSION))
+}
+
+/// Returns a regular expression that matches a text.
+fn escaped(text: &str) -> String {
+    let escape = |letter| r"\.+*?()|[]{}^$".contains(letter).then_some('\\');
+    text.chars().flat_map(|letter| escape(letter).into_iter().chain([letter])).collect()
+}
+
+fn failed(what: &str) -> Failure {
+    Failure::Input {
+        what: format!("cargo-mutants {what}"),
+        advice: "its messages are above".to_owned(),
+    }
+}

@@ -1,0 +1,43 @@
+//! The clone of the repository in which the program runs.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::failure::Failure;
+
+/// The place of the gate's plan below the root.
+pub(crate) const PLAN: &str = "specs/gate.toml";
+
+/// The place of the transition functions.
+pub(crate) const CORE: &str = "model/core/src/";
+
+/// Returns the folder above this one that has a plan.
+pub(crate) fn root() -> Result<PathBuf, Failure> {
+    let here = std::env::current_dir()
+        .map_err(|source| Failure::Read { path: PathBuf::from("."), source })?;
+    let root = here.ancestors().find(|folder| folder.join(PLAN).is_file());
+    root.map(Path::to_owned).ok_or_else(|| Failure::Input {
+        what: format!("there is no {PLAN} in {} or above", here.display()),
+        advice: "run it in a clone of the repository; nothing was checked".to_owned(),
+    })
+}
+
+/// Returns cargo's target folder.
+pub(crate) fn target(root: &Path) -> PathBuf {
+    std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), |dir| root.join(dir))
+}
+
+/// Returns the output of git.
+pub(crate) fn git(root: &Path, arguments: &[&str]) -> Result<String, Failure> {
+    let failed = |reason: String| Failure::Input {
+        what: format!("git {}: {}", arguments.join(" "), reason.trim()),
+        advice: "name a commit, a branch or a tag; nothing was checked".to_owned(),
+    };
+    let output = Command::new("git").current_dir(root).args(arguments).output();
+    let output = output.map_err(|error| failed(error.to_string()))?;
+    if output.status.success() {
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    } else {
+        Err(failed(String::from_utf8_lossy(&output.stderr).into_owned()))
+    }
+}
