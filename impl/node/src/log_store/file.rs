@@ -6,9 +6,10 @@ use raft_core::{PersistentState, Write};
 use redb::StorageBackend;
 use serde::Serialize;
 
-use super::record::{self, Body, Record, SECTOR};
+use super::error::LogStoreError;
+use super::identity::Identity;
+use super::record::{self, Body, FORMAT, Record, SECTOR};
 use super::window::Window;
-use super::{FORMAT, Identity, LogStoreError};
 
 #[derive(Debug)]
 pub(super) struct File {

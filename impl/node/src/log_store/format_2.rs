@@ -21,9 +21,11 @@ use raft_core::{
 use redb::StorageBackend;
 use serde::Deserialize;
 
+use super::error::LogStoreError;
 use super::file::{self, File, Outline};
-use super::record::{self, Body, Record, SECTOR};
-use super::{FORMAT, Identity, LogStoreError, Sizes, ids, parts, salt};
+use super::identity::{Identity, ids};
+use super::new_file::{Sizes, parts, salt};
+use super::record::{self, Body, FORMAT, Record, SECTOR};
 
 pub(super) const VERSION: u32 = 2;
 

@@ -72,154 +72,30 @@
 //! the witness. Without a second sync for each transaction, this case looks the same as a torn
 //! write.)
 
+mod error;
 mod file;
 mod format_2;
+mod identity;
+mod new_file;
 mod record;
 mod tidy;
 mod window;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use raft_core::{
-    Entry, Index, LogWrite, Mark, NodeId, Payload, PersistentState, VoteRecord, Write,
-};
+use raft_core::{LogWrite, Mark, PersistentState, Write};
 use redb::StorageBackend;
-use serde::{Deserialize, Serialize};
 
+pub use error::LogStoreError;
 pub(crate) use file::owner;
 use file::{File, Outline};
-use record::{Body, SECTOR};
-use tidy::Activity;
-
-use crate::snapshot_store::SnapshotName;
-
-/// The version of the layout that this program writes. It also reads [`format_2`].
-const FORMAT: u32 = 5;
-
-/// The sizes of files. The defaults are for production. Small sizes make the store change files
-/// very often.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sizes {
-    /// The minimum and maximum number of bytes by which a file grows at a time. New space is filled
-    /// with zeros, so that writing a record later changes no metadata of the file system.
-    pub growth: (u64, u64),
-    /// The number of bytes of a new file that are written with one transaction. After a larger transaction it
-    /// is twice as much as that one, so that the new file catches up.
-    pub part: usize,
-    /// The minimum length of a file for the other one to be begun, in bytes. The file must also be
-    /// at least twice as long as its live entries.
-    pub worthwhile: u64,
-}
-
-impl Default for Sizes {
-    fn default() -> Sizes {
-        Sizes { growth: (32 << 10, 1 << 20), part: 1 << 20, worthwhile: 8 << 20 }
-    }
-}
-
-/// The identity of the server to which a disk belongs. It is written once, and checked at every
-/// start. It has to fit into a sector of a log file, together with the other fields of the first
-/// record: see [`MAX_VOTERS`](crate::wire::MAX_VOTERS).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Identity {
-    /// The name of the cluster.
-    pub cluster: String,
-    /// The server.
-    pub node: NodeId,
-    /// The servers that formed the cluster. They vote until the log says otherwise. Two lists of voters can
-    /// have majorities without a common server, so a server never changes from one list to another.
-    pub founders: BTreeSet<NodeId>,
-    /// The backup of another cluster with which this server's log began; none if it began empty. Founders
-    /// with different backups would disagree on what is committed.
-    pub backup: Option<SnapshotName>,
-    /// The name of the disk, chosen at random when it was first used.
-    pub disk: u64,
-}
-
-impl Identity {
-    /// Checks that this is the wanted identity, except for the backup and the name of the disk.
-    fn check(&self, wanted: &Identity) -> Result<(), LogStoreError> {
-        if (&self.cluster, self.node) != (&wanted.cluster, wanted.node) {
-            let (found, wanted) = (Box::new(self.clone()), Box::new(wanted.clone()));
-            return Err(LogStoreError::Foreign { found, wanted });
-        }
-        if self.founders != wanted.founders {
-            let (found, wanted) = (self.founders.clone(), wanted.founders.clone());
-            return Err(LogStoreError::OtherFounders { found, wanted });
-        }
-        Ok(())
-    }
-}
-
-/// The reason why a log cannot be opened or written.
-#[derive(Debug, thiserror::Error)]
-pub enum LogStoreError {
-    /// Another process has the log open.
-    #[error("another process is using it; a server's data belongs to one process")]
-    InUse,
-    /// The log belongs to another server.
-    #[error(
-        "it belongs to {} of cluster \"{}\", not to {} of cluster \"{}\"; \
-         check the configuration, or choose another data directory",
-        found.node, found.cluster, wanted.node, wanted.cluster
-    )]
-    Foreign {
-        /// The identity on the disk.
-        found: Box<Identity>,
-        /// The identity that was wanted.
-        wanted: Box<Identity>,
-    },
-    /// The identity, which contains the name of the cluster, does not fit into a sector.
-    #[error(
-        "what says whose log it is does not fit into {SECTOR} bytes; choose a shorter cluster name"
-    )]
-    IdentityTooLong,
-    /// The log belongs to the right server, but to a cluster with other founders.
-    #[error(
-        "its data belongs to a cluster that the members {} have formed, the configuration names {}. \
-         Nothing was changed; name the same ids again. Members join and leave while the cluster runs",
-        ids(found),
-        ids(wanted)
-    )]
-    OtherFounders {
-        /// The founders on the disk.
-        found: BTreeSet<NodeId>,
-        /// The founders that were wanted.
-        wanted: BTreeSet<NodeId>,
-    },
-    /// The log was written in another layout.
-    #[error(
-        "its layout has version {0}, this program reads versions 2 and {FORMAT}. Nothing was changed; run the \
-         release that has written it"
-    )]
-    Format(u32),
-    /// The contents of the log are inconsistent.
-    #[error(
-        "it is damaged: {0}. Nothing was changed. Replace the server by one with a new id. Do not bring \
-         back an older copy of its files: it has forgotten votes and acknowledged writes"
-    )]
-    Damaged(String),
-    /// The disk or the file system failed.
-    #[error("{0}")]
-    Io(io::Error),
-}
-
-/// Formats the ids of servers for messages to people: `1 2 3`.
-pub(crate) fn ids(servers: &BTreeSet<NodeId>) -> String {
-    let ids: Vec<String> = servers.iter().map(|id| id.0.to_string()).collect();
-    ids.join(" ")
-}
-
-impl From<io::Error> for LogStoreError {
-    fn from(error: io::Error) -> LogStoreError {
-        match error.kind() {
-            io::ErrorKind::ResourceBusy => LogStoreError::InUse,
-            _ => LogStoreError::Io(error),
-        }
-    }
-}
+pub use identity::Identity;
+pub(crate) use identity::ids;
+pub use new_file::Sizes;
+use new_file::{entry_bytes, parts, salt};
+use record::{Body, FORMAT, SECTOR};
 
 /// The number of the last acknowledged transaction, in a separate file.
 #[derive(Debug)]
@@ -283,6 +159,16 @@ pub struct LogStore {
     number: u64,
     activity: Activity,
     checkpoint: Option<Checkpoint>,
+}
+
+/// What a log has done last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Activity {
+    Writing,
+    Tidying,
+    Resting,
+    /// An operation did not come to its end. Another thread may not know that yet, and must write nothing.
+    Failed,
 }
 
 /// The progress of the other file until it takes over.
@@ -560,46 +446,4 @@ fn find_active(files: &[File; 2]) -> Result<Option<Found>, LogStoreError> {
         }
     }
     Err(LogStoreError::Damaged("neither of its files has everything".to_owned()))
-}
-
-/// Computes a salt that is not predictable without the seed: a step of the `SplitMix64` generator.
-fn salt(seed: u64, number: u64) -> u64 {
-    let mixed = seed.wrapping_add(number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    let mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    mixed ^ (mixed >> 31)
-}
-
-fn entry_bytes(entry: &Entry) -> usize {
-    match &entry.payload {
-        Payload::Noop => 16,
-        Payload::Command(command) => 16 + command.as_slice().len(),
-        Payload::Membership(membership) => {
-            16 + 20 * membership.members().len() + membership.context.as_slice().len()
-        }
-    }
-}
-
-/// Returns writes that build `state` from an empty state.
-fn parts(state: &PersistentState, most: usize) -> VecDeque<Write> {
-    let PersistentState { current_term, voted_for, log } = state;
-    let (current_term, voted_for) = (*current_term, *voted_for);
-    let vote = Some(VoteRecord { current_term, voted_for });
-    let install = Some(LogWrite::Install(log.snapshot().clone()));
-    let mut parts = VecDeque::from([Write { vote, log: install }]);
-    let mut first = log.base().index.next();
-    let mut rest = log.entries();
-    while !rest.is_empty() {
-        let mut bytes = 0;
-        let fits = |entry: &&Entry| {
-            bytes += entry_bytes(entry);
-            bytes <= most
-        };
-        let count = rest.iter().take_while(fits).count().max(1);
-        let (part, later) = rest.split_at(count);
-        let append = LogWrite::Append { first, entries: part.to_vec() };
-        parts.push_back(Write { vote: None, log: Some(append) });
-        (first, rest) = (Index(first.0 + count as u64), later);
-    }
-    parts
 }

@@ -17,7 +17,10 @@ use raft_core::Write;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::Identity;
+use super::identity::Identity;
+
+/// The version of the layout that this program writes. It also reads layout 2.
+pub(super) const FORMAT: u32 = 5;
 
 /// The unit in which records are placed, in bytes.
 pub(super) const SECTOR: usize = 512;

@@ -3,17 +3,7 @@
 use std::io::{self, ErrorKind};
 
 use super::record::SECTOR;
-use super::{LogStore, LogStoreError};
-
-/// What a log has done last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Activity {
-    Writing,
-    Tidying,
-    Resting,
-    /// An operation did not come to its end. Another thread may not know that yet, and must write nothing.
-    Failed,
-}
+use super::{Activity, LogStore, LogStoreError};
 
 impl LogStore {
     /// Does a short step towards giving room back to the disk, and returns whether there is more to do. Does nothing

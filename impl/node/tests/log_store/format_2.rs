@@ -95,11 +95,11 @@ fn stages(seed: u64) -> Vec<(Disks, PersistentState)> {
 }
 
 /// Returns the files after a conversion that failed at its first operation, at its second one, and so on.
-fn interrupted(former: &Disks) -> impl Iterator<Item = Disks> {
-    (0..u64::MAX).map_while(|operation| {
+fn interrupted(former: &Disks, seed: u64) -> impl Iterator<Item = Disks> {
+    (0..u64::MAX).map_while(move |operation| {
         let disks = former.after_kill();
         disks.faults.fail_from(operation);
-        disks.open_with(2).is_err().then_some(disks)
+        disks.open_with(seed).is_err().then_some(disks)
     })
 }
 
@@ -107,8 +107,8 @@ fn interrupted(former: &Disks) -> impl Iterator<Item = Disks> {
 fn a_conversion_survives_a_failed_sync_a_kill_and_a_power_loss_at_every_step() {
     let mut random = StdRng::seed_from_u64(1);
     for (former, state) in (0..6).flat_map(stages) {
-        assert!(interrupted(&former).count() >= 10);
-        for left in interrupted(&former) {
+        assert!(interrupted(&former, 2).count() >= 10);
+        for left in interrupted(&former, 2) {
             for disks in [left.after_kill(), left.after_power_loss(|| random.random())] {
                 let (mut store, mut found) = disks.open_with(3).unwrap();
                 assert_eq!((store.identity(), &found), (&identity(), &state));
@@ -121,6 +121,16 @@ fn a_conversion_survives_a_failed_sync_a_kill_and_a_power_loss_at_every_step() {
 }
 
 #[test]
+fn a_conversion_survives_a_second_interruption() {
+    let ([first, _], state) = history(1);
+    for once in interrupted(&disks(&first, &[], LAST), 2) {
+        for twice in interrupted(&once, 3) {
+            assert_eq!(twice.after_power_loss(|| false).open().unwrap().1, state);
+        }
+    }
+}
+
+#[test]
 fn a_file_whose_sync_has_failed_is_made_durable_before_the_other_one_is_overwritten() {
     let ([first, second], state) = history(1);
     let hole = vec![0; second[1..].concat().len()];
@@ -128,7 +138,7 @@ fn a_file_whose_sync_has_failed_is_made_durable_before_the_other_one_is_overwrit
     former.files[1].write(0, &second.concat()).unwrap();
     former.faults.fail_once(0);
     former.files[1].sync_data().unwrap_err();
-    for left in interrupted(&former) {
+    for left in interrupted(&former, 2) {
         assert_eq!(left.after_power_loss(|| false).open().unwrap().1, state);
     }
 }
@@ -136,7 +146,7 @@ fn a_file_whose_sync_has_failed_is_made_durable_before_the_other_one_is_overwrit
 #[test]
 fn what_the_first_release_writes_after_an_interrupted_conversion_is_kept() {
     let ([first, _], state) = history(1);
-    for left in interrupted(&disks(&first[..first.len() - 1], &[], LAST - 1)) {
+    for left in interrupted(&disks(&first[..first.len() - 1], &[], LAST - 1), 2) {
         assert_eq!(disks(&first, &[left.files[1].contents()], LAST).open().unwrap().1, state);
     }
 }
