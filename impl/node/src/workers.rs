@@ -348,7 +348,11 @@ fn do_tasks(
 fn deliver(reports: &mpsc::Sender<Report>, report: Result<Option<Report>, ApplyError>) -> bool {
     match report {
         Ok(None) => true,
-        Ok(Some(report)) => reports.blocking_send(report).is_ok(),
+        Ok(Some(report)) => {
+            // If the node has stopped meanwhile, the state still has to be synced.
+            let _ = reports.blocking_send(report);
+            true
+        }
         Err(error) => {
             let _ = reports.blocking_send(Report::Failed(NodeError::Apply(error)));
             false
@@ -438,6 +442,21 @@ mod tests {
             self.syncs.fetch_add(1, Ordering::Relaxed);
             Ok(())
         }
+    }
+
+    #[test]
+    fn a_stop_in_the_middle_of_a_task_syncs_the_state_machine_too() {
+        let home = tempfile::tempdir().unwrap();
+        let snapshots = SnapshotStore::new(OsDirectory::at(home.path()).unwrap(), u64::MAX);
+        let syncs = Arc::new(AtomicU64::new(0));
+        let counting = Counting { applied: Index(0), syncs: syncs.clone() };
+        let ((supervisor, _panics), (closed, _)) = (Supervisor::new(), mpsc::channel(1));
+        let applier = Applier::new(Box::new(counting), snapshots);
+        let machine = Machine::start(applier, &supervisor, closed);
+        let entries = vec![Entry { term: Term(1), payload: Payload::Noop }];
+        machine.submit(MachineJob::Run(Task::Apply { first: Index(1), entries }));
+        machine.finish();
+        assert_eq!(syncs.load(Ordering::Relaxed), 1);
     }
 
     #[test]
