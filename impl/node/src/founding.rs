@@ -5,13 +5,14 @@
 //! cluster of another name, each of them proposes a number, and the first one in its log counts. A founder that comes
 //! when that cluster has ended finds the index in the greetings of the others.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::sync::{Arc, OnceLock};
 
 use raft_core::{Bytes, Entry, Index, Payload};
 
 use crate::backup::{self, Stored};
 use crate::comparison::{self, Digest};
+use crate::directory::Directory;
 use crate::error::NodeError;
 use crate::handle::NodeHandle;
 use crate::log_store::{Identity, Sizes};
@@ -23,6 +24,9 @@ use crate::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::start::{self, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE, WITNESS_FILE};
 use crate::state_machine::{SnapshotView, StateMachine, StateMachineError};
 use crate::wire::Purpose;
+
+/// The file in [`FOUNDING`] that names the agreed snapshot and this server's disk, while the log is made anew.
+const AGREED: &str = "agreed";
 
 impl RunningNode {
     /// Completes [`create_data_behind_gap`](RunningNode::create_data_behind_gap): waits until a majority of the
@@ -38,7 +42,13 @@ impl RunningNode {
         if !directory.contains(FOUNDING).map_err(io)? {
             return Ok(());
         }
-        let end_founding = || std::fs::remove_dir_all(directory.path(FOUNDING)).map_err(io);
+        let founding = directory.directory(FOUNDING).map_err(io)?;
+        let agreed = read_agreed(&*founding).map_err(io)?;
+        if let Some((name, disk)) = agreed
+            && directory.contains(UNFINISHED_FILE).map_err(io)?
+        {
+            return replace_log(&directory, &Identity { disk, ..node::identity(options) }, name);
+        }
         let (log, state) = start::open_log(
             &directory,
             &node::identity(options),
@@ -48,9 +58,13 @@ impl RunningNode {
         let identity = log.identity().clone();
         // An earlier release may have run this data as it was.
         let is_unused = |name: &SnapshotName| {
-            state.log.last() == name.last_included && state.current_term == name.last_included.term
+            agreed.is_none_or(|(agreed, _)| agreed != *name)
+                && state.log.last() == name.last_included
+                && state.current_term == name.last_included.term
         };
-        let Some(backup) = identity.backup.filter(is_unused) else { return end_founding() };
+        let Some(backup) = identity.backup.filter(is_unused) else {
+            return end_founding(&*directory).map_err(io);
+        };
         let inside = directory.directory(SNAPSHOT_DIRECTORY).map_err(io)?;
         let snapshots = SnapshotStore::new(inside, u64::MAX);
         let state_at = |index| {
@@ -60,15 +74,47 @@ impl RunningNode {
             Founder { options, identity: &identity, backup, state_at: &state_at }.agree()?;
         let name = snapshots.store(&*state_at(index), backup.last_included.term)?;
 
-        // The identity in the files of the log names the snapshot, so they are made anew.
+        let file = founding.create(AGREED).map_err(io)?;
+        file.write(0, format!("{name} {}\n", identity.disk).as_bytes()).map_err(io)?;
+        file.sync_data().and_then(|()| founding.sync()).map_err(io)?;
         directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
         drop(log);
-        for file in [LOG_FILES[0], LOG_FILES[1], WITNESS_FILE] {
+        replace_log(&directory, &identity, name)
+    }
+}
+
+/// Reads [`AGREED`], if it was written to its end. The log is not touched before that.
+fn read_agreed(founding: &dyn Directory) -> io::Result<Option<(SnapshotName, u64)>> {
+    if !founding.contains(AGREED)? {
+        return Ok(None);
+    }
+    let text = std::fs::read_to_string(founding.path(AGREED))?;
+    let words = text.strip_suffix('\n').and_then(|line| line.split_once(' '));
+    Ok(words.and_then(|(name, disk)| name.parse().ok().zip(disk.parse().ok())))
+}
+
+/// Makes the files of the log anew, because the identity in them names the snapshot. Can be repeated.
+fn replace_log(
+    directory: &Arc<dyn Directory>,
+    identity: &Identity,
+    name: SnapshotName,
+) -> Result<(), NodeError> {
+    let io = |error| NodeError::File { path: directory.path(""), error };
+    for file in [LOG_FILES[0], LOG_FILES[1], WITNESS_FILE] {
+        if directory.contains(file).map_err(io)? {
             directory.remove(file).map_err(io)?;
         }
-        end_founding()?;
-        backup::begin_log(&directory, &identity, name, rand::random())
     }
+    backup::begin_log(directory, identity, name, rand::random())?;
+    end_founding(&**directory).map_err(io)
+}
+
+/// Removes [`FOUNDING`] in one step. With a part of it, the founders would agree once more.
+fn end_founding(directory: &dyn Directory) -> io::Result<()> {
+    let ended = format!("{FOUNDING}-ended");
+    directory.rename(FOUNDING, &ended)?;
+    directory.sync()?;
+    std::fs::remove_dir_all(directory.path(&ended))
 }
 
 struct Founder<'f> {
@@ -82,7 +128,7 @@ struct Founder<'f> {
 impl Founder<'_> {
     fn agree(&self) -> Result<Index, NodeError> {
         tracing::info!(
-            "waiting for a majority of the founders, with the same backup and cluster name"
+            "waiting for a majority of the founders with this backup, or for one that serves"
         );
         let common =
             crc32fast::hash(format!("{} {}", self.options.cluster, self.backup).as_bytes());

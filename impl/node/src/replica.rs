@@ -142,6 +142,8 @@ pub struct Replica {
     snapshotting: Snapshotting,
     /// The earliest time for another snapshot on a disk that is short of space.
     next_snapshot: Duration,
+    /// The number of snapshots in a row that had no space.
+    failed_snapshots: u32,
     wants_view: bool,
     wants_sync: bool,
     /// The new snapshot at the base of the log, and the write that stores this base, until that
@@ -206,6 +208,7 @@ impl Replica {
             apply_time: Duration::ZERO,
             snapshotting: Snapshotting::Idle,
             next_snapshot: now,
+            failed_snapshots: 0,
             wants_view: false,
             wants_sync: false,
             new_base: None,

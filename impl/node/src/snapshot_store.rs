@@ -490,6 +490,10 @@ impl Incoming {
             let path = self.store.directory.path(&self.part);
             return Err(SnapshotError::Damaged { path, reason });
         }
+        if data.len() as u64 > self.store.allowed.load(Ordering::Relaxed) {
+            // Nothing was written, so the part is sound, and stays.
+            return Err(self.store.io(&self.part)(io::ErrorKind::StorageFull.into()));
+        }
         let added = self.paced.write_all(data);
         added.map_err(|error| self.store.give_up(&self.part, error))?;
         self.store.parts().note(&self.part, end, self.paced.checksum.clone());

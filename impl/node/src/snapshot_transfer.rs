@@ -133,6 +133,11 @@ impl Outbound {
 }
 
 impl Attempt {
+    /// Notes that the receiver has not answered the offer, for example because it has no space.
+    pub(crate) fn stall(&mut self) {
+        self.stalls += 1;
+    }
+
     /// Continues after the `here` bytes that the receiver reports to have.
     pub fn go_on_at(&mut self, here: u64) {
         self.stalls = if here > self.known { 0 } else { self.stalls + 1 };

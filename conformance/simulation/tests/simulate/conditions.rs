@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use raft_core::NodeId;
+use raft_kv::command::{Command, Operation};
 use raft_node::replica::Replica;
 use raft_node::{Bounds, Members, NodeHandle};
 use raft_simulation::cluster::host::Survives;
@@ -156,4 +157,23 @@ fn servers_take_their_snapshots_in_turns() {
             1;
     }
     assert!(counts[1] > 20 && counts[2..] == [0, 0], "{counts:?}");
+}
+
+#[test]
+fn a_follower_without_space_is_offered_a_smaller_snapshot_after_deletes() {
+    let mut cluster = cluster_within(Bounds { compaction_patience: 10_000, ..Bounds::default() });
+    let compacts = |cluster: &mut Cluster| {
+        cluster.run_for(SECOND).unwrap();
+        cluster.take_snapshot(ONE);
+        cluster.run_for(SECOND).unwrap();
+        replica(cluster, ONE).status(cluster.now()).log_bytes == 0
+    };
+    cluster.network.isolate(THREE, true);
+    cluster.set_disk_full(THREE, true);
+    write_for(&mut cluster, SECOND);
+    assert!(compacts(&mut cluster));
+    cluster.network.heal();
+    let delete = Command { request: None, operation: Operation::Delete { key: "k0".into() } };
+    cluster.propose(ONE, delete.encode().unwrap().into()).unwrap();
+    assert!(compacts(&mut cluster));
 }

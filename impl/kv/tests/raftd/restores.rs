@@ -122,3 +122,19 @@ fn a_server_that_has_joined_the_former_cluster_has_no_say_in_the_restored_one() 
     let _four = Processes(vec![start(&cluster, 4)]);
     wait_for("a word about it", || cluster.log(1).contains("before the restore").then_some(()));
 }
+
+#[test]
+fn a_founder_that_was_killed_while_it_made_its_log_anew_goes_on() {
+    let mut cluster = Cluster::started("");
+    let kept = put(&cluster, "key");
+    let backup = backup(&cluster);
+    create_from(&mut cluster, &[1, 2, 3], "test", &backup);
+    let data = cluster.path("node-1");
+    let snapshot = std::fs::read_dir(data.join("snapshots")).unwrap().next().unwrap().unwrap();
+    let agreed = format!("{} 7\n", snapshot.file_name().display());
+    std::fs::write(data.join("founding-after-restore/agreed"), agreed).unwrap();
+    std::fs::write(data.join("unfinished"), "").unwrap();
+    std::fs::remove_file(data.join("log-a")).unwrap();
+    (1..=2).for_each(|id| cluster.start(id));
+    assert_eq!(version(&cluster, "key"), Some(kept));
+}

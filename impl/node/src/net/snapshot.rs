@@ -138,7 +138,8 @@ impl Sender {
         let _open = OpenConnection::new(Direction::Outgoing);
         info!(index = %name.last_included.index, bytes = name.length, "sending a snapshot");
         connection.send(&Frame::SnapshotOffer(attempt.offer.clone())).await?;
-        let Frame::SnapshotWanted(offset) = silent(connection.receive(MAX_BODY)).await? else {
+        let answer = silent(connection.receive(MAX_BODY)).await.inspect_err(|_| attempt.stall());
+        let Frame::SnapshotWanted(offset) = answer? else {
             return Err(NetError::OutOfTurn);
         };
         attempt.go_on_at(offset);

@@ -7,12 +7,16 @@ use raft_core::{Index, Input, NodeId, Progress, Role};
 use super::{PASSED_OVER, Replica, Snapshotting};
 use crate::metrics::log_bytes;
 use crate::options::Bounds;
+use crate::snapshot_store::SnapshotName;
 
 /// The factor by which the log may be longer while a follower fetches the entries after its snapshot.
 const LOG_FACTOR_AFTER_SNAPSHOT: u64 = 8;
 
 /// The pause between two snapshots on a disk that is short of space.
-const PAUSE: Duration = Duration::from_secs(2);
+pub(super) const PAUSE: Duration = Duration::from_secs(2);
+
+/// How often that pause is doubled while snapshots do not fit.
+const DOUBLINGS: u32 = 4;
 
 impl Replica {
     /// Begins a snapshot or compacts the log, if that is due.
@@ -28,6 +32,7 @@ impl Replica {
                 if self.may_compact(name.last_included.index, sending) {
                     self.snapshotting = Snapshotting::Idle;
                     self.catching_up.clear();
+                    self.failed_snapshots = 0;
                     if self.is_short_of_space() {
                         self.next_snapshot = now + PAUSE;
                     }
@@ -57,7 +62,8 @@ impl Replica {
     /// Reports that the disk had no space for a snapshot. Another one is taken later.
     pub fn snapshot_lacks_space(&mut self, now: Duration) {
         self.snapshotting = Snapshotting::Idle;
-        self.next_snapshot = now + PAUSE;
+        self.next_snapshot = now + PAUSE * (1 << self.failed_snapshots);
+        self.failed_snapshots = (self.failed_snapshots + 1).min(DOUBLINGS);
     }
 
     /// Begins to take a snapshot, unless one is being taken, the latest one covers everything that is
@@ -91,6 +97,16 @@ impl Replica {
             && !self.is_short_of_space()
     }
 
+    /// Returns whether a follower needs a snapshot, has no space for the one that is offered, and the next is smaller.
+    fn awaits_smaller_snapshot(&self, id: NodeId, follower: &Progress) -> bool {
+        let offered =
+            SnapshotName::of(self.stepper.node().log.snapshot()).map_or(0, |name| name.length);
+        let space = self.condition_of(self.kept_house, id).and_then(|it| it.space);
+        follower.match_index < self.base
+            && self.metrics.snapshot_bytes < offered
+            && space.is_some_and(|(space, _)| space.free.saturating_sub(space.reserve) < offered)
+    }
+
     /// Returns whether the entries up to `index` may be removed. They are needed while a follower
     /// lacks them, or while a snapshot is being sent whose receiver will need the entries after it.
     /// A log that is too long is compacted in any case. That is later if a follower fetches the entries after
@@ -99,6 +115,11 @@ impl Replica {
         let Role::Leader(leadership) = &self.stepper.node().role else {
             return !self.may_resume_transfer(index);
         };
+        if !sending
+            && leadership.followers.iter().any(|(id, it)| self.awaits_smaller_snapshot(*id, it))
+        {
+            return true;
+        }
         let lacks = |follower: &Progress| follower.match_index < index;
         let since = self.kept_house.saturating_sub(self.timers.timing().election_max * PASSED_OVER);
         let fetches = |id: &NodeId| {

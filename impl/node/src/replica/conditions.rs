@@ -7,6 +7,7 @@ use std::time::Duration;
 use raft_core::{Index, Message, NodeId, Progress, Role};
 
 use super::backlog::bytes_between;
+use super::compaction::PAUSE;
 use super::{Replica, Snapshotting};
 use crate::condition::{Condition, Fitness};
 use crate::handle::NodeHandle;
@@ -171,7 +172,10 @@ impl Replica {
         let Space { free, reserve } = space;
         match (self.is_short_of_space(), space.is_short()) {
             (false, true) => tracing::warn!(free, reserve, "the disk is nearly full"),
-            (true, false) => tracing::info!(free, reserve, "the disk has space again"),
+            (true, false) => {
+                tracing::info!(free, reserve, "the disk has space again");
+                self.next_snapshot = self.next_snapshot.min(self.kept_house + PAUSE);
+            }
             _ => {}
         }
         self.space = Some((space, applied));
