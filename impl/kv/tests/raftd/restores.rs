@@ -57,6 +57,8 @@ fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_
     let first = put(&cluster, "key");
     cluster.start(3);
     says(&cluster, &["verify"], 0, "EQUAL");
+    let met = || std::fs::read_to_string(cluster.path("node-3/peers")).unwrap_or_default();
+    wait_for("server 3 to have met both", || (met().lines().count() == 2).then_some(()));
 
     create_from(&mut cluster, &[1, 2], "test", &backup);
     cluster.start(1);
