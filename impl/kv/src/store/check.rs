@@ -4,7 +4,7 @@
 //! the file a second time, through an [`Overlay`] that keeps all writes in memory. What it reads must not change:
 //!
 //! - A read transaction of the store keeps the pages of the tables as they are.
-//! - That does not hold for the header and the engine's own tables. Commits through the overlay move them into
+//! - It promises nothing for the header and the engine's own tables. Commits through the overlay move them into
 //!   memory, before the store changes anything.
 
 use std::collections::BTreeMap;
