@@ -81,6 +81,8 @@ fn requests_are_counted_by_route_method_and_outcome_and_a_client_cannot_make_up_
     let cluster = Cluster::started(CALM);
     let leader = cluster.leader();
     let leads = port(&cluster, leader);
+    // Requests during the start have no route either.
+    let early = sum(&metrics(leads), "http_request_duration_seconds_count", &[("route", "none")]);
     for key in 0..5 {
         ask(leads, &format!("PUT /v1/kv/{key}"), b"value");
         ask(leads, &format!("GET /v1/kv/{key}"), b"");
@@ -100,7 +102,7 @@ fn requests_are_counted_by_route_method_and_outcome_and_a_client_cannot_make_up_
     assert!(whole(count("PUT", "/v1/kv/{key}", "done"), 5));
     assert!(whole(count("GET", "/v1/kv/{key}", "done"), 5));
     assert!(whole(count("GET", "/v1/kv/{key}", "not_done"), 5));
-    assert!(whole(count("GET", "none", "not_done"), 5));
+    assert!(whole(count("GET", "none", "not_done") - early, 5));
     assert!(whole(count("other", "/v1/status", "not_done"), 5));
     assert!(whole(sum(&exposed, "http_responses_total", &[("code", "404")]), 10));
     assert!(whole(sum(&exposed, "http_responses_total", &[("code", "405")]), 5));
