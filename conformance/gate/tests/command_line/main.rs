@@ -217,7 +217,7 @@ fn an_option_without_effect_is_refused() {
         &["log", "x", "--json", "-", "--width", "80"],
         &["log", "x", "--stats", "--wrap"],
         &["simulate", "--json", "-", "--force"],
-        &["simulate", "--jobs", "2"],
+        &["simulate", "--jobs", "2", "--threads", "2"],
         &["simulate", "--threads", "0"],
     ] {
         let output = run(arguments);
