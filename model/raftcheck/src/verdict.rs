@@ -181,7 +181,7 @@ impl<'a> Total<'a> {
         let mut out = "INCOMPLETE: not every state was visited, so nothing is proven.\n".to_owned();
         for report in self.reports {
             if let Some(reason) = report.incomplete_because {
-                let _ = writeln!(out, "    {}: {reason}", report.name);
+                let _ = writeln!(out, "{}", wrap(&format!("{}: {reason}", report.name), "    "));
             }
         }
         if !self.not_begun.is_empty() {
