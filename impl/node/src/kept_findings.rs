@@ -7,11 +7,10 @@ use std::time::{Duration, SystemTime};
 use raft_core::{Index, NodeId};
 
 use crate::directory::Directory;
-use crate::error::NodeError;
 use crate::finding::Finding;
 
 /// The file in the data directory. Each line has a kind, the id of a server, and an index or a time.
-const FILE: &str = "findings";
+pub(crate) const FILE: &str = "findings";
 
 /// The file that replaces it.
 const NEW_FILE: &str = "findings-new";
@@ -45,19 +44,17 @@ impl KeptFindings {
             .is_some_and(|time| seconds().saturating_sub(*time) < WEEK.as_secs())
     }
 
-    pub(crate) fn read(directory: &dyn Directory) -> Result<KeptFindings, NodeError> {
-        let read = || {
-            if !directory.contains(FILE)? {
-                return Ok(KeptFindings::default());
-            }
-            let file = directory.open(FILE)?;
-            let mut bytes =
-                vec![0; usize::try_from(file.len()?.min(LONGEST)).map_err(io::Error::other)?];
-            file.read(0, &mut bytes)?;
-            let why = "damaged. It names servers whose data were wrong. Remove it, and compare the states";
-            parse(&bytes).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, why))
-        };
-        read().map_err(|error| NodeError::File { path: directory.path(FILE), error })
+    pub(crate) fn read(directory: &dyn Directory) -> io::Result<KeptFindings> {
+        if !directory.contains(FILE)? {
+            return Ok(KeptFindings::default());
+        }
+        let file = directory.open(FILE)?;
+        let mut bytes =
+            vec![0; usize::try_from(file.len()?.min(LONGEST)).map_err(io::Error::other)?];
+        file.read(0, &mut bytes)?;
+        let why =
+            "damaged. It names servers whose data were wrong. Remove it, and compare the states";
+        parse(&bytes).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, why))
     }
 
     pub(crate) fn write(&self, directory: &dyn Directory) -> io::Result<()> {

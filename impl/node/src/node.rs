@@ -14,7 +14,7 @@ use crate::directory::{Directory, OsDirectory};
 use crate::error::NodeError;
 use crate::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
 use crate::handle::NodeHandle;
-use crate::kept_findings::KeptFindings;
+use crate::kept_findings::{self, KeptFindings};
 use crate::log_store::{Identity, Sizes};
 use crate::members::Members;
 use crate::net::{Caller, Greetings, Listener, Reception, Refusals};
@@ -183,7 +183,9 @@ impl RunningNode {
         let (members, known_members) = watch::channel(Members::of(&node));
         let handle = NodeHandle::new(requests, known_members.clone());
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
-        monitor.lock().kept = KeptFindings::read(&**directory)?;
+        monitor.lock().kept = KeptFindings::read(&**directory).map_err(|error| {
+            NodeError::File { path: directory.path(kept_findings::FILE), error }
+        })?;
         let data = directory.clone();
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
