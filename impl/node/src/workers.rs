@@ -286,7 +286,10 @@ fn run_task(
 fn report_due_view(applier: &Applier, due: &Mutex<DueView>, reports: &mpsc::Sender<Report>) {
     let reached = applier.applied();
     let Some(round) = locked(due).round.take_if(|round| round.index <= reached) else { return };
-    let view = (round.index == reached).then(|| applier.view().ok()).flatten();
+    let view = (round.index == reached).then(|| applier.view());
+    let view = view.and_then(|view| {
+        view.inspect_err(|error| tracing::warn!(%error, "the state is not compared")).ok()
+    });
     // The send fails only if the node has stopped.
     let _ = reports.blocking_send(Report::ViewFor(round, view));
 }

@@ -7,6 +7,7 @@
 mod check;
 mod error;
 mod file;
+mod group_commit;
 mod renumber;
 mod restore;
 mod sessions;
@@ -20,7 +21,7 @@ use std::fmt;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use raft_core::{Bytes, Entry, Index, Payload};
 use raft_node::directory::{Directory, OsDirectory};
@@ -32,14 +33,17 @@ pub(crate) use check::Check;
 use check::Examined;
 pub use error::{SnapshotError, StoreError};
 use file::{Place, storage, unless_damaged};
+use group_commit::{Group, Uncommitted};
 pub(crate) use renumber::renumber;
 use restore::SnapshotReader;
 pub use sessions::MAX_SESSIONS;
 use snapshot::View;
-use state::State;
 pub(crate) use usage::{SharedUsage, Usage};
 
-use crate::command::{Answer, Command};
+use crate::command::Command;
+
+/// The number of entries that are applied in one step. Their values are in memory twice.
+const STEP: usize = 32;
 
 /// A value and its version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +57,8 @@ pub struct Versioned {
 /// The key-value state machine, which applies [`command`](crate::command)s.
 #[derive(Debug)]
 pub struct KvStore {
+    // Its transaction must be dropped before the database.
+    group: Mutex<Group>,
     place: Place,
     shared: Arc<Shared>,
     usage: SharedUsage,
@@ -77,6 +83,7 @@ struct Shared {
     /// The current database. Restoring a snapshot replaces it. A reader that still uses the former
     /// database keeps that one open.
     current: RwLock<Current>,
+    uncommitted: Arc<Uncommitted>,
     applied: AtomicU64,
 }
 
@@ -169,8 +176,11 @@ impl KvStore {
             examined.release();
         }
         let current = RwLock::new(Current { database, is_stand_in: false });
-        let shared = Arc::new(Shared { path, current, applied: AtomicU64::new(applied.0) });
+        let group = Group::default();
+        let (uncommitted, applied) = (group.uncommitted.clone(), AtomicU64::new(applied.0));
+        let shared = Arc::new(Shared { path, current, uncommitted, applied });
         let store = KvStore {
+            group: Mutex::new(group),
             place,
             shared,
             usage,
@@ -200,7 +210,8 @@ impl KvStore {
             path: self.shared.path.clone(),
             error: io::Error::other(why),
         };
-        let found = state::begin_durable(&self.shared.database())
+        let database = self.committed().map_err(|error| failed(error.to_string()))?;
+        let found = state::begin_durable(&database)
             .and_then(|transaction| state::claim(transaction, &server))
             .map_err(|error| failed(error.to_string()))?;
         if found != server {
@@ -213,8 +224,9 @@ impl KvStore {
         Ok(())
     }
 
-    /// Makes a command that [`Command::decode`] refuses an error, instead of [`Answer::BadCommand`]. This is for
-    /// servers that propose only valid commands. There such a command comes from another release, which applies it.
+    /// Makes a command that [`Command::decode`] refuses an error, instead of
+    /// [`BadCommand`](crate::command::Answer::BadCommand). This is for servers that propose only valid commands.
+    /// There such a command comes from another release, which applies it.
     pub fn stop_at_unknown_commands(&mut self) {
         self.stops_at_unknown_commands = true;
     }
@@ -231,26 +243,26 @@ impl KvStore {
         KvReader { shared: Arc::clone(&self.shared) }
     }
 
-    fn apply_entries(
-        &self,
-        first: Index,
-        entries: &[Entry],
-    ) -> Result<Vec<Bytes>, StateMachineError> {
-        let (database, path) = (self.shared.database(), &self.shared.path);
-        let transaction = state::begin(&database).map_err(storage(path))?;
-        let (answers, turnover) = State::open(&transaction, self.max_sessions)
-            .and_then(|mut state| Ok((state.apply(first, entries)?, state.turnover)))
-            .map_err(storage(path))?;
-        if self.stops_at_unknown_commands {
-            refuse_unknown(first, entries, &answers)?;
-        }
-        transaction.commit().map_err(storage(path))?;
+    fn apply_next(&mut self, entries: &[Entry]) -> Result<Vec<Bytes>, StoreError> {
+        let (database, applied) = (self.shared.database(), self.applied());
+        let group = self.group.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let (answers, turnover) = group
+            .apply(&database, self.max_sessions, applied.next(), entries)
+            .map_err(storage(&self.shared.path))?;
         self.usage.lock().count(entries.len(), turnover);
+        self.shared.set_applied(applied.plus(entries.len()));
         Ok(answers)
     }
 
+    /// Commits what is applied, and returns the database for another transaction.
+    fn committed(&self) -> Result<Arc<Database>, StoreError> {
+        let mut group = self.group.lock().unwrap_or_else(PoisonError::into_inner);
+        group.commit().map_err(storage(&self.shared.path))?;
+        Ok(self.shared.database())
+    }
+
     fn commit_durably(&self) -> Result<(), StoreError> {
-        let (database, usage) = (self.shared.database(), *self.usage.lock());
+        let (database, usage) = (self.committed()?, *self.usage.lock());
         let all = state::begin_durable(&database);
         all.and_then(|all| usage.commit(all, self.applied()))
             .map_err(storage(&self.shared.path))?;
@@ -306,12 +318,10 @@ impl KvStore {
     }
 }
 
-/// Fails at the first entry that was answered with [`Answer::BadCommand`].
-fn refuse_unknown(first: Index, entries: &[Entry], answers: &[Bytes]) -> Result<(), String> {
-    let bad = Answer::BadCommand.encode();
-    for (place, (entry, answer)) in entries.iter().zip(answers).enumerate() {
-        if *answer == bad
-            && let Payload::Command(command) = &entry.payload
+/// Fails at the first entry whose command cannot be decoded.
+fn refuse_unknown(first: Index, entries: &[Entry]) -> Result<(), String> {
+    for (place, entry) in entries.iter().enumerate() {
+        if let Payload::Command(command) = &entry.payload
             && let Err(why) = Command::decode(command.as_slice())
         {
             return Err(format!(
@@ -334,22 +344,25 @@ impl StateMachine for KvStore {
         if first != expected {
             return Err(StoreError::Gap { found: first, expected }.into());
         }
-        if entries.is_empty() {
-            return Ok(Vec::new());
+        if self.stops_at_unknown_commands {
+            refuse_unknown(first, entries)?;
         }
-        let answers = self.apply_entries(first, entries)?;
-        self.shared.set_applied(first.plus(entries.len()).prev());
+        let mut answers = Vec::with_capacity(entries.len());
+        for step in entries.chunks(STEP) {
+            answers.extend(self.apply_next(step)?);
+        }
         Ok(answers)
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         let path = &self.shared.path;
-        let view = View::new(self.shared.database(), path.clone(), self.examined.clone())
+        let view = View::new(self.committed()?, path.clone(), self.examined.clone())
             .map_err(storage(path))?;
         Ok(Box::new(view))
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
+        self.committed()?;
         if self.usage.lock().lacks_room_for_two {
             self.discard()?;
         }
@@ -396,13 +409,20 @@ impl KvReader {
     }
 
     fn read(&self, key: &[u8]) -> Result<Option<Versioned>, redb::Error> {
+        if let Some(changed) = self.shared.uncommitted.read(key, versioned) {
+            return changed;
+        }
         let Current { database, is_stand_in } = self.shared.current();
         if is_stand_in {
             return Err(io::Error::other("a snapshot is being restored in its place").into());
         }
         let table = database.begin_read()?.open_table(state::DATA)?;
-        let Some(stored) = table.get(key)? else { return Ok(None) };
-        let (version, value) = state::split_version(stored.value())?;
-        Ok(Some(Versioned { version, value: value.to_owned() }))
+        versioned(table.get(key)?.as_ref().map(redb::AccessGuard::value))
     }
+}
+
+fn versioned(stored: Option<&[u8]>) -> Result<Option<Versioned>, redb::Error> {
+    let Some(stored) = stored else { return Ok(None) };
+    let (version, value) = state::split_version(stored)?;
+    Ok(Some(Versioned { version, value: value.to_owned() }))
 }

@@ -32,12 +32,14 @@ pub(super) const VERSION_LENGTH: usize = size_of::<u64>();
 /// Creates the tables of a state that reflects the log up to `applied`, in a transaction that
 /// [`begin`] or [`begin_durable`] has begun.
 pub(super) fn initialize(transaction: WriteTransaction, applied: Index) -> Result<(), redb::Error> {
-    {
-        let mut state = State::open(&transaction, MAX_SESSIONS)?;
-        state.sessions()?;
-        state.meta.insert(LAYOUT, THIS_LAYOUT)?;
-        state.meta.insert(APPLIED, applied.0)?;
-    }
+    State::open(&transaction, MAX_SESSIONS)?.sessions()?;
+    transaction.open_table(META)?.insert(LAYOUT, THIS_LAYOUT)?;
+    commit(transaction, applied)
+}
+
+/// Commits a transaction after which the state reflects the log up to `applied`.
+pub(super) fn commit(transaction: WriteTransaction, applied: Index) -> Result<(), redb::Error> {
+    transaction.open_table(META)?.insert(APPLIED, applied.0)?;
     Ok(transaction.commit()?)
 }
 
@@ -107,6 +109,9 @@ pub(super) struct Turnover {
     pub(super) removed: u64,
 }
 
+/// A key and its new value of [`DATA`]. A deleted key has none.
+pub(super) type Change = (Bytes, Option<Vec<u8>>);
+
 /// The tables in a write transaction.
 pub(super) struct State<'t> {
     data: Table<'t, &'static [u8], &'static [u8]>,
@@ -114,8 +119,8 @@ pub(super) struct State<'t> {
     sessions: Option<Sessions<'t>>,
     transaction: &'t WriteTransaction,
     max_sessions: u64,
-    meta: Table<'t, &'static str, u64>,
-    pub(super) turnover: Turnover,
+    changes: Vec<Change>,
+    turnover: Turnover,
 }
 
 impl<'t> State<'t> {
@@ -128,9 +133,14 @@ impl<'t> State<'t> {
             sessions: None,
             transaction,
             max_sessions,
-            meta: transaction.open_table(META)?,
+            changes: Vec::new(),
             turnover: Turnover::default(),
         })
+    }
+
+    /// Closes the tables, and returns what has changed in [`DATA`].
+    pub(super) fn close(self) -> (Vec<Change>, Turnover) {
+        (self.changes, self.turnover)
     }
 
     fn sessions(&mut self) -> Result<&mut Sessions<'t>, redb::Error> {
@@ -153,7 +163,6 @@ impl<'t> State<'t> {
                 Payload::Command(command) => self.command(first.plus(place), command.as_slice())?,
             });
         }
-        self.meta.insert(APPLIED, first.plus(entries.len()).prev().0)?;
         Ok(answers)
     }
 
@@ -181,6 +190,7 @@ impl<'t> State<'t> {
                 let former = self.data.remove(key.as_slice())?;
                 let removed = former.map(|former| footprint(key.as_slice(), former.value()));
                 self.turnover.removed += removed.unwrap_or(0);
+                self.changes.push((key.clone(), None));
                 Ok(Answer::Deleted { existed: removed.is_some() })
             }
             Operation::Append { key, suffix } => self.append(index, key, suffix),
@@ -234,6 +244,7 @@ impl<'t> State<'t> {
             self.turnover.removed += footprint(key.as_slice(), former.value());
         }
         self.turnover.added += footprint(key.as_slice(), &stored);
+        self.changes.push((key.clone(), Some(stored)));
         Ok(Answer::Written { version: index.0, length: length as u64 })
     }
 }
