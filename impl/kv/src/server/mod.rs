@@ -20,8 +20,10 @@ mod run;
 mod space;
 mod start;
 mod status;
+mod store_file;
 mod tls;
 mod volume;
+mod writeback;
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -17,6 +17,9 @@ use raft_node::start::SNAPSHOT_DIRECTORY;
 use redb::StorageBackend;
 use rustix::fs::{FallocateFlags, fallocate};
 
+use super::store_file::StoreFile;
+use super::writeback::Writeback;
+
 /// The directory of the key-value store inside the data directory.
 pub(super) const STORE_DIRECTORY: &str = "kv";
 
@@ -151,7 +154,11 @@ impl<T> OnVolume<T> {
 
 impl Directory for OnVolume<Arc<dyn Directory>> {
     fn open_alone(&self, name: &str) -> io::Result<File> {
-        self.file(|directory| directory.open_alone(name))
+        let file = self.file(|directory| directory.open_alone(name))?;
+        if self.part != Part::Store {
+            return Ok(file);
+        }
+        Ok(Box::new(StoreFile::new(file, Writeback::start(&self.path(name))?)))
     }
 
     fn open(&self, name: &str) -> io::Result<File> {
