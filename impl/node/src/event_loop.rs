@@ -32,6 +32,7 @@ use crate::relay::{self, Errand};
 use crate::replica::{Observer, Replica};
 use crate::replica_effect::{IdleWorkers, MemberChangeId, ReplicaEffect};
 use crate::snapshot_store::SnapshotStore;
+use crate::stragglers::Stragglers;
 use crate::wire::Purpose;
 use crate::workers::{self, Disk, Machine, MachineJob, Report};
 
@@ -89,6 +90,7 @@ pub(crate) struct EventLoop {
     /// Rings at the next deadline, or before. Setting it for each event would cost a call of the system.
     alarm: Pin<Box<Sleep>>,
     peers: BTreeMap<NodeId, Peer>,
+    stragglers: Stragglers,
     caller: Caller,
     /// The addresses of the founders, according to this server's configuration.
     founders: BTreeMap<NodeId, String>,
@@ -134,6 +136,7 @@ impl EventLoop {
             began: Instant::now(),
             alarm: Box::pin(tokio::time::sleep(Duration::ZERO)),
             peers: BTreeMap::new(),
+            stragglers: Stragglers::default(),
             caller,
             founders: options.founders.clone(),
             greetings,
@@ -222,6 +225,9 @@ impl EventLoop {
     async fn serve(&mut self, inboxes: &mut Inboxes) -> Result<Option<Errand>, NodeError> {
         let Inboxes { panics, from_workers, from_peers, requests } = inboxes;
         loop {
+            if self.alarm.is_elapsed() {
+                self.send_due();
+            }
             let deadline = (self.began + self.deadline()).into();
             if self.alarm.is_elapsed() || deadline < self.alarm.deadline() {
                 self.alarm.as_mut().reset(deadline);
@@ -273,7 +279,7 @@ impl EventLoop {
         let deadline = self.replica.deadline(self.idle);
         // After its time to stop, the node waits for its disk only.
         let stop = self.stop_until.filter(|until| *until > self.now());
-        stop.map_or(deadline, |until| deadline.min(until))
+        [stop, self.stragglers.deadline()].into_iter().flatten().fold(deadline, Duration::min)
     }
 
     fn now(&self) -> Duration {
@@ -301,7 +307,9 @@ impl EventLoop {
             }
             return;
         }
-        self.replica.receive(self.now(), from, message);
+        let now = self.now();
+        self.replica.receive(now, from, message);
+        self.stragglers.observe(now, self.replica.stepper().node());
     }
 
     fn report(&mut self, report: Report) -> Result<(), NodeError> {
@@ -429,9 +437,8 @@ impl EventLoop {
     fn execute(&mut self, effect: ReplicaEffect) {
         match effect {
             ReplicaEffect::Send { to, message } => {
-                if let Some(peer) = self.peer(to) {
-                    peer.link.send(message);
-                }
+                let messages = self.stragglers.pass(self.now(), to, message);
+                self.send(to, messages);
             }
             ReplicaEffect::SendSnapshot { to, offer } => {
                 self.peer(to);
@@ -462,6 +469,20 @@ impl EventLoop {
             ReplicaEffect::AnswerMemberChange(id, result) => {
                 self.waiting.answer_member_change(id, result);
             }
+        }
+    }
+
+    fn send(&mut self, to: NodeId, messages: Vec<PeerMessage>) {
+        let Some(peer) = self.peer(to) else { return };
+        for message in messages {
+            peer.link.send(message);
+        }
+    }
+
+    /// Sends the held messages that no later one has taken with it.
+    fn send_due(&mut self) {
+        while let Some((to, messages)) = self.stragglers.take_due(self.now()) {
+            self.send(to, messages);
         }
     }
 

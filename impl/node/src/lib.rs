@@ -146,6 +146,7 @@ pub mod snapshot_transfer;
 mod space;
 pub mod start;
 mod state_machine;
+mod stragglers;
 pub mod timers;
 mod voter_check;
 pub mod wire;
