@@ -121,7 +121,15 @@ impl File {
     /// Adds a record. The record is durable after the next [`sync`](File::sync).
     pub(super) fn append(&mut self, number: u64, body: &impl Serialize) -> io::Result<()> {
         let bytes = record::encode(number, self.salt, body);
-        let end = self.end + bytes.len() as u64;
+        self.grow_for(bytes.len())?;
+        self.backend.write(self.end, &bytes)?;
+        self.end += bytes.len() as u64;
+        Ok(())
+    }
+
+    /// Allocates the room for a next record of this size.
+    pub(super) fn grow_for(&mut self, bytes: usize) -> io::Result<()> {
+        let end = self.end + bytes as u64;
         if end > self.length {
             let growth = end.next_power_of_two().clamp(self.growth.0, self.growth.1);
             let grown = end.next_multiple_of(growth);
@@ -137,8 +145,6 @@ impl File {
             }
             self.length = grown;
         }
-        self.backend.write(self.end, &bytes)?;
-        self.end = end;
         Ok(())
     }
 

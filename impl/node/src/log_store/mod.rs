@@ -332,10 +332,14 @@ impl LogStore {
 
     fn write_transaction(&mut self, writes: Vec<Write>) -> Result<(), LogStoreError> {
         let number = self.number + 1;
-        let file = &mut self.files[self.active];
         let body = Body::Writes(writes);
-        let before = file.end;
-        file.append(number, &body)?;
+        let before = self.files[self.active].end;
+        if let Err(error) = self.files[self.active].append(number, &body) {
+            // A failed write, unlike a failed sync, can be repeated.
+            self.free_other(error)?;
+            self.files[self.active].append(number, &body)?;
+        }
+        let file = &self.files[self.active];
         file.sync()?;
         let written = file.end - before;
         self.number = number;
@@ -374,7 +378,7 @@ impl LogStore {
         other.shrink(2 * self.sizes.worthwhile.max(2 * live as u64))?;
         other.begin(salt);
         if let Err(error) = other.append(number, &start) {
-            return self.give_up_checkpoint(error);
+            return self.free_other(error);
         }
         other.sync()?;
         self.checkpoint = Some(Checkpoint { number, parts, since: VecDeque::new() });
@@ -396,8 +400,12 @@ impl LogStore {
                 break;
             };
             if let Err(error) = appended {
-                return self.give_up_checkpoint(error);
+                return self.free_other(error);
             }
+        }
+        // Once `TakesOver` may be written, the change cannot be given up. So it gets its room before.
+        if let Err(error) = other.grow_for(SECTOR) {
+            return self.free_other(error);
         }
         other.sync()?;
         if checkpoint.parts.is_empty() && checkpoint.since.is_empty() {

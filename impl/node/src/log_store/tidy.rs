@@ -69,9 +69,9 @@ impl LogStore {
         Ok(other.length < before)
     }
 
-    /// Gives up the change of files if `error` says that the disk has no room for it. Nothing relies on the other
-    /// file before it takes over.
-    pub(super) fn give_up_checkpoint(&mut self, error: io::Error) -> Result<(), LogStoreError> {
+    /// Frees the room of the file that is not in use if `error` says that the disk is full, and returns any other error.
+    /// That gives up a change of files: nothing relies on the other file before it takes over.
+    pub(super) fn free_other(&mut self, error: io::Error) -> Result<(), LogStoreError> {
         if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
             return Err(error.into());
         }

@@ -151,6 +151,17 @@ fn a_change_of_files_that_finds_no_room_is_given_up_and_the_log_goes_on() {
 }
 
 #[test]
+fn a_transaction_that_finds_no_room_takes_that_of_the_other_file() {
+    let disks = Disks::default();
+    let (mut store, mut state) = about_to_change_files(&disks);
+    disks.faults.for_lack_of_room();
+    disks.faults.fail_once(0);
+    store.commit(vec![append(&mut state, 100)]).unwrap();
+    assert_eq!(disks.files[1].contents().len(), 512);
+    assert!(disks.after_power_loss(|| false).open().unwrap().1 == state);
+}
+
+#[test]
 fn a_start_after_a_finished_change_of_files_does_not_need_the_former_one() {
     let mut disks = Disks::default();
     let (mut store, state) = about_to_change_files(&disks);
