@@ -339,10 +339,10 @@ impl SnapshotStore {
         let mut contents = Contents { file, offset, length };
         let mut buffer = vec![0; usize::try_from(length).unwrap_or(CHUNK).min(CHUNK)];
         while contents.offset < length {
-            let read = contents.read(&mut buffer).map_err(self.io(&part))?;
+            let read = contents.read(&mut buffer).map_err(|error| self.give_up(&part, error))?;
             checksum.update(&buffer[..read]);
             let written = contents.file.write(contents.offset - read as u64, &buffer[..read]);
-            written.map_err(self.io(&part))?;
+            written.map_err(|error| self.give_up(&part, error))?;
         }
         self.parts().note(&part, length, checksum.clone());
         let mut paced = self.paced(contents.file);

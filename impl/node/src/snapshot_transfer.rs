@@ -77,6 +77,9 @@ impl Sending {
 /// the newest snapshot.
 const STALLS: u32 = 3;
 
+/// The number of times that a receiver may say that it still reads its part, before that counts as no progress.
+const READINGS: u32 = 60;
+
 /// The transfer of snapshots to one follower, over several connections.
 ///
 /// A leader always offers its newest snapshot, and the parts of one are of no use for the next.
@@ -99,6 +102,8 @@ pub struct Attempt {
     known: u64,
     /// The number of consecutive connections without progress.
     stalls: u32,
+    /// The number of times that the receiver was still reading its part.
+    readings: u32,
 }
 
 impl Outbound {
@@ -120,13 +125,14 @@ impl Outbound {
             return Ok(attempt);
         }
         let sending = Sending::begin(&offer, store, chunk)?;
-        Ok(Attempt { offer, sending, known: 0, stalls: 0 })
+        Ok(Attempt { offer, sending, known: 0, stalls: 0, readings: 0 })
     }
 
     /// Handles a broken connection. Returns whether the next connection will continue with this
     /// snapshot.
     pub fn broke(&mut self, attempt: Attempt) -> bool {
-        let useful = attempt.stalls < STALLS && (attempt.known > 0 || attempt.sending.offset > 0);
+        let has_part = attempt.known > 0 || attempt.sending.offset > 0 || attempt.readings > 0;
+        let useful = attempt.stalls < STALLS && has_part;
         self.unfinished = useful.then_some(attempt);
         useful
     }
@@ -136,6 +142,14 @@ impl Attempt {
     /// Notes that the receiver has not answered the offer, for example because it has no space.
     pub(crate) fn stall(&mut self) {
         self.stalls += 1;
+    }
+
+    /// Notes that the receiver still reads the part that it has.
+    pub(crate) fn await_reading(&mut self) {
+        self.readings += 1;
+        if self.readings > READINGS {
+            self.stall();
+        }
     }
 
     /// Continues after the `here` bytes that the receiver reports to have.

@@ -58,8 +58,8 @@ pub enum Frame {
     Hello(Hello),
     /// The answer to a hello that is accepted.
     Welcome,
-    /// The answer to a hello that is refused, with the reason for the operators of the other
-    /// server.
+    /// The answer to a hello that is refused, or to an offer that has to be made again, with the
+    /// reason for the operators of the other server.
     Refused(String),
     /// A Raft message.
     Raft(Message),

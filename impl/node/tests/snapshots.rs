@@ -161,6 +161,17 @@ fn a_snapshot_without_space_leaves_nothing_behind() {
 }
 
 #[test]
+fn a_part_stays_while_the_disk_has_no_space_for_the_rest() {
+    let (_directory, store) = store();
+    continues(&store, 1);
+    let mut incoming = store.receive("snapshot-1-1-100-00000000".parse().unwrap()).unwrap();
+    store.allow(0);
+    assert!(incoming.add(1, b"x").unwrap_err().is_lack_of_space());
+    store.allow(99);
+    assert_eq!(continues(&store, 1), 1);
+}
+
+#[test]
 fn a_broken_transfer_goes_on_where_it_was() {
     let (_from, source) = store();
     let (directory, target) = store();
@@ -218,9 +229,9 @@ fn a_handle_of_another_position_is_refused() {
     assert!(SnapshotName::of(&snapshot(2, Bytes::from("../../etc/passwd"))).is_err());
 }
 
-/// Returns whether a server takes another snapshot after it was started with a snapshot of this
-/// length and 100 kB of entries after the snapshot. It refuses commands when the log takes `most` bytes.
-fn takes_another(length: u64, most: u64) -> bool {
+/// Returns a server that was started with a snapshot of this length and 100 kB of entries after the snapshot. It
+/// refuses commands when the log takes `most` bytes.
+fn restarted(length: u64, most: u64) -> Replica {
     let last_included = LogPosition { term: Term(1), index: Index(7) };
     let name = SnapshotName { last_included, length, checksum: 1 };
     let snapshot = Snapshot {
@@ -247,10 +258,29 @@ fn takes_another(length: u64, most: u64) -> bool {
     };
     let node = Node::restart(&Paper, config, state, Index(107)).unwrap();
     let bounds = Bounds { snapshot_log_bytes: 10_000, log_bytes: most, ..Bounds::default() };
-    let mut replica = Replica::new(node, Timing::default(), bounds, Duration::ZERO, 1, None);
-    replica.advance(HOUSEKEEPING, false);
-    let effects = replica.effects(HOUSEKEEPING, IdleWorkers { disk: false, machine: false });
+    Replica::new(node, Timing::default(), bounds, Duration::ZERO, 1, None)
+}
+
+fn begins_snapshot(replica: &mut Replica, now: Duration) -> bool {
+    replica.advance(now, false);
+    let effects = replica.effects(now, IdleWorkers { disk: false, machine: false });
     effects.iter().any(|effect| matches!(effect, ReplicaEffect::TakeView))
+}
+
+fn takes_another(length: u64, most: u64) -> bool {
+    begins_snapshot(&mut restarted(length, most), HOUSEKEEPING)
+}
+
+#[test]
+fn the_pause_between_snapshots_that_do_not_fit_doubles_up_to_half_a_minute() {
+    let (mut replica, mut attempts) = (restarted(0, 1 << 30), Vec::new());
+    for now in (1..100).map(Duration::from_secs) {
+        if begins_snapshot(&mut replica, now) {
+            replica.snapshot_lacks_space(now);
+            attempts.push(now.as_secs());
+        }
+    }
+    assert_eq!(attempts, [1, 3, 7, 15, 31, 63, 95]);
 }
 
 #[test]

@@ -22,6 +22,10 @@ use crate::wire::{CHUNK, Frame, MAX_BODY};
 /// take a while.
 const SILENCE: Duration = Duration::from_secs(30);
 
+/// The time after which a receiver that still reads its part of a snapshot says so. It reads on, and the sender comes
+/// back. Silence would count as a transfer that is stuck.
+const READING: Duration = Duration::from_secs(10);
+
 /// The wait after a snapshot did not arrive.
 const RETRY: Duration = Duration::from_millis(500);
 
@@ -139,10 +143,15 @@ impl Sender {
         info!(index = %name.last_included.index, bytes = name.length, "sending a snapshot");
         connection.send(&Frame::SnapshotOffer(attempt.offer.clone())).await?;
         let answer = silent(connection.receive(MAX_BODY)).await.inspect_err(|_| attempt.stall());
-        let Frame::SnapshotWanted(offset) = answer? else {
-            return Err(NetError::OutOfTurn);
-        };
-        attempt.go_on_at(offset);
+        match answer? {
+            Frame::SnapshotWanted(offset) => attempt.go_on_at(offset),
+            Frame::Refused(why) => {
+                attempt.await_reading();
+                *self.took() = Some(Instant::now());
+                return Err(NetError::Refused(why));
+            }
+            _ => return Err(NetError::OutOfTurn),
+        }
         loop {
             *self.took() = Some(Instant::now());
             let mut sending = attempt.sending.clone();
@@ -163,7 +172,9 @@ impl Sender {
     }
 }
 
-async fn silent<T>(future: impl Future<Output = Result<T, NetError>>) -> Result<T, NetError> {
+pub(super) async fn silent<T>(
+    future: impl Future<Output = Result<T, NetError>>,
+) -> Result<T, NetError> {
     tokio::time::timeout(SILENCE, future).await.unwrap_or(Err(NetError::Slow))
 }
 
@@ -173,7 +184,7 @@ async fn silent<T>(future: impl Future<Output = Result<T, NetError>>) -> Result<
 pub(crate) struct Reception {
     offered: watch::Sender<()>,
     /// Held until the last operation on the file has ended, which may be after the end of its connection.
-    turn: Arc<tokio::sync::Mutex<()>>,
+    pub(super) turn: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Reception {
@@ -192,28 +203,40 @@ impl Reception {
         self.offered.send_replace(());
         let mut next_offer = self.offered.subscribe();
         let received = async {
-            let turn = self.turn.clone().lock_owned().await;
-            receive_and_store(connection, turn, offer, from, store, inbox).await
+            let Ok(begun) = tokio::time::timeout(READING, self.begin(&offer, store)).await else {
+                let why = "it is still reading the part that it has".to_owned();
+                return connection.send(&Frame::Refused(why)).await;
+            };
+            receive_and_store(connection, begun?, offer, from, inbox).await
         };
         tokio::select! {
             received = received => received.inspect_err(|_| SnapshotOperation::Receive.failed()),
             _ = next_offer.changed() => Ok(()),
         }
     }
+
+    /// Waits for its turn, and opens the file. A part from an earlier process is read to its end even if this is
+    /// cancelled, so the next call need not read it.
+    async fn begin(
+        &self,
+        offer: &InstallSnapshot,
+        store: &SnapshotStore,
+    ) -> Result<(Receiving, OwnedMutexGuard<()>), NetError> {
+        let turn = self.turn.clone().lock_owned().await;
+        let (offer, store) = (offer.clone(), store.clone());
+        let open = move || Receiving::begin(&offer, &store).map(|receiving| (receiving, turn));
+        Ok(blocking(open).await??)
+    }
 }
 
 async fn receive_and_store(
     mut connection: Connection,
-    turn: OwnedMutexGuard<()>,
+    (mut receiving, mut turn): (Receiving, OwnedMutexGuard<()>),
     offer: InstallSnapshot,
     from: NodeId,
-    store: &SnapshotStore,
     inbox: &mpsc::Sender<FromPeer>,
 ) -> Result<(), NetError> {
     let began = Instant::now();
-    let (offered, store) = (offer.clone(), store.clone());
-    let open = move || Receiving::begin(&offered, &store).map(|receiving| (receiving, turn));
-    let (mut receiving, mut turn) = blocking(open).await??;
     connection.send(&Frame::SnapshotWanted(receiving.here())).await?;
     while !receiving.is_complete() {
         let Frame::SnapshotChunk(chunk) = silent(connection.receive(MAX_BODY)).await? else {

@@ -382,3 +382,31 @@ async fn a_leader_that_is_deposed_ends_its_transfer() {
     link.end_unless(None);
     assert!(is_closed(connection).await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_receiver_that_is_still_reading_its_part_says_so_before_the_sender_gives_up() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX);
+    let (reception, (inbox, _messages)) = (super::Reception::default(), mpsc::channel(1));
+    let _reading = reception.turn.lock().await;
+    let (near, far) = tokio::io::duplex(MAX_GREETING);
+    let mut sender = Connection::new(Box::new(near));
+    sender.send(&Frame::SnapshotOffer(offer(2))).await.unwrap();
+    let received = reception.receive(Connection::new(Box::new(far)), TWO, &store, &inbox);
+    super::snapshot::silent(received).await.unwrap();
+    assert!(matches!(sender.receive(MAX_GREETING).await, Ok(Frame::Refused(_))));
+}
+
+#[test]
+fn a_sender_keeps_its_snapshot_for_a_receiver_that_reads_but_not_for_ever() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join(SNAPSHOT), "four").unwrap();
+    let store = SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX);
+    let mut outbound = crate::snapshot_transfer::Outbound::default();
+    let is_kept = |_: &u32| {
+        let mut attempt = outbound.attempt(offer(2), &store, 1).unwrap();
+        attempt.await_reading();
+        outbound.broke(attempt)
+    };
+    assert_eq!((0..100).take_while(is_kept).count(), 62);
+}
