@@ -80,8 +80,9 @@ pub enum TransferError {
     /// The target is this server itself, or not a member.
     #[error("the target must be another member")]
     BadTarget,
-    /// No target was named, and no follower that could serve clients has answered lately.
-    #[error("no follower has answered lately, or those that have are not ready to lead")]
+    /// No target was named, and no follower that could serve clients has answered lately. Or the named target says
+    /// that it could not serve them.
+    #[error("whoever should take over has not answered lately, or is not ready to lead")]
     NobodyAnswers,
     /// The leadership is being handed over to another server.
     #[error("the leadership is being handed over to {to}")]
@@ -291,7 +292,7 @@ impl NodeHandle {
     }
 
     /// Returns whether this server has applied what the leader had committed when it was first heard after the
-    /// start. That stays so, also during an election.
+    /// start. That stays so, also during an election, unless it takes no entries for lack of space.
     pub fn has_caught_up(&self) -> bool {
         self.monitor.lock().has_caught_up
     }

@@ -95,6 +95,19 @@ fn a_drained_server_takes_over_if_no_other_can_and_only_on_request() {
 }
 
 #[test]
+fn a_server_that_could_answer_no_client_does_not_take_over_even_by_name() {
+    let mut cluster = cluster();
+    let elections = cluster.checks().elections;
+    for stalls in [true, false] {
+        cluster.set_machine_stalls(TWO, stalls);
+        write_for(&mut cluster, 2 * SECOND);
+        cluster.transfer(Some(TWO));
+        write_for(&mut cluster, SECOND);
+        assert_eq!(cluster.checks().elections == elections, stalls);
+    }
+}
+
+#[test]
 fn a_leader_whose_state_machine_stalls_hands_over() {
     let mut cluster = cluster();
     cluster.set_machine_stalls(ONE, true);
@@ -132,6 +145,42 @@ fn the_state_may_grow_while_a_majority_has_space() {
         [true, false],
         "claims add up"
     );
+}
+
+#[test]
+fn a_full_follower_takes_no_entries_until_it_has_space_or_a_majority_needs_it() {
+    let events: [fn(&mut Cluster); 3] = [
+        |cluster| cluster.set_disk_full(TWO, false),
+        |cluster| cluster.set_disk_full(THREE, true),
+        |cluster| cluster.network.isolate(THREE, true),
+    ];
+    let last = |cluster: &Cluster, id| replica(cluster, id).status(cluster.now()).last_index;
+    for event in events {
+        let mut cluster = cluster();
+        cluster.set_disk_full(TWO, true);
+        cluster.run_for(SECOND).unwrap();
+        let before = last(&cluster, TWO);
+        write_for(&mut cluster, 2 * SECOND);
+        assert!(!replica(&cluster, TWO).has_caught_up());
+        cluster.crash(TWO, Survives::All).unwrap();
+        cluster.start(TWO).unwrap();
+        write_for(&mut cluster, 2 * SECOND);
+        assert_eq!(last(&cluster, TWO), before);
+        event(&mut cluster);
+        cluster.run_for(2 * SECOND).unwrap();
+        assert_eq!(last(&cluster, TWO), last(&cluster, ONE));
+        assert!(replica(&cluster, TWO).has_caught_up());
+    }
+}
+
+#[test]
+fn a_leader_does_not_keep_its_log_for_a_full_follower() {
+    let mut cluster = cluster();
+    cluster.set_disk_full(TWO, true);
+    write_for(&mut cluster, SECOND);
+    cluster.take_snapshot(ONE);
+    cluster.run_for(SECOND).unwrap();
+    assert!(replica(&cluster, ONE).status(cluster.now()).snapshot_index.0 > 0);
 }
 
 #[test]

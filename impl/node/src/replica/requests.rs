@@ -116,6 +116,10 @@ impl Replica {
         let node = self.stepper.node();
         let timeout = self.timers.longest_election();
         let to = match to {
+            // Clients would wait until it has handed the leadership on.
+            Some(to) if self.is_unable_successor(now, to) => {
+                return Err(TransferError::NobodyAnswers);
+            }
             Some(to) => to,
             None if node.is_leader() => self.successor(now).ok_or(TransferError::NobodyAnswers)?.0,
             None => return Err(TransferError::NotLeader { leader: node.known_leader() }),
