@@ -35,11 +35,6 @@ pub struct Condition {
 }
 
 impl Condition {
-    /// Returns whether the server takes no entries, and its disk is nearly full.
-    pub(crate) fn awaits_space(&self) -> bool {
-        self.refuses_entries && self.space.is_some_and(|(space, _)| space.is_short())
-    }
-
     /// Returns whether servers that know the `former` condition should learn of this one at once.
     pub fn is_news(&self, former: &Condition) -> bool {
         let urgent = |it: &Condition| (it.fitness, it.refuses_entries, it.takes_snapshot);

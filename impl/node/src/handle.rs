@@ -292,7 +292,7 @@ impl NodeHandle {
     }
 
     /// Returns whether this server has applied what the leader had committed when it was first heard after the
-    /// start. That stays so, also during an election, unless it takes no entries for lack of space.
+    /// start. That stays so, also during an election.
     pub fn has_caught_up(&self) -> bool {
         self.monitor.lock().has_caught_up
     }

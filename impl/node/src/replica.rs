@@ -10,7 +10,6 @@ mod backlog;
 mod compaction;
 mod conditions;
 mod followers;
-mod full_disk;
 mod members;
 mod requests;
 
@@ -126,9 +125,6 @@ pub struct Replica {
     backlog: Backlog,
     /// The space on the disk, and an index that was applied before that was measured.
     space: Option<(Space, Index)>,
-    /// The size of the entries behind that index that a leader has sent.
-    unmeasured_bytes: u64,
-    started: Duration,
     /// Whether the state is not that of the majority.
     differs: bool,
     /// The last index of the log at each housekeeping of about the last second.
@@ -203,8 +199,6 @@ impl Replica {
             conditions: BTreeMap::new(),
             backlog: Backlog::default(),
             space: None,
-            unmeasured_bytes: 0,
-            started: now,
             differs: false,
             log_ends: VecDeque::new(),
             writing_since: None,
@@ -423,7 +417,7 @@ impl Replica {
                 }
             }
             PeerMessage::Message(Message::AppendEntries(request))
-                if !request.entries.is_empty() && self.refuses_entries(now) =>
+                if !request.entries.is_empty() && self.refuses_entries() =>
             {
                 // The message is dropped, as the network may drop it. The leader tries again with
                 // its next heartbeat.
@@ -436,10 +430,6 @@ impl Replica {
                     Message::AppendEntries(request)
                         if self.stepper.heeds_leader(from, request.term) =>
                     {
-                        if self.awaits_space(now) {
-                            self.backlog.fall_behind();
-                        }
-                        self.unmeasured_bytes += log_bytes(&request.entries);
                         let (term, index) = (request.term, request.leader_commit);
                         self.backlog.hear_leader(LogPosition { term, index });
                     }

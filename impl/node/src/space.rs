@@ -22,11 +22,6 @@ impl Space {
     pub fn is_short(self) -> bool {
         self.free <= self.reserve
     }
-
-    /// Returns whether half of the reserve is used. Clients do not get that far on the disks of a majority.
-    pub(crate) fn is_exhausted(self) -> bool {
-        self.free < self.reserve / 2
-    }
 }
 
 /// The reason why the state may not grow. The command was not and will not be applied.

@@ -14,8 +14,8 @@ const BULLETINS: Duration = Duration::from_millis(200);
 const RESERVE: u64 = 1 << 20;
 
 impl Cluster {
-    /// Fills a server's disk, or gives it space again. The log and the state machine can still write, as they do
-    /// to the spare room of a real server. Snapshots cannot.
+    /// Fills a server's disk, or gives it space again. The reserve that is left takes the writes of the log and of the
+    /// state machine, and no snapshot.
     pub fn set_disk_full(&mut self, id: NodeId, full: bool) {
         self.hosts[place(id)].troubles.disk_is_full = full;
     }
@@ -37,7 +37,7 @@ impl Cluster {
         let spare = if host.troubles.disk_is_full { 0 } else { 1 << 40 };
         let applied = running.replica.stepper().node().last_applied;
         running.snapshots.allow(spare);
-        running.replica.space_measured(Space { free: spare, reserve: RESERVE }, applied);
+        running.replica.space_measured(Space { free: RESERVE + spare, reserve: RESERVE }, applied);
         let condition = running.replica.condition(clock);
         let (time, former) = host.bulletin;
         if self.now < time + BULLETINS && !condition.is_news(&former) {

@@ -148,42 +148,6 @@ fn the_state_may_grow_while_a_majority_has_space() {
 }
 
 #[test]
-fn a_full_follower_takes_no_entries_until_it_has_space_or_a_majority_needs_it() {
-    let events: [fn(&mut Cluster); 3] = [
-        |cluster| cluster.set_disk_full(TWO, false),
-        |cluster| cluster.set_disk_full(THREE, true),
-        |cluster| cluster.network.isolate(THREE, true),
-    ];
-    let last = |cluster: &Cluster, id| replica(cluster, id).status(cluster.now()).last_index;
-    for event in events {
-        let mut cluster = cluster();
-        cluster.set_disk_full(TWO, true);
-        cluster.run_for(SECOND).unwrap();
-        let before = last(&cluster, TWO);
-        write_for(&mut cluster, 2 * SECOND);
-        assert!(!replica(&cluster, TWO).has_caught_up());
-        cluster.crash(TWO, Survives::All).unwrap();
-        cluster.start(TWO).unwrap();
-        write_for(&mut cluster, 2 * SECOND);
-        assert_eq!(last(&cluster, TWO), before);
-        event(&mut cluster);
-        cluster.run_for(2 * SECOND).unwrap();
-        assert_eq!(last(&cluster, TWO), last(&cluster, ONE));
-        assert!(replica(&cluster, TWO).has_caught_up());
-    }
-}
-
-#[test]
-fn a_leader_does_not_keep_its_log_for_a_full_follower() {
-    let mut cluster = cluster();
-    cluster.set_disk_full(TWO, true);
-    write_for(&mut cluster, SECOND);
-    cluster.take_snapshot(ONE);
-    cluster.run_for(SECOND).unwrap();
-    assert!(replica(&cluster, ONE).status(cluster.now()).snapshot_index.0 > 0);
-}
-
-#[test]
 fn a_snapshot_that_has_no_space_is_taken_when_there_is_some() {
     let mut cluster = cluster_within(Bounds { snapshot_log_bytes: 50_000, ..Bounds::default() });
     for full in [true, false] {

@@ -179,9 +179,7 @@ impl EventLoop {
     fn shortages(&self, monitor: &Monitor) -> Vec<(NodeId, Finding)> {
         let low = monitor.spaces.iter().filter(|(_, space)| space.free / 2 <= space.reserve);
         let is_slow = |id: &&NodeId| {
-            self.replica
-                .condition_of(self.now(), **id)
-                .is_some_and(|it| it.refuses_entries && !it.awaits_space())
+            self.replica.condition_of(self.now(), **id).is_some_and(|it| it.refuses_entries)
         };
         let slow = self.peers.keys().filter(is_slow).map(|id| (*id, Finding::Slow));
         low.map(|(id, space)| (*id, Finding::LowSpace(*space))).chain(slow).collect()

@@ -21,11 +21,6 @@ impl Backlog {
         self.goal.get_or_insert(committed);
     }
 
-    /// Makes the server catch up again, with what the leader says next.
-    pub(super) fn fall_behind(&mut self) {
-        (self.goal, self.has_caught_up) = (None, false);
-    }
-
     /// Follows a step of the node.
     pub(super) fn update(&mut self, node: &Node) {
         let applied = node.last_applied.max(node.log.base().index);

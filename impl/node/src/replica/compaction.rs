@@ -129,10 +129,7 @@ impl Replica {
         let needed = if self.is_short_of_space() {
             leadership.followers.keys().any(fetches)
         } else {
-            // A full follower learns of deletes only from a smaller snapshot.
-            let is_full =
-                |id| self.condition_of(self.kept_house, id).is_some_and(|it| it.awaits_space());
-            leadership.followers.iter().any(|(id, follower)| lacks(follower) && !is_full(*id))
+            leadership.followers.values().any(lacks)
         };
         let catches_up = self.catching_up.iter().any(fetches);
         let Bounds { log_bytes, compaction_patience, .. } = self.bounds;

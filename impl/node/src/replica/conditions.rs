@@ -23,7 +23,7 @@ const BACKLOG_SHARE: u64 = 8;
 
 impl Replica {
     /// Returns whether this server has applied what the leader had committed when it was first heard after the
-    /// start. That stays so, unless it takes no entries for lack of space.
+    /// start. That stays so.
     pub fn has_caught_up(&self) -> bool {
         self.backlog.has_caught_up
     }
@@ -49,7 +49,7 @@ impl Replica {
             fitness: self.fitness(now),
             applied: self.stepper.node().last_applied,
             backlog_bytes: self.backlog.bytes,
-            refuses_entries: self.refuses_entries(now),
+            refuses_entries: self.refuses_entries(),
             takes_snapshot: self.snapshotting == Snapshotting::Taking,
             space: self.space,
         }
@@ -75,14 +75,10 @@ impl Replica {
             || self.backlog.bytes > self.bounds.log_bytes / BACKLOG_SHARE
     }
 
-    pub(super) fn refuses_entries(&self, now: Duration) -> bool {
-        self.is_too_far_behind() || self.awaits_space(now)
-    }
-
     /// Returns whether the state machine is too far behind for more entries from the leader. While it restores
     /// a snapshot, which can take long, only the size of the log counts: a follower that accepted no entries
     /// would not count for any majority.
-    fn is_too_far_behind(&self) -> bool {
+    pub(super) fn refuses_entries(&self) -> bool {
         let log_is_full = self.log_bytes >= self.bounds.log_bytes;
         if self.restores() {
             return log_is_full;
@@ -113,8 +109,7 @@ impl Replica {
     pub(super) fn fitness(&self, now: Duration) -> Fitness {
         let machine_hangs =
             self.applies && now.saturating_sub(self.applied_at) >= self.bounds.disk_timeout;
-        if self.cannot_serve(now) || machine_hangs || self.is_backlogged() || self.awaits_space(now)
-        {
+        if self.cannot_serve(now) || machine_hangs || self.is_backlogged() {
             Fitness::Unable
         } else if self.draining {
             Fitness::Drains
@@ -183,8 +178,6 @@ impl Replica {
 
     /// Reports the space on the disk, as it was after the entries up to `applied` were applied.
     pub fn space_measured(&mut self, space: Space, applied: Index) {
-        let log = &self.stepper.node().log;
-        self.unmeasured_bytes = bytes_between(log, applied, log.last_index());
         let Space { free, reserve } = space;
         match (self.is_short_of_space(), space.is_short()) {
             (false, true) => tracing::warn!(free, reserve, "the disk is nearly full"),
