@@ -132,6 +132,14 @@ mod tests {
     }
 
     #[test]
+    fn the_entry_that_finds_a_batch_due_goes_with_it() {
+        let mut stragglers = after_two_entries(HOLD / 2);
+        stragglers.pass(NOW, SLOW, entry(3));
+        acknowledge(&mut stragglers, NOW + HOLD / 2, 3);
+        assert_eq!(stragglers.pass(NOW + HOLD, SLOW, entry(4)), [entry(3), entry(4)]);
+    }
+
+    #[test]
     fn any_other_message_takes_the_held_ones_with_it() {
         for other in [PeerMessage::LeaderAlive(Term(1)), entry(4)] {
             let mut stragglers = after_two_entries(HOLD / 2);

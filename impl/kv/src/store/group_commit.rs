@@ -2,7 +2,7 @@
 //!
 //! To begin and to commit a transaction takes several times as long as a put in it, and a client waits. So the
 //! transaction stays open for the next entries. Readers cannot look into it, and must not wait for it. They find its
-//! changes in a map.
+//! changes in a map. *Committed* is the database's word here: to Raft, all of these entries are committed.
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};

@@ -151,6 +151,20 @@ fn a_change_of_files_that_finds_no_room_is_given_up_and_the_log_goes_on() {
 }
 
 #[test]
+fn a_change_of_files_can_be_given_up_wherever_the_new_file_has_to_grow() {
+    let is_fatal = |operation: &u64| {
+        let sizes = Sizes { growth: (512, 512), worthwhile: 512, ..Sizes::default() };
+        let disks = Disks { sizes, ..Disks::default() };
+        let (mut store, mut state) = disks.open().unwrap();
+        store.commit(vec![append(&mut state, 100), compact(&mut state, 1)]).unwrap();
+        disks.faults.for_lack_of_room();
+        disks.faults.fail_once(*operation);
+        store.finish_checkpoint().is_err()
+    };
+    assert_eq!((0..20).filter(is_fatal).count(), 3, "two syncs, and the write between them");
+}
+
+#[test]
 fn a_transaction_that_finds_no_room_takes_that_of_the_other_file() {
     let disks = Disks::default();
     let (mut store, mut state) = about_to_change_files(&disks);
