@@ -230,10 +230,15 @@ impl Search<'_, '_, '_> {
         };
         let mut property = found.0;
         let is_stuck = |run: &Run| run.stuck.is_some();
+        let damage = severe().without(self.options.except);
         if !severe().contains(property) {
             let most = if is_stuck(&run) { SMALL[1] } else { FURTHER };
-            (property, run) = further(severe().without(self.options.except), true, most)
-                .unwrap_or((property, run));
+            (property, run) = further(damage, true, most).unwrap_or((property, run));
+        }
+        // A mistake often leads both to a panic and to wrong data. Which is found first depends on the threads.
+        if property == Property::NobodyHalts {
+            let wrong_data = damage.without(PropertySet::from_iter([property]));
+            (property, run) = further(wrong_data, true, SMALL[1]).unwrap_or((property, run));
         }
         let most = if is_stuck(&run) { SMALL[0] } else { FURTHER };
         let shorter = further(PropertySet::from_iter([property]), false, most).map(|(_, run)| run);

@@ -21,6 +21,8 @@ pub(crate) enum Flaw {
     /// A write erases the vote, and the next one stores it again.
     RewritesVote,
     SendsBeforeItStores,
+    /// The same, and a leader panics at its first heartbeat, which takes fewer steps than two elections.
+    SendsFirstAndPanics,
     /// A leader panics when one of its old requests is refused.
     PanicsAtLateRefusal,
     /// The same, but only if the other server has restarted after its vote in term 2.
@@ -90,6 +92,7 @@ impl Server for Voter {
             (Input::Fail { .. }, Flaw::PanicsAtFailedCall) => panic!("no answer"),
             (Input::Fail { to, .. }, _) => self.close_call(*to),
             (Input::Heartbeat, Flaw::PanicsAtHeartbeatOf(id)) => assert_ne!(id, self.id),
+            (Input::Heartbeat, Flaw::SendsFirstAndPanics) => panic!("a heartbeat"),
             (Input::Heartbeat, Flaw::CountsHeartbeats) => self.counter += 1,
             (Input::Heartbeat, Flaw::CountsRounds) => self.counter += self.counter % 2,
             (Input::Heartbeat, Flaw::LogGrows) => {
@@ -206,7 +209,7 @@ impl Voter {
         }
         let sent = out.send(from, format!("{answer} {}", self.view.term));
         sent.answers = self.has_calls().then(|| format!("vote? {term}"));
-        if self.flaw == Flaw::SendsBeforeItStores {
+        if matches!(self.flaw, Flaw::SendsBeforeItStores | Flaw::SendsFirstAndPanics) {
             sent.after_writes = 0;
         }
     }

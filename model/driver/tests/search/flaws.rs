@@ -106,6 +106,11 @@ fn a_mistake_that_needs_one_particular_server_is_found() {
 }
 
 #[test]
+fn two_leaders_are_shown_rather_than_a_panic_that_is_found_first() {
+    run_to(Property::ElectionSafety, Flaw::SendsFirstAndPanics, &Bounds { terms: 1, ..bounds() });
+}
+
+#[test]
 fn a_crash_between_two_writes_is_found_with_counted_and_uncounted_crashes() {
     for crashes in [1, raft_driver::ANY] {
         let run =
