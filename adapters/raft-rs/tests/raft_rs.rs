@@ -2,8 +2,8 @@
 
 use clap::Parser;
 use raft_driver::{
-    ANY, Bounds, Driver, Input, Members, Obstacle, Output, Pipe, Property, Raft, Recovery, Server,
-    View, check,
+    ANY, Bounds, Control, Driver, Input, Members, Obstacle, Options, Output, Pipe, Property, Raft,
+    Recovery, Server, View, check, check_with,
 };
 use raft_rs_driver::{Host, RaftRs};
 
@@ -28,7 +28,9 @@ fn holds(driver: &dyn Driver, bounds: &Bounds, tested: Property) {
 
 #[track_caller]
 fn breaks(driver: &dyn Driver, bounds: &Bounds, property: Property, words: &str) {
-    let report = check(driver, bounds);
+    // With more threads, the first violation and the sample of recoveries depend on their order.
+    let options = Options { threads: 1, ..Options::default() };
+    let report = check_with(driver, bounds, &options, &Control::default()).unwrap();
     assert_eq!(report.summary.property, Some(property), "{report}");
     let text = report.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(text.contains(words), "{report}");

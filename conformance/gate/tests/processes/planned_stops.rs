@@ -27,7 +27,7 @@ fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election()
 
 #[test]
 fn a_leader_hands_over_to_the_server_that_an_operator_names() {
-    let mut cluster = Cluster::started("");
+    let mut cluster = Cluster::started(LONG_ELECTION_TIMEOUTS);
     let load = Load::start(&cluster, 14);
     for _ in 0..5 {
         let leader = cluster.leader();

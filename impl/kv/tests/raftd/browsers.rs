@@ -1,15 +1,7 @@
 //! A page in a browser cannot make a server do anything, whatever host name the page uses.
 
-use crate::cluster::Cluster;
+use crate::cluster::{CALM, Cluster};
 use crate::raw::{ask, await_ok, get, rest, say};
-
-/// Starts three servers, and returns them with the leader's port for clients.
-fn led(extra: &str) -> (Cluster, u16) {
-    let cluster = Cluster::started(extra);
-    let place = usize::try_from(cluster.leader() - 1).unwrap();
-    let port = cluster.client_ports[place];
-    (cluster, port)
-}
 
 fn status_of(port: u16, headers: &str) -> u16 {
     ask(port, "GET /v1/status HTTP/1.1", headers).0
@@ -17,7 +9,8 @@ fn status_of(port: u16, headers: &str) -> u16 {
 
 #[test]
 fn a_request_names_the_server_that_it_is_for() {
-    let (cluster, port) = led("names = [\"kv.example\", \"192.0.2.7\", \"2001:db8::7\"]");
+    let (cluster, port) =
+        Cluster::single("names = [\"kv.example\", \"192.0.2.7\", \"2001:db8::7\"]").ready();
     let own = [
         format!("127.0.0.1:{port}"),
         "127.0.0.1".to_owned(),
@@ -65,7 +58,7 @@ fn a_request_names_the_server_that_it_is_for() {
 
 #[test]
 fn a_request_names_exactly_one_host() {
-    let (_cluster, port) = led("");
+    let (_cluster, port) = Cluster::single("").ready();
     assert_eq!(status_of(port, ""), 400);
     assert_eq!(ask(port, "GET /v1/status HTTP/1.0", "").0, 400);
     assert_eq!(ask(port, "GET /v1/status HTTP/1.0", "Host: localhost\r\n").0, 200);
@@ -75,7 +68,7 @@ fn a_request_names_exactly_one_host() {
 
 #[test]
 fn a_page_of_another_origin_changes_nothing() {
-    let (_cluster, port) = led("");
+    let (_cluster, port) = Cluster::single("").ready();
     let origins = ["https://evil.example", "null", "http://localhost", ""];
     for origin in origins {
         for line in
@@ -99,7 +92,8 @@ fn a_page_of_another_origin_changes_nothing() {
 #[test]
 fn a_page_of_an_allowed_origin_is_served_and_may_read_the_answer() {
     let (cluster, port) =
-        led("allowed_origins = [\"https://app.example\", \"http://localhost:3000\"]");
+        Cluster::single("allowed_origins = [\"https://app.example\", \"http://localhost:3000\"]")
+            .ready();
     let allowed = "Host: localhost\r\nOrigin: https://app.example\r\n";
     let (status, answer) =
         ask(port, "PUT /v1/kv/k HTTP/1.1", &format!("{allowed}Content-Length: 0\r\n"));
@@ -134,7 +128,7 @@ fn a_stored_page_is_not_served_as_a_page() {
 
 #[test]
 fn a_page_of_an_allowed_origin_reaches_the_leader_without_a_redirection() {
-    let (cluster, _) = led("allowed_origins = [\"https://app.example\"]");
+    let cluster = Cluster::started(&format!("{CALM}allowed_origins = [\"https://app.example\"]"));
     let page = "Host: localhost\r\nOrigin: https://app.example\r\n";
     for &port in &cluster.client_ports {
         await_ok(port, "/readyz");

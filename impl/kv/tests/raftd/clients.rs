@@ -16,11 +16,6 @@ const LOCAL: &str = "Host: localhost\r\n";
 /// The maximum time for a request of a client that is not blocked.
 const SOON: Duration = Duration::from_secs(5);
 
-fn leader_ports(cluster: &Cluster) -> (u16, u16) {
-    let place = usize::try_from(cluster.leader() - 1).unwrap();
-    (cluster.client_ports[place], cluster.health_ports[place])
-}
-
 /// Opens a connection from another address of this machine.
 fn from(cluster: &Cluster, address: &str, port: u16) -> TcpStream {
     let connected = cluster.runtime.block_on(async {
@@ -68,8 +63,9 @@ fn busy(port: u16) -> TcpStream {
 
 #[test]
 fn idle_connections_make_room_for_new_ones() {
-    let cluster = Cluster::started("max_connections = 20\nmax_connections_per_address = 20");
-    let (port, health_port) = leader_ports(&cluster);
+    let (cluster, port) =
+        Cluster::single("max_connections = 20\nmax_connections_per_address = 20").ready();
+    let health_port = cluster.health_ports[0];
     let before = metric(health_port, "http_closed_idle_connections_total");
     let beginnings: [&[u8]; 3] =
         [b"", b"GET /v1", b"GET /v1/status HTTP/1.1\r\nHost: localhost\r\n"];
@@ -84,8 +80,9 @@ fn idle_connections_make_room_for_new_ones() {
 
 #[test]
 fn requests_that_are_under_way_are_finished_and_who_finds_no_room_is_told() {
-    let cluster = Cluster::started("max_connections = 4\nmax_connections_per_address = 4");
-    let (port, health_port) = leader_ports(&cluster);
+    let (cluster, port) =
+        Cluster::single("max_connections = 4\nmax_connections_per_address = 4").ready();
+    let health_port = cluster.health_ports[0];
     let mut streams: Vec<TcpStream> = (0..4).map(|_| busy(port)).collect();
     let (status, answer) =
         ask(port, "PUT /v1/kv/k HTTP/1.1", "Host: localhost\r\nContent-Length: 0\r\n");
@@ -107,8 +104,7 @@ fn requests_that_are_under_way_are_finished_and_who_finds_no_room_is_told() {
 
 #[test]
 fn an_address_that_opens_many_connections_closes_its_own() {
-    let cluster = Cluster::started("max_connections = 40");
-    let (port, _) = leader_ports(&cluster);
+    let (cluster, port) = Cluster::single("max_connections = 40").ready();
     let others: Vec<TcpStream> = (0..15).map(|_| say(port, b"")).collect();
     let many: Vec<TcpStream> = (0..100).map(|_| from(&cluster, "127.0.0.2", port)).collect();
     wait_for("its oldest ones to be closed", || (open(&many) <= 20).then_some(()));
@@ -118,8 +114,7 @@ fn an_address_that_opens_many_connections_closes_its_own() {
 
 #[test]
 fn an_address_that_opens_many_sessions_ends_its_own() {
-    let cluster = Cluster::started("");
-    let (port, _) = leader_ports(&cluster);
+    let (cluster, port) = Cluster::single("").ready();
     let mut client = cluster.client();
     cluster.runtime.block_on(client.open_session()).unwrap();
     let opening = "POST /v1/sessions HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n";

@@ -15,6 +15,9 @@ use tokio::time::{MissedTickBehavior, interval};
 /// The maximum time for each step of these tests.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
+/// Long election timeouts, with which the leader does not change even on a busy machine.
+pub(crate) const CALM: &str = "timing = { election_min = \"2s\", election_max = \"4s\" }\n";
+
 pub(crate) struct Cluster {
     directory: TempDir,
     pub(crate) peer_ports: Vec<u16>,
@@ -207,12 +210,13 @@ impl Cluster {
             .collect()
     }
 
+    /// Returns a client that waits for a slow disk.
     pub(crate) fn client(&self) -> Client {
-        let options = Options {
-            request_timeout: Duration::from_secs(2),
-            deadline: PATIENCE,
-            ..Options::default()
-        };
+        self.client_with_timeout(PATIENCE / 2)
+    }
+
+    pub(crate) fn client_with_timeout(&self, request_timeout: Duration) -> Client {
+        let options = Options { request_timeout, deadline: PATIENCE, ..Options::default() };
         Client::new(self.addresses(), options).unwrap()
     }
 

@@ -190,6 +190,8 @@ fn a_state_that_is_damaged_is_refused_and_one_that_is_gone_is_made_again() {
         let key = format!("key/{number}");
         cluster.runtime.block_on(client.put(key.as_bytes(), vec![b'v'; 2000])).unwrap();
     }
+    let last = cluster.status(cluster.leader()).unwrap().last_index;
+    wait_for("server 1 to catch up", || (cluster.status(1)?.applied_index >= last).then_some(()));
     (1..=3).for_each(|id| assert_eq!(cluster.terminate(id), Some(0)));
     let state = cluster.path("node-1/kv/state.redb");
     let mut bytes = std::fs::read(&state).unwrap();

@@ -27,6 +27,12 @@ fn write_everywhere(cluster: &Cluster, value: &str) {
     says(cluster, &["verify"], 0, "EQUAL");
 }
 
+/// Waits until one of the servers has a finding on its disk.
+fn await_stored_finding(cluster: &Cluster, ids: &[u64], finding: &str) {
+    let read = |id| std::fs::read_to_string(cluster.path(&format!("node-{id}/findings"))).ok();
+    wait_for(finding, || ids.iter().filter_map(read).find(|text| text.contains(finding)));
+}
+
 #[test]
 fn a_stranger_with_the_id_of_a_member_is_named_and_costs_no_redundancy() {
     let cluster = Cluster::started("");
@@ -55,7 +61,8 @@ fn a_server_with_an_older_copy_of_its_data_catches_up_and_is_named() {
     cluster.start(2);
     says(&cluster, &["status"], 0, "replace n2");
     write_everywhere(&cluster, "later");
-    wait_for("findings on a disk", || cluster.path("node-1/findings").exists().then_some(()));
+    // A follower may not have heard how far server 2 was.
+    await_stored_finding(&cluster, &[1, 3], "went-back 2 ");
     (1..=3).for_each(|id| cluster.kill(id));
     (1..=3).for_each(|id| cluster.start(id));
     says(&cluster, &["status"], 0, "replace n2");
@@ -92,7 +99,7 @@ fn a_state_that_differs_is_found_and_is_not_served_until_it_is_equal() {
         assert_eq!(says(&cluster, &["get", "key"], 0, "").trim(), "right");
     }
 
-    wait_for("its findings on the disk", || cluster.path("node-2/findings").exists().then_some(()));
+    await_stored_finding(&cluster, &[2], "differs 2 ");
     (1..=3).for_each(|id| cluster.kill(id));
     std::fs::remove_file(cluster.path("node-2/kv/state.redb")).unwrap();
     cluster.start(2);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use raft_kv::client::Client;
 use tokio::task::JoinHandle;
@@ -21,8 +22,9 @@ impl Load {
         let stop = Arc::new(AtomicBool::new(false));
         let progress = Arc::new(std::sync::atomic::AtomicU64::new(0));
         let work = |number: usize| {
-            let (mut client, stop) = (cluster.client(), stop.clone());
-            let progress = progress.clone();
+            // A server that stands still does not answer.
+            let mut client = cluster.client_with_timeout(Duration::from_secs(2));
+            let (stop, progress) = (stop.clone(), progress.clone());
             cluster.runtime.spawn(async move {
                 client.open_session().await.unwrap();
                 let mut done = 0;

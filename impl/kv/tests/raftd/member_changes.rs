@@ -7,7 +7,7 @@ use std::time::Duration;
 use raft_kv::api::{Replication, Vote};
 use raft_kv::client::{Client, Options};
 
-use crate::cluster::{Cluster, failing, flat, init, wait_for};
+use crate::cluster::{CALM, Cluster, failing, flat, init, wait_for};
 use crate::members::{Processes, start};
 
 /// Writes the configuration of a server that joins, and creates its data. Returns its addresses.
@@ -248,7 +248,7 @@ fn failing_recovery(config: &Path) -> String {
 /// A leader keeps its last snapshot as long as a server that is down needs the entries before it.
 #[test]
 fn every_backup_has_the_latest_state_also_with_a_server_down() {
-    let mut cluster = Cluster::started("");
+    let mut cluster = Cluster::started(CALM);
     let leader = cluster.leader();
     cluster.kill(leader % 3 + 1);
     let mut client = cluster.client();

@@ -6,11 +6,8 @@ use std::net::TcpStream;
 
 use raft_kv::server::metrics::all;
 
-use crate::cluster::{Cluster, wait_for};
+use crate::cluster::{CALM, Cluster, wait_for};
 use crate::exposition::{Exposition, parse};
-
-/// Long election timeouts, with which the leader does not change even on a busy machine.
-const CALM: &str = "timing = { election_min = \"2s\", election_max = \"4s\" }\n";
 
 /// Sends a request, and returns the whole answer.
 fn ask(port: u16, head: &str, body: &[u8]) -> String {

@@ -16,6 +16,8 @@ fn said(output: &Output) -> String {
 #[test]
 fn a_change_that_began_while_the_followers_were_paused_is_unknown_and_can_be_asked_for_again() {
     let cluster = Cluster::started(CALM);
+    // A leader begins no change before it has committed an entry, and a read waits for that.
+    cluster.runtime.block_on(cluster.client().get(b"key")).unwrap();
     let leader = cluster.leader();
     let followers: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     let leaves = followers[0].to_string();

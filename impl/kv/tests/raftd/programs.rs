@@ -129,8 +129,8 @@ fn the_files_of_a_server_are_for_its_owner() {
     assert!(snapshot.status.success(), "{}", said(&snapshot));
     let snapshots = data.join("node-1/snapshots");
     wait_for("a snapshot", || {
-        let mut files = std::fs::read_dir(&snapshots).ok()?;
-        files.next().map(drop)
+        let mut files = std::fs::read_dir(&snapshots).ok()?.flatten();
+        files.find(|file| file.file_name().to_string_lossy().starts_with("snapshot-"))
     });
     let mut wrong = Vec::new();
     for_others(&data, &mut wrong);

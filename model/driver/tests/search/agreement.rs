@@ -101,7 +101,9 @@ fn the_pipe_reaches_the_states_of_the_checkers_own_cluster() {
 
 #[test]
 fn a_mutant_behind_the_pipe_breaks_what_it_breaks_in_the_checkers_own_cluster() {
-    let report = raft_driver::check(&pipe("EL-04"), &Bounds::default());
+    // With more threads, the first violation depends on their order.
+    let report =
+        check(&pipe("EL-04"), &Bounds::default(), &Options { threads: 1, ..Options::default() });
     assert_eq!(report.summary.property, Some(Property::LeaderCompleteness), "{report}");
 }
 

@@ -29,7 +29,8 @@ fn an_interrupted_check_goes_on_and_ends_as_one_that_was_not() {
     let (folder, _) = folder_with("empty", "");
     let folder = folder.path();
     let saved = folder.join("saved");
-    let every = ["check", CONFIG, "--network", "any", "--checkpoint-every", "50ms"];
+    let every =
+        ["check", CONFIG, "--network", "any", "--threads", "1", "--checkpoint-every", "50ms"];
     let child = start(&[&every[..], &["--checkpoint", "saved"]].concat(), folder);
     wait_for("a checkpoint", || checkpoints(&saved).pop());
     let (output, _) = end_with("INT", child);

@@ -127,11 +127,11 @@ pub(crate) fn counts(report: &Path) -> Vec<serde_json::Value> {
     SAME.iter().map(|field| report["configs"][0][field].clone()).collect()
 }
 
-/// Returns whether a process catches SIGINT and SIGTERM, according to Linux.
+/// Returns whether a process catches SIGINT and SIGTERM, according to Linux, and has begun its work in a second thread.
 fn catches_signals(process: u32) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
     let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
     let caught = caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
     let bits = 1 << (2 - 1) | 1 << (15 - 1);
-    caught & bits == bits
+    caught & bits == bits && !status.contains("Threads:\t1\n")
 }
