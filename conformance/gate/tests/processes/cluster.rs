@@ -57,7 +57,7 @@ impl Cluster {
         Cluster::with_spares(servers, 0, extra)
     }
 
-    /// Starts some servers, and waits for a leader. Prepares `spares` more, with higher ids, which can
+    /// Starts some servers, and waits until all follow a leader. Prepares `spares` more, with higher ids, which can
     /// [join](Cluster::join) them.
     pub(crate) fn with_spares(servers: u64, spares: u64, extra: &str) -> Cluster {
         let runtime = Runtime::new().expect("the system has threads");
@@ -92,6 +92,8 @@ impl Cluster {
             cluster.start(id);
         }
         cluster.leader();
+        // A majority elects a leader while another server still starts.
+        cluster.wait_until_even();
         cluster
     }
 

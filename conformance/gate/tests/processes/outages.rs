@@ -29,11 +29,11 @@ fn cut_five(cluster: &Cluster) {
 }
 
 /// Cuts all links of the leader, but for the direction from the leader to one of the two others. That
-/// one hears a leader that hears nobody. Returns the leader and the two others.
+/// one hears a leader that hears nobody. Returns the two others.
 fn leave_one_direction(cluster: &Cluster, leader: u64) -> Vec<u64> {
     let rest: Vec<u64> = others(leader).collect();
-    cluster.isolate(leader, Mode::Reset);
-    cluster.link(leader, rest[0]).set(Mode::Open);
+    cluster.link(rest[0], leader).set(Mode::Reset);
+    cluster.set_link(leader, rest[1], Mode::Reset);
     rest
 }
 
