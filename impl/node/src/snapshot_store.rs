@@ -18,6 +18,7 @@ use raft_core::{Bytes, Index, LogPosition, Snapshot, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::directory::{Directory, File};
+use crate::dropped_elsewhere::DroppedElsewhere;
 use crate::pace::{Pace, Paced};
 use crate::partial_snapshots::{PARTS, Parts};
 use crate::state_machine::{SnapshotView, StateMachineError};
@@ -304,6 +305,19 @@ impl SnapshotStore {
         })
     }
 
+    /// Removes the same files. On a Tokio runtime, another thread waits until their space is free, which takes
+    /// about half a second for a gigabyte.
+    pub(crate) fn clean_in_background(
+        &self,
+        keep: Option<SnapshotName>,
+    ) -> Result<(), SnapshotError> {
+        let names = self.directory.list().map_err(self.io(""))?;
+        let files: Vec<File> =
+            names.iter().filter_map(|name| self.directory.open(name).ok()).collect();
+        let _open = DroppedElsewhere::new(files);
+        self.clean(keep)
+    }
+
     fn remove_all(&self, unwanted: impl Fn(&str) -> bool) -> Result<(), SnapshotError> {
         for file in self.directory.list().map_err(self.io(""))? {
             if unwanted(&file) {
@@ -515,5 +529,35 @@ impl Incoming {
         }
         paced.file.sync_data().map_err(|error| store.give_up(&part, error))?;
         store.publish(&part, name)
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use crate::directory::OsDirectory;
+
+    #[test]
+    fn the_space_of_an_unfinished_snapshot_is_freed_by_another_thread() {
+        let home = tempfile::tempdir().unwrap();
+        let path = home.path().canonicalize().unwrap();
+        std::fs::write(path.join(TAKING), "a part").unwrap();
+        let is_open = || {
+            let mut files = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
+            files.any(|file| file.path().read_link().is_ok_and(|it| it.starts_with(&path)))
+        };
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build().unwrap();
+        let _inside = runtime.enter();
+        let (busy, until_dropped) = std::sync::mpsc::channel::<()>();
+        runtime.spawn_blocking(move || until_dropped.recv());
+
+        SnapshotStore::new(OsDirectory::at(&path).unwrap(), u64::MAX)
+            .clean_in_background(None)
+            .unwrap();
+        assert!(!path.join(TAKING).exists() && is_open());
+        drop(busy);
+        runtime.block_on(runtime.spawn_blocking(|| ())).unwrap();
+        assert!(!is_open());
     }
 }

@@ -211,18 +211,21 @@ fn restore(
 ) -> Result<(), NodeError> {
     let snapshot = state.log.snapshot();
     if snapshot.last_included_index.0 == 0 {
-        snapshots.clean(None)?;
+        snapshots.clean_in_background(None)?;
         return Ok(());
     }
     let name = SnapshotName::of(snapshot).map_err(NodeError::OpenSnapshot)?;
     snapshots.open(name).map_err(NodeError::OpenSnapshot)?;
-    snapshots.clean(Some(name))?;
     if applier.applied() < snapshot.last_included_index {
+        // The restored state may need the space.
+        snapshots.clean(Some(name))?;
         tracing::info!(index = %snapshot.last_included_index, "loading the snapshot");
         applier.restore(name).map_err(|error| match error {
             ApplyError::Snapshot(error) => NodeError::OpenSnapshot(error),
             error => NodeError::Apply(error),
         })?;
+    } else {
+        snapshots.clean_in_background(Some(name))?;
     }
     Ok(())
 }
