@@ -82,6 +82,8 @@ pub(crate) fn digest(view: &dyn SnapshotView, rate: u64, wanted: &dyn Fn() -> bo
     let mut out = Hashed { checksum: crc32fast::Hasher::new(), pace: Pace::new(rate), wanted };
     match view.write_to(&mut out) {
         Ok(()) => Digest::Known { length: out.pace.passed, checksum: out.checksum.finalize() },
+        // A later comparison has begun, or the server stops. Nothing has failed.
+        Err(_) if !wanted() => Digest::Missing,
         Err(error) => {
             tracing::warn!(%error, "the state is not compared this time");
             Digest::Missing
