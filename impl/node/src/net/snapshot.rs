@@ -29,6 +29,10 @@ const READING: Duration = Duration::from_secs(10);
 /// The wait after a snapshot did not arrive.
 const RETRY: Duration = Duration::from_millis(500);
 
+/// How often that wait is doubled while a receiver is reached and takes nothing. Its disk can be full for days, and it
+/// logs each offer.
+const DOUBLINGS: u32 = 4;
+
 /// The transfers of snapshots to one server, one at a time.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotLink(Option<Transfers>);
@@ -99,9 +103,15 @@ impl Sender {
     async fn run(self: Arc<Self>, mut offers: mpsc::Receiver<InstallSnapshot>) {
         let peer = self.dialler.hello.to;
         let mut outbound = DroppedElsewhere::new(Outbound::default());
+        let mut doublings = 0;
         while let Some(offer) = offers.recv().await {
             let index = offer.snapshot.last_included_index;
-            match self.send(&mut outbound, offer).await {
+            let dialled = self.dialler.dial().await.inspect_err(|_| *self.took() = None);
+            let is_reached = dialled.is_ok();
+            let sent = async { self.send(dialled?, &mut outbound, offer).await }.await;
+            let is_declined = is_reached && sent.is_err() && self.took().is_none();
+            doublings = if is_declined { DOUBLINGS.min(doublings + 1) } else { 0 };
+            match sent {
                 Ok(()) => info!(%peer, %index, "the snapshot is there"),
                 Err(error) => {
                     // If the server cannot be reached, the connection for messages reports that already.
@@ -111,7 +121,7 @@ impl Sender {
                     } else {
                         debug!(%peer, %index, %error, "a snapshot cannot be sent");
                     }
-                    tokio::time::sleep(RETRY).await;
+                    tokio::time::sleep(RETRY * (1 << doublings)).await;
                 }
             }
             // An offer that was made meanwhile is out of date.
@@ -120,8 +130,12 @@ impl Sender {
     }
 
     /// Sends a snapshot. When this returns without an error, the receiver has stored the snapshot.
-    async fn send(&self, outbound: &mut Outbound, offer: InstallSnapshot) -> Result<(), NetError> {
-        let mut connection = self.dialler.dial().await.inspect_err(|_| *self.took() = None)?;
+    async fn send(
+        &self,
+        mut connection: Connection,
+        outbound: &mut Outbound,
+        offer: InstallSnapshot,
+    ) -> Result<(), NetError> {
         let (mut former, store) = (std::mem::take(outbound), self.store.clone());
         let attempt = blocking(move || former.attempt(offer, &store, CHUNK)).await??;
         let mut attempt = DroppedElsewhere::new(attempt);
