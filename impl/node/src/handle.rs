@@ -297,6 +297,12 @@ impl NodeHandle {
         self.monitor.lock().has_caught_up
     }
 
+    /// Returns whether this server is behind the others with no more than its reserve free. Its leader sends it only
+    /// what fits, so the cluster cannot count on it.
+    pub fn awaits_space(&self) -> bool {
+        self.monitor.lock().awaits_space
+    }
+
     /// Asks for the space for a command of this length, before it is [proposed](NodeHandle::propose). Commands that
     /// do not make the state grow need not ask: they use the reserve. A server that does not lead refuses nothing.
     ///

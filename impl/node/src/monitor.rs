@@ -58,6 +58,7 @@ pub(crate) struct Monitor {
     /// On a leader, the space that is not claimed yet.
     pub(crate) headroom: Option<Headroom>,
     pub(crate) has_caught_up: bool,
+    pub(crate) awaits_space: bool,
     /// Whether a handle has asked for a sync of the state machine.
     pub(crate) wants_sync: bool,
 }

@@ -10,6 +10,7 @@ mod backlog;
 mod compaction;
 mod conditions;
 mod followers;
+mod full_disk;
 mod members;
 mod requests;
 
@@ -122,6 +123,10 @@ pub struct Replica {
     lost_entries: LostEntries,
     /// The latest condition of each other server, and the time at which it arrived.
     conditions: BTreeMap<NodeId, (Duration, Condition)>,
+    /// The highest index that another server had applied according to a condition before its latest one.
+    applied_elsewhere: Index,
+    /// The time at which this server last became leader.
+    elected: Duration,
     backlog: Backlog,
     /// The space on the disk, and an index that was applied before that was measured.
     space: Option<(Space, Index)>,
@@ -197,6 +202,8 @@ impl Replica {
             answered: BTreeMap::new(),
             lost_entries: LostEntries::default(),
             conditions: BTreeMap::new(),
+            applied_elsewhere: Index::ZERO,
+            elected: now,
             backlog: Backlog::default(),
             space: None,
             differs: false,
@@ -334,6 +341,7 @@ impl Replica {
         let node = self.stepper.node();
         self.metrics.observe_step(before, node, checks_quorum);
         if node.is_leader() && !before.leads {
+            self.elected = now;
             self.timers.begin_leadership(now);
         }
         self.after_step(now);
@@ -503,6 +511,7 @@ impl Replica {
         let is_silent = self.disk_hangs(now) && !self.leads();
         let sends = self.stepper.take_sends();
         for (to, message) in sends.into_iter().filter(|_| !is_silent) {
+            let send = |message| ReplicaEffect::Send { to, message: PeerMessage::Message(message) };
             match message {
                 Message::InstallSnapshot(offer) => {
                     // The file is sent on another connection. Meanwhile this message shows that a
@@ -513,10 +522,10 @@ impl Replica {
                     effects.push(ReplicaEffect::Send { to, message });
                 }
                 message if self.is_unwanted(now, to, &message) => {}
-                message => {
-                    effects
-                        .push(ReplicaEffect::Send { to, message: PeerMessage::Message(message) });
+                message if self.is_too_much(now, to, &message) => {
+                    effects.extend(self.fitting_parts(now, to, message).into_iter().map(send));
                 }
+                message => effects.push(send(message)),
             }
         }
         if idle.disk

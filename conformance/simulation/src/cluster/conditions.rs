@@ -17,7 +17,12 @@ impl Cluster {
     /// Fills a server's disk, or gives it space again. The reserve that is left takes the writes of the log and of the
     /// state machine, and no snapshot.
     pub fn set_disk_full(&mut self, id: NodeId, full: bool) {
-        self.hosts[place(id)].troubles.disk_is_full = full;
+        self.set_free_space(id, full.then_some(RESERVE));
+    }
+
+    /// Keeps this many bytes free on a server's disk, whatever it writes. None stands for a disk without limit.
+    pub fn set_free_space(&mut self, id: NodeId, bytes: Option<u64>) {
+        self.hosts[place(id)].troubles.free_space = bytes;
     }
 
     /// Makes a server's state machine stall in its next task, or lets it go on.
@@ -34,10 +39,10 @@ impl Cluster {
         let host = &mut self.hosts[place(id)];
         let clock = host.clock(self.now);
         let Some(running) = &mut host.running else { return };
-        let spare = if host.troubles.disk_is_full { 0 } else { 1 << 40 };
+        let free = host.troubles.free_space.unwrap_or(RESERVE + (1 << 40));
         let applied = running.replica.stepper().node().last_applied;
-        running.snapshots.allow(spare);
-        running.replica.space_measured(Space { free: RESERVE + spare, reserve: RESERVE }, applied);
+        running.snapshots.allow(free.saturating_sub(RESERVE));
+        running.replica.space_measured(Space { free, reserve: RESERVE }, applied);
         let condition = running.replica.condition(clock);
         let (time, former) = host.bulletin;
         if self.now < time + BULLETINS && !condition.is_news(&former) {

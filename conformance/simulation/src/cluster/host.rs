@@ -32,7 +32,7 @@ pub enum Survives {
 /// The troubles of a machine that outlast its process.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Troubles {
-    pub(super) disk_is_full: bool,
+    pub(super) free_space: Option<u64>,
     pub(super) machine_stalls: bool,
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core::NodeId;
+use raft_core::{Index, NodeId};
 use raft_kv::command::{Command, Operation};
 use raft_node::replica::Replica;
 use raft_node::{Bounds, Members, NodeHandle};
@@ -35,12 +35,16 @@ fn replica(cluster: &Cluster, id: NodeId) -> &Replica {
     &cluster.running(id).unwrap().replica
 }
 
+fn handle(cluster: &Cluster, id: NodeId) -> NodeHandle {
+    let handle = NodeHandle::new(mpsc::channel(1).0, watch::channel(Members::default()).1);
+    replica(cluster, id).inform(cluster.now(), &handle);
+    handle
+}
+
 /// Lets a second pass, and returns the handle of the leader.
 fn leader(cluster: &mut Cluster) -> NodeHandle {
     cluster.run_for(SECOND).unwrap();
-    let handle = NodeHandle::new(mpsc::channel(1).0, watch::channel(Members::default()).1);
-    replica(cluster, cluster.leaders()[0]).inform(cluster.now(), &handle);
-    handle
+    handle(cluster, cluster.leaders()[0])
 }
 
 #[test]
@@ -145,6 +149,66 @@ fn the_state_may_grow_while_a_majority_has_space() {
         [true, false],
         "claims add up"
     );
+}
+
+/// Returns a cluster that has gone on without its second server, whose disk is full.
+fn with_a_full_follower() -> Cluster {
+    let mut cluster = cluster();
+    cluster.set_disk_full(TWO, true);
+    write_for(&mut cluster, 2 * SECOND);
+    cluster
+}
+
+fn last(cluster: &Cluster, id: NodeId) -> Index {
+    replica(cluster, id).status(cluster.now()).last_index
+}
+
+#[test]
+fn a_full_follower_gets_no_entries_while_a_majority_goes_on_under_any_leader() {
+    let mut cluster = with_a_full_follower();
+    let before = last(&cluster, TWO);
+    for leader in [THREE, ONE, THREE] {
+        cluster.transfer(Some(leader));
+        write_for(&mut cluster, 2 * SECOND);
+        assert_eq!(cluster.leaders(), [leader]);
+        assert_eq!(last(&cluster, TWO), before);
+    }
+    assert!(handle(&cluster, TWO).awaits_space());
+}
+
+#[test]
+fn a_full_follower_catches_up_when_it_has_space_or_a_commit_needs_it() {
+    let events: [fn(&mut Cluster); 4] = [
+        |cluster| cluster.set_disk_full(TWO, false),
+        |cluster| cluster.set_disk_full(THREE, true),
+        |cluster| cluster.network.isolate(THREE, true),
+        // Its conditions still arrive, and say that it has space.
+        |cluster| cluster.network.set_cut(ONE, THREE, true),
+    ];
+    for event in events {
+        let mut cluster = with_a_full_follower();
+        event(&mut cluster);
+        write_for(&mut cluster, 2 * SECOND);
+        cluster.run_for(2 * SECOND).unwrap();
+        assert_eq!(cluster.leaders(), [ONE]);
+        assert_eq!(last(&cluster, TWO), last(&cluster, ONE));
+        assert!(!handle(&cluster, TWO).awaits_space());
+    }
+}
+
+#[test]
+fn a_follower_with_little_space_gets_a_long_batch_in_parts() {
+    let mut cluster = with_a_full_follower();
+    let operation = Operation::Put { key: "k".into(), value: vec![0; 600_000].into() };
+    let command = Command { request: None, operation }.encode().unwrap();
+    for _ in 0..6 {
+        cluster.propose(ONE, command.clone().into()).unwrap();
+    }
+    cluster.run_for(SECOND).unwrap();
+    // That is enough for two of these values at a time.
+    cluster.set_free_space(TWO, Some(16 << 20));
+    cluster.run_for(3 * SECOND).unwrap();
+    assert_eq!(last(&cluster, TWO), last(&cluster, ONE));
 }
 
 #[test]

@@ -109,6 +109,10 @@ impl Health {
             Err(Refusal::overloaded(&format!(
                 "catching up: loading the snapshot of index {snapshot_index}"
             )))
+        } else if self.node.awaits_space() {
+            Err(Refusal::overloaded(&format!(
+                "the disk is full: applied up to index {applied_index}, and the others have gone on"
+            )))
         } else if self.node.has_caught_up() {
             Ok("ok\n")
         } else if leader.is_none() {

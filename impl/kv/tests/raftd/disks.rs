@@ -5,20 +5,20 @@ use std::process::{Command, Stdio};
 use raft_kv::api::Outcome;
 use raft_kv::client::Error;
 
-use crate::cluster::{Cluster, wait_for};
+use crate::cluster::{CALM, Cluster, wait_for};
 
-/// Starts the server, whose files can have 50 MiB at most.
-fn start_confined(cluster: &mut Cluster) {
+/// Starts a server whose files can have 50 MiB at most.
+fn start_confined(cluster: &mut Cluster, id: u64) {
     let mut shell = Command::new("bash");
     shell.args(["-c", "ulimit -f 51200 && exec \"$0\" run \"$1\"", env!("CARGO_BIN_EXE_raftd")]);
     shell.env_remove("NOTIFY_SOCKET");
-    cluster.start_as(1, shell.arg(cluster.config(1)).stderr(Stdio::null()));
+    cluster.start_as(id, shell.arg(cluster.config(id)).stderr(Stdio::null()));
 }
 
 #[test]
 fn a_full_server_refuses_values_starts_again_and_takes_values_after_deletes() {
     let mut cluster = Cluster::single("");
-    start_confined(&mut cluster);
+    start_confined(&mut cluster, 1);
     let put = |cluster: &Cluster, key| {
         cluster.runtime.block_on(cluster.client().put(&[key], vec![0; 500_000]))
     };
@@ -30,13 +30,28 @@ fn a_full_server_refuses_values_starts_again_and_takes_values_after_deletes() {
     );
     assert_eq!(refusal.outcome(), Outcome::NotDone);
     cluster.kill(1);
-    start_confined(&mut cluster);
+    start_confined(&mut cluster, 1);
     let mut client = cluster.client();
     for key in 0..=stored {
         assert_eq!(cluster.runtime.block_on(client.get(&[key])).unwrap().is_some(), key < stored);
         cluster.runtime.block_on(client.delete(&[key])).unwrap();
     }
     wait_for("room", || put(&cluster, 0).ok());
+}
+
+#[test]
+fn a_follower_whose_disk_alone_is_full_runs_on_and_is_not_ready() {
+    let mut cluster = Cluster::new(CALM);
+    (1..=2).for_each(|id| cluster.start(id));
+    cluster.leader();
+    start_confined(&mut cluster, 3);
+    wait_for("the third server", || cluster.status(3)?.leader);
+    let (mut client, port) = (cluster.client(), cluster.health_ports[2]);
+    for key in 0..60 {
+        cluster.runtime.block_on(client.put(&[key], vec![0; 1_000_000])).unwrap();
+    }
+    wait_for("the reason", || crate::raw::get(port, "/readyz").1.find("the disk is full"));
+    assert!(cluster.is_running(3));
 }
 
 #[test]

@@ -29,7 +29,7 @@ impl Replica {
     }
 
     /// Brings up to date what a handle answers without a request: [`NodeHandle::has_caught_up`],
-    /// [`NodeHandle::space`] and [`NodeHandle::claim_space`].
+    /// [`NodeHandle::awaits_space`], [`NodeHandle::space`] and [`NodeHandle::claim_space`].
     pub fn inform(&self, now: Duration, handle: &NodeHandle) {
         self.publish(now, &mut handle.monitor.lock());
     }
@@ -41,6 +41,7 @@ impl Replica {
         monitor.headroom = self.headroom(now);
         monitor.needed_space = self.needed_space();
         monitor.has_caught_up = self.has_caught_up();
+        monitor.awaits_space = self.awaits_space();
     }
 
     /// Returns the condition of this server, for the others.
@@ -57,7 +58,10 @@ impl Replica {
 
     /// Takes the condition of another server. One that reports none is judged by its log alone.
     pub fn note_condition(&mut self, now: Duration, from: NodeId, condition: Condition) {
-        self.conditions.insert(from, (now, condition));
+        // The entries that the latest one names may still be on their way.
+        if let Some((_, former)) = self.conditions.insert(from, (now, condition)) {
+            self.applied_elsewhere = self.applied_elsewhere.max(former.applied);
+        }
     }
 
     pub(crate) fn condition_of(&self, now: Duration, server: NodeId) -> Option<Condition> {

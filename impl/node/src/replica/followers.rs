@@ -10,7 +10,7 @@ use crate::handle::{NodeStatus, PeerStatus, Replication};
 use crate::lost_entries::Evidence;
 
 /// The time by which a follower that is current may lag, besides the heartbeat that tells it what is committed.
-const LAG: Duration = Duration::from_secs(1);
+pub(super) const LAG: Duration = Duration::from_secs(1);
 
 impl Replica {
     /// Notes the answer of a follower. One that has lost entries gets them again.
