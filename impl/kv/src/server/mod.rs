@@ -21,6 +21,7 @@ mod space;
 mod start;
 mod status;
 mod store_file;
+mod store_syncs;
 mod tls;
 mod volume;
 mod writeback;

@@ -22,7 +22,7 @@ use super::http::{Port, Terms};
 use super::routes::{Service, guarded};
 use super::start::{self, Started};
 use super::volume::Volume;
-use super::{bodies, comparisons, health};
+use super::{bodies, comparisons, health, store_syncs};
 use crate::config::Settings;
 
 /// The connections at the address for health checks. Only the operators of the server should be able to reach it.
@@ -206,6 +206,7 @@ impl Server {
             Some(Ok(Err(damage))) = checking.join_next() => checked = Err(damage),
             () = comparisons::repeat(&handle) => {}
             () = steward.reclaim(&handle) => {}
+            () = store_syncs::follow_snapshots(&handle, &steward) => {}
             () = health.watch() => {}
         }
 

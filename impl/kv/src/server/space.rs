@@ -35,8 +35,8 @@ const LOOK: Duration = Duration::from_millis(250);
 pub(super) struct Steward {
     id: NodeId,
     data: PathBuf,
-    volume: Arc<Volume>,
-    usage: SharedUsage,
+    pub(super) volume: Arc<Volume>,
+    pub(super) usage: SharedUsage,
     /// The configured part of the reserve.
     margin: u64,
     /// The most that the store keeps in memory without having written it: half of its cache.
@@ -82,10 +82,20 @@ impl Steward {
         Arc::new(steward)
     }
 
+    /// Returns the most bytes that the store may have in memory and not in its file.
+    pub(super) fn buffered(&self, usage: Usage) -> u64 {
+        usage.unsynced.min(self.write_buffer)
+    }
+
+    /// Returns whether a snapshot was being written at the latest look at the disk.
+    pub(super) fn writes_snapshot(&self) -> bool {
+        self.snapshots.lock().unwrap_or_else(PoisonError::into_inner).unfinished > 0
+    }
+
     /// Keeps the spare room, and returns the space with the reserve that this store needs. Waits for the disk.
     pub(super) fn measure(&self, mut space: Space) -> Space {
         let usage = *self.usage.lock();
-        let unwritten = usage.unsynced.min(self.write_buffer);
+        let unwritten = self.buffered(usage);
         let largest_file = rlimit::Resource::FSIZE.get_soft().unwrap_or(rlimit::INFINITY);
         let wanted = (SPARE + unwritten / SPARE * SPARE).min(largest_file);
         let missing = self.volume.keep_spare(wanted, space.free).unwrap_or_else(|error| {

@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Instant;
 
 use raft_node::directory::{Directory, File};
@@ -38,6 +38,8 @@ pub(super) struct Volume {
     reached: AtomicU8,
     /// Since when the start has been waiting for other servers, if it does.
     waiting: Mutex<Option<Instant>>,
+    /// That of the store's newest file.
+    writeback: Mutex<Weak<Writeback>>,
 }
 
 /// The parts of the data, in the order in which a start reads them.
@@ -56,12 +58,18 @@ impl Volume {
             read: AtomicU64::new(0),
             reached: AtomicU8::new(0),
             waiting: Mutex::default(),
+            writeback: Mutex::default(),
         })
     }
 
     /// Returns the data directory, with its files on this volume.
     pub(super) fn around(self: &Arc<Volume>, data: Arc<dyn Directory>) -> Arc<dyn Directory> {
         Arc::new(OnVolume { inner: data, volume: self.clone(), part: Part::Log })
+    }
+
+    /// Returns what writes the changes of the store to the disk, while the store is open.
+    pub(super) fn writeback(&self) -> Option<Arc<Writeback>> {
+        self.writeback.lock().unwrap_or_else(PoisonError::into_inner).upgrade()
     }
 
     /// Runs the step of a start that waits for other servers. Its time counts as progress.
@@ -158,7 +166,10 @@ impl Directory for OnVolume<Arc<dyn Directory>> {
         if self.part != Part::Store {
             return Ok(file);
         }
-        Ok(Box::new(StoreFile::new(file, Writeback::start(&self.path(name))?)))
+        let writeback = Writeback::start(&self.path(name))?;
+        *self.volume.writeback.lock().unwrap_or_else(PoisonError::into_inner) =
+            Arc::downgrade(&writeback);
+        Ok(Box::new(StoreFile::new(file, writeback)))
     }
 
     fn open(&self, name: &str) -> io::Result<File> {

@@ -2,12 +2,13 @@
 //!
 //! One sync of the store can give the disk work for seconds. The store would apply nothing meanwhile, and every sync
 //! of a log on that disk would wait. So a thread writes ahead what has changed densely, and a sync writes the rest
-//! portion by portion.
+//! portion by portion. Before a sync that clients will wait for, the thread writes scattered changes too.
 
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{io, thread};
@@ -32,6 +33,10 @@ pub(super) struct Writeback {
     file: File,
     /// The number of written bytes, by the offset of their unit.
     written: Mutex<BTreeMap<u64, u64>>,
+    /// Whether the thread writes all changes, and not only dense ones.
+    is_eager: AtomicBool,
+    /// A moving average of the time that a portion takes.
+    portion_time: Mutex<Duration>,
     /// How a portion has failed. A later sync might not report that again. Locked while one is written.
     failure: Mutex<Option<io::Error>>,
 }
@@ -51,7 +56,24 @@ impl Writeback {
     }
 
     fn new(file: File) -> Writeback {
-        Writeback { file, written: Mutex::default(), failure: Mutex::default() }
+        let (written, is_eager, portion_time, failure) = Default::default();
+        Writeback { file, written, is_eager, portion_time, failure }
+    }
+
+    /// Says whether a sync is to come soon. Otherwise scattered changes wait, because many of them will change again.
+    pub(super) fn expect_sync(&self, soon: bool) {
+        self.is_eager.store(soon, Ordering::Relaxed);
+    }
+
+    /// Returns the bytes that a sync has to write.
+    pub(super) fn unsynced(&self) -> u64 {
+        locked(&self.written).values().map(|bytes| PORTION.min(*bytes)).sum()
+    }
+
+    /// Estimates the time that the disk takes for this many bytes. It is zero until a portion has been written.
+    pub(super) fn time_for(&self, bytes: u64) -> Duration {
+        let portions = u32::try_from(bytes.div_ceil(PORTION)).unwrap_or(u32::MAX);
+        locked(&self.portion_time).saturating_mul(portions)
     }
 
     pub(super) fn note(&self, offset: u64, length: usize) {
@@ -66,7 +88,7 @@ impl Writeback {
     pub(super) fn prepare_sync(&self) -> io::Result<()> {
         let began = Instant::now();
         for portion in self.take_portions() {
-            if began.elapsed() >= PATIENCE || !self.sync(portion)? {
+            if began.elapsed() >= PATIENCE || !self.sync_portion(portion)? {
                 break;
             }
         }
@@ -82,9 +104,18 @@ impl Writeback {
 
     /// Writes a portion if there is one. Returns the pause before the next call, if that is of any use.
     fn write_ahead(&self) -> Option<Duration> {
-        let Some(portion) = self.take_dense() else { return Some(LOOK) };
+        let scattered = || self.is_eager.load(Ordering::Relaxed).then(|| self.take_portion())?;
+        let Some(portion) = self.take_dense().or_else(scattered) else { return Some(LOOK) };
         let began = Instant::now();
-        self.sync(portion).ok()?.then(|| began.elapsed() * REST)
+        self.sync_portion(portion).ok()?.then(|| began.elapsed() * REST)
+    }
+
+    fn sync_portion(&self, portion: Range<u64>) -> io::Result<bool> {
+        let began = Instant::now();
+        let is_written = self.sync(portion)?;
+        let mut average = locked(&self.portion_time);
+        *average = (*average * 15 + began.elapsed()) / 16;
+        Ok(is_written)
     }
 
     /// Syncs a part of the file. The portable way is to map it. Returns false if the file system cannot do that.
@@ -114,15 +145,22 @@ impl Writeback {
         Some(unit..unit + PORTION)
     }
 
+    /// Takes the first changes, if there are enough for a portion.
+    fn take_portion(&self) -> Option<Range<u64>> {
+        let (mut written, mut sum) = (locked(&self.written), 0);
+        let (&last, _) = written.iter().find(|(_, bytes)| {
+            sum += **bytes;
+            sum >= PORTION
+        })?;
+        let first = *written.keys().next()?;
+        written.extract_if(..=last, |_, _| true).for_each(drop);
+        Some(first..last + PORTION)
+    }
+
+    /// Takes all changes. Those behind the last portion are left to the sync.
     fn take_portions(&self) -> Vec<Range<u64>> {
-        let (mut portions, mut start, mut sum) = (Vec::new(), 0, 0);
-        for (unit, bytes) in std::mem::take(&mut *locked(&self.written)) {
-            sum += bytes;
-            if sum >= PORTION {
-                portions.push(start..unit + PORTION);
-                (start, sum) = (unit + PORTION, 0);
-            }
-        }
+        let portions = std::iter::from_fn(|| self.take_portion()).collect();
+        locked(&self.written).clear();
         portions
     }
 }
@@ -147,7 +185,7 @@ mod tests {
     #[test]
     fn a_portion_reaches_as_far_as_it_takes_to_fill_it_and_is_written_once() {
         let writeback = half_written(&[90, 0, 7, 0, 95]);
-        assert_eq!(writeback.take_portions(), [0..PORTION, PORTION..91 * PORTION]);
+        assert_eq!(writeback.take_portions(), [0..PORTION, 7 * PORTION..91 * PORTION]);
         assert_eq!(writeback.take_portions(), []);
     }
 
@@ -157,6 +195,29 @@ mod tests {
         writeback.note(PORTION / 2, 2 << 20);
         assert_eq!(writeback.take_dense(), Some(PORTION..2 * PORTION));
         assert_eq!(writeback.take_dense(), None);
+    }
+
+    #[test]
+    fn scattered_changes_are_written_ahead_when_a_sync_is_expected() {
+        let writeback = half_written(&[1, 3, 5, 7]);
+        for (soon, left) in [(false, 4), (true, 2), (true, 0)] {
+            writeback.expect_sync(soon);
+            writeback.write_ahead().unwrap();
+            assert_eq!(locked(&writeback.written).len(), left);
+        }
+    }
+
+    #[test]
+    fn a_unit_that_is_written_again_and_again_counts_once() {
+        assert_eq!(half_written(&[1, 3, 3, 3, 3, 5]).unsynced(), 2 * PORTION);
+    }
+
+    #[test]
+    fn a_sync_measures_the_disk() {
+        let writeback = half_written(&[1, 3]);
+        assert!(writeback.time_for(PORTION).is_zero());
+        writeback.prepare_sync().unwrap();
+        assert!(writeback.time_for(2 * PORTION) > writeback.time_for(PORTION));
     }
 
     #[test]

@@ -266,7 +266,8 @@ impl KvStore {
         let all = state::begin_durable(&database);
         all.and_then(|all| usage.commit(all, self.applied()))
             .map_err(storage(&self.shared.path))?;
-        self.usage.lock().unsynced = 0;
+        self.usage.lock().note_sync(self.applied());
+        tracing::debug!(index = %self.applied(), "the store was synced");
         Ok(())
     }
 

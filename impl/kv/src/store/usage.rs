@@ -23,6 +23,8 @@ pub(crate) struct Usage {
     pub(crate) peak: u64,
     /// A generous estimate of the bytes by which the changes since the last sync make the file grow.
     pub(crate) unsynced: u64,
+    /// The applied index at the last sync. A kill brings the store back to it.
+    pub(crate) synced: Index,
     /// Whether the next sync is to compact the file.
     pub(crate) wants_compaction: bool,
     /// Whether the disk has no room for a restored file beside the present one.
@@ -50,14 +52,14 @@ impl Usage {
             table => table?.get(())?.map(|stored| stored.value()),
         };
         if let Some((_, bytes, peak)) = stored.filter(|(index, ..)| *index == applied.0) {
-            return Ok(Usage { bytes, peak, ..Usage::default() });
+            return Ok(Usage { bytes, peak, synced: applied, ..Usage::default() });
         }
         let mut bytes = 0;
         for pair in transaction.open_table(DATA)?.iter()? {
             let (key, stored) = pair?;
             bytes += footprint(key.value(), stored.value());
         }
-        Ok(Usage { bytes, peak: bytes, ..Usage::default() })
+        Ok(Usage { bytes, peak: bytes, synced: applied, ..Usage::default() })
     }
 
     /// Commits a transaction with this usage in it.
@@ -76,6 +78,10 @@ impl Usage {
         self.peak = self.peak.max(self.bytes);
         // Pages have sizes that are powers of two, and a changed page is written to a new place.
         self.unsynced += 2 * added + (entries * PAGE) as u64;
+    }
+
+    pub(super) fn note_sync(&mut self, applied: Index) {
+        (self.synced, self.unsynced) = (applied, 0);
     }
 
     pub(super) fn compacted(&mut self) {

@@ -128,3 +128,25 @@ fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
     std::fs::write(&state, bytes).unwrap();
     crate::failures::refuses(&cluster.config(1), 3, &["serving", "state.redb is damaged"]);
 }
+
+#[test]
+fn a_busy_leader_that_is_killed_after_a_snapshot_does_not_load_it() {
+    let mut cluster = Cluster::single("cache_mib = 1\nsnapshots = { log_mib = 256 }");
+    let log = std::fs::File::create(cluster.path("node-1.log")).unwrap();
+    cluster.start_as(1, raftd(&cluster.config(1)).env("RAFTD_LOG", "debug").stderr(log));
+    let mut client = cluster.client();
+    for key in 0..33 {
+        cluster.runtime.block_on(client.put(&[key], vec![0; 1 << 20])).unwrap();
+    }
+    crate::raw::ask(cluster.client_ports[0], "POST /v1/snapshot HTTP/1.1", "Host: localhost\r\n");
+    wait_for("a sync of a store that is never idle", || {
+        cluster.runtime.block_on(client.put(b"busy", "")).unwrap();
+        cluster.log(1).split_once("snapshot taken")?.1.find("the store was synced")
+    });
+    // The log has its new base on the disk when a later entry is there.
+    cluster.runtime.block_on(client.put(b"busy", "")).unwrap();
+    cluster.kill(1);
+    let (cluster, _) = cluster.ready();
+    assert!(cluster.status(1).unwrap().snapshot_index > 33);
+    assert!(!cluster.log(1).contains("loading the snapshot"));
+}
