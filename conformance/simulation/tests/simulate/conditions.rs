@@ -197,6 +197,17 @@ fn a_full_follower_catches_up_when_it_has_space_or_a_commit_needs_it() {
 }
 
 #[test]
+fn followers_that_are_all_full_get_entries_without_delay() {
+    let mut cluster = cluster();
+    for id in [TWO, THREE] {
+        cluster.set_disk_full(id, true);
+    }
+    cluster.run_for(SECOND).unwrap();
+    write_for(&mut cluster, SECOND / 2);
+    assert_eq!([TWO, THREE].map(|id| last(&cluster, id)), [last(&cluster, ONE); 2]);
+}
+
+#[test]
 fn a_follower_with_little_space_gets_a_long_batch_in_parts() {
     let mut cluster = with_a_full_follower();
     let operation = Operation::Put { key: "k".into(), value: vec![0; 600_000].into() };

@@ -27,7 +27,7 @@ impl Replica {
         let last = request.prev_log.index.plus(request.entries.len());
         !request.entries.is_empty()
             && !self.has_space_up_to(now, to, last)
-            && self.commits_without(now, to, last)
+            && self.commits_without(now, to)
     }
 
     /// Returns the first parts of a message that is too much as a whole. A batch can be larger than a small disk.
@@ -48,15 +48,17 @@ impl Replica {
         })
     }
 
-    /// Returns whether a majority without this follower keeps up, and has space for the entries up to `index`.
-    fn commits_without(&self, now: Duration, follower: NodeId, index: Index) -> bool {
+    /// Returns whether a majority without this follower keeps up, and has more than its reserve. Otherwise the
+    /// state may not grow, and every server needs the deletes that make room.
+    fn commits_without(&self, now: Duration, follower: NodeId) -> bool {
         let node = self.stepper.node();
         let Role::Leader(leadership) = &node.role else { return false };
         // A new leader does not know yet what its followers have.
         let due = if now < self.elected + LAG { Index::ZERO } else { self.due_index() };
         let takes_part = |id| {
+            let space = self.condition_of(now, id).and_then(|it| it.space);
             leadership.followers.get(&id).is_some_and(|it| it.match_index >= due)
-                && self.has_space_up_to(now, id, index)
+                && !space.is_some_and(|(space, _)| space.is_short())
         };
         node.membership.has_majority(|id| id == node.id() || id != follower && takes_part(id))
     }
