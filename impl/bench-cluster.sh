@@ -26,13 +26,13 @@ start_server() {
     servers[$1]=$!
 }
 
-# fill SIZE CLIENTS: starts all servers and writes 1,000-byte values.
+# fill SIZE CLIENTS [VALUE-SIZE]: starts all servers and writes values, of 1,000 bytes by default.
 fill() {
     "$programs/raftd" dev --data "$data" --client-port 17101 --peer-port 17201 --health-port 17301 \
         --configure-only >/dev/null
     for number in 1 2 3; do start_server "$number"; done
     "$programs/raftctl" put ready yes --timeout 60s >/dev/null
-    "$programs/raftctl" bench --fill "$1" --value-size 1000 --clients "$2" --duration 1s >/dev/null 2>&1
+    "$programs/raftctl" bench --fill "$1" --value-size "${3:-1000}" --clients "$2" --duration 1s >/dev/null 2>&1
 }
 
 # Not the ports of a `raftd dev` that somebody may have running.
