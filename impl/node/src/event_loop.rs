@@ -28,6 +28,7 @@ use crate::options::Options;
 use crate::panic_supervisor::Supervisor;
 use crate::peer_message::{FromPeer, PeerMessage};
 use crate::pending_requests::Waiting;
+use crate::polling::Polling;
 use crate::relay::{self, Errand};
 use crate::replica::{Observer, Replica};
 use crate::replica_effect::{IdleWorkers, MemberChangeId, ReplicaEffect};
@@ -91,6 +92,7 @@ pub(crate) struct EventLoop {
     alarm: Pin<Box<Sleep>>,
     peers: BTreeMap<NodeId, Peer>,
     stragglers: Stragglers,
+    polling: Polling,
     caller: Caller,
     /// The addresses of the founders, according to this server's configuration.
     founders: BTreeMap<NodeId, String>,
@@ -137,6 +139,7 @@ impl EventLoop {
             alarm: Box::pin(tokio::time::sleep(Duration::ZERO)),
             peers: BTreeMap::new(),
             stragglers: Stragglers::default(),
+            polling: Polling::default(),
             caller,
             founders: options.founders.clone(),
             greetings,
@@ -232,6 +235,10 @@ impl EventLoop {
             if self.alarm.is_elapsed() || deadline < self.alarm.deadline() {
                 self.alarm.as_mut().reset(deadline);
             }
+            self.poll_while(|| {
+                requests.is_empty() && from_peers.is_empty() && from_workers.is_empty()
+            })
+            .await;
             tokio::select! {
                 biased;
                 Some(panic) = panics.recv() => return Err(NodeError::Panicked(panic)),
@@ -271,6 +278,18 @@ impl EventLoop {
                 }
                 return Ok(self.errand.take());
             }
+        }
+    }
+
+    /// Stays awake while a command is expected and nothing has arrived.
+    async fn poll_while(&mut self, is_quiet: impl Fn() -> bool) {
+        while self.replica.commands() == 0 && self.polling.expects_command(self.now()) && is_quiet()
+        {
+            // The thread that passes the answer on may need this core, and the connections need this thread.
+            let began = self.now();
+            std::thread::yield_now();
+            self.polling.note_yield(began, self.now());
+            tokio::task::yield_now().await;
         }
     }
 
@@ -357,6 +376,7 @@ impl EventLoop {
             }
             Request::Propose(command, answer) => {
                 let now = self.now();
+                self.polling.note_command(now);
                 self.waiting.propose(&mut self.replica, now, command, answer);
             }
             Request::Read(answer) => {
@@ -460,7 +480,10 @@ impl EventLoop {
                 let Workers { snapshots, supervisor, .. } = &self.workers;
                 workers::remove_snapshots(snapshots.clone(), keep, supervisor);
             }
-            ReplicaEffect::AnswerProposal(id, result) => self.waiting.answer_proposal(id, result),
+            ReplicaEffect::AnswerProposal(id, result) => {
+                self.waiting.answer_proposal(id, result);
+                self.polling.note_answer(self.now());
+            }
             ReplicaEffect::AnswerRead(id, result) => self.waiting.answer_read(id, result),
             ReplicaEffect::AnswerTransfer(id, result) => self.waiting.answer_transfer(id, result),
             ReplicaEffect::CheckAddress { change, server, address } => {

@@ -136,6 +136,7 @@ mod panic_supervisor;
 mod partial_snapshots;
 pub mod peer_message;
 pub mod pending_requests;
+mod polling;
 mod recovery;
 mod relay;
 mod release;
