@@ -19,25 +19,84 @@ const QUICKLY_LOADED: u64 = 32 << 20;
 /// The time between two looks at the snapshot.
 const LOOK: Duration = Duration::from_millis(100);
 
+/// How far a snapshot has left the store on the disk behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Lag {
+    None,
+    /// A leader is taking one.
+    Coming,
+    /// The log begins behind the store.
+    Overtaken,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Wait,
+    WriteAhead,
+    Sync,
+}
+
 /// Syncs the store whenever a snapshot has overtaken it, until the node has stopped.
 pub(super) async fn follow_snapshots(node: &NodeHandle, steward: &Steward) {
+    let mut took_one = false;
     while let Some(status) = node.status().await {
         let usage = *steward.usage.lock();
+        let restores = status.applied_index < status.snapshot_index;
+        let takes_one = status.role == "leader" && steward.writes_snapshot();
+        let lag = if usage.bytes <= QUICKLY_LOADED || restores {
+            Lag::None
+        } else if usage.synced < status.snapshot_index {
+            Lag::Overtaken
+        } else if takes_one {
+            Lag::Coming
+        } else {
+            Lag::None
+        };
         if let Some(writeback) = steward.volume.writeback() {
-            let is_large = usage.bytes > QUICKLY_LOADED;
-            let is_overtaken = is_large
-                && usage.synced < status.snapshot_index
-                && status.snapshot_index <= status.applied_index;
+            if takes_one && !took_one {
+                // The disk may have been slow only for a while.
+                writeback.forget_speed();
+            }
             let buffered = steward.buffered(usage);
-            let will_be_overtaken =
-                is_large && status.role == "leader" && steward.writes_snapshot();
-            // On a slow disk, writing ahead would go on for ever.
-            let can_be_quick = writeback.time_for(buffered) <= QUICK;
-            writeback.expect_sync(will_be_overtaken || is_overtaken && can_be_quick);
-            if is_overtaken && writeback.time_for(buffered + writeback.unsynced()) <= QUICK {
+            let all = buffered + writeback.unsynced();
+            let step = next_step(lag, writeback.time_for(buffered), writeback.time_for(all));
+            writeback.expect_sync(step != Step::Wait);
+            if step == Step::Sync {
                 node.sync_state();
             }
         }
+        took_one = takes_one;
         tokio::time::sleep(LOOK).await;
+    }
+}
+
+/// Decides by the time of a sync `now`, and `at_best` after writing ahead. That holds up the log, so a disk that is too
+/// slow anyway is spared it. During a snapshot there is time to see whether the disk stays slow.
+fn next_step(lag: Lag, at_best: Duration, now: Duration) -> Step {
+    match lag {
+        Lag::Overtaken if now <= QUICK => Step::Sync,
+        Lag::Overtaken if at_best <= QUICK => Step::WriteAhead,
+        Lag::Coming if at_best <= 4 * QUICK => Step::WriteAhead,
+        _ => Step::Wait,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn steps(at_best: Duration, now: Duration) -> [Step; 3] {
+        [Lag::None, Lag::Coming, Lag::Overtaken].map(|lag| next_step(lag, at_best, now))
+    }
+
+    #[test]
+    fn a_fast_disk_is_synced_after_the_snapshot_when_enough_is_written_ahead() {
+        assert_eq!(steps(QUICK, 9 * QUICK), [Step::Wait, Step::WriteAhead, Step::WriteAhead]);
+        assert_eq!(steps(QUICK, QUICK), [Step::Wait, Step::WriteAhead, Step::Sync]);
+    }
+
+    #[test]
+    fn a_slow_disk_is_left_alone() {
+        assert_eq!(steps(5 * QUICK, 5 * QUICK), [Step::Wait; 3]);
     }
 }

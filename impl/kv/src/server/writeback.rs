@@ -35,8 +35,8 @@ pub(super) struct Writeback {
     written: Mutex<BTreeMap<u64, u64>>,
     /// Whether the thread writes all changes, and not only dense ones.
     is_eager: AtomicBool,
-    /// A moving average of the time that a portion takes.
-    portion_time: Mutex<Duration>,
+    /// A moving average of the time that a portion takes. None if the file system cannot write one.
+    portion_time: Mutex<Option<Duration>>,
     /// How a portion has failed. A later sync might not report that again. Locked while one is written.
     failure: Mutex<Option<io::Error>>,
 }
@@ -56,7 +56,8 @@ impl Writeback {
     }
 
     fn new(file: File) -> Writeback {
-        let (written, is_eager, portion_time, failure) = Default::default();
+        let (written, is_eager, failure) = Default::default();
+        let portion_time = Mutex::new(Some(Duration::ZERO));
         Writeback { file, written, is_eager, portion_time, failure }
     }
 
@@ -73,7 +74,14 @@ impl Writeback {
     /// Estimates the time that the disk takes for this many bytes. It is zero until a portion has been written.
     pub(super) fn time_for(&self, bytes: u64) -> Duration {
         let portions = u32::try_from(bytes.div_ceil(PORTION)).unwrap_or(u32::MAX);
-        locked(&self.portion_time).saturating_mul(portions)
+        locked(&self.portion_time).map_or(Duration::MAX, |time| time.saturating_mul(portions))
+    }
+
+    /// Begins to measure the disk anew, if it can be measured.
+    pub(super) fn forget_speed(&self) {
+        if let Some(average) = &mut *locked(&self.portion_time) {
+            *average = Duration::ZERO;
+        }
     }
 
     pub(super) fn note(&self, offset: u64, length: usize) {
@@ -114,7 +122,7 @@ impl Writeback {
         let began = Instant::now();
         let is_written = self.sync(portion)?;
         let mut average = locked(&self.portion_time);
-        *average = (*average * 15 + began.elapsed()) / 16;
+        *average = is_written.then(|| (average.unwrap_or_default() * 15 + began.elapsed()) / 16);
         Ok(is_written)
     }
 
