@@ -13,7 +13,7 @@ use tokio::{runtime, time::sleep};
 use io::{Appended, Disk, Io, Request, Types, entry, json, position};
 
 /// No timer runs out by itself. The heartbeat interval is the timeout of an append, so it has to outlast leases.
-/// `Config::validate` would refuse that order; nothing else depends on it while ticks are off.
+/// `Config::validate` refuses an interval above the election timeouts, and `Raft::new` does not call it.
 static CONFIG: LazyLock<Arc<Config>> = LazyLock::new(|| {
     let mut config =
         Config { enable_tick: false, heartbeat_interval: 1 << 35, ..Config::default() };

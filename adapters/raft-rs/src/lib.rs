@@ -1,5 +1,5 @@
-//! The crate `raft` (raft-rs) as a driver: a host in memory that stores, sends and applies in the order that the
-//! documentation of the crate asks for.
+//! The crate `raft` (raft-rs) as a driver: a host in memory. For each `Ready` it sends the messages that need not
+//! wait for the disk, stores, sends the others, and applies.
 
 mod disk;
 mod words;

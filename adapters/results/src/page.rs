@@ -62,5 +62,5 @@ pub(crate) fn case(library: &Library, case: &Case, outcome: &Outcome) -> String 
 }
 
 fn report(finding: &Finding) -> &str {
-    finding.report.as_deref().unwrap_or("not reported yet")
+    finding.report.as_deref().unwrap_or("none found")
 }
