@@ -97,6 +97,18 @@ impl Destination {
         Ok(Destination { path: path.to_owned(), kind })
     }
 
+    /// Does what [`new`](Destination::new) does, for a command that has the option `--force`.
+    ///
+    /// # Errors
+    ///
+    /// As for [`new`](Destination::new). The advice names the option.
+    pub fn forceable(path: &Path, force: bool) -> Result<Destination, FileError> {
+        Destination::new(path, force).map_err(|error| match error {
+            FileError::Exists { path, .. } => FileError::Exists { path, can_force: true },
+            error => error,
+        })
+    }
+
     /// Returns whether the destination is standard output.
     pub fn is_stdout(&self) -> bool {
         matches!(self.kind, Kind::Stdout)

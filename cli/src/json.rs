@@ -50,13 +50,7 @@ impl JsonArgs {
     }
 
     fn destination(&self) -> Result<Option<Destination>, FileError> {
-        let new = |path: &PathBuf| {
-            Destination::new(path, self.force).map_err(|error| match error {
-                FileError::Exists { path, .. } => FileError::Exists { path, can_force: true },
-                error => error,
-            })
-        };
-        self.path.as_ref().map(new).transpose()
+        self.path.as_ref().map(|path| Destination::forceable(path, self.force)).transpose()
     }
 }
 

@@ -28,8 +28,8 @@ pub enum Kind {
     Bounds,
 }
 
-/// Each kind, with a text that only its files contain (without blanks), its name, and what reads it.
-const KINDS: [(Kind, &str, &str, &str); 11] = [
+/// Each kind, with a text (without blanks) that no kind below it contains, its name, and what reads it.
+const KINDS: [(Kind, &str, &str, &str); 12] = [
     (
         Kind::Trace,
         r#""schema":"raft-cluster-trace""#,
@@ -46,10 +46,11 @@ const KINDS: [(Kind, &str, &str, &str); 11] = [
     (Kind::Results, r#""budget_seconds":"#, "a file of results", "`raftgate merge`"),
     (Kind::Scenario, "\n[[question]]", "a scenario", "`raftcheck ask`"),
     (Kind::Baseline, "\n[[configuration]]", "a baseline", "`raftcheck check --baseline`"),
-    (Kind::Server, "\n[[members]]", "the configuration of a server", "`raftd run`"),
     (Kind::Plan, "\n[[check]]", "the plan of the gate", "`raftgate run`"),
     (Kind::Configuration, "\ntier=", "a bounded configuration", "`raftcheck check`"),
     (Kind::Bounds, "\nterms=", "a file of bounds", "`raftcheck check --driver COMMAND --bounds`"),
+    (Kind::Bounds, "\nvoters=", "a file of bounds", "`raftcheck check --driver COMMAND --bounds`"),
+    (Kind::Server, "\n[[members]]", "the configuration of a server", "`raftd run`"),
     (
         Kind::Pem,
         "\n-----BEGIN",
@@ -94,6 +95,13 @@ mod tests {
             assert_eq!(mistaken(text, Kind::Server), Some(format!("this is {name}, for {reader}")));
             assert_eq!(mistaken(text, kind), None, "{kind:?}");
         }
+    }
+
+    #[test]
+    fn members_of_bounds_and_of_a_server_are_told_apart() {
+        let (bounds, server) = ("[[members]]\nvoters = [1]\n", "[[members]]\nid = 1\n");
+        assert_eq!(mistaken(bounds, Kind::Bounds), None);
+        assert!(mistaken(server, Kind::Bounds).is_some_and(|text| text.contains("`raftd run`")));
     }
 
     #[test]

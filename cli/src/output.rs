@@ -9,6 +9,8 @@ use std::io::{self, Write};
 
 use anstream::{AutoStream, ColorChoice};
 
+use crate::text::printable;
+
 /// The destination of the text for people.
 #[derive(Debug)]
 pub struct Output {
@@ -100,10 +102,10 @@ pub fn is_closed(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::BrokenPipe
 }
 
-/// Prints a line on standard error. Ignores a failure, because there is no other place to report
-/// it.
+/// Prints a line on standard error, as [`printable`] text. Ignores a failure, because there is no other place to
+/// report it.
 pub fn complain(line: impl fmt::Display) {
-    let _ = writeln!(io::stderr(), "{line}");
+    let _ = writeln!(io::stderr(), "{}", printable(&line.to_string()));
 }
 
 /// Prints an error, with advice on what to do about it, on standard error.

@@ -5,6 +5,7 @@
 //! text is refused, with the reason and what to do. Data whose bytes count, such as the value of a key
 //! or the files of a server, are not read here.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::path::Path;
@@ -33,6 +34,13 @@ const COMPRESSED: [(&[u8], &str, &str); 6] = [
 /// The number of bytes that show how a text is written.
 const HEAD: u64 = 8;
 
+/// The most bytes of a file that people write by hand: a configuration, a scenario, bounds, a list, a certificate.
+/// A parser of TOML needs up to a hundred times as much memory.
+const SETTINGS_BYTES: u64 = 1 << 20;
+
+/// The most bytes of a file that a program has written, and that is read whole: a trace, results.
+const RESULTS_BYTES: u64 = 64 << 20;
+
 /// A text that is read piece by piece.
 pub type Text = Box<dyn BufRead + Send>;
 
@@ -53,14 +61,37 @@ pub fn open(path: &Path) -> io::Result<Text> {
     decode(path, file)
 }
 
-/// Reads a whole text, whose lines end with `\n` then. `-` is standard input.
+/// Reads a whole text of at most 64 MiB, whose lines end with `\n` then. `-` is standard input.
 ///
 /// # Errors
 ///
-/// As for [`open`]; or it is no text. The message does not name the file.
+/// As for [`open`]; or it is too long, or no text. The message does not name the file.
 pub fn read(path: &Path) -> io::Result<String> {
+    read_at_most(path, RESULTS_BYTES)
+}
+
+/// Does what [`read`] does, for a file that people write, of at most 1 MiB.
+///
+/// # Errors
+///
+/// As for [`read`].
+pub fn read_settings(path: &Path) -> io::Result<String> {
+    read_at_most(path, SETTINGS_BYTES)
+}
+
+/// Does what [`read`] does, for a text of at most so many bytes, which are whole MiB.
+///
+/// # Errors
+///
+/// As for [`read`].
+pub fn read_at_most(path: &Path, most: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
-    open(path)?.read_to_end(&mut bytes)?;
+    if open(path)?.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
+        return Err(unusable(format!(
+            "it is longer than {} MiB, the limit for this kind of file; is it the right one?",
+            most >> 20
+        )));
+    }
     let text = String::from_utf8(bytes).map_err(|error| {
         let (place, bytes) = (error.utf8_error().valid_up_to(), error.as_bytes());
         let line = bytes[..place].split(|byte| *byte == b'\n').count();
@@ -80,9 +111,22 @@ pub fn has_extension(path: &Path, wanted: &str) -> bool {
 /// Returns the name of what a file contains: that of the file, without its extension.
 pub fn name(path: &Path) -> String {
     match path.file_stem() {
-        Some(stem) if stem != STDIN => stem.to_string_lossy().into_owned(),
+        Some(stem) if stem != STDIN => printable(&stem.to_string_lossy()).into_owned(),
         _ => "stdin".to_owned(),
     }
+}
+
+/// Returns somebody's text with its control characters written out, as in `\x1b`, so that no terminal obeys them.
+/// Line feeds and tabs stay.
+pub fn printable(text: &str) -> Cow<'_, str> {
+    let is_obeyed = |letter: char| letter.is_control() && !matches!(letter, '\n' | '\t');
+    if !text.contains(is_obeyed) {
+        return Cow::Borrowed(text);
+    }
+    let shown = |letter: char| {
+        if is_obeyed(letter) { format!("\\x{:02x}", u32::from(letter)) } else { letter.to_string() }
+    };
+    text.replace("\r\n", "\n").chars().map(shown).collect()
 }
 
 fn decode(path: &Path, mut source: impl Read + Send + 'static) -> io::Result<Text> {
@@ -172,6 +216,24 @@ mod tests {
             refused.contains("gzip -dc '/") && refused.contains("my run.gz' > FILE"),
             "{refused}"
         );
+    }
+
+    #[test]
+    fn a_text_is_read_up_to_its_limit_and_refused_beyond() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let read = |length: usize| {
+            let path = folder.path().join("a.toml");
+            std::fs::write(&path, "#".repeat(length)).expect("the folder is ours");
+            read_settings(&path).map(|text| text.len()).map_err(|error| error.to_string())
+        };
+        assert_eq!(read(1 << 20), Ok(1 << 20));
+        assert!(read((1 << 20) + 1).is_err_and(|text| text.starts_with("it is longer than 1 MiB")));
+    }
+
+    #[test]
+    fn control_characters_are_written_out() {
+        let text = "\u{1b}[31mrot\u{7}\r\u{9b}2J\tfür\r\nalle";
+        assert_eq!(printable(text), "\\x1b[31mrot\\x07\\x0d\\x9b2J\tfür\nalle");
     }
 
     #[test]

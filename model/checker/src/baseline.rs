@@ -18,6 +18,9 @@ use crate::check::Report;
 use crate::config::Network;
 use crate::decisive_answers::RuleAnswers;
 
+/// The most bytes of a baseline: room for some thousand configurations.
+const MOST_BYTES: u64 = 8 << 20;
+
 /// The version of the file's form.
 pub const SCHEMA: u64 = 2;
 
@@ -127,7 +130,7 @@ impl Baseline {
     ///
     /// [`BaselineError`].
     pub fn read(path: &Path) -> Result<Baseline, BaselineError> {
-        let text = text::read(path)
+        let text = text::read_at_most(path, MOST_BYTES)
             .map_err(|source| BaselineError::Io { path: path.to_owned(), source })?;
         Baseline::parse(path, &text)
     }

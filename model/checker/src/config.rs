@@ -233,8 +233,8 @@ impl BoundedConfig {
     ///
     /// [`ConfigError`], except [`ConfigError::Unknown`].
     pub fn read(path: &Path) -> Result<BoundedConfig, ConfigError> {
-        let text =
-            text::read(path).map_err(|source| ConfigError::Io { path: path.to_owned(), source })?;
+        let text = text::read_settings(path)
+            .map_err(|source| ConfigError::Io { path: path.to_owned(), source })?;
         BoundedConfig::parse(path, &text)
     }
 

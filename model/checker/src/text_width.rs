@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal as _};
 
+use raft_cli::text::printable;
 use textwrap::{Options, WordSeparator, WordSplitter};
 
 /// The width of output where there is no terminal, and of sentences everywhere.
@@ -36,11 +37,11 @@ pub fn wrap(text: &str, indent: &str) -> String {
 }
 
 /// Breaks a text into indented lines of at most `most` columns, or [`WIDTH`] if that is less. A
-/// word is never broken.
+/// word is never broken. Control characters are written out.
 pub fn wrap_to(text: &str, indent: &str, most: usize) -> String {
     let most = most.min(WIDTH);
     let (mut out, mut width) = (indent.to_owned(), indent.len());
-    for word in text.split_whitespace() {
+    for word in text.split_whitespace().map(printable) {
         if width > indent.len() && width + 1 + word.len() > most {
             out.push('\n');
             out.push_str(indent);
@@ -49,7 +50,7 @@ pub fn wrap_to(text: &str, indent: &str, most: usize) -> String {
             out.push(' ');
             width += 1;
         }
-        out.push_str(word);
+        out.push_str(&word);
         width += word.len();
     }
     out

@@ -386,6 +386,10 @@ pub(crate) struct DiagramArgs {
     /// The colours of the SVG picture
     #[arg(long, value_enum, value_name = "THEME", default_value_t, requires = "svg")]
     pub(crate) theme: ThemeArg,
+
+    /// Overwrite existing files
+    #[arg(long)]
+    pub(crate) force: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

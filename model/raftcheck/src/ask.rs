@@ -12,6 +12,7 @@ use raft_checker::scenario::question::Answer;
 use raft_checker::text_width::wrap;
 use raft_cli::output::Output;
 use raft_cli::quantity::count;
+use raft_cli::text::printable;
 use serde::Serialize;
 
 use crate::args::AskArgs;
@@ -113,7 +114,7 @@ fn show_runs(
     width: usize,
 ) -> Result<(), Failure> {
     let describe = notation(out);
-    let mut parts = vec![format!("{}\n", answered.ask)];
+    let mut parts = vec![format!("{}\n", printable(&answered.ask))];
     if answered.witnesses.is_empty() {
         parts.push("No run decides this question: it needs a look at all states.\n".to_owned());
     }

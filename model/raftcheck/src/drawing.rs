@@ -1,5 +1,7 @@
 //! The files that show a run: a picture, a Mermaid diagram, a page, and ITF.
 
+use std::path::PathBuf;
+
 use raft_checker::diagram::{self, Theme};
 use raft_checker::notation::describe_server;
 use raft_checker::replay::Replay;
@@ -7,14 +9,54 @@ use raft_checker::server_state::ServerState;
 use raft_checker::story::Story;
 use raft_checker::text_width::WIDTH;
 use raft_checker::{explanation, log_figure, run_table};
-use raft_cli::file::write_new;
+use raft_cli::file::Destination;
+use raft_cli::output::Output;
+use raft_cli::text::printable;
 use raft_driver::{Run, Style};
 
 use crate::args::DiagramArgs;
-use crate::failure::Failure;
+use crate::failure::{Failure, refuse_without_effect};
 
 /// The most steps that are drawn of an attempt to recover. A long one repeats itself.
 const STEPS_OF_ATTEMPT: usize = 60;
+
+/// The files that were asked for. They can be written.
+pub(crate) struct Files {
+    svg: Option<Destination>,
+    theme: Theme,
+    mermaid: Option<Destination>,
+    html: Option<Destination>,
+    itf: Option<Destination>,
+    /// The file for the run as a trace.
+    pub(crate) trace: Option<Destination>,
+}
+
+impl Files {
+    /// Checks the files before the work begins. Also returns the output for people.
+    pub(crate) fn open(
+        args: &DiagramArgs,
+        trace: Option<&PathBuf>,
+    ) -> Result<(Output, Files), Failure> {
+        let paths = [
+            args.svg.as_ref(),
+            args.mermaid.as_ref(),
+            args.html.as_ref(),
+            args.itf.as_ref(),
+            trace,
+        ];
+        let has_none = paths.iter().all(Option::is_none);
+        refuse_without_effect(args.force && has_none, "--force", "without a file to write")?;
+        let to_stdout = paths.iter().flatten().any(|path| path.as_os_str() == "-");
+        let out = if to_stdout { Output::stderr() } else { Output::stdout() };
+        let [svg, mermaid, html, itf, trace] =
+            paths.map(|path| path.map(|path| Destination::forceable(path, args.force)).transpose());
+        let theme = args.theme.into();
+        Ok((
+            out,
+            Files { svg: svg?, theme, mermaid: mermaid?, html: html?, itf: itf?, trace: trace? },
+        ))
+    }
+}
 
 /// A run of any Raft, ready to be drawn.
 pub(crate) struct Drawing<'t> {
@@ -45,19 +87,18 @@ impl<'t> Drawing<'t> {
     }
 
     /// Writes the files that were asked for.
-    pub(crate) fn write(&self, args: &DiagramArgs) -> Result<(), Failure> {
-        if let Some(path) = &args.svg {
-            let svg = diagram::svg(self.story.clone(), self.title, args.theme.into());
-            write_new(path, svg.as_bytes())?;
+    pub(crate) fn write(&self, files: &Files) -> Result<(), Failure> {
+        if let Some(file) = &files.svg {
+            file.write(diagram::svg(self.story.clone(), self.title, files.theme).as_bytes())?;
         }
-        if let Some(path) = &args.mermaid {
-            write_new(path, diagram::mermaid(self.story.clone()).as_bytes())?;
+        if let Some(file) = &files.mermaid {
+            file.write(diagram::mermaid(self.story.clone()).as_bytes())?;
         }
-        if let Some(path) = &args.html {
-            write_new(path, self.page().as_bytes())?;
+        if let Some(file) = &files.html {
+            file.write(self.page().as_bytes())?;
         }
-        if let Some((path, replay)) = args.itf.as_ref().zip(self.replay) {
-            write_new(path, raft_tla::itf::write(replay, self.title).as_bytes())?;
+        if let Some((file, replay)) = files.itf.as_ref().zip(self.replay) {
+            file.write(raft_tla::itf::write(replay, self.title).as_bytes())?;
         }
         Ok(())
     }
@@ -65,7 +106,7 @@ impl<'t> Drawing<'t> {
     /// Returns a page that needs no other file and no server.
     fn page(&self) -> String {
         let run = serde_json::json!({
-            "title": self.title,
+            "title": printable(self.title),
             "explanation": self.explanation,
             "states": self.states,
             "rows": run_table::rows(&self.story, describe_server),

@@ -10,6 +10,8 @@ use raft_cli::kind::{Kind, mistaken};
 use raft_cli::name;
 use raft_cli::options::positive_duration;
 use raft_driver::{ANY, Bounds, CHECKED, Members, Pipe, Property, Recovery};
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 use crate::failure::{Failure, read, refuse_without_effect};
 
@@ -92,7 +94,7 @@ pub(crate) struct BoundsArgs {
     #[arg(long)]
     no_failing_calls: bool,
 
-    /// The states from which the cluster has to recover [default: sample]
+    /// The states from which the cluster has to recover [default: all]
     #[arg(long, value_enum, value_name = "STATES")]
     recovery: Option<RecoveryArg>,
 
@@ -146,17 +148,31 @@ impl BoundsArgs {
 }
 
 fn read_bounds(path: &Path) -> Result<Bounds, Failure> {
+    /// Whether the file leaves the number of changes open.
+    #[derive(Deserialize)]
+    struct Given {
+        changes: Option<IgnoredAny>,
+    }
     let text = read(path)?;
+    let mut bounds: Bounds = parse(path, &text)?;
+    if parse::<Given>(path, &text)?.changes.is_none() {
+        bounds.changes = u8::from(!bounds.members.is_empty());
+    }
+    Ok(bounds)
+}
+
+/// Parses a file of bounds, as JSON or TOML.
+fn parse<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, Failure> {
     let refused = |reason| Failure::Bounds(format!("{}: {reason}", path.display()));
-    if let Some(other) = mistaken(&text, Kind::Bounds) {
+    if let Some(other) = mistaken(text, Kind::Bounds) {
         return Err(refused(other));
     }
     if text.trim_start().starts_with('{') {
-        return serde_json::from_str(&text).map_err(|error| refused(error.to_string()));
+        return serde_json::from_str(text).map_err(|error| refused(error.to_string()));
     }
-    toml::from_str(&text).map_err(|error| {
+    toml::from_str(text).map_err(|error| {
         let (span, message) = (error.span().unwrap_or_default(), error.message().to_owned());
-        ConfigError::Syntax { path: path.to_owned(), text: text.clone(), span, message }.into()
+        ConfigError::Syntax { path: path.to_owned(), text: text.to_owned(), span, message }.into()
     })
 }
 

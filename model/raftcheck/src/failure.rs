@@ -218,9 +218,10 @@ fn complain_about(path: &Path, text: &str, mistake: &Mistake) {
     complain_with_source(&miette::Report::new(diagnostic).with_source_code(source));
 }
 
-/// Reads the text of a file; `-` is standard input.
+/// Reads a file that people write; `-` is standard input.
 pub(crate) fn read(path: &Path) -> Result<String, Failure> {
-    raft_cli::text::read(path).map_err(|source| Failure::Read { path: path.to_owned(), source })
+    raft_cli::text::read_settings(path)
+        .map_err(|source| Failure::Read { path: path.to_owned(), source })
 }
 
 /// Returns the line and the column, from 1, of a place in a text.

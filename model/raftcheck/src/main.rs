@@ -36,7 +36,7 @@ mod watch;
 use std::process::ExitCode;
 
 use args::{Args, Command};
-use failure::Failure;
+use failure::{Failure, refuse_without_effect};
 use raft_checker::exit_code::Exit;
 
 #[global_allocator]
@@ -59,7 +59,14 @@ fn main() -> ExitCode {
 
 fn run(args: Args) -> Result<Exit, Failure> {
     let configs = args.configs.as_deref();
-    match args.command.unwrap_or_default() {
+    let command = args.command.unwrap_or_default();
+    let is_of_lab = matches!(command, Command::Lab(_) | Command::Columns(_));
+    refuse_without_effect(
+        is_of_lab && configs.is_some(),
+        "--configs",
+        "on a lab solution or its log",
+    )?;
+    match command {
         Command::Check(args) => match args.driver.pipe() {
             Some((command, pipe)) => check_driver::run(configs, &args, command, &pipe),
             None => check::run(configs, &args),

@@ -4,26 +4,28 @@ use std::path::Path;
 
 use raft_checker::exit_code::Exit;
 use raft_checker::replay::Replay;
+use raft_checker::text_width::wrap;
 use raft_checker::trace_file;
 use raft_cli::kind::{Kind, mistaken};
 use raft_cli::output::Output;
+use raft_cli::text::printable;
 use raft_driver::{Pipe, ReplayError, Style, Trace, TraceError};
 use raft_tla::counterexample::{Counterexample, is_of_tlc};
 
 use crate::args::ReplayArgs;
 use crate::counterexample::show;
-use crate::drawing::Drawing;
+use crate::drawing::{Drawing, Files};
 use crate::failure::{Failure, refuse_without_effect};
 
 pub(crate) fn run(folder: Option<&Path>, args: &ReplayArgs) -> Result<Exit, Failure> {
     refuse_without_effect(folder.is_some(), "--configs", "on a trace")?;
-    let mut out = Output::stdout();
+    let (mut out, files) = Files::open(&args.diagrams, None)?;
     let path = args.trace.path().to_owned();
     let text = raft_cli::text::read(&path)
         .map_err(|error| Failure::Trace { path: path.clone(), source: error.into() })?;
     let exit = match (Trace::parse(&text), args.driver.pipe()) {
-        (Err(TraceError::OtherKind), None) => on_raft_core(&text, args, &mut out)?,
-        (Ok(trace), Some((_, pipe))) => on_driver(&trace, &pipe, args, &mut out)?,
+        (Err(TraceError::OtherKind), None) => on_raft_core(&text, args, &files, &mut out)?,
+        (Ok(trace), Some((_, pipe))) => on_driver(&trace, &pipe, args, &files, &mut out)?,
         (Ok(_), None) => return Err(Failure::NoDriver { path }),
         (Err(source), _) => {
             let is_of_core = trace_file::parse(&text).is_ok();
@@ -36,7 +38,12 @@ pub(crate) fn run(folder: Option<&Path>, args: &ReplayArgs) -> Result<Exit, Fail
     Ok(exit)
 }
 
-fn on_raft_core(text: &str, args: &ReplayArgs, out: &mut Output) -> Result<Exit, Failure> {
+fn on_raft_core(
+    text: &str,
+    args: &ReplayArgs,
+    files: &Files,
+    out: &mut Output,
+) -> Result<Exit, Failure> {
     let path = || args.trace.path().to_owned();
     let Counterexample { trace, divergence } = match trace_file::parse(text) {
         Ok(trace) => Counterexample { trace, divergence: None },
@@ -45,8 +52,8 @@ fn on_raft_core(text: &str, args: &ReplayArgs, out: &mut Output) -> Result<Exit,
     };
     let replay = Replay::run(&trace.settings, &trace.actions)
         .map_err(|source| Failure::Replay { path: path(), source })?;
-    Drawing::of_replay(&replay, &trace.about).write(&args.diagrams)?;
-    writeln!(out, "{}\n", trace.about);
+    Drawing::of_replay(&replay, &trace.about).write(files)?;
+    writeln!(out, "{}\n", printable(&trace.about));
     show(out, &replay, args.table.width());
     if replay.violation().is_some() {
         return Ok(Exit::Violated);
@@ -63,6 +70,7 @@ fn on_driver(
     trace: &Trace,
     pipe: &Pipe,
     args: &ReplayArgs,
+    files: &Files,
     out: &mut Output,
 ) -> Result<Exit, Failure> {
     refuse_without_effect(args.diagrams.itf.is_some(), "--itf", "with --driver")?;
@@ -73,9 +81,9 @@ fn on_driver(
         ReplayError::Driver(error) => Failure::Driver(error),
         ReplayError::NotPossible { step, reason } => Failure::OtherRun { path, step, reason },
     })?;
-    Drawing::of_run(&run, &trace.name).write(&args.diagrams)?;
+    Drawing::of_run(&run, &trace.name).write(files)?;
     if !trace.name.is_empty() {
-        writeln!(out, "{}\n", trace.name);
+        writeln!(out, "{}\n", wrap(&trace.name, ""));
     }
     out.print(&run.show(Style { width: args.table.width(), colours: out.has_colours() }));
     Ok(if run.violation.is_some() || run.stuck.is_some() { Exit::Violated } else { Exit::Fine })

@@ -9,6 +9,7 @@ use raft_checker::scenario::ask::{Answered, Answers};
 use raft_checker::scenario::question::Answer;
 use raft_checker::text_width::{WIDTH, wrap, wrapped};
 use raft_cli::quantity::count;
+use raft_cli::text::printable;
 
 use crate::measurement::Measurement;
 
@@ -112,7 +113,7 @@ pub(crate) fn answers(answers: &Answers) -> String {
     let others = 3 + 8 + (0..3).map(widest).sum::<usize>();
     let width = WIDTH.saturating_sub(others).max(20);
     for (place, (row, answered)) in rows().zip(&answers.questions).enumerate() {
-        let question = wrapped(&answered.ask, width).join("\n");
+        let question = wrapped(&printable(&answered.ask), width).join("\n");
         let [answer, expected, known] = row;
         table.add_row(vec![(place + 1).to_string(), question, answer, expected, known]);
     }

@@ -7,28 +7,19 @@ use raft_checker::config::Catalog;
 use raft_checker::exit_code::Exit;
 use raft_checker::properties::{Property, Witness};
 use raft_checker::replay::Replay;
-use raft_cli::file::Destination;
 use raft_cli::name;
 use raft_cli::options::similar;
-use raft_cli::output::Output;
 
-use crate::args::{DiagramArgs, TraceArgs};
+use crate::args::TraceArgs;
 use crate::counterexample;
-use crate::drawing::Drawing;
+use crate::drawing::{Drawing, Files};
 use crate::failure::Failure;
 use crate::watch::Watch;
 
 pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failure> {
     let witness = find(&args.witness)?;
     let config = Catalog::open(folder)?.find(&args.config)?;
-    let new = |path: &PathBuf| Destination::new(path, false);
-    let file = args.out.as_ref().map(new).transpose()?;
-    let to_stdout = file.as_ref().is_some_and(Destination::is_stdout);
-    let mut out = if to_stdout { Output::stderr() } else { Output::stdout() };
-    let DiagramArgs { svg, mermaid, html, itf, .. } = &args.diagrams;
-    for path in [svg, mermaid, html, itf].into_iter().flatten() {
-        Destination::new(path, false)?;
-    }
+    let (mut out, files) = Files::open(&args.diagrams, args.out.as_ref())?;
     let options = Options {
         network: None,
         strategy: Strategy::Level,
@@ -42,12 +33,12 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
             let path = PathBuf::from(name);
             let replay = Replay::run(&trace.settings, &trace.actions)
                 .map_err(|source| Failure::Replay { path, source })?;
-            if let Some(file) = &file {
+            if let Some(file) = &files.trace {
                 let mut text = Vec::new();
                 trace.write(&mut text).expect("a vector takes everything");
                 file.write(&text)?;
             }
-            Drawing::of_replay(&replay, &trace.about).write(&args.diagrams)?;
+            Drawing::of_replay(&replay, &trace.about).write(&files)?;
             writeln!(out, "{}, in {} steps\n", trace.about, trace.actions.len());
             counterexample::show(&mut out, &replay, args.table.width());
             Exit::Fine

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use raft_cli::text::printable;
+
 use crate::properties::Property;
 use crate::story::{Fate, Message, Story};
 
@@ -65,16 +67,13 @@ fn write_marks(out: &mut String, story: &Story, place: usize) {
     }
 }
 
-/// Escapes a text for Mermaid, which ends a text at a semicolon and reads `#` as the beginning of a
-/// character's code.
+/// Escapes a text for Mermaid. It ends a text at a semicolon or a line's end, and reads codes of characters (`#`),
+/// HTML (`<`, `&`), directives (`%`) and formulas (`$`) in it.
 fn escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '#' => out.push_str("#35;"),
-            ';' => out.push_str("#59;"),
-            letter => out.push(letter),
-        }
-    }
-    out
+    let shown = |letter: char| match letter {
+        '#' | ';' | '<' | '&' | '%' | '$' => format!("#{};", u32::from(letter)),
+        '\n' | '\t' => " ".to_owned(),
+        letter => letter.to_string(),
+    };
+    printable(text).chars().map(shown).collect()
 }

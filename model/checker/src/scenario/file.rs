@@ -204,7 +204,7 @@ impl Scenario {
     ///
     /// [`ScenarioError::Io`] or [`ScenarioError::Mistake`].
     pub fn read(path: &Path) -> Result<Scenario, ScenarioError> {
-        let text = text::read(path)
+        let text = text::read_settings(path)
             .map_err(|source| ScenarioError::Io { path: path.to_owned(), source })?;
         Scenario::parse(path, &text)
     }

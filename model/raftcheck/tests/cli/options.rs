@@ -13,6 +13,7 @@ fn an_option_without_effect_is_refused() {
         &["list", "--properties", "--tier", "smoke"],
         &["list", "--properties", "--configs", "."],
         &["coverage", "--configs", "."],
+        &["columns", "small.toml", "--configs", "."],
         &["mutants", "--no-symmetry"],
         &["mutants", "--tier", "nightly"],
         &["mutants", "--list", "EL-04"],
