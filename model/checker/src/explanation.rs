@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use raft_core::{NodeId, Rule};
 
 use crate::notation::describe_action;
-use crate::properties::Property;
+use crate::properties::{Property, View, committed_on_majority};
 use crate::replay::{Answer, Replay, Step};
 use crate::text_width::wrap_to;
 
@@ -20,6 +20,15 @@ pub fn explain(replay: &Replay, width: usize) -> String {
     for property in broken.iter() {
         let _ = writeln!(out, "X {} is broken at step {}.", property.name(), place + 1);
         let _ = writeln!(out, "{}", wrap_to(property.sentence(), "    ", width));
+        if property == Property::CommittedOnMajority {
+            let cluster = &replay.steps[place].after;
+            let views: Vec<View> = cluster.servers.iter().map(View::of).collect();
+            let views: Vec<&View> = views.iter().collect();
+            if let Some(first) = committed_on_majority::shortfalls(&views, &cluster.history).next()
+            {
+                let _ = writeln!(out, "{}", wrap_to(&first.to_string(), "    ", width));
+            }
+        }
         if let (Property::CanRecover, Some(stuck)) = (property, &replay.stuck) {
             let majority: Vec<String> = stuck.majority.iter().map(NodeId::to_string).collect();
             let _ = writeln!(out, "    {} cannot recover alone.", majority.join(" and "));

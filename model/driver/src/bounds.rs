@@ -54,6 +54,14 @@ pub struct Members {
     pub learners: Vec<u64>,
 }
 
+impl Members {
+    /// Returns them as `--members` takes them: `1,2+3`.
+    pub(crate) fn in_notation(&self) -> String {
+        let plus = if self.learners.is_empty() { "" } else { "+" };
+        format!("{}{plus}{}", self.voters.iter().join(","), self.learners.iter().join(","))
+    }
+}
+
 /// The states from which a recovery is tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -67,7 +75,7 @@ pub enum Recovery {
 }
 
 impl Default for Bounds {
-    /// Three servers, two terms, a command, and any number of crashes.
+    /// Three servers, two terms, a command, any number of crashes, and a recovery from every state.
     fn default() -> Bounds {
         Bounds {
             servers: 3,
@@ -81,7 +89,7 @@ impl Default for Bounds {
             members: Vec::new(),
             check_quorum: false,
             failing_calls: true,
-            recovery: Recovery::Sample,
+            recovery: Recovery::All,
         }
     }
 }

@@ -293,18 +293,19 @@ impl System for Cluster<'_, '_, '_> {
             return GIVEN_UP;
         }
         let states: Vec<&State> = servers.iter().map(|server| self.state(server)).collect();
-        let (broken, witnessed) = check_cluster(&states, history);
-        self.findings(broken, witnessed)
+        let checked = check_cluster(&states, history);
+        self.findings(checked.broken, checked.witnessed)
     }
 
-    fn examine(&self, servers: &[&Server], _: &[&MessageId], _: &History) -> Findings {
+    fn examine(&self, servers: &[&Server], _: &[&MessageId], history: &History) -> Findings {
         let bounds = self.automaton.pool.bounds;
         if bounds.recovery == Recovery::Sample && !self.recoveries.is_due() {
             return Findings::default();
         }
         let states: Vec<StateId> = servers.iter().map(|server| server.state).collect();
-        let broken =
-            self.with_driver(|| self.recoveries.check(&self.automaton.table, &states, self.wanted));
+        let broken = self.with_driver(|| {
+            self.recoveries.check(&self.automaton.table, &states, history, self.wanted)
+        });
         broken.map_or(GIVEN_UP, |broken| self.findings(broken, WitnessSet::default()))
     }
 

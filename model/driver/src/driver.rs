@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use raft_cli::text::printable;
 use serde::{Deserialize, Serialize};
 
 use crate::input::Input;
@@ -89,7 +90,7 @@ pub struct DriverError {
 
 impl fmt::Display for DriverError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(out, "{}", self.problem)?;
+        writeln!(out, "{}", printable(&self.problem))?;
         if let Some(request) = &self.request {
             writeln!(out, "  request: {request}")?;
         }

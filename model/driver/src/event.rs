@@ -89,6 +89,11 @@ pub(crate) fn command(number: u8) -> String {
     char::from(b'a' + number.min(LAST_COMMAND)).to_string()
 }
 
+/// Returns whether a text is the command of some proposal.
+pub(crate) fn is_command(text: &str) -> bool {
+    matches!(text.as_bytes(), [b'a'..=b'z'])
+}
+
 impl Local {
     pub(crate) fn input(self, bounds: &Bounds) -> Input {
         match self {

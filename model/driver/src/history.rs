@@ -1,9 +1,11 @@
 //! The history of a run: that of raft-checker, and what the state machines have shown.
 
+use std::collections::BTreeSet;
+
 use raft_checker::cluster::history::{self, Decided};
 use raft_checker::properties::{Property, PropertySet};
 use raft_checker::property_checks::broken_by;
-use raft_core::{Entry, Payload, Term};
+use raft_core::{Entry, NodeId, Payload, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::paper;
@@ -15,6 +17,11 @@ pub(crate) struct History {
     pub(crate) paper: history::History,
     /// The longest list of commands that a state machine has had. It is all that is known where views have no log.
     pub(crate) commands: Vec<String>,
+    /// The voters that leaders have counted before their configuration was committed.
+    pub(crate) counted: BTreeSet<BTreeSet<NodeId>>,
+    /// The changes of the members that a leader has taken up without an entry that shows them, by their places in the
+    /// bounds.
+    pub(crate) hidden_changes: BTreeSet<usize>,
 }
 
 /// An event that the history records.
@@ -31,6 +38,10 @@ pub(crate) enum Fact {
     },
     /// A snapshot that ends here is the base of a log.
     Snapshot(Position),
+    /// A leader has committed entries while its log ended with these voters, which are not committed.
+    Counted(BTreeSet<NodeId>),
+    /// A leader has taken up the change at this place in the bounds, and its log does not show that.
+    HiddenChange(usize),
 }
 
 impl History {
@@ -45,6 +56,8 @@ impl History {
         History {
             paper: history::History { decided, ..history::History::default() },
             commands: Vec::new(),
+            counted: BTreeSet::new(),
+            hidden_changes: BTreeSet::new(),
         }
     }
 
@@ -57,6 +70,14 @@ impl History {
     pub(crate) fn record(&mut self, fact: &Fact) -> (PropertySet, Option<String>) {
         let (property, wrong) = match fact {
             Fact::Paper(fact) => return (broken_by(self.paper.record(fact)), None),
+            Fact::Counted(voters) => {
+                self.counted.insert(voters.clone());
+                return Default::default();
+            }
+            Fact::HiddenChange(place) => {
+                self.hidden_changes.insert(*place);
+                return Default::default();
+            }
             Fact::StateMachine { applied, commands, restored } => {
                 let property = if *restored {
                     Property::SnapshotIsPrefix

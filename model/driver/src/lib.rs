@@ -5,10 +5,10 @@
 //!
 //! | layer | modules |
 //! | --- | --- |
-//! | what a driver says | `input`, `output`, `view`, `driver`, `in_process`, `pipe`, `serve` |
+//! | what a driver says | `input`, `output`, `view`, `driver`, `in_process`, `pipe`, `serve`, `well_formed` |
 //! | one server, learned from the driver | `pool`, `table`, `automaton`, `symmetry` |
 //! | whether the table can be trusted | `audit`, `replayer`, `growth`, `relevance` |
-//! | clusters on the table | `cluster`, `properties`, `history`, `recovery`, `search`, `check` |
+//! | clusters on the table | `cluster`, `properties`, `history`, `membership`, `recovery`, `search`, `check` |
 //! | results | `replay`, `run`, `verdict`, `report`, `trace` |
 
 mod audit;
@@ -23,6 +23,7 @@ mod growth;
 mod history;
 mod in_process;
 mod input;
+mod membership;
 mod observation;
 mod output;
 mod paper;
@@ -45,6 +46,7 @@ mod table;
 mod trace;
 mod verdict;
 mod view;
+mod well_formed;
 mod wire;
 
 pub use bounds::{ANY, Bounds, Members, Recovery};

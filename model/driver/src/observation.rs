@@ -1,4 +1,4 @@
-//! An answer of a driver after it was checked for sense, and the differences between two of them.
+//! A well-formed answer of a driver, and the differences between two of them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,9 +9,6 @@ use serde_json::Value;
 use crate::output::Output;
 use crate::report::Difference;
 use crate::view::View;
-
-/// The highest term or index that a view may have. It keeps all arithmetic on them in range.
-const HIGHEST: u64 = 1 << 20;
 
 /// What a server does at an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,59 +22,6 @@ pub(crate) enum Observation {
     },
     /// It panics with this text.
     Panicked(String),
-}
-
-/// Checks an answer, and sorts what has no order.
-///
-/// # Errors
-///
-/// What makes no sense.
-pub(crate) fn normalise(output: &mut Output, view: &mut View, servers: u64) -> Result<(), String> {
-    let members = view
-        .log
-        .iter()
-        .flat_map(|it| it.voters.iter().flatten().chain(&it.old_voters).chain(&it.learners));
-    let mut named = (output.sent.iter().map(|sent| ("`to` of a message", sent.to)))
-        .chain(view.voted_for.map(|id| ("`voted_for`", id)))
-        .chain(view.leader.map(|id| ("`leader`", id)))
-        .chain(view.followers.keys().map(|id| ("`followers`", *id)))
-        .chain(members.map(|id| ("an entry", *id)));
-    if let Some((field, id)) = named.find(|(_, id)| !(1..=servers).contains(id)) {
-        return Err(format!("{field} names server {id}, but the servers are 1 to {servers}"));
-    }
-    drop(named);
-    let known = view.followers.values().map(|it| ("followers", it.match_index.max(it.next_index)));
-    let own = [
-        ("term", view.term),
-        ("commit", view.commit),
-        ("applied", view.applied),
-        ("snapshot", view.snapshot.index),
-    ];
-    if let Some((field, number)) =
-        own.into_iter().chain(known).find(|(_, number)| *number > HIGHEST)
-    {
-        return Err(format!(
-            "`{field}` has the number {number}, and at most {HIGHEST} is possible"
-        ));
-    }
-    if output.writes >= u64::from(u8::MAX) {
-        return Err(format!(
-            "one input has {} writes, and fewer than {} are possible",
-            output.writes,
-            u8::MAX
-        ));
-    }
-    output.sent.sort_by_key(|sent| sent.to);
-    view.calls.sort_unstable();
-    view.calls.dedup();
-    for entry in &mut view.log {
-        entry
-            .voters
-            .iter_mut()
-            .chain([&mut entry.old_voters, &mut entry.learners])
-            .for_each(|set| set.sort_unstable());
-    }
-    Ok(())
 }
 
 /// Returns the fields of a view as texts, by name. Those of `more` have their own names.

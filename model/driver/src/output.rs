@@ -1,6 +1,7 @@
 //! What a server does at an input, as others see it.
 
 use raft_checker::properties::Property;
+use raft_cli::text::printable;
 use serde::{Deserialize, Serialize};
 
 /// What a server does at one input: the messages that it sends, the writes that it makes, and the reads that it
@@ -107,6 +108,11 @@ impl Sent {
     /// Returns the message for people: its text, or else its content.
     pub fn words(&self) -> &str {
         if self.text.is_empty() { &self.message } else { &self.text }
+    }
+
+    /// Returns its words in one line that can be printed.
+    pub(crate) fn line(&self) -> String {
+        printable(self.words()).replace(['\n', '\t'], " ")
     }
 
     /// Says that the message answers the call with this request.

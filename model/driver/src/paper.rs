@@ -13,22 +13,32 @@ use raft_core::{
 use crate::view::{Entry, Position, Role, View};
 
 /// The context of members that count [when they are applied](Entry::when_applied).
-pub(crate) const WHEN_APPLIED: &str = "when applied";
+const WHEN_APPLIED: &str = "when applied";
 
 /// Returns an entry of the paper.
 pub(crate) fn entry(entry: &Entry) -> raft_core::Entry {
-    let ids = |ids: &[u64]| ids.iter().copied().map(NodeId).collect();
-    let payload = match (&entry.command, &entry.voters) {
+    let payload = match (&entry.command, membership(entry)) {
         (Some(command), _) => Payload::Command(Bytes::from(command.as_str())),
-        (None, Some(voters)) => Payload::Membership(Arc::new(Membership {
-            voters: ids(voters),
-            old_voters: ids(&entry.old_voters),
-            learners: ids(&entry.learners),
-            context: Bytes::from(if entry.when_applied { WHEN_APPLIED } else { "" }),
-        })),
+        (None, Some(members)) => Payload::Membership(Arc::new(members)),
         (None, None) => Payload::Noop,
     };
     raft_core::Entry { term: Term(entry.term), payload }
+}
+
+/// Returns the members that an entry sets.
+pub(crate) fn membership(entry: &Entry) -> Option<Membership> {
+    let ids = |ids: &[u64]| ids.iter().copied().map(NodeId).collect();
+    Some(Membership {
+        voters: ids(entry.voters.as_ref().filter(|_| entry.command.is_none())?),
+        old_voters: ids(&entry.old_voters),
+        learners: ids(&entry.learners),
+        context: Bytes::from(if entry.when_applied { WHEN_APPLIED } else { "" }),
+    })
+}
+
+/// Returns whether servers use these members only [when they have applied them](Entry::when_applied).
+pub(crate) fn counts_when_applied(members: &Membership) -> bool {
+    members.context.as_slice() == WHEN_APPLIED.as_bytes()
 }
 
 impl fmt::Display for Entry {
@@ -117,9 +127,10 @@ fn role(id: u64, view: &View) -> raft_core::Role {
         Role::Leader => {
             let progress = view.followers.iter().filter(|(follower, _)| **follower != id);
             let progress = progress.map(|(follower, known)| {
+                // Raft-core stays above match_index. Others may send that entry again.
+                let repeats_match = known.next_index == known.match_index;
                 let progress = Progress {
-                    // The paper does not ask that it stays above match_index.
-                    next_index: Index(known.next_index.max(known.match_index + 1)),
+                    next_index: Index(known.next_index + u64::from(repeats_match)),
                     match_index: Index(known.match_index),
                     pace: Pace::Probe,
                     acked_round: ReadRound::default(),

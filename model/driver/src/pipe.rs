@@ -108,7 +108,7 @@ impl<'p> Launcher<'p> {
     fn await_greeting(self, process: &mut Process<'p>) -> Result<(), Complaint> {
         let timeout = self.pipe.timeout;
         match process.read(timeout) {
-            Err(Silence::Late) => process.close_input(),
+            Err(Silence::Late) if !process.is_in_line() => process.close_input(),
             read => return read.map_err(|silence| explain(silence, process, timeout)),
         }
         let (closed, build) = (Instant::now(), timeout.saturating_mul(TIMEOUTS_OF_A_BUILD));
@@ -151,9 +151,8 @@ impl Connection for Link<'_> {
             let words = self.process.kill();
             match complaint {
                 Complaint::Ended(Some(status)) if may_panic && !was_killed(status) => {
-                    let last = words.lines.back().map(|line| format!(": {line}"));
-                    let ended = format!("the process ended ({status}){}", last.unwrap_or_default());
-                    Ok(Answer::Panicked(words.panic().unwrap_or(ended)))
+                    let ended = || format!("the process ended ({status}){}", words.end());
+                    Ok(Answer::Panicked(words.panic().unwrap_or_else(ended)))
                 }
                 complaint => Err(complaint.error(Some(request), &words)),
             }
@@ -186,7 +185,12 @@ fn explain(silence: Silence, process: &mut Process<'_>, waited: Duration) -> Com
     match silence {
         Silence::Stopped => Complaint::Stopped,
         Silence::Endless => Complaint::Endless(quote(process.line(), 0)),
-        Silence::Ended => Complaint::Ended(process.wait()),
+        Silence::Ended => match process.wait() {
+            Some(status) if status.success() && process.is_in_line() => {
+                Complaint::NoLineEnd(quote(process.line(), 0))
+            }
+            status => Complaint::Ended(status),
+        },
         Silence::Late => {
             process.close_input();
             match process.read(GRACE) {
@@ -211,5 +215,5 @@ fn parse<T: DeserializeOwned>(line: &[u8]) -> Result<T, Complaint> {
     if !line.starts_with(b"{") {
         return Err(Complaint::NotJson(quote(line, 0)));
     }
-    serde_json::from_slice(line).map_err(|error| Complaint::refused(line, &error))
+    serde_json::from_slice(line).map_err(|error| Complaint::refused::<T>(line, &error))
 }

@@ -5,11 +5,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::bounds::Bounds;
 use crate::driver::{About, Answer, Connection, Driver, DriverError, Request, Start};
-use crate::event::{Cause, Event, Path};
+use crate::event::{Cause, Event, Local, Path};
 use crate::input::Input;
-use crate::observation::{Observation, normalise};
+use crate::observation::Observation;
 use crate::table::{StateId, Table};
 use crate::view::{Role, View};
+use crate::well_formed::normalise;
 
 /// The connections that no thread uses now.
 pub(crate) struct Pool<'d> {
@@ -83,20 +84,18 @@ impl<'d> Pool<'d> {
             |request: Request, error| DriverError { request: Some(request.to_string()), ..error };
         line.at = None;
         let (output, view) =
-            match self.send(line, &request).map_err(|error| shown(whole(), error))? {
+            match self.send(line, &request, path).map_err(|error| shown(whole(), error))? {
                 Answer::Done(output, view) => (output, Arc::<View>::from(view)),
                 Answer::Panicked(text) => return Ok(Observation::Panicked(text)),
             };
         if !restart && view.disk.is_some() {
             return Ok(Observation::Done { output, view, restarted: None });
         }
-        let restart =
-            Request { start: None, inputs: vec![Arc::new(Input::Restart { writes: None })] };
-        let answer = self.send(line, &restart).map_err(|error| {
-            let mut request = whole();
-            request.inputs.extend(restart.inputs);
-            shown(request, error)
-        })?;
+        let restart = Event::from(Local::Restart);
+        let (request, path) = (self.request(table, None, &[restart]), path.then(restart));
+        let answer = self
+            .send(line, &request, &path)
+            .map_err(|error| shown(self.request(table, Some(server), &path.events()), error))?;
         let restarted = match answer {
             Answer::Done(_, restarted) => restarted.into(),
             // The search reports the panic when it takes this restart as a step.
@@ -105,17 +104,17 @@ impl<'d> Pool<'d> {
         Ok(Observation::Done { output, view, restarted: Some(restarted) })
     }
 
-    fn send(&self, line: &mut Line<'d>, request: &Request) -> Result<Answer, DriverError> {
+    /// Sends a request, after which the server has taken a path.
+    fn send(
+        &self,
+        line: &mut Line<'d>,
+        request: &Request,
+        path: &Path,
+    ) -> Result<Answer, DriverError> {
         self.requests.fetch_add(1, Ordering::Relaxed);
         let mut answer = line.connection.ask(request)?;
         if let Answer::Done(output, view) = &mut answer {
-            normalise(output, view, self.bounds.servers).map_err(|problem| DriverError {
-                problem: format!("the answer of the driver makes no sense: {problem}"),
-                request: None,
-                advice:
-                    "count servers and indexes from 1, and leave out what a server does not have"
-                        .to_owned(),
-            })?;
+            normalise(output, view, self.bounds.servers, path)?;
         }
         Ok(answer)
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use raft_checker::cluster::history::Fact as PaperFact;
 use raft_checker::cluster::server::Server;
+use raft_checker::properties::committed_on_majority::Shortfall;
 use raft_checker::properties::{
     self, Property, PropertySet, Witness, WitnessSet, committed_on_majority, leader_append_only,
     log_matching, monotonic, own_term_commit, vote_once,
@@ -16,10 +17,11 @@ use crate::automaton::{Automaton, Problem};
 use crate::bounds::{Bounds, Recovery};
 use crate::event::{Cause, Event, Local, MessageId};
 use crate::history::{Fact, History};
+use crate::membership;
 use crate::output::Output;
 use crate::paper;
 use crate::table::{Message, State, StateId, Table};
-use crate::view::{Role, View};
+use crate::view::{Follower, Role, View};
 
 /// The properties that are checked with a driver. A panic breaks [`Property::NobodyHalts`].
 pub const CHECKED: [Property; 14] = [
@@ -105,6 +107,12 @@ pub(crate) fn check_step(
             step.detail = Some(what_goes_back(before, after));
         }
         step.note_state_machine(before, after, event);
+        if let Cause::Local(Local::ChangeMembers(place)) = event.cause
+            && !event.restarts()
+            && !membership::shows(&after.view, &automaton.pool.bounds.members[place])
+        {
+            step.facts.push(Fact::HiddenChange(place));
+        }
     }
     if let Some(output) = &transition.rest {
         step.note_output(output);
@@ -193,6 +201,7 @@ impl CheckedStep {
                 .map_while(|index| entry(was, is, Index(index)))
                 .collect();
             self.note(PaperFact::Committed { term: is.current_term, first, entries });
+            self.facts.extend(membership::uncommitted_voters(is).map(Fact::Counted));
         }
         // A follower's old entries are not those of a snapshot that it gets.
         self.note_applications(if leads { was } else { is }, is, was.last_applied);
@@ -262,11 +271,15 @@ fn what_goes_back(before: &State, after: &State) -> String {
     });
     let mut numbers =
         own.into_iter().map(|(name, was, is)| (name.to_owned(), was, is)).chain(matches);
-    match numbers.find(|(_, was, is)| is < was) {
-        Some((name, was, is)) => format!("The {name} falls from {was} to {is}."),
-        None => {
-            format!("The commit index is {}, and the log ends at {}.", is.commit, is.last_index())
+    if let Some((name, was, is)) = numbers.find(|(_, was, is)| is < was) {
+        return format!("The {name} falls from {was} to {is}.");
+    }
+    let mut followers = is.followers.iter().filter(|(id, _)| **id != after.server);
+    match followers.find(|(_, known)| known.next_index < known.match_index) {
+        Some((id, Follower { match_index, next_index })) if is.role == Role::Leader => {
+            format!("The next index of n{id} is {next_index}, below its match index {match_index}.")
         }
+        _ => format!("The commit index is {}, and the log ends at {}.", is.commit, is.last_index()),
     }
 }
 
@@ -280,36 +293,30 @@ fn as_server(state: &State, servers: u64) -> Server {
     paper::server(state.server, &founders, &state.view, &state.restarted, None)
 }
 
-/// Checks the properties of all servers together.
-pub(crate) fn check_cluster(servers: &[&State], history: &History) -> (PropertySet, WitnessSet) {
-    let unfolded: Vec<_> =
-        servers.iter().map(|state| unfold(state, servers.len() as u64, history)).collect();
-    let views: Vec<&properties::View> = unfolded.iter().map(AsRef::as_ref).collect();
-    let (broken, witnessed) = property_checks::check_cluster(&views, &history.paper);
-    let counts = |property: &Property| match property {
-        Property::CommittedOnMajority => !is_on_former_majority(&views, history),
-        _ => CHECKED.contains(property),
-    };
-    (broken.iter().filter(counts).collect(), witnessed)
+/// What the servers show together.
+pub(crate) struct CheckedCluster {
+    pub(crate) broken: PropertySet,
+    pub(crate) witnessed: WitnessSet,
+    /// The first entry that breaks [`Property::CommittedOnMajority`].
+    pub(crate) shortfall: Option<Shortfall>,
 }
 
-/// Returns whether the members before the latest ones have committed everything. They may if a change counts only when
-/// it is applied.
-fn is_on_former_majority(views: &[&properties::View], history: &History) -> bool {
-    let mut former = history.paper.clone();
-    let Some(latest) = former
-        .decided
-        .iter_mut()
-        .rfind(|it| it.committed_in.is_some() && it.entry.membership().is_some())
-    else {
-        return false;
+/// Checks the properties of all servers together.
+pub(crate) fn check_cluster(servers: &[&State], history: &History) -> CheckedCluster {
+    let count = servers.len() as u64;
+    let unfolded: Vec<_> = servers.iter().map(|state| unfold(state, count, history)).collect();
+    let views: Vec<&properties::View> = unfolded.iter().map(AsRef::as_ref).collect();
+    let (broken, witnessed) = property_checks::check_cluster(&views, &history.paper);
+    let shortfall = broken.contains(Property::CommittedOnMajority).then(|| {
+        committed_on_majority::shortfalls(&views, &history.paper)
+            .find(|shortfall| !membership::allows(shortfall, count, history))
+    });
+    let shortfall = shortfall.flatten();
+    let counts = |property: &Property| match property {
+        Property::CommittedOnMajority => shortfall.is_some(),
+        _ => CHECKED.contains(property),
     };
-    latest.committed_in = None;
-    latest
-        .entry
-        .membership()
-        .is_some_and(|it| it.context.as_slice() == paper::WHEN_APPLIED.as_bytes())
-        && !committed_on_majority::broken(views, &former)
+    CheckedCluster { broken: broken.iter().filter(counts).collect(), witnessed, shortfall }
 }
 
 /// Returns whether [`check_cluster`] finds with `before` whatever it finds with `after`: the logs stand for the same

@@ -1,7 +1,7 @@
 //! The recoveries of a search: from which states they are tried, and how each has ended.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_checker::properties::{Property, PropertySet};
 use rustc_hash::FxHashMap;
@@ -9,10 +9,15 @@ use rustc_hash::FxHashMap;
 use crate::audit::verify;
 use crate::automaton::{Automaton, Problem};
 use crate::event::Path;
+use crate::history::History;
+use crate::membership::KnownMembers;
 use crate::pool::Pool;
-use crate::recovery::{attempt, majorities};
+use crate::recovery::attempt;
 use crate::symmetry::place;
-use crate::table::{Identity, StateId, Table};
+use crate::table::{Identity, State, StateId, Table};
+
+/// All that decides how a recovery ends.
+type Majority = (Vec<StateId>, Arc<KnownMembers>);
 
 /// The recoveries from the states of one table.
 pub(crate) struct Recoveries<'p, 'd> {
@@ -20,7 +25,7 @@ pub(crate) struct Recoveries<'p, 'd> {
     automaton: Automaton<'p, 'd>,
     adopted: Mutex<FxHashMap<StateId, StateId>>,
     /// The property that the servers of a majority break, if they do.
-    known: Mutex<FxHashMap<Vec<StateId>, Option<Property>>>,
+    outcomes: Mutex<FxHashMap<Majority, Option<Property>>>,
     offered: AtomicU64,
     tried: AtomicU64,
     has_failed: AtomicBool,
@@ -31,7 +36,7 @@ impl<'p, 'd> Recoveries<'p, 'd> {
         Recoveries {
             automaton: Automaton::plain(pool, Identity::ByView),
             adopted: Mutex::default(),
-            known: Mutex::default(),
+            outcomes: Mutex::default(),
             offered: AtomicU64::new(0),
             tried: AtomicU64::new(0),
             has_failed: AtomicBool::new(false),
@@ -55,6 +60,7 @@ impl<'p, 'd> Recoveries<'p, 'd> {
         &self,
         table: &Table,
         servers: &[StateId],
+        history: &History,
         wanted: PropertySet,
     ) -> Result<PropertySet, Problem> {
         self.tried.fetch_add(1, Ordering::Relaxed);
@@ -63,16 +69,19 @@ impl<'p, 'd> Recoveries<'p, 'd> {
                 .entry(*state)
                 .or_insert_with(|| self.automaton.adopt(table, *state))
         };
+        let (states, bounds) = (states(table, servers.iter()), self.automaton.pool.bounds);
+        let known = Arc::new(KnownMembers::new(&states, history, bounds));
         let servers: Vec<StateId> = servers.iter().map(adopt).collect();
         let mut broken = PropertySet::default();
-        for majority in majorities(servers.len(), &self.automaton.pool.bounds.members) {
-            let up: Vec<StateId> = majority.iter().map(|place| servers[*place]).collect();
-            let known = lock(&self.known).get(&up).copied();
-            let failed = match known {
-                Some(failed) => failed,
-                None => attempt(&self.automaton, up.clone())?.map(|failure| failure.property),
+        for places in known.majorities(&states, bounds) {
+            let majority = (places.iter().map(|it| servers[*it]).collect(), Arc::clone(&known));
+            let outcome = lock(&self.outcomes).get(&majority).copied();
+            let failed = if let Some(failed) = outcome {
+                failed
+            } else {
+                let failure = attempt(&self.automaton, &known, Vec::clone(&majority.0))?;
+                *lock(&self.outcomes).entry(majority).or_insert(failure.map(|it| it.property))
             };
-            lock(&self.known).insert(up, failed);
             if let Some(property) = failed.filter(|property| wanted.contains(*property)) {
                 self.has_failed.store(true, Ordering::Relaxed);
                 broken.insert(property);
@@ -83,15 +92,21 @@ impl<'p, 'd> Recoveries<'p, 'd> {
     }
 
     /// Fails if the servers at the ends of these paths do not take the failing recoveries from their states.
-    pub(crate) fn verify(&self, table: &Table, servers: &[(StateId, Path)]) -> Result<(), Problem> {
-        let automaton = &self.automaton;
-        for majority in majorities(servers.len(), &automaton.pool.bounds.members) {
+    pub(crate) fn verify(
+        &self,
+        table: &Table,
+        servers: &[(StateId, Path)],
+        history: &History,
+    ) -> Result<(), Problem> {
+        let (automaton, states) = (&self.automaton, states(table, servers.iter().map(|it| &it.0)));
+        let known = KnownMembers::new(&states, history, automaton.pool.bounds);
+        for majority in known.majorities(&states, automaton.pool.bounds) {
             let mut paths: Vec<Path> =
                 servers.iter().map(|(_, path)| automaton.adopt_path(table, path)).collect();
             let up =
                 majority.iter().map(|place| automaton.adopt(table, servers[*place].0)).collect();
             for (state, cause) in
-                attempt(automaton, up)?.into_iter().flat_map(|failure| failure.steps)
+                attempt(automaton, &known, up)?.into_iter().flat_map(|failure| failure.steps)
             {
                 let path = &mut paths[place(automaton.table.state(state).server)];
                 verify(automaton, state, path, cause.into())?;
@@ -100,6 +115,10 @@ impl<'p, 'd> Recoveries<'p, 'd> {
         }
         Ok(())
     }
+}
+
+fn states<'t>(table: &'t Table, ids: impl Iterator<Item = &'t StateId>) -> Vec<&'t State> {
+    ids.map(|id| table.state(*id)).collect()
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -9,10 +9,11 @@ use std::collections::VecDeque;
 
 use itertools::Itertools as _;
 use raft_checker::properties::{Property, can_recover, transfer_ends};
+use raft_core::NodeId;
 
 use crate::automaton::{Automaton, Problem};
-use crate::bounds::Members;
 use crate::event::{Cause, LAST_COMMAND, Local, command};
+use crate::membership::KnownMembers;
 use crate::output::Broken;
 use crate::table::{State, StateId};
 use crate::view::{Role, View};
@@ -36,23 +37,13 @@ pub(crate) struct Failure {
     pub(crate) steps: Vec<(StateId, Cause)>,
 }
 
-/// Returns the sets of places whose servers have to recover alone: those with a majority of the founders, and of all
-/// voters that the operator can have asked for. Rafts differ in when a change takes effect.
-pub(crate) fn majorities(servers: usize, members: &[Members]) -> Vec<Vec<usize>> {
-    let decides = |up: &Vec<usize>| {
-        let is_up = |id: &&u64| up.contains(&crate::symmetry::place(**id));
-        2 * up.len() > servers
-            && members.iter().all(|it| 2 * it.voters.iter().filter(is_up).count() > it.voters.len())
-    };
-    (0..servers).powerset().filter(decides).sorted_by_key(|up| servers - up.len()).collect()
-}
-
 /// Lets some servers recover alone. Returns how that fails, if it does.
 pub(crate) fn attempt(
     automaton: &Automaton<'_, '_>,
+    known: &KnownMembers,
     up: Vec<StateId>,
 ) -> Result<Option<Failure>, Problem> {
-    let mut schedule = Schedule { automaton, up, steps: Vec::new(), broken: None };
+    let mut schedule = Schedule { automaton, known, up, steps: Vec::new(), broken: None };
     let leader = match schedule.recover()? {
         Ok(leader) => leader,
         Err(reason) => return Ok(Some(schedule.fail(Property::CanRecover, reason))),
@@ -78,6 +69,7 @@ pub(crate) fn attempt(
 #[derive(Clone)]
 struct Schedule<'a, 'p, 'd> {
     automaton: &'a Automaton<'p, 'd>,
+    known: &'a KnownMembers,
     up: Vec<StateId>,
     steps: Vec<(StateId, Cause)>,
     /// The first panic, or other violation that the driver has reported.
@@ -199,21 +191,13 @@ impl<'a> Schedule<'a, '_, '_> {
     /// Returns the servers that are up and surely members in the eyes of a leader.
     fn members(&self, leader: usize, with_learners: bool) -> Vec<usize> {
         let view = &self.state(leader).view;
-        let latest = view.log.iter().rev().find_map(|it| Some((it.voters.as_ref()?, &it.learners)));
-        // A view does not say which members a snapshot has.
-        let asked = self
-            .automaton
-            .pool
-            .bounds
-            .members
-            .iter()
-            .filter(|_| latest.is_none() && view.snapshot.index > 0);
-        let possible = asked.map(|it| (&it.voters, &it.learners)).chain(latest).collect_vec();
+        let bounds = self.automaton.pool.bounds;
+        let possible = self.known.configurations(view, view.last_index(), bounds);
         let is_member = |place: &usize| {
-            let id = &self.state(*place).server;
-            possible.iter().all(|(voters, learners)| {
-                voters.contains(id) || (with_learners && learners.contains(id))
-            })
+            let id = &NodeId(self.state(*place).server);
+            possible
+                .iter()
+                .all(|it| it.voters.contains(id) || (with_learners && it.learners.contains(id)))
         };
         (0..self.up.len()).filter(is_member).collect()
     }

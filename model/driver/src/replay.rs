@@ -12,9 +12,10 @@ use crate::driver::{Driver, DriverError};
 use crate::event::{Cause, Event, Local, MessageId};
 use crate::history::History;
 use crate::input::Input;
+use crate::membership::KnownMembers;
 use crate::pool::Pool;
 use crate::properties::{ReleasedVote, check_cluster, check_step, severe, unfold, wanted};
-use crate::recovery::{attempt, majorities};
+use crate::recovery::attempt;
 use crate::report::Obstacle;
 use crate::run::{Action, Run, RunStep, Stuck};
 use crate::symmetry::place;
@@ -27,7 +28,7 @@ const LONGEST: usize = 2000;
 /// The reason why a run cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
-    /// The bounds make no sense.
+    /// The bounds make no sense, or the run has more than 2,000 steps.
     #[error("{0}")]
     Bounds(String),
     /// The driver does not answer as it should.
@@ -55,6 +56,12 @@ pub fn replay(
     actions: &[Action],
 ) -> Result<Run, ReplayError> {
     bounds.validate().map_err(ReplayError::Bounds)?;
+    if actions.len() > LONGEST {
+        let steps = actions.len();
+        return Err(ReplayError::Bounds(format!(
+            "the run has {steps} steps, and at most {LONGEST} can be replayed"
+        )));
+    }
     play(&Pool::new(driver, bounds), wanted(bounds, except), actions)
 }
 
@@ -113,9 +120,6 @@ impl Player<'_, '_, '_> {
         let step = self.run.steps.len() + 1;
         let impossible =
             |reason: &str| ReplayError::NotPossible { step, reason: reason.to_owned() };
-        if step > LONGEST {
-            return Err(impossible(&format!("a run has at most {LONGEST} steps")));
-        }
         let state = *self
             .servers
             .get(place(*server))
@@ -165,7 +169,13 @@ impl Player<'_, '_, '_> {
         self.sent.extend(checked.sent);
         let mut findings = vec![(checked.broken, checked.detail)];
         findings.extend(checked.facts.iter().map(|fact| self.history.record(fact)));
-        findings.push((check_cluster(&self.states(), &self.history).0, None));
+        let cluster = check_cluster(&self.states(), &self.history);
+        let is_new =
+            !self.run.steps.iter().any(|it| it.broken.contains(Property::CommittedOnMajority));
+        let shortfall = cluster
+            .shortfall
+            .filter(|_| is_new && self.wanted.contains(Property::CommittedOnMajority));
+        findings.push((cluster.broken, shortfall.map(|it| it.to_string())));
         for (broken, detail) in findings {
             let broken: PropertySet =
                 broken.iter().filter(|it| self.wanted.contains(*it)).collect();
@@ -237,9 +247,12 @@ impl Player<'_, '_, '_> {
         {
             return Ok(());
         }
-        for majority in majorities(self.servers.len(), &self.automaton.pool.bounds.members) {
+        let (states, bounds) = (self.states(), self.automaton.pool.bounds);
+        let known = KnownMembers::new(&states, &self.history, bounds);
+        for majority in known.majorities(&states, bounds) {
             let failure = attempt(
                 self.automaton,
+                &known,
                 majority.iter().map(|place| self.servers[*place]).collect(),
             )?;
             let Some(failure) = failure.filter(|it| self.wanted.contains(it.property)) else {

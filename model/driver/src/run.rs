@@ -128,7 +128,7 @@ impl RunStep {
 
 /// Describes the input of a server as raft-checker describes an action.
 pub(crate) fn describe(server: u64, input: &Input, message: Option<&Sent>) -> String {
-    let message = message.map_or("", Sent::words);
+    let message = message.map(Sent::line).unwrap_or_default();
     let what = match input {
         Input::Receive { from, .. } => &format!("<- n{from} {message}"),
         Input::Fail { to, .. } => &format!("call to n{to} fails: {message}"),

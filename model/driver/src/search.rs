@@ -15,8 +15,9 @@ use crate::checkpoint::Folder;
 use crate::cluster::Cluster;
 use crate::driver::DriverError;
 use crate::event::{Event, Path};
+use crate::history::History;
 use crate::input::Input;
-use crate::properties::{severe, wanted};
+use crate::properties::{check_step, severe, wanted};
 use crate::recoveries::Recoveries;
 use crate::relevance::Guesses;
 use crate::replay::{ReplayError, play};
@@ -87,6 +88,20 @@ pub(crate) struct Reached {
     /// The last audit, if everything was explored and every guess was right.
     pub(crate) complete: Option<Audit>,
     pub(crate) run: Option<Run>,
+    /// Whether a search has ended that lacked only the recoveries from some states.
+    pub(crate) has_previewed: bool,
+}
+
+/// What one search explores.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// So many states, breadth first.
+    First(u64),
+    /// All states with quiet steps postponed, ahead of a search that may postpone none. It takes a fraction of the
+    /// time, and finds every violation but some stalls.
+    Preview,
+    /// All states. Only this search writes a checkpoint.
+    Whole,
 }
 
 /// The result of one search.
@@ -115,16 +130,22 @@ impl Search<'_, '_, '_> {
     /// Searches until a property is broken, the control stops it, or everything is explored with right guesses.
     pub(crate) fn run(&mut self, resumes: bool, reached: &mut Reached) -> Result<(), Failure> {
         let started = Instant::now();
-        let mut small = SMALL.into_iter().filter(|_| !resumes);
+        let recovers_from_all = self.automaton.pool.bounds.recovery == Recovery::All
+            && [Property::CanRecover, Property::TransferEnds]
+                .iter()
+                .any(|it| self.wanted().contains(*it));
+        let preview = (self.options.postpone && recovers_from_all).then_some(Extent::Preview);
+        let mut early = SMALL.map(Extent::First).into_iter().chain(preview).filter(|_| !resumes);
         let mut keeps_checkpoint = resumes;
         loop {
-            let most = small.next().filter(|_| self.control.stopped().is_none());
+            let extent = early.next().filter(|_| self.control.stopped().is_none());
+            let extent = extent.unwrap_or(Extent::Whole);
             if let (Some(folder), false) = (self.folder, std::mem::take(&mut keeps_checkpoint)) {
                 folder.forget_search().map_err(|error| Failure::Search(error.into()))?;
             }
             let postpones =
-                self.options.postpone && self.automaton.pool.bounds.recovery != Recovery::All;
-            let pass = self.pass(self.wanted(), postpones, most)?;
+                self.options.postpone && (!recovers_from_all || extent == Extent::Preview);
+            let pass = self.pass(self.wanted(), postpones, extent)?;
             if pass.is_complete || pass.kept.states > reached.kept.states {
                 reached.kept = pass.kept;
             }
@@ -134,7 +155,9 @@ impl Search<'_, '_, '_> {
                 return Ok(());
             }
             let checked = self.guesses.checked(self.automaton, self.control)?;
-            let is_complete = pass.is_complete && checked == self.guesses;
+            let has_ended = pass.is_complete && checked == self.guesses;
+            let is_complete = has_ended && extent != Extent::Preview;
+            reached.has_previewed |= has_ended && extent == Extent::Preview;
             self.guesses = checked;
             let audit = if is_complete {
                 self.last_audit(started.elapsed())?
@@ -143,9 +166,8 @@ impl Search<'_, '_, '_> {
             };
             let is_stopped = self.control.stopped().is_some();
             reached.complete = (is_complete && !is_stopped).then_some(audit);
-            // Only the whole search writes a checkpoint.
             if reached.complete.is_some()
-                || (is_stopped && (most.is_none() || self.folder.is_none()))
+                || (is_stopped && (extent == Extent::Whole || self.folder.is_none()))
             {
                 return Ok(());
             }
@@ -177,14 +199,13 @@ impl Search<'_, '_, '_> {
     }
 
     /// Explores some states breadth first, or all in the order that takes the least time.
-    fn pass(
-        &self,
-        wanted: PropertySet,
-        postpones: bool,
-        most: Option<u64>,
-    ) -> Result<Pass, Failure> {
+    fn pass(&self, wanted: PropertySet, postpones: bool, extent: Extent) -> Result<Pass, Failure> {
         let Search { automaton, recoveries, start, guesses, control, .. } = self;
-        let folder = self.folder.filter(|_| most.is_none());
+        let folder = self.folder.filter(|_| extent == Extent::Whole);
+        let (order, most_expanded) = match extent {
+            Extent::First(most) => (Order::Breadth, most),
+            Extent::Preview | Extent::Whole => (Order::Progress, u64::MAX),
+        };
         let problem = OnceLock::new();
         let cluster = Arc::new(Cluster {
             automaton,
@@ -198,8 +219,8 @@ impl Search<'_, '_, '_> {
         });
         let options = any_network::Options {
             threads: self.options.threads,
-            order: if most.is_some() { Order::Breadth } else { Order::Progress },
-            most_expanded: most.unwrap_or(u64::MAX),
+            order,
+            most_expanded,
             ..any_network::Options::default()
         };
         control.progress.distinct.store(0, std::sync::atomic::Ordering::Relaxed);
@@ -225,7 +246,7 @@ impl Search<'_, '_, '_> {
         // One real run is the verdict, whatever stands in the way of another one.
         let further = |wanted: PropertySet, postpones, most| {
             wanted.iter().next()?;
-            let found = self.pass(wanted, postpones, Some(most)).ok()?.violation?;
+            let found = self.pass(wanted, postpones, Extent::First(most)).ok()?.violation?;
             Some((found.0, self.on_real_servers(&found).ok()?))
         };
         let mut property = found.0;
@@ -259,13 +280,18 @@ impl Search<'_, '_, '_> {
         }
         let mut servers: Vec<_> =
             self.start.iter().map(|state| (*state, Path::default())).collect();
+        let mut history = History::new(&table.state(self.start[0]).view);
         for (place, event) in events {
             let (state, path) = &servers[*place];
             verify(self.automaton, *state, path, *event)?;
-            servers[*place] = (self.automaton.step(*state, *event)?.to, path.then(*event));
+            let step = check_step(self.automaton, *state, None, *event)?;
+            for fact in &step.facts {
+                history.record(fact);
+            }
+            servers[*place] = (step.to, path.then(*event));
         }
         if matches!(property, Property::CanRecover | Property::TransferEnds) {
-            self.recoveries.verify(table, &servers)?;
+            self.recoveries.verify(table, &servers, &history)?;
         }
         Err(self.not_reproduced())
     }

@@ -11,11 +11,11 @@ use raft_checker::check::Verdict;
 use raft_checker::claim::claim_over;
 use raft_checker::cluster::budget;
 use raft_checker::exit_code::Exit;
-use raft_checker::properties::Property;
+use raft_checker::properties::{Property, Witness};
 use raft_checker::text_width::wrap_to;
 use raft_cli::quantity::{bytes, count};
 
-use crate::bounds::Members;
+use crate::bounds::{Members, Recovery};
 use crate::properties::CHECKED;
 use crate::report::{Obstacle, Report};
 pub use run::Style;
@@ -52,14 +52,33 @@ impl Report {
         let (members, limits) = (&bounds.members, &self.about.limits);
         let parts = [
             Some(format!("{} {servers}, {}", bounds.servers, claim_over("any network", &budgets))),
-            (!members.is_empty())
-                .then(|| format!("new members {}", members.iter().map(in_notation).join(" or "))),
+            (!members.is_empty()).then(|| {
+                format!("new members {}", members.iter().map(Members::in_notation).join(" or "))
+            }),
             (bounds.crashes == 0).then(|| "no crash".to_owned()),
-            bounds.check_quorum.then(|| "leaders check their quorum".to_owned()),
+            bounds.check_quorum.then(|| self.check_quorum_in_words().to_owned()),
+            (bounds.recovery == Recovery::Sample && self.has_tried_recovery())
+                .then(|| "recovery only from a sample of the states".to_owned()),
             (!bounds.failing_calls).then(|| "no call fails".to_owned()),
             (!limits.is_empty()).then(|| format!("the driver's limits: {}", limits.join("; "))),
         ];
         parts.into_iter().flatten().join("; ")
+    }
+
+    /// Says only what the servers were seen to do.
+    fn check_quorum_in_words(&self) -> &'static str {
+        if self.summary.witnesses.contains(&Witness::LeaderWithoutQuorum) {
+            "leaders check their quorum"
+        } else if self.holds() {
+            "followers notice a silent leader, but no leader checks its quorum"
+        } else {
+            "the inputs of check quorum"
+        }
+    }
+
+    fn has_tried_recovery(&self) -> bool {
+        let recovers = |it: &Property| matches!(it, Property::CanRecover | Property::TransferEnds);
+        self.summary.properties_tested.iter().any(recovers)
     }
 
     /// Returns the name of the Raft, and the run or the obstacle that was found.
@@ -135,11 +154,6 @@ impl Report {
             }
         }
     }
-}
-
-fn in_notation(Members { voters, learners }: &Members) -> String {
-    let plus = if learners.is_empty() { "" } else { "+" };
-    format!("{}{plus}{}", voters.iter().join(","), learners.iter().join(","))
 }
 
 impl fmt::Display for Report {

@@ -3,7 +3,7 @@
 use itertools::Itertools as _;
 use raft_checker::check::{self, Verdict};
 use raft_checker::config::Network;
-use raft_checker::properties::{Property, PropertySet};
+use raft_checker::properties::{Property, PropertySet, Witness};
 use raft_cli::quantity::count;
 use raft_explore::any_network::Kept;
 use raft_explore::control::StopReason;
@@ -41,9 +41,13 @@ impl Evidence<'_, '_, '_> {
             (_, Some(run), _) => (Verdict::Violated, notes_on_run(run)),
             (.., None) => {
                 let largest = largest_fields(&self.automaton.table);
+                let advice = self.reached.has_previewed.then(|| {
+                    "Only the recovery from every state needs more. With `--recovery sample`, this search ends."
+                        .to_owned()
+                });
                 (
                     Verdict::Incomplete,
-                    self.note_on_symmetry().into_iter().chain([largest]).collect(),
+                    self.note_on_symmetry().into_iter().chain([largest]).chain(advice).collect(),
                 )
             }
             (.., Some(audit)) => match self.what_never_happens() {
@@ -77,13 +81,6 @@ impl Evidence<'_, '_, '_> {
         let shows = |it: fn(&View) -> bool| {
             table.explored().any(|row| it(&table.state(row.transition.to).view))
         };
-        let works = |is_it: fn(Local) -> bool| {
-            let has_effect =
-                |row: &Row| row.transition.to != row.from || !row.transition.sent.is_empty();
-            table.explored().any(|row| {
-                matches!(row.event.cause, Cause::Local(it) if is_it(it)) && has_effect(row)
-            })
-        };
         if !shows(|view| view.role == Role::Leader) {
             return vec!["No server ever leads.".to_owned()];
         }
@@ -99,32 +96,62 @@ impl Evidence<'_, '_, '_> {
             (
                 "crashes",
                 bounds.crashes,
-                works(|it| it == Local::Restart),
+                self.has_effect(|it| it == Local::Restart),
                 "No restart has an effect",
             ),
             (
                 "snapshots",
                 bounds.snapshots,
-                works(|it| it == Local::Snapshot),
+                self.has_effect(|it| it == Local::Snapshot),
                 "No snapshot is ever taken",
             ),
             (
                 "transfers",
                 bounds.transfers,
-                works(|it| matches!(it, Local::Transfer(_))),
+                self.has_effect(|it| matches!(it, Local::Transfer(_))),
                 "No transfer begins before the last term",
-            ),
-            (
-                "changes",
-                bounds.changes,
-                works(|it| matches!(it, Local::ChangeMembers(_))),
-                "No change of the members has an effect",
             ),
         ];
         let missing = all.into_iter().filter(|(_, bound, happens, _)| *bound > 0 && !happens);
-        missing
+        let mut missing = missing
             .map(|(bound, .., text)| format!("{text}. Mend the driver, or set `{bound}` to 0."))
-            .collect()
+            .collect_vec();
+        for (place, members) in bounds.members.iter().enumerate() {
+            if !self.has_effect(|it| it == Local::ChangeMembers(place)) {
+                missing.push(format!(
+                    "No change of the members to {} has an effect. Mend the driver, or leave these members out.",
+                    members.in_notation()
+                ));
+            }
+        }
+        if bounds.check_quorum
+            && !self.checks_quorum()
+            && !self.has_effect(|it| it == Local::LeaderSilent)
+        {
+            missing.push(
+                "No leader steps down at `check_quorum`, and `leader_silent` has no effect. Mend the driver, or set \
+                 `check_quorum` to false."
+                    .to_owned(),
+            );
+        }
+        missing
+    }
+
+    /// Returns whether one of some inputs has ever changed a server, or made it send.
+    fn has_effect(&self, is_it: impl Fn(Local) -> bool) -> bool {
+        self.automaton.table.explored().any(|Row { from, event, transition, .. }| {
+            matches!(event.cause, Cause::Local(it) if is_it(it))
+                && (transition.to != *from || !transition.sent.is_empty())
+        })
+    }
+
+    /// Returns whether a leader has ever stepped down for lack of a quorum.
+    fn checks_quorum(&self) -> bool {
+        let table = &self.automaton.table;
+        table.explored().any(|row| {
+            row.event == Local::CheckQuorum.into()
+                && table.state(row.transition.to).view.role != Role::Leader
+        })
     }
 
     fn notes_on_success(&self, Audit { tried, all }: Audit) -> Vec<String> {
@@ -205,6 +232,7 @@ impl Evidence<'_, '_, '_> {
                 .iter()
                 .map(Property::witness)
                 .filter(|it| self.reached.witnessed.contains(*it))
+                .chain(self.checks_quorum().then_some(Witness::LeaderWithoutQuorum))
                 .collect(),
             properties_required: None,
             properties_tested: tested.iter().collect(),

@@ -9,28 +9,100 @@
 //! detects deep bugs early: data that one more crash and two more elections could lose is reported
 //! at once.
 //!
+//! That is all for joint consensus (paper, section 6). With single-server changes (thesis, section 4.1), a leader
+//! counts by its latest configuration alone, committed or not. Two of three voters then commit what is only on
+//! half of the former four. That is safe, because every majority of the four has one of the two. So a
+//! [`Shortfall`] is none if it [is safe by](Shortfall::is_safe_by) the voters that a leader has counted.
+//!
 //! Witness: an entry is committed and one server does not have it.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use itertools::Itertools as _;
+use raft_core::quorum::majority;
+use raft_core::{Index, NodeId};
 
 use crate::cluster::history::{Decided, History};
 
 use super::View;
 
-/// Returns whether a committed entry is on too few disks.
+/// A committed entry that is not on a majority of the voters of the latest committed configuration.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Shortfall {
+    /// The index of the entry.
+    pub index: Index,
+    /// The entry.
+    pub decided: Decided,
+    /// The servers that have it on their disks.
+    pub holders: BTreeSet<NodeId>,
+    /// The voters.
+    pub voters: BTreeSet<NodeId>,
+}
+
+/// Returns whether a committed entry is on too few disks, if members change by joint consensus or not at all.
 pub fn broken(views: &[&View], history: &History) -> bool {
+    shortfalls(views, history).next().is_some()
+}
+
+/// Returns the committed entries that are on no majority of the voters, in the order of the log.
+pub fn shortfalls(views: &[&View], history: &History) -> impl Iterator<Item = Shortfall> {
     let voters: Vec<&View> = views.iter().copied().filter(|view| history.votes(view.id)).collect();
-    let majority = raft_core::quorum::majority(voters.len());
-    committed(history).any(|(place, decided)| holders(&voters, place, decided) < majority)
+    let too_few = move |(place, decided): (usize, &Decided)| {
+        if holders(&voters, place, decided).count() >= majority(voters.len()) {
+            return None;
+        }
+        Some(Shortfall {
+            index: Index(place as u64 + 1),
+            decided: decided.clone(),
+            holders: holders(views, place, decided).collect(),
+            voters: voters.iter().map(|view| view.id).collect(),
+        })
+    };
+    committed(history).filter_map(too_few)
+}
+
+impl Shortfall {
+    /// Returns whether the entry is on a majority of other voters.
+    pub fn is_on_majority_of(&self, voters: &BTreeSet<NodeId>) -> bool {
+        self.holders.intersection(voters).count() >= majority(voters.len())
+    }
+
+    /// Returns whether a leader could commit the entry by counting other voters: it is on a majority of those, and no
+    /// majority of the committed voters lacks it.
+    pub fn is_safe_by(&self, counted: &BTreeSet<NodeId>) -> bool {
+        self.is_on_majority_of(counted)
+            && self.voters.difference(&self.holders).count() < majority(self.voters.len())
+    }
+}
+
+impl fmt::Display for Shortfall {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Shortfall { index, decided, holders, voters } = self;
+        let term = decided.entry.term;
+        let disks = match holders.len() {
+            0 => "no disk has it".to_owned(),
+            _ => format!("it is only on the disk of {}", holders.iter().join(" and of ")),
+        };
+        let voters = voters.iter().join(", ");
+        write!(
+            out,
+            "The entry at index {index}, of term {term}, is committed, and {disks}. The voters are {voters}."
+        )
+    }
 }
 
 /// Returns whether a committed entry is missing on some disk.
 pub fn witnessed(views: &[&View], history: &History) -> bool {
-    committed(history).any(|(place, decided)| holders(views, place, decided) < views.len())
+    committed(history).any(|(place, decided)| holders(views, place, decided).count() < views.len())
 }
 
 fn committed(history: &History) -> impl Iterator<Item = (usize, &Decided)> {
     history.decided.iter().enumerate().filter(|(_, decided)| decided.committed_in.is_some())
 }
 
-fn holders(views: &[&View], place: usize, decided: &Decided) -> usize {
-    views.iter().filter(|view| view.durable.get(place) == Some(&decided.entry)).count()
+fn holders(views: &[&View], place: usize, decided: &Decided) -> impl Iterator<Item = NodeId> {
+    let has = move |view: &&&View| view.durable.get(place) == Some(&decided.entry);
+    views.iter().filter(has).map(|view| view.id)
 }

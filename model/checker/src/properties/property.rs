@@ -155,8 +155,8 @@ impl Property {
                  one there (paper, Figure 3; 5.4.3)."
             }
             Property::CommittedOnMajority => {
-                "A committed entry is on the disks of a majority of the servers (paper, 5.3 and \
-                 Figure 2, State)."
+                "A committed entry is on the disks of a majority of the voters: those of the latest \
+                 committed configuration, or those that its leader counted (paper, 5.3; thesis, 4.1)."
             }
             Property::OwnTermCommit => {
                 "A leader commits by counting replicas only entries of its own term (paper, 5.4.2 \

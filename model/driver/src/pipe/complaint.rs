@@ -4,6 +4,8 @@ use std::fmt::Write as _;
 use std::process::ExitStatus;
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
+
 use super::last_words::LastWords;
 use super::process::LINE_BYTES;
 use crate::driver::{DriverError, Request};
@@ -23,6 +25,7 @@ pub(super) enum Complaint {
     Late(Duration),
     NotFlushed,
     NoLineEnd(String),
+    Unfinished(String),
     Endless(String),
     Stopped,
     NotJson(String),
@@ -37,10 +40,24 @@ impl Complaint {
         Complaint::Malformed { reason: format!("missing field {what}"), quoted: quote(line, 0) }
     }
 
-    /// Returns the complaint about a line that serde refuses.
-    pub(super) fn refused(line: &[u8], error: &serde_json::Error) -> Complaint {
-        let reason = error.to_string().replace(" at line 1 column", ", at column");
+    /// Returns the complaint about a line that is no `T`.
+    pub(super) fn refused<T: DeserializeOwned>(
+        line: &[u8],
+        error: &serde_json::Error,
+    ) -> Complaint {
+        if error.is_eof() {
+            return Complaint::Unfinished(quote(line, error.column()));
+        }
+        // Of a line that is JSON, a second pass can name the field.
+        let value = serde_json::from_slice::<serde_json::Value>(line).ok();
+        let reason = match value.map(serde_path_to_error::deserialize::<_, T>) {
+            Some(Err(error)) if error.path().iter().next().is_some() => {
+                format!("in `{}`, {}", error.path(), error.inner())
+            }
+            _ => error.to_string().replace(" at line 1 column", ", at column"),
+        };
         let reason = reason.replace("u64", "a whole number from 0 on");
+        let reason = reason.replace("expected string or map", "expected its name, as a string");
         let reason = reason.chars().take(5 * QUOTED).collect();
         Complaint::Malformed { reason, quoted: quote(line, error.column()) }
     }
@@ -94,6 +111,10 @@ impl Complaint {
             Complaint::NoLineEnd(quoted) => {
                 (format!("the driver's {line} does not end with a newline{quoted}"), one_line)
             }
+            Complaint::Unfinished(quoted) => (
+                format!("the driver's {line} ends before its JSON object does{quoted}"),
+                "write the whole object in one line, without indentation",
+            ),
             Complaint::Endless(quoted) => {
                 let most = LINE_BYTES >> 20;
                 (format!("the driver's {line} is longer than {most} MiB{quoted}"), one_line)
@@ -122,7 +143,7 @@ pub(super) fn quote(line: &[u8], column: usize) -> String {
     let end = (column + QUOTED / 4).max(QUOTED).min(line.len());
     let start = end.saturating_sub(QUOTED);
     let dots = |is_cut| if is_cut { "..." } else { "" };
-    let text = String::from_utf8_lossy(&line[start..end]).replace(char::is_control, " ");
+    let text = String::from_utf8_lossy(&line[start..end]).replace('\n', " ");
     let text = if text.is_empty() { "an empty line" } else { &text };
     format!("\n  it wrote: {}{text}{}", dots(start > 0), dots(end < line.len()))
 }

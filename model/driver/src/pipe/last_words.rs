@@ -11,6 +11,12 @@ const LINES: usize = 20;
 /// The number of bytes that are kept of a line.
 const LINE_BYTES: u64 = 500;
 
+/// The number of lines that stand for a panic which no line announces. The shell may add the last, such as `Aborted`.
+const END_LINES: usize = 4;
+
+/// The beginnings of lines that announce a panic: in Go, in Java, and of the sanitizers for C.
+const ANNOUNCEMENTS: [&str; 4] = ["panic:", "fatal error:", "Exception in thread ", "SUMMARY: "];
+
 /// The packages of Go through which a panic only passes.
 const GO_ITSELF: [&str; 5] = ["runtime/", "internal/sync", "sync/", "testing/", "log/"];
 
@@ -56,7 +62,9 @@ impl LastWords {
     }
 
     fn hear(&mut self, line: &str) {
-        if line.starts_with("panic:") || line.starts_with("fatal error:") {
+        // Each C library orders the file, the line and the condition in its own way.
+        let is_assertion = line.contains("Assertion ") && line.contains("failed");
+        if is_assertion || ANNOUNCEMENTS.iter().any(|start| line.starts_with(start)) {
             (self.panic, self.place) = (Some(line.to_owned()), None);
         } else if self.panic.is_some() && self.place.is_none() {
             self.place = place_in_go(line).map(str::to_owned);
@@ -65,6 +73,12 @@ impl LastWords {
             self.lines.pop_front();
         }
         self.lines.push_back(line.to_owned());
+    }
+
+    /// Returns the last few lines, each after a line feed.
+    pub(super) fn end(&self) -> String {
+        let end = self.lines.iter().skip(self.lines.len().saturating_sub(END_LINES));
+        end.flat_map(|line| ["\n", line]).collect()
     }
 
     /// Returns the text of a panic, without the addresses and numbers that differ each time.
@@ -94,6 +108,24 @@ mod tests {
         let words = LastWords::read(text.as_bytes());
         assert_eq!(words.panic().as_deref(), Some("no entry (raft.go:12)"));
         assert_eq!(words.lines.len(), LINES);
+    }
+
+    #[test]
+    fn a_failed_assertion_is_the_panic_whatever_the_shell_adds() {
+        for assertion in [
+            "driver: raft.c:12: append: Assertion `index > 0' failed.",
+            "Assertion failed: index > 0 (raft.c: append: 12)",
+            "Assertion failed: (index > 0), function append, file raft.c, line 12.",
+        ] {
+            let words = LastWords::read(format!("leads\n{assertion}\nAborted\n").as_bytes());
+            assert_eq!(words.panic().as_deref(), Some(assertion));
+        }
+    }
+
+    #[test]
+    fn the_cause_of_an_abort_is_among_the_last_lines() {
+        let text = "terminate called after throwing 'std::out_of_range'\n  what():  at\nAborted\n";
+        assert!(LastWords::read(text.as_bytes()).end().contains("std::out_of_range"));
     }
 
     #[test]

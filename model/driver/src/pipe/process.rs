@@ -137,8 +137,14 @@ impl<'c> Process<'c> {
         }
     }
 
+    /// Returns the last line without the byte order mark with which .NET and others begin a stream.
     pub(super) fn line(&self) -> &[u8] {
-        self.line.trim_ascii()
+        self.line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.line).trim_ascii()
+    }
+
+    /// Returns whether a line has begun and not ended.
+    pub(super) fn is_in_line(&self) -> bool {
+        !self.line().is_empty() && !self.line.ends_with(b"\n")
     }
 
     /// Returns what has come after the last line.

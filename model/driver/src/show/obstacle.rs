@@ -3,6 +3,7 @@
 use std::fmt;
 
 use raft_checker::text_width::{WIDTH, wrap_to, wrapped};
+use raft_cli::text::printable;
 
 use crate::driver::DriverError;
 use crate::report::{Difference, Forgotten, Growth, Obstacle};
@@ -23,7 +24,7 @@ pub(super) fn show(obstacle: &Obstacle, width: usize) -> String {
         Obstacle::Forgotten(forgotten) => text.forgotten(forgotten),
         Obstacle::Grows(growth) => text.growth(growth),
     }
-    text.lines.join("\n") + "\n"
+    printable(&text.lines.join("\n")).into_owned() + "\n"
 }
 
 struct Text {
@@ -88,7 +89,7 @@ impl Text {
     }
 
     fn item(&mut self, indent: &str, text: &str) {
-        let lines = wrapped(text, self.width.saturating_sub(indent.len()));
+        let lines = wrapped(&printable(text), self.width.saturating_sub(indent.len()));
         self.lines.extend(lines.iter().map(|line| format!("{indent}{line}")));
     }
 

@@ -9,6 +9,7 @@ use raft_checker::properties::{Property, PropertySet};
 use raft_checker::run_table::{rows, table_of_rows, table_with};
 use raft_checker::story::Story;
 use raft_checker::text_width::{WIDTH, wrap_to, wrapped};
+use raft_cli::text::printable;
 
 use super::story::describe;
 use crate::input::Input;
@@ -80,7 +81,7 @@ impl Run {
             lines.push(format!("> It contradicts what happened at step {}.", earlier + 1));
         }
         for (number, step) in (1..).zip(&self.steps) {
-            let Some(detail) = &step.detail else { continue };
+            let Some(detail) = step.detail.as_deref().map(printable) else { continue };
             lines.push(format!("At step {number}:"));
             let parts =
                 detail.lines().flat_map(|line| wrapped(line, style.width.saturating_sub(4)));
@@ -130,11 +131,9 @@ impl Run {
         if broken.contains(Property::StateMachineSafety)
             || broken.contains(Property::SnapshotIsPrefix)
         {
-            lines.extend(
-                views().map(|(id, now, _)| {
-                    format!("    n{id} has applied [{}]", now.commands.join(" "))
-                }),
-            );
+            lines.extend(views().map(|(id, now, _)| {
+                format!("    n{id} has applied [{}]", printable(&now.commands.join(" ")))
+            }));
         }
         if !lines.is_empty() {
             lines.insert(0, format!("After step {steps}:"));

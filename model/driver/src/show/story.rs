@@ -103,7 +103,7 @@ fn delivered(step: &RunStep, before: &[RunStep]) -> Option<Message> {
     let sends = |step: &RunStep| step.action.server == *from && step.sent.iter().any(is_it);
     Some(Message {
         from: NodeId(*from),
-        text: step.message.as_ref()?.words().replace(char::is_control, " "),
+        text: step.message.as_ref()?.line(),
         fate: Fate::Delivered,
         departure: before.iter().rposition(sends).map(|step| Departure { step, is_copy: false }),
     })

@@ -1,7 +1,7 @@
 //! `check --driver` and `replay --driver`: verdicts, reports, bounds and traces.
 
 use crate::python::{Python, assert_says};
-use crate::support::{SMALL, assert_exit, json, parse, raftcheck, stdout};
+use crate::support::{SMALL, assert_exit, json, parse, raftcheck, stderr, stdout};
 
 const TRACE: &str = "raftcheck-traces/driver-election-safety.jsonl";
 
@@ -170,13 +170,57 @@ fn options_go_before_a_file_of_bounds_however_it_was_saved() {
 }
 
 #[test]
+fn members_in_a_file_of_bounds_mean_one_change() {
+    let python = Python::correct();
+    for members in ["members = [{ voters = [1] }]", "[[members]]\nvoters = [1]"] {
+        python.write("bounds", format!("servers = 2\n{members}\n"));
+        // This Raft has no changes.
+        let claim = "up to 1 term and 1 change of the members; new members 1.";
+        assert_says(&python.check("--bounds bounds"), 5, &[claim]);
+    }
+}
+
+#[test]
+fn a_file_is_drawn_again_only_with_force() {
+    let python = with_trace();
+    python.write("run.html", "old");
+    assert_says(&python.run(&format!("replay {TRACE} --html run.html")), 2, &["say --force"]);
+    assert_says(&python.run(&format!("replay {TRACE} --force")), 2, &["--force has no effect"]);
+    assert_eq!(python.read("run.html"), "old");
+    assert_exit(&python.run(&format!("replay {TRACE} --html run.html --force")), 1);
+    assert!(python.read("run.html").contains("breaks election-safety"));
+}
+
+#[test]
+fn control_characters_of_a_driver_reach_no_terminal_and_no_picture() {
+    const TEXT: &str = r"\x1b]0;title\x07\x9b<b>%%";
+    let python = Python::at_heartbeat(&format!("raise ValueError('{TEXT}')"))
+        .and("a small Raft in Python", TEXT)
+        .and("return f\"vote? t", &format!("return f\"{TEXT} t"));
+    let trace = "raftcheck-traces/driver-nobody-halts.jsonl";
+    let outputs = [
+        python.check("--servers 2"),
+        python.run(&format!("replay {trace} --svg r.svg --mermaid r.mmd --html r.html")),
+        raftcheck(&["check", "--driver", r"printf '\033]0;title\007' >&2"], python.path()),
+    ];
+    let texts = outputs.iter().map(|output| stdout(output) + &stderr(output));
+    for text in texts.chain(["r.svg", "r.mmd", "r.html"].map(|name| python.read(name))) {
+        assert!(text.contains("x1b]0"), "{text}");
+        assert!(!text.contains(|letter: char| letter.is_control() && letter != '\n'), "{text:?}");
+    }
+    assert!(!python.read("r.mmd").contains(['<', '%']));
+}
+
+#[test]
 fn wrong_bounds_and_options_without_effect_are_refused() {
     let python = Python::correct();
     python.write("typo.toml", "servers = 3\ncrashs = 1\n");
     python.write("small.toml", SMALL);
+    python.write("long.toml", "#".repeat(2 << 20));
     for (options, message) in [
         ("--bounds typo.toml", "typo.toml:2:1: unknown field `crashs`"),
         ("--bounds small.toml", "this is a bounded configuration"),
+        ("--bounds long.toml", "longer than 1 MiB"),
         ("--servers 9", "servers is 9"),
         ("--crashes 255", "0 to 254, or any"),
         ("--members 1,x", "1,2+3"),

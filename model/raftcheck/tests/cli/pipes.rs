@@ -28,6 +28,8 @@ fn a_wrong_greeting_is_explained() {
         ("echo broken build >&2", "standard error ends with: broken build"),
         ("echo Listening", "not a JSON object it wrote: Listening"),
         (r#"echo '{"colour":1,"protocol":2}'"#, "speaks protocol 2; this program speaks 1"),
+        (r#"printf '{\n  "protocol": 1\n}\n'"#, "in one line, without indentation"),
+        (r#"printf '{"protocol":1}'"#, "greeting does not end with a newline"),
         (r#"echo '{"name":"mine"}'"#, "missing field `protocol`"),
         (r#"echo '{"protocol":1,"nam":""}'"#, "unknown field `nam`"),
     ] {
@@ -42,6 +44,10 @@ fn a_wrong_answer_is_explained_with_its_request() {
         ("echo '{}'", "missing field `view` or `panic`"),
         (r#"echo '{"view":{"votedFor":1}}'"#, "unknown field `votedFor`"),
         (r#"echo '{"view":{"voted_for":-1}}'"#, "expected a whole number from 0 on"),
+        (
+            r#"echo '{"view":{"role":2}}'"#,
+            "in `view.role`, invalid type: integer `2`, expected its name",
+        ),
         (r#"echo '{"view":{},"sent":[{"to":2}]}'"#, "missing field `message`"),
         (r#"printf '{"panic":"\377"}\n'"#, "is not valid"),
         (r#"printf '{"view":{}}\n{}\n' > two; cat two"#, "another line"),
@@ -58,11 +64,21 @@ fn silence_is_explained_by_its_cause() {
     for (script, message) in [
         (format!("{GREETS} sleep 600"), "gave no answer in 500ms"),
         (format!("{GREETS} printf '{{}}'; cat"), "does not end with a newline"),
+        (r#"printf '{"protocol":1}'; cat"#.to_owned(), "greeting does not end with a newline"),
         (format!("{GREETS} cat; echo '{{}}'"), "answer came only after its input was closed"),
         (format!("cat; {GREETS}"), "greeting came only after its input was closed"),
     ] {
         assert_says(&check(&script, &["--driver-timeout=500ms"]), 2, &[message]);
     }
+}
+
+#[test]
+fn a_driver_may_begin_with_a_byte_order_mark() {
+    let python = Python::with(
+        "    print(json.dumps({\"protocol",
+        "    pipe.write('\\ufeff'); print(json.dumps({\"protocol",
+    );
+    assert_exit(&python.check("--servers 2"), 0);
 }
 
 #[test]
