@@ -17,5 +17,6 @@ mod graphs;
 mod node_log;
 mod pictures;
 mod questions;
+mod readme;
 mod scenarios;
 mod schedules;
