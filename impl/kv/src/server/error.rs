@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use raft_node::NodeError;
 use raft_node::log_store::LogStoreError;
+use tokio::task::JoinError;
 
 use crate::config::KeyError;
 use crate::store::StoreError;
@@ -34,6 +35,11 @@ pub enum ServerError {
     /// The threads of the runtime or the recorder of metrics cannot be set up.
     #[error("the system: {0}")]
     System(io::Error),
+}
+
+/// Returns the error for a thread that has ended without a result.
+pub(super) fn lost(thread: JoinError) -> ServerError {
+    ServerError::System(io::Error::other(thread))
 }
 
 /// Returns the commands that follow on an error of the node.

@@ -1,6 +1,5 @@
 //! The life of a server: it listens, starts its node, serves, and stops.
 
-use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::{Pin, pin};
@@ -12,12 +11,12 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::NodeId;
 use raft_node::{NodeError, NodeHandle, Options};
 use tokio::runtime::Handle;
-use tokio::sync::{oneshot, watch};
-use tokio::task::{JoinError, JoinSet, spawn_blocking};
+use tokio::sync::oneshot;
+use tokio::task::spawn_blocking;
 
 use super::certificates::Certificates;
 use super::connections::Limits;
-use super::error::ServerError;
+use super::error::{ServerError, lost};
 use super::http::{Port, Terms};
 use super::routes::{Service, guarded};
 use super::start::{self, Started};
@@ -196,14 +195,11 @@ impl Server {
         tracing::info!(id = config.id, cluster = config.cluster, %clients, %peers, "serving");
         (self.report)(Phase::Serving);
 
-        let (check_rate, rate) = watch::channel(config.snapshots.mib_per_second << 22);
-        let mut checking = JoinSet::new();
-        checking.spawn_blocking(|| start::check(check, rate));
         let mut checked = Ok(());
         tokio::select! {
             () = stop => {}
             () = handle.ended() => {}
-            Some(Ok(Err(damage))) = checking.join_next() => checked = Err(damage),
+            end = start::check(&check, config.snapshots.mib_per_second << 22) => checked = end,
             () = comparisons::repeat(&handle) => {}
             () = steward.reclaim(&handle) => {}
             () = store_syncs::follow_snapshots(&handle, &steward) => {}
@@ -219,15 +215,8 @@ impl Server {
         ports.clients.close(bodies::TIMEOUT.saturating_add(config.request_timeout)).await;
         handle.shutdown().await;
         let ended = spawn_blocking(|| node.join()).await.map_err(lost)?;
-        if matches!(ended, Err(NodeError::Panicked(_))) {
-            // The storage engine may panic at damage. The check tells that from a bug.
-            check_rate.send_replace(u64::MAX);
-        } else {
-            drop(check_rate);
-        }
-        if let Some(found) = checking.join_next().await {
-            checked = found.map_err(lost)?;
-        }
+        // After damage, the node knows only that the storage engine refuses to work.
+        check.verdict()?;
         checked?;
         Ok(ended?)
     }
@@ -248,8 +237,4 @@ async fn upkeep(metrics: PrometheusHandle) {
         tokio::time::sleep(Duration::from_secs(5)).await;
         metrics.run_upkeep();
     }
-}
-
-fn lost(thread: JoinError) -> ServerError {
-    ServerError::System(io::Error::other(thread))
 }

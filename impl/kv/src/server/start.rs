@@ -1,33 +1,30 @@
 //! The start of a server's store and node, and the check of the store that goes on after it.
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use raft_node::directory::OsDirectory;
 use raft_node::{NodeError, Options, RunningNode};
-use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 
-use super::error::ServerError;
+use super::error::{ServerError, lost};
 use super::space::Steward;
 use super::volume::{STORE_DIRECTORY, Volume};
 use crate::config::Settings;
 use crate::store::{Check, KvReader, KvStore, StoreError, renumber};
 
-/// The length up to which the file of the store is checked before it is used. That takes about 0.1 s.
+/// The length up to which the file of the store is checked whole before it is used. That takes about 0.1 s.
 const CHECKED_AT_ONCE: u64 = 32 << 20;
 
 /// The bytes that the check reads between two pauses.
-const STRETCH: u64 = 256 << 10;
+const STRETCH: u32 = 1 << 20;
 
 /// A node that runs, and what belongs to it.
 pub(super) struct Started {
     pub(super) node: RunningNode,
     pub(super) reader: KvReader,
     pub(super) steward: Arc<Steward>,
-    /// The check of the store, if it is still due.
-    pub(super) check: Option<Check>,
+    pub(super) check: Check,
 }
 
 /// Opens the data, after a look at whose it is, and starts the node. This can take minutes.
@@ -60,26 +57,20 @@ pub(super) fn start(
     Ok(Started { node, reader, steward, check })
 }
 
-/// Checks the store, at `rate` bytes per second. Gives up when the sender of the rate is dropped.
-pub(super) fn check(check: Option<Check>, rate: watch::Receiver<u64>) -> Result<(), StoreError> {
-    let checked = metrics::gauge!("raft_store_checked");
-    if let Some(check) = check {
-        let (began, read) = (Instant::now(), AtomicU64::new(0));
-        let pace = move |length: usize| {
-            if read.fetch_add(length as u64, Ordering::Relaxed) >= STRETCH {
-                let micros = read.swap(0, Ordering::Relaxed) * 1_000_000 / (*rate.borrow()).max(1);
-                std::thread::sleep(Duration::from_micros(micros));
-            }
-            if rate.has_changed().is_ok() {
-                ControlFlow::Continue(())
-            } else {
-                ControlFlow::Break(())
-            }
-        };
-        if check.run(pace)? {
+/// Checks the pages of the store that have not been read yet, at `rate` bytes per second at most. Returns when this or
+/// any other read has found damage.
+pub(super) async fn check(check: &Check, rate: u64) -> Result<(), ServerError> {
+    let began = Instant::now();
+    let pause = Duration::from_micros(u64::from(STRETCH) * 1_000_000 / rate.max(1));
+    while check.verdict().is_ok() {
+        let part = check.clone();
+        if !spawn_blocking(move || part.advance(STRETCH as usize)).await.map_err(lost)?? {
             tracing::info!(seconds = began.elapsed().as_secs(), "the file of the store is sound");
+            metrics::gauge!("raft_store_checked").set(1);
+            break;
         }
+        tokio::time::sleep(pause).await;
     }
-    checked.set(1);
+    check.damage().await;
     Ok(())
 }

@@ -1,242 +1,228 @@
-//! The check of a store's whole file, while the store is in use.
+//! The check of every page that the storage engine reads, so that damage decides no answer and gets into no snapshot.
 //!
-//! The storage engine verifies checksums only when it opens a file, and writes to the file then. So the check opens
-//! the file a second time, through an [`Overlay`] that keeps all writes in memory. What it reads must not change:
-//!
-//! - A read transaction of the store keeps the pages of the tables as they are.
-//! - It promises nothing for the header and the engine's own tables. Commits through the overlay move them into
-//!   memory, before the store changes anything.
+//! The engine reaches a page only through the one that [links](super::page) to it. So the checksum of a page that was
+//! in the file at the start is known before its first read. From then on, and for pages that this process has written,
+//! a CRC-32 in memory takes its place.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::fmt;
 use std::io;
-use std::ops::{ControlFlow, Range};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use raft_node::directory::File;
-use redb::{
-    Builder, Database, DatabaseError, ReadTransaction, ReadableDatabase as _, RepairSession,
-    StorageBackend,
-};
+use raft_node::directory::{Directory, File};
+use redb::StorageBackend;
+use tokio::sync::watch;
 
-use super::error::StoreError;
-use super::file::{Place, unless_damaged};
-use super::state::begin_durable;
-use super::usage::PAGE;
+use super::error::{Mismatch, StoreError};
+use super::page::{self, HEADER, Link, PAGE};
 
-/// The check reads every page once, so a cache is of little use.
-const CACHE: usize = 1 << 20;
+/// The name of an empty file which says that the file in use was found damaged. Without it, the next start would serve
+/// until it comes across the damage again.
+pub(super) const DAMAGE_FILE: &str = "damaged";
 
-/// The progress that the engine reports when all checksums are right. What follows reads the file twice more, and
-/// verifies nothing.
-const VERIFIED: f64 = 0.6;
-
-/// The check of a file as it was when its store was opened.
-pub(crate) struct Check {
-    place: Place,
-    examined: Examined,
+/// Where the files of a store report damage.
+#[derive(Clone, Debug)]
+pub(super) struct Alarm {
+    directory: Arc<dyn Directory>,
+    is_raised: watch::Sender<bool>,
 }
 
-/// The file under a check, until the check is over or the store goes on to another file.
-#[derive(Clone, Default)]
-pub(super) struct Examined {
-    image: Arc<Mutex<Option<Image>>>,
-    /// Whether snapshots may be written, as soon as that is known.
-    verdict: Arc<OnceLock<bool>>,
-}
-
-impl Examined {
-    /// Closes the file, so that it does not keep its room on the disk. The check ends at its next read.
-    pub(super) fn release(&self) {
-        *self.lock() = None;
-        // A snapshot of a file that was replaced is obsolete anyway.
-        let _ = self.verdict.set(true);
+impl Alarm {
+    pub(super) fn new(directory: Arc<dyn Directory>) -> Alarm {
+        Alarm { directory, is_raised: watch::Sender::new(false) }
     }
 
-    /// Waits for the end of the check, and returns whether the file has passed. Damage in a snapshot would get a right
-    /// checksum, and replace the sound snapshot and log.
-    pub(super) fn passes(&self) -> bool {
-        *self.verdict.wait()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Image>> {
-        self.image.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn with<T>(&self, access: impl FnOnce(&mut Image) -> io::Result<T>) -> io::Result<T> {
-        access(self.lock().as_mut().ok_or(io::ErrorKind::Interrupted)?)
-    }
-}
-
-impl fmt::Debug for Examined {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Examined")
-    }
-}
-
-impl Drop for Check {
-    fn drop(&mut self) {
-        let _ = self.examined.verdict.set(false);
-        self.examined.release();
-    }
-}
-
-impl Check {
-    /// Prepares the check of a database that has no changes which are not durable. Returns none if the engine has
-    /// just repaired the file, and so checked it.
-    pub(super) fn prepare(
-        place: &Place,
-        database: Arc<Database>,
-        examined: &Examined,
-    ) -> Result<Option<Check>, redb::Error> {
-        let file = place.open_again()?;
-        let (length, written) = (file.len()?, BTreeMap::new());
-        *examined.lock() =
-            Some(Image { file, length, written, _pinned: (database.begin_read()?, database) });
-        let overlay = Overlay {
-            examined: examined.clone(),
-            before_read: Box::new(|_| ControlFlow::Continue(())),
-        };
-        let mut builder = Builder::new();
-        builder.set_cache_size(CACHE).set_repair_callback(RepairSession::abort);
-        let second = match builder.create_with_backend(overlay) {
-            Err(DatabaseError::RepairAborted) => return Ok(None),
-            opened => opened?,
-        };
-        begin_durable(&second)?.commit()?;
-        second.close()?;
-        Ok(Some(Check { place: place.clone(), examined: examined.clone() }))
-    }
-
-    /// Verifies every page. `pace` is called with the length of each read, and may wait or end the check. Returns
-    /// whether the check came to its end. A file that is found damaged is not opened again.
-    pub(crate) fn run(
-        self,
-        pace: impl Fn(usize) -> ControlFlow<()> + Send + Sync + 'static,
-    ) -> Result<bool, StoreError> {
-        let overlay = Overlay { examined: self.examined.clone(), before_read: Box::new(pace) };
-        let mut builder = Builder::new();
-        builder.set_cache_size(CACHE).set_check_integrity_on_open(true).set_repair_callback(
-            |repair| {
-                if repair.progress() >= VERIFIED {
-                    repair.abort();
-                }
-            },
-        );
-        let checked = unless_damaged(&self.place.path(), || {
-            match builder.create_with_backend(overlay).map_err(redb::Error::from) {
-                Ok(_) | Err(redb::Error::RepairAborted) => Ok(true),
-                Err(redb::Error::Io(error)) if error.kind() == io::ErrorKind::Interrupted => {
-                    Ok(false)
-                }
-                Err(error) => Err(error),
-            }
-        });
-        if self.examined.lock().is_none() {
-            return Ok(false);
-        }
-        if matches!(checked, Err(StoreError::Damaged { .. }))
-            && let Err(error) = self.place.mark_damaged()
-        {
+    fn raise(&self, mismatch: Mismatch) -> io::Error {
+        tracing::error!("the store is damaged: {mismatch}");
+        if let Err(error) = self.directory.create(DAMAGE_FILE).and_then(|_| self.directory.sync()) {
             tracing::warn!(%error, "the next start will not know of the damage");
         }
-        let _ = self.examined.verdict.set(matches!(checked, Ok(true)));
-        checked
+        self.is_raised.send_replace(true);
+        io::Error::other(mismatch)
     }
 }
 
-/// A file that is only read, and the pages that were written in its place.
-struct Image {
-    file: File,
-    length: u64,
-    written: BTreeMap<u64, Vec<u8>>,
-    // The transaction must be dropped before its database.
-    _pinned: (ReadTransaction, Arc<Database>),
+/// What the pages of a file have to be.
+#[derive(Debug, Default)]
+struct Expected {
+    /// The links to pages that have not been read yet, by their offsets.
+    unread: BTreeMap<u64, Link>,
+    /// Their offsets, and obsolete ones. The [`Check`] takes the newest first, so that few links wait.
+    found: Vec<u64>,
+    /// The CRC-32 of each [`PAGE`] bytes that were read or written.
+    sums: Vec<Option<u32>>,
 }
 
-impl Image {
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let Image { file, written, .. } = self;
-        if pieces(offset, out.len()).any(|(page, ..)| !written.contains_key(&page)) {
-            file.read(offset, out)?;
+impl Expected {
+    fn add(&mut self, links: Vec<Link>) {
+        self.found.extend(links.iter().rev().map(|link| link.offset));
+        self.unread.extend(links.into_iter().map(|link| (link.offset, link)));
+    }
+
+    fn next_unread(&mut self) -> Option<Link> {
+        std::iter::from_fn(|| self.found.pop()).find_map(|offset| self.unread.get(&offset).copied())
+    }
+
+    /// Compares a page with what is known of it, and learns from it.
+    fn admit(&mut self, offset: u64, bytes: &[u8]) -> Result<(), Mismatch> {
+        if let Some(link) = self.unread.get(&offset) {
+            let links = link.verify(bytes).ok_or(Mismatch { offset })?;
+            self.unread.remove(&offset);
+            self.add(links);
         }
-        for (page, within, wanted) in pieces(offset, out.len()) {
-            if let Some(page) = written.get(&page) {
-                out[wanted].copy_from_slice(&page[within]);
+        // The header is shorter than a page, and has checksums that the engine compares.
+        for (place, bytes) in (place(offset)..).zip(bytes.chunks_exact(PAGE)) {
+            if self.sums.len() <= place {
+                self.sums.resize(place + 1, None);
+            }
+            let sum = crc32fast::hash(bytes);
+            if *self.sums[place].get_or_insert(sum) != sum {
+                return Err(Mismatch { offset });
             }
         }
         Ok(())
     }
 
-    fn write(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let Image { file, written, .. } = self;
-        for (page, within, given) in pieces(offset, data.len()) {
-            let bytes = match written.entry(page) {
-                Entry::Occupied(bytes) => bytes.into_mut(),
-                Entry::Vacant(place) => {
-                    let mut bytes = vec![0; PAGE];
-                    if within.len() < PAGE {
-                        file.read(page, &mut bytes)?;
-                    }
-                    place.insert(bytes)
-                }
-            };
-            bytes[within].copy_from_slice(&data[given]);
+    /// Forgets the pages in a range that the engine uses for something else.
+    fn forget(&mut self, range: Range<u64>) {
+        while let Some((&offset, link)) = self.unread.range(..range.end).next_back()
+            && offset + link.length as u64 > range.start
+        {
+            self.unread.remove(&offset);
         }
+        let end = place(range.end).min(self.sums.len());
+        self.sums[place(range.start).min(end)..end].fill(None);
+    }
+}
+
+fn place(offset: u64) -> usize {
+    usize::try_from(offset / PAGE as u64).unwrap_or(usize::MAX)
+}
+
+/// A file for the storage engine, whose reads fail at damage. Its directory has locked it already.
+#[derive(Debug)]
+pub(super) struct CheckedFile(Arc<Pages>);
+
+#[derive(Debug)]
+struct Pages {
+    file: File,
+    expected: Mutex<Expected>,
+    alarm: Alarm,
+}
+
+impl Pages {
+    fn expected(&self) -> MutexGuard<'_, Expected> {
+        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn admit(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let admitted = self.expected().admit(offset, bytes);
+        admitted.map_err(|mismatch| self.alarm.raise(mismatch))
+    }
+
+    /// Checks a page that has not been read yet. Returns its length, or none if there is no such page.
+    fn check_next(&self) -> io::Result<Option<usize>> {
+        let Some(Link { offset, length, .. }) = self.expected().next_unread() else {
+            return Ok(None);
+        };
+        let mut bytes = vec![0; length];
+        let read = self.file.read(offset, &mut bytes);
+        let mut expected = self.expected();
+        // Meanwhile the engine may have read the page, and put another one in its place.
+        if expected.unread.contains_key(&offset) {
+            read?;
+            expected.admit(offset, &bytes).map_err(|mismatch| self.alarm.raise(mismatch))?;
+        }
+        Ok(Some(length))
+    }
+}
+
+impl CheckedFile {
+    /// Takes a file whose present pages the engine verifies when it opens it.
+    pub(super) fn new(file: File, alarm: Alarm) -> CheckedFile {
+        CheckedFile(Arc::new(Pages { file, expected: Mutex::default(), alarm }))
+    }
+
+    /// Has the present pages verified at their first reads instead. The engine must not have the file yet.
+    pub(super) fn expect_present_pages(&self) -> io::Result<()> {
+        let mut header = [0; HEADER];
+        self.0.file.read(0, &mut header)?;
+        let roots = page::roots(&header).ok_or_else(|| self.0.alarm.raise(Mismatch { offset: 0 }));
+        self.0.expected().add(roots?);
         Ok(())
     }
-}
 
-/// An [`Image`], for the storage engine.
-struct Overlay {
-    examined: Examined,
-    before_read: Box<dyn Fn(usize) -> ControlFlow<()> + Send + Sync>,
-}
-
-impl fmt::Debug for Overlay {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Overlay")
+    /// Returns the check of this file, whose path is `path`.
+    pub(super) fn check(&self, path: PathBuf) -> Check {
+        Check { path, pages: Arc::downgrade(&self.0), is_damaged: self.0.alarm.is_raised.clone() }
     }
 }
 
-/// Splits an access at the ends of pages: the offset of each page, the range in it, and the range in the buffer.
-fn pieces(offset: u64, length: usize) -> impl Iterator<Item = (u64, Range<usize>, Range<usize>)> {
-    let skipped = usize::try_from(offset % PAGE as u64).expect("it is less than a page");
-    (0..skipped + length).step_by(PAGE).map(move |page| {
-        let (from, to) = (page.max(skipped), (page + PAGE).min(skipped + length));
-        (
-            offset - skipped as u64 + page as u64,
-            from - page..to - page,
-            from - skipped..to - skipped,
-        )
-    })
-}
-
-impl StorageBackend for Overlay {
+impl StorageBackend for CheckedFile {
     fn len(&self) -> io::Result<u64> {
-        self.examined.with(|image| Ok(image.length))
+        self.0.file.len()
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        if (self.before_read)(out.len()).is_break() {
-            return Err(io::ErrorKind::Interrupted.into());
-        }
-        self.examined.with(|image| image.read(offset, out))
+        self.0.file.read(offset, out)?;
+        self.0.admit(offset, out)
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        self.examined.with(|image| {
-            image.length = length;
-            Ok(())
-        })
+        self.0.expected().forget(length..u64::MAX);
+        self.0.file.set_len(length)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        Ok(())
+        self.0.file.sync_data()
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.examined.with(|image| image.write(offset, data))
+        self.0.expected().forget(offset..offset + data.len() as u64);
+        self.0.file.write(offset, data)?;
+        self.0.admit(offset, data)
+    }
+
+    fn close(&self) -> io::Result<()> {
+        self.0.file.close()
+    }
+}
+
+/// Finds damage in the pages that nobody has asked for since the start, and hears of all other damage of a store.
+#[derive(Clone, Debug)]
+pub(crate) struct Check {
+    path: PathBuf,
+    /// A file that the store has replaced must not keep its room on the disk.
+    pages: Weak<Pages>,
+    is_damaged: watch::Sender<bool>,
+}
+
+impl Check {
+    /// Checks about that many bytes. Returns whether more may be left.
+    pub(crate) fn advance(&self, bytes: usize) -> Result<bool, StoreError> {
+        let Some(pages) = self.pages.upgrade() else { return Ok(false) };
+        let mut checked = 0;
+        while checked < bytes {
+            let next = pages.check_next();
+            match next.map_err(|error| StoreError::storage(self.path.clone(), error.into()))? {
+                Some(length) => checked += length,
+                None => return Ok(false),
+            }
+        }
+        Ok(true)
+    }
+
+    /// Fails if any read has found damage.
+    pub(crate) fn verdict(&self) -> Result<(), StoreError> {
+        if *self.is_damaged.borrow() {
+            return Err(StoreError::Damaged { path: self.path.clone() });
+        }
+        Ok(())
+    }
+
+    /// Waits until a read finds damage.
+    pub(crate) async fn damage(&self) {
+        let _ = self.is_damaged.subscribe().wait_for(|is_damaged| *is_damaged).await;
     }
 }

@@ -98,8 +98,31 @@ impl StoreError {
         match source {
             redb::Error::DatabaseAlreadyOpen => StoreError::InUse { path },
             redb::Error::Corrupted(_) => StoreError::Damaged { path },
+            source if Mismatch::has_caused(&source) => StoreError::Damaged { path },
             source => StoreError::Open { path, source },
         }
+    }
+
+    /// Converts an error of the storage engine for a file that is in use.
+    pub(super) fn storage(path: PathBuf, source: redb::Error) -> StoreError {
+        if Mismatch::has_caused(&source) {
+            return StoreError::Damaged { path };
+        }
+        StoreError::Storage { path, source }
+    }
+}
+
+/// Why the read of a damaged page fails.
+#[derive(Debug, thiserror::Error)]
+#[error("the page at byte {offset} does not match its checksum")]
+pub(super) struct Mismatch {
+    pub(super) offset: u64,
+}
+
+impl Mismatch {
+    fn has_caused(error: &redb::Error) -> bool {
+        let redb::Error::Io(error) = error else { return false };
+        error.get_ref().is_some_and(<dyn Error + Send + Sync>::is::<Mismatch>)
     }
 }
 

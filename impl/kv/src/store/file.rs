@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use raft_core::Index;
-use raft_node::directory::{self, Directory};
-use redb::{Builder, Database, StorageBackend};
+use raft_node::directory::Directory;
+use redb::{Builder, Database};
 
+use super::check::{Alarm, Check, CheckedFile, DAMAGE_FILE};
 use super::error::StoreError;
 use super::state;
 
@@ -17,6 +18,7 @@ use super::state;
 pub(super) struct Place {
     directory: Arc<dyn Directory>,
     cache_bytes: usize,
+    alarm: Alarm,
 }
 
 /// The name of the file in use.
@@ -25,13 +27,9 @@ const FILE: &str = "state.redb";
 /// The name of a file in preparation. If it exists after a crash, its content is of no use.
 const NEW_FILE: &str = "state.redb.new";
 
-/// The name of an empty file which says that the file in use was found damaged. Another check might not find that:
-/// a damaged page gets a right checksum when a value on it changes.
-const DAMAGE_FILE: &str = "damaged";
-
 impl Place {
     pub(super) fn new(directory: Arc<dyn Directory>, cache_bytes: usize) -> Place {
-        Place { directory, cache_bytes }
+        Place { alarm: Alarm::new(directory.clone()), directory, cache_bytes }
     }
 
     pub(super) fn path(&self) -> PathBuf {
@@ -42,9 +40,8 @@ impl Place {
         self.directory.path(NEW_FILE)
     }
 
-    /// Opens the file, or creates an empty one. Checks it if it has at most `checked_up_to` bytes, and returns
-    /// whether it did.
-    pub(super) fn open(&self, checked_up_to: u64) -> Result<(Database, bool), StoreError> {
+    /// Opens the file, or creates an empty one. Checks all of it if it has at most `checked_up_to` bytes.
+    pub(super) fn open(&self, checked_up_to: u64) -> Result<(Database, Check), StoreError> {
         let has = |name| {
             self.directory.contains(name).map_err(file("look for", &self.directory.path(name)))
         };
@@ -60,52 +57,51 @@ impl Place {
                     let path = self.directory.path(DAMAGE_FILE);
                     self.directory.remove(DAMAGE_FILE).map_err(file("remove", &path))?;
                 }
-                Ok((self.install_empty()?, true))
+                self.install_empty()
             }
         }
     }
 
-    /// Opens the file in use a second time, without a lock.
-    pub(super) fn open_again(&self) -> io::Result<directory::File> {
-        self.directory.open(FILE)
-    }
-
-    pub(super) fn mark_damaged(&self) -> io::Result<()> {
-        self.directory.create(DAMAGE_FILE)?;
-        self.directory.sync()
-    }
-
     /// Makes a file with the empty state the one in use.
-    pub(super) fn install_empty(&self) -> Result<Database, StoreError> {
-        let database = self.create_new()?;
+    pub(super) fn install_empty(&self) -> Result<(Database, Check), StoreError> {
+        let (database, check) = self.open_new()?;
         state::begin_durable(&database)
             .and_then(|transaction| state::initialize(transaction, Index::ZERO))
             .map_err(storage(&self.new_path()))?;
         self.install_new()?;
-        Ok(database)
+        Ok((database, check))
     }
 
-    fn open_file(&self, name: &str, checked_up_to: u64) -> Result<(Database, bool), StoreError> {
+    fn open_file(&self, name: &str, checked_up_to: u64) -> Result<(Database, Check), StoreError> {
         let path = self.directory.path(name);
         let backend = self.directory.open_alone(name).map_err(|error| match error.kind() {
             ErrorKind::ResourceBusy => StoreError::InUse { path: path.clone() },
             _ => StoreError::open(path.clone(), error.into()),
         })?;
-        let length = backend.len().map_err(|error| StoreError::open(path.clone(), error.into()))?;
+        let unreadable = |error: io::Error| StoreError::open(path.clone(), error.into());
+        let length = backend.len().map_err(unreadable)?;
         // The storage engine would treat an empty file as a new one.
         if length == 0 && name == FILE {
             return Err(StoreError::Damaged { path });
         }
-        let is_checked = length <= checked_up_to;
-        let mut builder = Builder::new();
-        builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(is_checked);
-        unless_damaged(&path, || Ok((builder.create_with_backend(Backend(backend))?, is_checked)))
+        let (file, at_once) =
+            (CheckedFile::new(backend, self.alarm.clone()), length <= checked_up_to);
+        if !at_once {
+            file.expect_present_pages().map_err(unreadable)?;
+        }
+        let (check, mut builder) = (file.check(self.path()), Builder::new());
+        builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(at_once);
+        unless_damaged(&path, || Ok((builder.create_with_backend(file)?, check)))
+    }
+
+    fn open_new(&self) -> Result<(Database, Check), StoreError> {
+        self.remove_new()?;
+        self.open_file(NEW_FILE, 0)
     }
 
     /// Creates an empty file next to the file in use.
     pub(super) fn create_new(&self) -> Result<Database, StoreError> {
-        self.remove_new()?;
-        Ok(self.open_file(NEW_FILE, 0)?.0)
+        Ok(self.open_new()?.0)
     }
 
     /// Replaces the file in use with the new file, durably. The new file must have been synced.
@@ -125,36 +121,6 @@ impl Place {
     }
 }
 
-/// A file of a [`Directory`], for the storage engine. The directory has locked it already.
-#[derive(Debug)]
-struct Backend(directory::File);
-
-impl StorageBackend for Backend {
-    fn len(&self) -> io::Result<u64> {
-        self.0.len()
-    }
-
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read(offset, out)
-    }
-
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
-    }
-
-    fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
-    }
-
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.write(offset, data)
-    }
-
-    fn close(&self) -> io::Result<()> {
-        self.0.close()
-    }
-}
-
 /// Reads a file that may be damaged. The storage engine's documentation says that it may panic on some damage
 /// instead of reporting it.
 pub(super) fn unless_damaged<T>(
@@ -169,7 +135,7 @@ pub(super) fn unless_damaged<T>(
 
 /// Adds the path of the file to an error of the storage engine.
 pub(super) fn storage<E: Into<redb::Error>>(path: &Path) -> impl Fn(E) -> StoreError {
-    move |error| StoreError::Storage { path: path.to_owned(), source: error.into() }
+    move |error| StoreError::storage(path.to_owned(), error.into())
 }
 
 fn file(action: &'static str, path: &Path) -> impl Fn(io::Error) -> StoreError {

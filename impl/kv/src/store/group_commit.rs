@@ -11,8 +11,8 @@ use std::{fmt, mem};
 use raft_core::{Bytes, Entry, Index};
 use redb::{Database, WriteTransaction};
 
+use super::page::PAGE;
 use super::state::{self, Change, State, Turnover};
-use super::usage::PAGE;
 
 /// The bytes at which a transaction is committed. Each entry counts a page besides its key and its value.
 const FULL: u64 = 1 << 20;

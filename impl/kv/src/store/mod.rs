@@ -8,6 +8,7 @@ mod check;
 mod error;
 mod file;
 mod group_commit;
+mod page;
 mod renumber;
 mod restore;
 mod sessions;
@@ -30,7 +31,6 @@ use raft_node::{NodeError, SnapshotView, StateMachine, StateMachineError};
 use redb::{Database, ReadableDatabase};
 
 pub(crate) use check::Check;
-use check::Examined;
 pub use error::{SnapshotError, StoreError};
 use file::{Place, storage, unless_damaged};
 use group_commit::{Group, Uncommitted};
@@ -62,7 +62,6 @@ pub struct KvStore {
     place: Place,
     shared: Arc<Shared>,
     usage: SharedUsage,
-    examined: Examined,
     /// The database that a restored database replaces at the next sync. It is kept open until then,
     /// because the lock on its file protects the directory.
     former: Option<Arc<Database>>,
@@ -149,14 +148,15 @@ impl KvStore {
         Ok(KvStore::open_checking(directory, cache_bytes, u64::MAX)?.0)
     }
 
-    /// Opens the store. A file of more than `at_once` bytes is not checked yet: its check is returned.
+    /// Opens the store. In a file of more than `at_once` bytes, a page is checked when it is first read: by the store,
+    /// or by the check that is returned.
     pub(crate) fn open_checking(
         directory: Arc<dyn Directory>,
         cache_bytes: usize,
         at_once: u64,
-    ) -> Result<(KvStore, Option<Check>), StoreError> {
+    ) -> Result<(KvStore, Check), StoreError> {
         let place = Place::new(directory, cache_bytes);
-        let (path, (database, is_checked)) = (place.path(), place.open(at_once)?);
+        let (path, (database, check)) = (place.path(), place.open(at_once)?);
         let (layout, applied) =
             unless_damaged(&path, || state::read_meta(&database.begin_read()?))?;
         match layout {
@@ -169,13 +169,7 @@ impl KvStore {
         }
         let usage = SharedUsage::default();
         *usage.lock() = unless_damaged(&path, || Usage::read(&database.begin_read()?, applied))?;
-        let (database, examined) = (Arc::new(database), Examined::default());
-        let prepare = || Check::prepare(&place, database.clone(), &examined);
-        let check = if is_checked { None } else { unless_damaged(&path, prepare)? };
-        if check.is_none() {
-            examined.release();
-        }
-        let current = RwLock::new(Current { database, is_stand_in: false });
+        let current = RwLock::new(Current { database: Arc::new(database), is_stand_in: false });
         let group = Group::default();
         let (uncommitted, applied) = (group.uncommitted.clone(), AtomicU64::new(applied.0));
         let shared = Arc::new(Shared { path, current, uncommitted, applied });
@@ -184,7 +178,6 @@ impl KvStore {
             place,
             shared,
             usage,
-            examined,
             former: None,
             max_sessions: MAX_SESSIONS,
             server: None,
@@ -284,7 +277,6 @@ impl KvStore {
 
     /// Goes on to another database, and returns the former one.
     fn replace(&self, next: Current) -> Arc<Database> {
-        self.examined.release();
         let mut current = self.shared.current.write().unwrap_or_else(PoisonError::into_inner);
         std::mem::replace(&mut *current, next).database
     }
@@ -292,7 +284,7 @@ impl KvStore {
     /// Removes the state, to make room for a restored one. After a crash the store is empty, and the node restores
     /// the snapshot again.
     fn discard(&mut self) -> Result<(), StoreError> {
-        let database = Arc::new(self.place.install_empty()?);
+        let database = Arc::new(self.place.install_empty()?.0);
         self.replace(Current { database, is_stand_in: true });
         self.former = None;
         Ok(())
@@ -357,8 +349,7 @@ impl StateMachine for KvStore {
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         let path = &self.shared.path;
-        let view = View::new(self.committed()?, path.clone(), self.examined.clone())
-            .map_err(storage(path))?;
+        let view = View::new(self.committed()?, path.clone()).map_err(storage(path))?;
         Ok(Box::new(view))
     }
 
@@ -404,7 +395,8 @@ impl KvReader {
     ///
     /// # Errors
     ///
-    /// [`StoreError::Storage`]: the file cannot be read.
+    /// [`StoreError::Storage`]: the file cannot be read. [`StoreError::Damaged`]: it does not have the bytes that were
+    /// written.
     pub fn get(&self, key: &[u8]) -> Result<Option<Versioned>, StoreError> {
         self.read(key).map_err(storage(&self.shared.path))
     }

@@ -25,7 +25,6 @@ use raft_core::Index;
 use raft_node::{SnapshotView, StateMachineError};
 use redb::{Database, ReadTransaction, ReadableDatabase};
 
-use super::check::Examined;
 use super::error::{StoreError, damaged};
 use super::sessions::SESSIONS;
 use super::state::{DATA, read_meta, split_version};
@@ -46,7 +45,6 @@ pub(super) const END: u8 = 0;
 pub(super) struct View {
     index: Index,
     path: PathBuf,
-    examined: Examined,
     transaction: ReadTransaction,
     // This field must be dropped last, because a database closes its file even while it is being
     // read.
@@ -54,14 +52,10 @@ pub(super) struct View {
 }
 
 impl View {
-    pub(super) fn new(
-        database: Arc<Database>,
-        path: PathBuf,
-        examined: Examined,
-    ) -> Result<View, redb::Error> {
+    pub(super) fn new(database: Arc<Database>, path: PathBuf) -> Result<View, redb::Error> {
         let transaction = database.begin_read()?;
         let (_, index) = read_meta(&transaction)?;
-        Ok(View { index, path, examined, transaction, _database: database })
+        Ok(View { index, path, transaction, _database: database })
     }
 
     fn stream(&self, out: &mut dyn Write) -> Result<(), Box<dyn Error + Send + Sync>> {
@@ -118,9 +112,6 @@ impl SnapshotView for View {
     }
 
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        if !self.examined.passes() {
-            return Err(format!("{} has not passed its check", self.path.display()).into());
-        }
         let written = self.stream(out);
         Ok(written
             .map_err(|source| StoreError::WriteSnapshot { path: self.path.clone(), source })?)

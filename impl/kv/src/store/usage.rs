@@ -5,14 +5,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use raft_core::Index;
 use redb::{ReadTransaction, ReadableTable as _, TableDefinition, TableError, WriteTransaction};
 
+use super::page::PAGE;
 use super::state::{DATA, Turnover, footprint};
 
 /// The applied index at the last sync, with `bytes` and `peak` at that time. It is not part of the state. Earlier
 /// releases ignore it, so it counts only if its index is that of the state.
 const USAGE: TableDefinition<(), (u64, u64, u64)> = TableDefinition::new("usage");
-
-/// The unit in which the storage engine writes.
-pub(super) const PAGE: usize = 4096;
 
 /// What a store says about its size, and what its server says about the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -21,6 +21,7 @@ fn hold_up_start(cluster: &Cluster) -> Child {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only Linux has leases on files")]
 fn a_server_that_starts_is_alive_and_says_how_far_it_is() {
     let mut cluster = Cluster::single("");
     let mut holder = hold_up_start(&cluster);
@@ -38,6 +39,7 @@ fn a_server_that_starts_is_alive_and_says_how_far_it_is() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only Linux has leases on files")]
 fn sigterm_during_a_start_ends_the_server_with_0() {
     let mut cluster = Cluster::single("");
     let mut holder = hold_up_start(&cluster);
@@ -110,23 +112,46 @@ fn a_server_serves_and_stops_although_nobody_reads_its_log() {
     assert_eq!(cluster.terminate(1), Some(0));
 }
 
-#[test]
-fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
-    let (mut cluster, port) = Cluster::single("").ready();
+/// Returns a server that is down, with a store that is too large to be checked before the start.
+fn with_large_store() -> Cluster {
+    let (mut cluster, _) = Cluster::single("").ready();
     let mut client = cluster.client();
-    for key in 0..18 {
-        cluster.runtime.block_on(client.put(&[key], vec![b'v'; 1 << 20])).unwrap();
+    for key in b'a'..=b'r' {
+        cluster.runtime.block_on(client.put(&[key], vec![key; 1 << 20])).unwrap();
     }
     cluster.terminate(1);
-    let (mut cluster, _) = cluster.ready();
+    cluster
+}
+
+/// Changes the value of the key `r`, which the check reaches last.
+fn damage_last_value(cluster: &Cluster) {
+    let state = cluster.path("node-1/kv/state.redb");
+    let mut bytes = std::fs::read(&state).unwrap();
+    bytes.chunks_mut(4096).filter(|page| page == &[b'r'; 4096]).for_each(|page| page[7] ^= 1);
+    std::fs::write(&state, bytes).unwrap();
+}
+
+#[test]
+fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
+    let (mut cluster, port) = with_large_store().ready();
     wait_for("the check", || (metric(port, "raft_store_checked") == 1).then_some(()));
     cluster.terminate(1);
     assert!(cluster.log(1).contains("the file of the store is sound"));
-    let state = cluster.path("node-1/kv/state.redb");
-    let mut bytes = std::fs::read(&state).unwrap();
-    bytes.chunks_mut(4096).filter(|page| page == &[b'v'; 4096]).for_each(|page| page[7] ^= 1);
-    std::fs::write(&state, bytes).unwrap();
+    damage_last_value(&cluster);
     crate::failures::refuses(&cluster.config(1), 3, &["serving", "state.redb is damaged"]);
+}
+
+#[test]
+fn a_damaged_value_is_not_served_before_the_check_has_come_to_it() {
+    let cluster = with_large_store();
+    damage_last_value(&cluster);
+    let slow_check =
+        format!("snapshots = {{ mib_per_second = 1 }}\n{}", cluster.config_text(1, "test"));
+    std::fs::write(cluster.config(1), slow_check).unwrap();
+    let (mut cluster, port) = cluster.ready();
+    let (status, answer) = get(port, "/v1/kv/r");
+    assert!(status == 500 && answer.contains("state.redb is damaged"), "{status}");
+    wait_for("its end", || (!cluster.is_running(1)).then_some(()));
 }
 
 #[test]
