@@ -103,6 +103,7 @@ fn requests_that_are_under_way_are_finished_and_who_finds_no_room_is_told() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only on Linux is 127.0.0.2 a loopback address")]
 fn an_address_that_opens_many_connections_closes_its_own() {
     let (cluster, port) = Cluster::single("max_connections = 40").ready();
     let others: Vec<TcpStream> = (0..15).map(|_| say(port, b"")).collect();
@@ -113,6 +114,7 @@ fn an_address_that_opens_many_connections_closes_its_own() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only on Linux is 127.0.0.2 a loopback address")]
 fn an_address_that_opens_many_sessions_ends_its_own() {
     let (cluster, port) = Cluster::single("").ready();
     let mut client = cluster.client();
