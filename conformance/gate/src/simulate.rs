@@ -25,8 +25,8 @@ use crate::parallel_runs::{self, Next};
 /// Run whole clusters of production servers, simulated disks and networks under faults.
 ///
 /// Each seed is one run: things go wrong, then a majority is made whole and has to commit something new
-/// within a bounded time, then all is made whole and all servers have to hold the same. The paper's
-/// properties are checked at every step, and what clients saw must be linearizable.
+/// within a bounded time, then all is made whole and all servers have to hold the same. The five
+/// properties of the paper's Figure 3 are checked all along, and what clients saw must be linearizable.
 ///
 /// A simulation is no proof: it says that nothing was found.
 #[derive(clap::Args)]

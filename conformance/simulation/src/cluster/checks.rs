@@ -10,13 +10,14 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use raft_core::{
-    Config, Effect, Entry, Index, Input, Mark, Membership, Message, Node, NodeId, PersistentState,
-    RequestVoteReply, Term, TermAt,
+    Config, Effect, Entry, Index, Input, LogPosition, Mark, Membership, Message, Node, NodeId,
+    PersistentState, RequestVoteReply, Term, TermAt,
 };
 use raft_node::node_stepper::Observe;
 use raft_trace::{Action, Envelope, NodeDigest, NodeRecord};
 
 use super::http::HttpResponse;
+use super::log_checks::{KnownEntries, changed_by_leader, first_changed};
 
 /// A property that does not hold, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +36,20 @@ struct Seen {
     commit: Index,
     applied: Index,
     durable: Mark,
+    last: LogPosition,
+}
+
+impl Seen {
+    fn of(node: &Node) -> Seen {
+        Seen {
+            leads: node.is_leader(),
+            term: node.current_term,
+            commit: node.commit_index,
+            applied: node.last_applied,
+            durable: node.disk.durable,
+            last: node.log.last(),
+        }
+    }
 }
 
 /// The observations of a cluster's run.
@@ -51,6 +66,7 @@ pub struct Checks {
     /// Votes that wait for a write before they leave.
     waiting_votes: Vec<(NodeId, Mark, Term, NodeId)>,
     seen: BTreeMap<NodeId, Seen>,
+    entries: KnownEntries,
     /// The first broken property.
     pub broken: Option<Broken>,
     /// The number of steps so far.
@@ -87,10 +103,10 @@ impl Checks {
         (id, response).hash(&mut self.hash);
     }
 
-    /// Records the start of a server, and checks that its term is not higher than before.
+    /// Records the start of a server, and checks its log, and that its term is not higher than before.
     pub fn started(&mut self, node: &Node) {
         self.waiting_votes.retain(|(id, ..)| *id != node.id());
-        let (term, commit, applied) = (node.current_term, node.commit_index, node.last_applied);
+        let term = node.current_term;
         if let Some(seen) = self.seen.get(&node.id())
             && seen.term < term
         {
@@ -99,8 +115,8 @@ impl Checks {
                 format!("{} starts in {term:?}, later than it ever was", node.id()),
             );
         }
-        let durable = node.disk.durable;
-        self.seen.insert(node.id(), Seen { leads: false, term, commit, applied, durable });
+        self.match_log(node, Index::ZERO);
+        self.seen.insert(node.id(), Seen::of(node));
     }
 
     /// Records the start in the node log of a server.
@@ -157,12 +173,30 @@ impl Checks {
                 self.complain("election-safety", what);
             }
         }
+        let first = first_changed(before.last, effects);
+        if leads
+            && before.leads
+            && before.term == node.current_term
+            && let Some(index) = changed_by_leader(before.last, first, &node.log)
+        {
+            let what = format!(
+                "{id} leads {:?}, and removes or overwrites its entry {index}",
+                before.term
+            );
+            self.complain("leader-append-only", what);
+        }
+        // With the former last entry, in case it was changed without a write.
+        self.match_log(node, first.min(before.last.index));
         if node.commit_index > before.commit {
             self.decide(before.commit, node);
         }
-        let (term, commit, applied) = (node.current_term, node.commit_index, node.last_applied);
-        let durable = node.disk.durable;
-        self.seen.insert(id, Seen { leads, term, commit, applied, durable });
+        self.seen.insert(id, Seen::of(node));
+    }
+
+    fn match_log(&mut self, node: &Node, first: Index) {
+        if let Err(what) = self.entries.compare(node.id(), &node.log, first) {
+            self.complain("log-matching", what);
+        }
     }
 
     fn watch_effect(&mut self, node: &Node, effect: &Effect) {

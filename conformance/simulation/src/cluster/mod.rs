@@ -12,6 +12,7 @@ mod events;
 mod faults;
 pub mod host;
 pub mod http;
+mod log_checks;
 pub mod network;
 mod snapshot_transfer;
 

@@ -4,8 +4,8 @@
 //! when. In the second part, a majority is healed while the other servers stay broken, or are
 //! connected with it in part. Within a bounded time, a leader must commit a new command: this is the
 //! liveness that Raft promises.
-//! In the third part, all servers are healed, and all members must reach the same state. The
-//! properties of the paper are checked at every step. Every request must be answered within its
+//! In the third part, all servers are healed, and all members must reach the same state. The five
+//! properties of the paper's Figure 3 are checked all along. Every request must be answered within its
 //! time. The history of the clients, which use HTTP, must be linearizable.
 
 pub mod plan;

@@ -1,6 +1,7 @@
 //! Tests that a seed determines the run of a simulated cluster, and that no property is broken.
 
 mod conditions;
+mod logs;
 mod older_copies;
 mod partial_partitions;
 mod removals;
