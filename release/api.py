@@ -1,0 +1,209 @@
+#!/usr/bin/env python3
+"""Lists what programs can rely on in the libraries, one fact in a line, and names what a release had and is gone.
+
+    release/api.py check             compares with every list release/surface/COMMIT.api
+    release/api.py list SOURCES      prints the list of a release
+
+It builds nothing after `cargo test`, and needs no history. The types of parameters and fields are not compared.
+"""
+
+import json
+import os
+import pathlib
+import subprocess
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+HERE = pathlib.Path(__file__).resolve().parent
+
+# The compiler implements these by itself, and stable Rust cannot name them.
+UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
+
+REQUIRES = " requires at most: "
+
+Json = dict[str, Any]
+
+
+class Item:
+    """An item in the JSON of rustdoc. `crates` has all libraries by their names."""
+
+    def __init__(self, crates: dict[str, Json], crate: Json, number: int) -> None:
+        self.crates, self.crate, self.json = crates, crate, crate["index"][str(number)]
+        self.name: str = self.json["name"]
+        [(self.kind, self.inner)] = self.json["inner"].items()
+
+    def all(self, numbers: list[int | None]) -> list["Item"]:
+        return [Item(self.crates, self.crate, number) for number in numbers if number is not None]
+
+    def find(self, number: int | None) -> "Item | None":
+        """Returns an item that this one names, if one of the libraries has it."""
+        if str(number) in self.crate["index"]:
+            return Item(self.crates, self.crate, number)
+        wanted = self.crate["paths"].get(str(number))
+        home = wanted and self.crates.get(wanted["path"][0])
+        for other, found in home["paths"].items() if home else []:
+            if (found["path"], found["kind"]) == (wanted["path"], wanted["kind"]) and other in home["index"]:
+                return Item(self.crates, home, other)
+        return None
+
+    def is_exhaustive(self) -> bool:
+        return "non_exhaustive" not in self.json["attrs"]
+
+
+def facts(item: Item, path: str) -> Iterator[str]:
+    """Yields what can be done with an item under this path, wherever it is defined."""
+    yield path
+    match item.kind:
+        case "module":
+            yield from members(item, path)
+        case "function":
+            yield from function(item, path)
+        case "struct" | "variant":
+            yield from fields(item, path)
+        case "enum":
+            variants = item.all(item.inner["variants"])
+            yield from below(variants, path)
+            if item.is_exhaustive() and not item.inner["has_stripped_variants"]:
+                yield f"{path} has only the variants {names(variants)}"
+        case "trait":
+            yield from trait(item, path)
+        case "type_alias":
+            # That is how a renamed type keeps its former name.
+            if target := item.find(item.inner["type"].get("resolved_path", {}).get("id")):
+                yield from facts(target, path)
+    if item.kind in ("struct", "enum"):
+        yield from implementations(item, path)
+
+
+def below(items: list[Item], path: str) -> Iterator[str]:
+    for item in items:
+        yield from facts(item, f"{path}::{item.name}")
+
+
+def names(items: list[Item]) -> str:
+    return "{" + ", ".join(sorted(item.name for item in items)) + "}"
+
+
+def members(module: Item, path: str) -> Iterator[str]:
+    for item in module.all(module.inner["items"]):
+        if item.kind != "use":
+            yield from below([item], path)
+            continue
+        name = path if item.inner["is_glob"] else f"{path}::{item.inner['name']}"
+        target = item.find(item.inner["id"])
+        yield from facts(target, name) if target else [name]
+
+
+def function(item: Item, path: str) -> Iterator[str]:
+    header, inputs = item.inner["header"], item.inner["sig"]["inputs"]
+    parameters = ["self" if name == "self" else "_" for name, _ in inputs]
+    qualifiers = "".join(f" {it}" for it in ("async", "unsafe") if header[f"is_{it}"])
+    yield f"{path}({', '.join(parameters)}){qualifiers}"
+    if header["is_const"]:
+        yield f"{path} is const"
+
+
+def fields(item: Item, path: str) -> Iterator[str]:
+    """Yields the fields of a struct or a variant, and whether a literal or a pattern can name them all."""
+    kind = item.inner["kind"]
+    [(shape, inner)] = kind.items() if isinstance(kind, dict) else [("unit", [])]
+    numbers = inner if isinstance(inner, list) else [*inner["fields"], *[None] * inner["has_stripped_fields"]]
+    public = item.all(numbers)
+    yield from (f"{path}.{field.name}" for field in public)
+    if item.is_exhaustive() and None not in numbers:
+        yield f"{path} is a unit" if shape == "unit" else f"{path} has only the fields {names(public)}"
+
+
+def trait(item: Item, path: str) -> Iterator[str]:
+    def is_required(member: Item) -> bool:
+        return not any(member.inner.get(default) for default in ("has_body", "value")) and (
+            member.kind != "assoc_type" or not member.inner["type"]
+        )
+
+    inside = item.all(item.inner["items"])
+    yield from below(inside, path)
+    bounds = [last_name(it["trait_bound"]["trait"]) for it in item.inner["bounds"] if "trait_bound" in it]
+    yield f"{path}{REQUIRES}{' '.join(sorted(bounds + [it.name for it in inside if is_required(it)]))};"
+    if item.inner["is_dyn_compatible"]:
+        yield f"{path} can be dyn"
+
+
+def implementations(item: Item, path: str) -> Iterator[str]:
+    for block in item.all(item.inner["impls"]):
+        implemented = block.inner["trait"]
+        if not implemented:
+            yield from below(block.all(block.inner["items"]), path)
+        elif not (block.inner["blanket_impl"] or block.inner["is_negative"]):
+            yield from (f"{path} implements {it}" for it in {last_name(implemented)} - UNSTABLE_TRAITS)
+
+
+def last_name(reference: Json) -> str:
+    return reference["path"].rpartition("::")[2]
+
+
+def output(command: list[str], folder: pathlib.Path, settings: dict[str, str]) -> str:
+    """Runs a command with these variables in its environment."""
+    result = subprocess.run(command, cwd=folder, env=os.environ | settings, stdout=subprocess.PIPE, check=False)
+    if result.returncode:
+        sys.exit(f"{command[0]} has failed in {folder}: see above")
+    return result.stdout.decode()
+
+
+def describe(sources: pathlib.Path) -> Iterator[tuple[str, Json]]:
+    """Yields the name and the JSON of each library. `cargo doc` would compile all dependencies again for that."""
+    # With the programs and examples, cargo chooses the libraries that the tests have built.
+    build = "cargo build --quiet --locked --workspace --lib --bins --examples --message-format json-render-diagnostics"
+    messages = [json.loads(line) for line in output(build.split(), sources, {}).splitlines()]
+    built = {it["package_id"]: it for it in messages if {"lib", "proc-macro"} & {*it.get("target", {}).get("kind", [])}}
+    generated = {it["package_id"]: {"OUT_DIR": it["out_dir"], **dict(it["env"])} for it in messages if "out_dir" in it}
+    metadata = "cargo metadata --quiet --locked --format-version 1 --filter-platform host-tuple"
+    workspace = json.loads(output(metadata.split(), sources, {}))
+    uses = {it["id"]: it["deps"] for it in workspace["resolve"]["nodes"]}
+    for package in workspace["packages"]:
+        if (number := package["id"]) not in workspace["workspace_members"] or number not in built:
+            continue
+        target, folder = built[number]["target"], pathlib.Path(package["manifest_path"]).parent
+        command = ["rustdoc", target["src_path"], "--crate-name", target["name"], "--edition", target["edition"]]
+        command += ["-Zunstable-options", "--output-format=json", "--out-dir=-", "--cap-lints=allow"]
+        command.append(f"-Ldependency={workspace['target_directory']}/debug/deps")
+        command += [f"--extern={it['name']}={built[it['pkg']]['filenames'][0]}" for it in uses[number] if it["pkg"] in built]
+        # Rustdoc has not stabilised its JSON.
+        settings = {"RUSTC_BOOTSTRAP": "1", "CARGO_MANIFEST_DIR": str(folder), "CARGO_PKG_VERSION": package["version"]}
+        yield target["name"], json.loads(output(command, folder, settings | generated.get(number, {})))
+
+
+def api(sources: pathlib.Path) -> set[str]:
+    """Returns the facts of all libraries of a workspace."""
+    crates = dict(describe(sources))
+    return {fact for name, crate in crates.items() for fact in facts(Item(crates, crate, crate["root"]), name)}
+
+
+def is_kept(fact: str, today: set[str]) -> bool:
+    path, is_trait, required = fact.removesuffix(";").partition(REQUIRES)
+    if not is_trait:
+        return fact in today
+    now = (it.removeprefix(path + REQUIRES).removesuffix(";") for it in today if it.startswith(path + REQUIRES))
+    return any(set(it.split()) <= set(required.split()) for it in now)
+
+
+def check() -> None:
+    today, lists = api(HERE.parent), sorted(HERE.glob("surface/*.api"))
+    released = [(path.stem, fact) for path in lists for fact in path.read_text().splitlines()]
+    assert released, "release/surface has no list"
+    problems = [f"gone since {release}: {fact}" for release, fact in released if not is_kept(fact, today)]
+    breaks = [path.with_suffix(".breaks") for path in lists]
+    problems += [f"release/surface/{it.name} has to stay empty" for it in breaks if it.read_text().strip()]
+    if problems:
+        sys.exit("\n".join([*problems, "Programs that use the libraries would break. Add a new item instead."]))
+    print(f"all {len(released)} facts of the libraries of {', '.join(path.stem for path in lists)} are kept")
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["check"]:
+            check()
+        case ["list", sources]:
+            print(*sorted(api(pathlib.Path(sources).resolve())), sep="\n")
+        case _:
+            sys.exit(__doc__)

@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+"""Tests that api.py tells changes that break programs from those that do not."""
+
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+from api import api, is_kept
+
+BREAKING = [
+    ("pub fn f() {}", ""),
+    ("pub fn f() {}", "pub(crate) fn f() {}"),
+    ("pub fn f() {}", "pub fn f(_: u8) {}"),
+    ("pub const fn f() {}", "pub fn f() {}"),
+    ("pub enum E { A }", "pub enum E { A, B }"),
+    ("pub enum E { A }", "#[non_exhaustive] pub enum E { A }"),
+    ("pub enum E { A(u8) }", "pub enum E { A(u8, u8) }"),
+    ("pub enum E { A { a: u8 } }", "pub enum E { A { a: u8, b: u8 } }"),
+    ("#[non_exhaustive] pub enum E { A, B }", "#[non_exhaustive] pub enum E { A }"),
+    ("pub struct S { pub a: u8 }", "pub struct S { pub a: u8, pub b: u8 }"),
+    ("pub struct S { pub a: u8 }", "pub struct S { pub a: u8, b: u8 }"),
+    ("pub struct S { pub a: u8, b: u8 }", "pub struct S { a: u8, b: u8 }"),
+    ("pub struct S; impl S { pub fn f(&self) {} }", "pub struct S;"),
+    ("#[derive(Clone)] pub struct S;", "pub struct S;"),
+    ("pub struct S(u8);", "pub struct S(std::rc::Rc<u8>);"),
+    ("pub trait T {}", "pub trait T { fn f(&self); }"),
+    ("pub trait T {}", "pub trait T: Send {}"),
+    ("pub trait T {}", "pub trait T { fn f() {} }"),
+    ("mod m { pub enum E { A } } pub use m::E;", "mod m { pub enum E { A, B } } pub use m::E;"),
+    ("pub enum E { Only }", "pub use other::Longer as E;"),
+]
+
+HARMLESS = [
+    ("", "pub fn f() {}"),
+    ("pub fn f(a: u8) {}", "pub const fn f(b: u8) {}"),
+    ("pub enum E { A }", "mod m { pub enum E { A } } pub use m::*;"),
+    ("pub enum E { Only }", "pub use other::Moved as E;"),
+    ("#[non_exhaustive] pub enum E { A }", "#[non_exhaustive] pub enum E { A, B }"),
+    ("pub struct S { a: u8 }", "pub struct S { a: u8, pub b: u8 }"),
+    ("pub struct S { pub a: u8 }", "pub struct New { pub a: u8 } #[deprecated] pub type S = New;"),
+    ("pub trait T {}", "pub trait T { fn f(&self) {} }"),
+    ("pub trait T { fn f(&self); }", "pub trait T { fn f(&self) {} }"),
+]
+
+
+def facts_of(modules: list[str]) -> set[str]:
+    """Returns the facts of a library with these modules, which can use the library `other`."""
+    manifest = 'package = {{ name = "{}", edition = "2024" }}\n'.format
+    files = {
+        "Cargo.toml": manifest("library") + 'dependencies.other.path = "other"\n[workspace]\n',
+        "src/lib.rs": "#![allow(warnings)]" + "".join(f"pub mod m{n} {{ {it} }}" for n, it in enumerate(modules)),
+        "other/Cargo.toml": manifest("other"),
+        "other/src/lib.rs": "mod m { pub enum Moved { Only } } pub use m::Moved; pub enum Longer { Only, More }",
+    }
+    with tempfile.TemporaryDirectory() as folder:
+        for name, text in files.items():
+            path = pathlib.Path(folder, name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text)
+        subprocess.run(["cargo", "generate-lockfile", "--quiet", "--offline"], cwd=folder, check=True)
+        return api(pathlib.Path(folder))
+
+
+class Changes(unittest.TestCase):
+    def test_exactly_the_changes_that_break_programs_lose_a_fact(self) -> None:
+        changes = BREAKING + HARMLESS
+        before, after = (facts_of(list(side)) for side in zip(*changes, strict=True))
+        losers = {fact.split("::")[1] for fact in before if not is_kept(fact, after)}
+        self.assertEqual([change for n, change in enumerate(changes) if f"m{n}" in losers], BREAKING)
+
+
+if __name__ == "__main__":
+    unittest.main()
