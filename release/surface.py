@@ -8,8 +8,10 @@ PROGRAMS is a folder with the four programs. Metrics and keys are read from the 
 """
 
 import json
+import os
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
 
@@ -18,12 +20,14 @@ from cluster import FOUNDERS, Cluster, in_session, wait_for
 HERE = pathlib.Path(__file__).resolve().parent
 PROGRAMS = ("raftcheck", "raftgate", "raftd", "raftctl")
 HEADERS = ("ETag", "Location", "Retry-After")
+os.environ["DRIVER"] = shlex.join(["python3", "-B", str(HERE.parent / "adapters/python/driver.py")])
 
 # Their exit codes count, and the fields of the JSON that they print. They run in the folder of a cluster.
 CALLS = """\
 raftcheck check election-2 --json -
 raftcheck check no-such-configuration
 raftcheck ask split-vote --json -
+raftcheck check --terms 1 --commands 0 --driver $DRIVER --json -
 raftgate simulate --seeds 1 --json -
 raftgate validate no-such-file
 raftd config check node-1.toml
@@ -35,6 +39,7 @@ raftctl get key
 raftctl get no-such-key
 raftctl cas key value --absent
 raftctl member remove 0
+raftctl verify --json -
 raftctl status --json -"""
 
 
@@ -62,7 +67,7 @@ def fields(value, path):
     yield path
     if isinstance(value, dict):
         for key, inner in value.items():
-            yield from fields(inner, f"{path}.{key}")
+            yield from fields(inner, f"{path}.{'VERSION' if path.endswith('.versions') else key}")
     elif isinstance(value, list):
         for inner in value:
             yield from fields(inner, f"{path}[]")
@@ -104,6 +109,7 @@ def answers(programs, cluster):
     wait_for("a snapshot", lambda: ask("GET /v1/snapshot")[1].status == 200)
     yield (snapshot := ask("GET /v1/snapshot"))
     yield ask("GET /v1/snapshot/{name}/0", name=json.loads(snapshot[1].body)["name"])
+    yield ask("POST /v1/verify")
     yield ask("POST /v1/drain", server=follower)
     yield ask("DELETE /v1/drain", server=follower)
     yield ask("POST /v1/members/4", cluster.new_member(4))
