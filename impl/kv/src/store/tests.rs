@@ -3,6 +3,8 @@
 use std::fs;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
+use std::pin::pin;
+use std::task::{Context, Waker};
 
 use raft_core::Term;
 use redb::StorageBackend as _;
@@ -113,6 +115,15 @@ fn a_damaged_key_or_value_is_neither_served_nor_said_to_be_absent() {
 }
 
 #[test]
+fn a_read_that_finds_damage_wakes_whoever_waits_for_that() {
+    let (_dir, store, check) = damaged(b"the value");
+    let (mut waiting, mut context) = (pin!(check.damage()), Context::from_waker(Waker::noop()));
+    assert!(waiting.as_mut().poll(&mut context).is_pending());
+    store.reader().get(b"the key").unwrap_err();
+    assert!(waiting.poll(&mut context).is_ready());
+}
+
+#[test]
 fn no_command_is_applied_to_a_damaged_page() {
     let (key, value) = (|| Bytes::from("the key"), || Bytes::from("new"));
     for operation in [
@@ -153,6 +164,21 @@ fn a_value_that_is_damaged_while_the_store_is_open_is_not_served() {
         (0..60).for_each(|key| drop(store.reader().get(format!("{key:04}").as_bytes()).unwrap()));
         assert_damaged(store.reader().get(b"the key"));
     }
+}
+
+#[test]
+fn a_commit_that_a_power_loss_has_torn_is_no_damage() {
+    let (dir, store) = marked();
+    // By default, the engine commits in one phase.
+    let transaction = store.shared.database().begin_write().unwrap();
+    transaction.open_table(state::DATA).unwrap().insert(&b"torn"[..], &b""[..]).unwrap();
+    transaction.commit().unwrap();
+    let after = tempfile::tempdir().unwrap();
+    fs::copy(file(&dir), file(&after)).unwrap();
+    damage(&after, b"torn");
+    let (store, check) = open(&after).unwrap();
+    run(&check).unwrap();
+    assert_eq!(store.reader().get(b"torn").unwrap(), None);
 }
 
 fn in_memory(bytes: &[u8]) -> InMemoryBackend {
