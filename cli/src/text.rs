@@ -85,14 +85,7 @@ pub fn read_settings(path: &Path) -> io::Result<String> {
 ///
 /// As for [`read`].
 pub fn read_at_most(path: &Path, most: u64) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    if open(path)?.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
-        return Err(unusable(format!(
-            "it is longer than {} MiB, the limit for this kind of file; is it the right one?",
-            most >> 20
-        )));
-    }
-    let text = String::from_utf8(bytes).map_err(|error| {
+    let text = String::from_utf8(bytes_at_most(path, most)?).map_err(|error| {
         let (place, bytes) = (error.utf8_error().valid_up_to(), error.as_bytes());
         let line = bytes[..place].split(|byte| *byte == b'\n').count();
         let byte = bytes[place];
@@ -101,6 +94,26 @@ pub fn read_at_most(path: &Path, most: u64) -> io::Result<String> {
         ))
     })?;
     Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n") } else { text })
+}
+
+/// Does what [`read_settings`] does, for a text of which parts may be in any encoding. Its line ends stay.
+///
+/// # Errors
+///
+/// As for [`open`]; or it is too long.
+pub fn read_settings_as_bytes(path: &Path) -> io::Result<Vec<u8>> {
+    bytes_at_most(path, SETTINGS_BYTES)
+}
+
+fn bytes_at_most(path: &Path, most: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if open(path)?.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
+        return Err(unusable(format!(
+            "it is longer than {} MiB, the limit for this kind of file; is it the right one?",
+            most >> 20
+        )));
+    }
+    Ok(bytes)
 }
 
 /// Returns whether a file's name ends with an extension, in small or capital letters.

@@ -1,6 +1,6 @@
 //! Certificates and keys from PEM files, as they were saved or copied by people.
 
-use std::io::{self, Read as _};
+use std::io;
 use std::path::Path;
 
 use raft_cli::text;
@@ -31,8 +31,7 @@ pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> 
 /// Reads a file without blanks around its lines, which the parser does not expect. Between the
 /// certificates there may be other text, in any encoding.
 fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    let mut bytes = Vec::new();
-    text::open(path).and_then(|mut text| text.read_to_end(&mut bytes)).map_err(Error::Io)?;
+    let bytes = text::read_settings_as_bytes(path).map_err(Error::Io)?;
     if bytes.starts_with(DER) {
         return Err(unusable("it is not in PEM but in DER; openssl can convert it"));
     }

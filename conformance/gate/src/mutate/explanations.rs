@@ -36,7 +36,7 @@ impl Explanation {
 impl Explanations {
     pub(super) fn read(root: &Path) -> Result<Explanations, Failure> {
         let path = root.join(EXPLANATIONS);
-        let text = raft_cli::text::read(&path)
+        let text = raft_cli::text::read_settings(&path)
             .map_err(|source| Failure::Read { path: path.clone(), source })?;
         toml::from_str(&text).map_err(|error| {
             let (span, message) = (error.span().unwrap_or(0..0), error.message().to_owned());

@@ -100,7 +100,7 @@ impl Plan {
     /// If it cannot be read or has a mistake.
     pub(crate) fn read(root: &Path) -> Result<Plan, Failure> {
         let path = root.join(PLAN);
-        let text = raft_cli::text::read(&path)
+        let text = raft_cli::text::read_settings(&path)
             .map_err(|source| Failure::Read { path: path.clone(), source })?;
         Plan::parse(&text).map_err(|(span, message)| Failure::Mistake { path, text, span, message })
     }

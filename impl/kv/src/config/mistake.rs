@@ -35,7 +35,8 @@ impl KeyError {
     /// Returns the same error with the place of the key in the configuration file `path`.
     pub fn in_file(&self, path: &Path) -> ConfigError {
         // A pipe cannot be read again. The mistake then has no place.
-        let text = if path.is_file() { raft_cli::text::read(path) } else { Ok(String::new()) };
+        let text =
+            if path.is_file() { raft_cli::text::read_settings(path) } else { Ok(String::new()) };
         match text {
             Ok(text) => Source { path, text: &text }.mistake(self),
             Err(error) => ConfigError::Read { path: path.to_owned(), error },

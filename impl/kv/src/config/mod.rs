@@ -301,7 +301,7 @@ impl Settings {
     ///
     /// The file cannot be read, or its content cannot be used.
     pub fn read(path: &Path) -> Result<Settings, ConfigError> {
-        let text = raft_cli::text::read(path)
+        let text = raft_cli::text::read_settings(path)
             .map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
         let source = Source { path, text: &text };
         let parsed = DeTable::parse(&text).and_then(|mut file| {
