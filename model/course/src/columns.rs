@@ -1,6 +1,7 @@
 //! The column log of the course's lecture on debugging, for the output of `DPrintf`.
 
 mod line;
+mod lines;
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,9 @@ use itertools::Itertools as _;
 use raft_checker::text_width::wrapped;
 use textwrap::core::display_width;
 
+use crate::text::printable;
 use line::Line;
+pub use lines::Lines;
 
 const COLOURS: [AnsiColor; 6] = [
     AnsiColor::Yellow,
@@ -160,13 +163,20 @@ impl<'f> Columns<'f> {
     }
 }
 
-/// Returns a line without its own colours, and without anything else that moves the cursor.
+/// Returns a line without its own colours. Anything else that commands a terminal becomes text.
 fn without_escapes(line: &str) -> String {
-    let mut parts = line.split('\u{1b}');
-    let first = parts.next().into_iter();
-    let rest =
-        parts.filter_map(|part| Some(part.split_once(|it: char| it.is_ascii_alphabetic())?.1));
-    first.chain(rest).collect::<String>().replace(char::is_control, " ")
+    let mut parts = line.trim_end_matches(['\r', '\n']).split('\u{1b}');
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let after_numbers = part
+            .strip_prefix('[')
+            .map(|it| it.trim_start_matches(|it| matches!(it, '0'..='9' | ';' | ':')));
+        match after_numbers.and_then(|it| it.strip_prefix('m')) {
+            Some(text) => plain += text,
+            None => plain.extend(["\u{1b}", part]),
+        }
+    }
+    printable(&plain)
 }
 
 #[cfg(test)]
@@ -192,6 +202,13 @@ mod tests {
             "PASS\n",
         ];
         assert_eq!(text, expected.join("\n"));
+    }
+
+    #[test]
+    fn colours_are_dropped_and_other_commands_for_a_terminal_are_shown() {
+        let text =
+            shown(Filter::default(), "\u{1b}[1;31ma\u{1b}[m \u{1b}]0;title\u{7} \u{1b}[2Jm\r\n");
+        assert!(text.starts_with("a \\u{1b}]0;title\\u{7} \\u{1b}[2Jm\n"), "{text}");
     }
 
     #[test]

@@ -18,6 +18,19 @@ const SERVER_WORDS: [&str; 14] = [
     "follower",
 ];
 
+/// The keys by which a line names the server that writes it. They count in any line.
+const OWN_KEYS: [&str; 2] = ["me", "self"];
+
+/// The keys that do so in a line of keys and values, where a `peer` or a `candidate` is some other server.
+const SERVER_KEYS: [&str; 9] =
+    ["server", "node", "serverid", "nodeid", "server_id", "node_id", "id", "rf", "raft"];
+
+/// The keys whose values are topics.
+const TOPIC_KEYS: [&str; 4] = ["topic", "level", "lvl", "severity"];
+
+/// The topics that loggers write in small letters too.
+const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "warning", "error"];
+
 /// A number after one of these is no server.
 const OTHER_WORDS: [&str; 3] = ["t", "term", "index"];
 
@@ -53,26 +66,30 @@ pub(super) struct Line<'l> {
 impl<'l> Line<'l> {
     /// Returns none for a line of the tester, and for any other that names no server.
     pub(super) fn parse(line: &'l str, mark: Option<&str>) -> Option<Line<'l>> {
-        let server = |text| mark.map_or_else(|| server(text), |mark| server_after(mark, text));
+        let guess = |text| server_by_key(text).or_else(|| server(text));
+        let server = |text| mark.map_or_else(|| guess(text), |mark| server_after(mark, text));
         if line.starts_with([' ', '\t']) && line.contains(".go:") {
             return None;
         }
         let (mut time, mut topic, mut text) = ("", "", line.trim());
         while let Some((word, rest)) = text.split_once(' ') {
-            if is_of_the_tester(text) {
+            if is_of_the_tester(text) || is_structured(text) {
                 break;
             }
             let bare = word.trim_matches(['[', ']', ':']);
             if is_time(bare) {
-                time = bare; // a date comes before the time of day
+                time = bare.rsplit('T').next().unwrap_or(bare); // a date comes before the time of day
             } else if topic.is_empty() && is_topic(word, bare) && server(rest).is_some() {
                 topic = bare;
-            } else if !word.contains(".go:") {
+            } else if !is_place(word) {
                 break;
             }
             text = rest.trim_start();
         }
         let server = server(text).filter(|_| !is_of_the_tester(text))?;
+        if topic.is_empty() {
+            topic = TOPIC_KEYS.iter().find_map(|key| values(text, key).next()).unwrap_or_default();
+        }
         Some(Line {
             time,
             topic,
@@ -88,15 +105,56 @@ fn is_of_the_tester(text: &str) -> bool {
 
 fn is_time(word: &str) -> bool {
     let number = word.trim_end_matches(['m', 'µ', 's']);
+    // As in 2026-03-01T12:00:07,5+0100, or 3:04PM.
+    let signs = if word.contains(':') { "/:.-,+TZAPM" } else { "/:.-" };
     word.len() > 2
         && number.starts_with(|it: char| it.is_ascii_digit())
-        && number.chars().all(|it| it.is_ascii_digit() || "/:.-".contains(it))
+        && number.chars().all(|it| it.is_ascii_digit() || signs.contains(it))
 }
 
-/// A topic is a word in capitals or in brackets.
+/// Returns whether a word is nothing but a file and a line, such as `raft/raft.go:88:`.
+fn is_place(word: &str) -> bool {
+    word.split_once(".go:").is_some_and(|(file, line)| {
+        !file.contains(['"', '=']) && !line.contains(char::is_alphabetic)
+    })
+}
+
+/// Returns whether a text is JSON, or begins with a key and its value.
+fn is_structured(text: &str) -> bool {
+    let key = text.split_once('=').map(|(key, _)| key);
+    text.starts_with("{\"") || key.is_some_and(|it| it.chars().all(char::is_alphabetic))
+}
+
+/// Returns the first word of each value of a key, as in `me=2`, `me:2` and `"me": "2"`.
+fn values<'t>(text: &'t str, key: &str) -> impl Iterator<Item = &'t str> {
+    let is_of_a_word = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+    text.match_indices(['=', ':']).filter_map(move |(place, _)| {
+        let (before, after) = (&text[..place], &text[place + 1..]);
+        let (before, after) =
+            before.strip_suffix('"').map_or((before, after), |it| (it, after.trim_start()));
+        let name = before.rsplit(|it| !is_of_a_word(it)).next()?;
+        let value = after.trim_start_matches('"').split(|it| !is_of_a_word(it)).next()?;
+        (name.eq_ignore_ascii_case(key) && !value.is_empty()).then_some(value)
+    })
+}
+
+fn server_by_key(text: &str) -> Option<usize> {
+    let by = |keys: &[&str], text| {
+        keys.iter()
+            .flat_map(|key| values(text, key))
+            .find_map(|it| digit(it.trim_start_matches(['S', 's'])))
+    };
+    // zap writes its keys as JSON behind the message.
+    let keys =
+        if is_structured(text) { text } else { text.find("{\"").map_or("", |it| &text[it..]) };
+    by(&OWN_KEYS, text).or_else(|| by(&SERVER_KEYS, keys))
+}
+
+/// A topic is a word in capitals or in brackets, or a level.
 fn is_topic(word: &str, bare: &str) -> bool {
-    let is_marked =
-        (word.starts_with('[') && word.contains(']')) || !bare.contains(char::is_lowercase);
+    let is_marked = (word.starts_with('[') && word.contains(']'))
+        || !bare.contains(char::is_lowercase)
+        || LEVELS.contains(&bare);
     let is_word = bare.len() > 2 && bare.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');
     is_marked && is_word && server(bare).is_none()
 }
@@ -153,12 +211,36 @@ mod tests {
             ("12:00:07 raft.go:88: 2 wins", "12:00:07", ""),
             ("vote 2->0", "", ""),
             ("[R2] 赢了", "", ""),
+            (
+                "2026-03-01T12:00:07.5+0800 WARN raft/raft.go:140 [2] wins",
+                "12:00:07.5+0800",
+                "WARN",
+            ),
+            ("2026-03-01T12:00:07Z warn raft.go:1 beats S1 {\"node\": 2}", "12:00:07Z", "warn"),
+            ("3:04PM INF wins peer=1 me=2", "3:04PM", "INF"),
+            ("S2 asks server=1 at time:0", "", ""),
         ];
         for (text, time, topic) in formats {
             assert_eq!(
                 Line::parse(text, None).map(|it| (it.time, it.topic, it.server)),
                 Some((time, topic, 2)),
                 "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_line_of_keys_and_values_stays_whole_and_belongs_to_its_writer() {
+        for text in [
+            r#"{"level":"info","ts":17.1,"caller":"raft/raft.go:88","msg":"asks S1 now","me":2}"#,
+            r#"{"level":"info","caller":"raft/raft.go:120","msg":"S2 grants vote"}"#,
+            r#"{"level": "info", "peer": 1, "nodeId": "2"}"#,
+            r#"time="2026-03-01T12:00:07Z" level=info msg="grants vote" candidate=1 me=2 term=3"#,
+            r#"source=raft.go:88 level=info msg="to server 1" leader_id=0 node=2"#,
+        ] {
+            assert_eq!(
+                Line::parse(text, None),
+                Some(Line { time: "", topic: "info", server: 2, text })
             );
         }
     }

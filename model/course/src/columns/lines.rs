@@ -1,0 +1,116 @@
+//! Reads the lines of a log, in whatever form a system has written them.
+
+use std::fmt::Write as _;
+use std::io::{self, BufRead};
+
+/// A longer line is shown in parts.
+const LONGEST_LINE: usize = 1 << 16;
+
+/// The lines of a log. They end with LF, CRLF or CR, and are in UTF-8 or in GBK.
+pub struct Lines<R> {
+    source: R,
+    /// Whether the last line has ended with CR, so that an LF belongs to it.
+    after_cr: bool,
+    in_gbk: u64,
+    unreadable: u64,
+}
+
+impl<R: BufRead> Lines<R> {
+    /// Begins at the first line.
+    pub fn new(source: R) -> Lines<R> {
+        Lines { source, after_cr: false, in_gbk: 0, unreadable: 0 }
+    }
+
+    /// Returns the next line as soon as it has ended; none after the last one.
+    ///
+    /// # Errors
+    ///
+    /// If the source cannot be read.
+    pub fn read(&mut self) -> io::Result<Option<String>> {
+        let mut line = Vec::new();
+        while let Some(&byte) = self.source.fill_buf()?.first() {
+            // A letter of UTF-8 has up to three further bytes, and stays whole.
+            let room = if byte & 0xc0 == 0x80 { 3 } else { 0 };
+            if line.len() >= LONGEST_LINE + room {
+                break;
+            }
+            self.source.consume(1);
+            match (byte, std::mem::replace(&mut self.after_cr, byte == b'\r')) {
+                (b'\n', true) => {}
+                (b'\n' | b'\r', _) => return Ok(Some(self.decode(line))),
+                _ => line.push(byte),
+            }
+        }
+        Ok((!line.is_empty()).then(|| self.decode(line)))
+    }
+
+    fn decode(&mut self, line: Vec<u8>) -> String {
+        let line = match String::from_utf8(line) {
+            Ok(text) => return text,
+            Err(error) => error.into_bytes(),
+        };
+        // Much of Latin-1 is valid GBK too, but it seldom has two such bytes in a row.
+        let is_chinese = line.windows(2).any(|pair| pair.iter().all(|byte| *byte > 0xa0));
+        let gbk = encoding_rs::GBK.decode_without_bom_handling_and_without_replacement(&line);
+        if let Some(text) = gbk.filter(|_| is_chinese) {
+            self.in_gbk += 1;
+            return text.into_owned();
+        }
+        self.unreadable += 1;
+        line.utf8_chunks().fold(String::new(), |mut text, chunk| {
+            let _ = write!(text, "{}{}", chunk.valid(), chunk.invalid().escape_ascii());
+            text
+        })
+    }
+
+    /// Returns what a reader has to know about the encoding.
+    pub fn summary(&self) -> String {
+        let mut text = String::new();
+        for (count, how) in
+            [(self.in_gbk, "were read as GBK"), (self.unreadable, r"have bytes shown as \xNN")]
+        {
+            if count > 0 {
+                let _ = writeln!(text, "\nLines that are not UTF-8, and {how}: {count}.");
+                text += "For another encoding, convert the log first: iconv -f ENCODING -t UTF-8 FILE\n";
+            }
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{LONGEST_LINE, Lines};
+
+    fn read(bytes: &[u8]) -> (Vec<String>, String) {
+        let mut lines = Lines::new(bytes);
+        let all = std::iter::from_fn(|| lines.read().expect("a slice can be read")).collect();
+        (all, lines.summary())
+    }
+
+    #[test]
+    fn lines_end_as_on_any_system() {
+        assert_eq!(read(b"a\rb\r\n\nc\n\r\rd").0, ["a", "b", "", "c", "", "", "d"]);
+    }
+
+    #[test]
+    fn gbk_is_read_and_named() {
+        let (lines, summary) = read(b"S1 \xd3\xae\xc1\xcb\n");
+        assert_eq!(lines, ["S1 赢了"]);
+        assert!(summary.contains("read as GBK: 1."), "{summary}");
+    }
+
+    #[test]
+    fn bytes_of_another_encoding_are_shown_as_such() {
+        let (lines, summary) = read(b"f\xfcr");
+        assert_eq!(lines, [r"f\xfcr"]);
+        assert!(summary.contains("not UTF-8") && !summary.contains("GBK"), "{summary}");
+    }
+
+    #[test]
+    fn a_long_line_is_cut_between_letters() {
+        let text = "赢".repeat(LONGEST_LINE / 2);
+        let (lines, summary) = read(text.as_bytes());
+        assert_eq!((lines.len(), lines.concat(), summary), (2, text, String::new()));
+    }
+}
