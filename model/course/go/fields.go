@@ -60,6 +60,8 @@ func fieldsOf(t reflect.Type, outer ...reflect.Type) (all []field) {
 	return all
 }
 
+var allFields = memoized(func(t reflect.Type) []field { return fieldsOf(t) })
+
 // of returns the field of a value. The result is not valid if a pointer on the way is nil.
 func (f field) of(v reflect.Value) (found reflect.Value) {
 	if v = reflect.Indirect(v); f.index != nil && v.IsValid() {
@@ -81,6 +83,15 @@ func named(pattern string) meaning {
 			}
 		}
 		return best
+	})
+}
+
+func firstField(is func(field) bool) meaning {
+	return memoized(func(t reflect.Type) (found field) {
+		if i := slices.IndexFunc(allFields(t), is); i >= 0 {
+			found = allFields(t)[i]
+		}
+		return found
 	})
 }
 

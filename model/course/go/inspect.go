@@ -48,8 +48,6 @@ func isNoise(name string, v reflect.Value) bool {
 	return isIncidental(name) || isMachinery(v.Type()) || (v.CanInt() && v.Int() > leastTime)
 }
 
-var allFields = memoized(func(t reflect.Type) []field { return fieldsOf(t) })
-
 // state yields the fields of a server that belong to the protocol.
 func (s *server) state(yield func(string, reflect.Value) bool) {
 	raft := reflect.ValueOf(s.raft)
@@ -60,19 +58,7 @@ func (s *server) state(yield func(string, reflect.Value) bool) {
 	}
 }
 
-func firstField(is func(field) bool) meaning {
-	return memoized(func(t reflect.Type) (found field) {
-		if i := slices.IndexFunc(allFields(t), is); i >= 0 {
-			found = allFields(t)[i]
-		}
-		return found
-	})
-}
-
-var (
-	commandField = firstField(func(f field) bool { return f.typ.Kind() == reflect.Interface })
-	entriesField = firstField(func(f field) bool { return isLogName(f.name) && holdsEntries(f.typ) })
-)
+var entriesField = firstField(func(f field) bool { return isLogName(f.name) && holdsEntries(f.typ) })
 
 func holdsEntries(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && commandField(t.Elem()).index != nil && entryTermField(t.Elem()).index != nil

@@ -52,8 +52,9 @@ func (s *server) forward(request reflect.Value, to int, send network) {
 	replies.Send(result)
 }
 
-func private(of reflect.Value, name string) reflect.Value {
-	f := of.FieldByName(name)
+func private(of reflect.Value, name string) reflect.Value { return exported(of.FieldByName(name)) }
+
+func exported(f reflect.Value) reflect.Value {
 	return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
 }
 

@@ -1,13 +1,12 @@
 // Package harness runs a solution of the Raft lab of MIT's 6.5840 in virtual time, for "raftcheck lab".
 //
 // It knows the solution only by reflection, and so fits the interfaces of all years. A generated test contains
-// replay.go, cluster.go, heal.go, server.go, service.go, clock.go, labrpc.go and fields.go. These files need
-// nothing but each other and the standard library.
+// replay.go, cluster.go, heal.go, server.go, service.go, message.go, clock.go, labrpc.go and fields.go. These files
+// need nothing but each other and the standard library.
 package harness
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -60,6 +59,7 @@ func Main(makeRaft any) {
 func serve(t *testing.T, makeRaft any) {
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(400)
+	locks.Turn = &turn
 	go watch()
 	for jobs := json.NewDecoder(os.Stdin); jobs.More(); {
 		var j job
@@ -81,8 +81,7 @@ func (j job) run(t *testing.T) *failure {
 	fresh := func(solution Solution) *cluster { return newCluster(t, solution, j.Servers, j.Seed, n) }
 	switch j.Do {
 	case "probe":
-		probe(fresh, j.Profile, func(p profile) { tell("profile", p) })
-		return nil
+		return probe(fresh, j.Profile, func(p profile) { tell("profile", p) })
 	case "race":
 		race(t, j.Profile)
 		return nil
@@ -121,6 +120,6 @@ func watch() {
 			last, same = now, 0
 		}
 	}
-	tell("end", failure{"no-busy-loop", fmt.Sprint("A goroutine runs without a pause, so no virtual time can pass.", runningGoroutines())})
+	tell("end", standstill())
 	os.Exit(0)
 }

@@ -20,21 +20,31 @@ type profile struct {
 	Zeros map[string]int `json:"zeros,omitempty"`
 	// Roles has the role for each value of the field that holds it.
 	Roles map[string]raftdriver.Role `json:"roles,omitempty"`
+	// Shared is the place that starts a goroutine for all servers together.
+	Shared string `json:"shared"`
+	// OtherSnapshots says why the solution's snapshots are none of the lab.
+	OtherSnapshots string    `json:"other_snapshots"`
+	Obstacle       *obstacle `json:"obstacle"`
 }
 
 // probe finds out which parts of the lab are written, and how the state can be read.
 // It reports each part as written before it tries it: a panic there is a mistake, which later runs will show.
-func probe(fresh func(Solution) *cluster, p profile, report func(profile)) {
+// It returns the failure that has kept it from trying the rest.
+func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *failure {
 	defer func() { report(p) }()
 	p.Elections = true
+	if p.Obstacle = unknownMake(p.Solution); p.Obstacle != nil {
+		return nil
+	}
 	report(p)
+	p.Shared = sharedGoroutine(func() { fresh(p.Solution) })
 	c := fresh(p.Solution)
 	if p.probeElection(c); !p.Elections {
-		return
+		return nil
 	}
 	c = fresh(p.Solution)
 	if c.take(Step{Do: "elect"}); c.failure != nil {
-		return
+		return c.failure
 	}
 	leader := leaderOf(c.servers)
 	p.noteZeros(fresh(p.Solution))
@@ -47,17 +57,30 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) {
 	p.Crashes = slices.ContainsFunc(c.servers, func(s *server) bool { return len(s.disk.ReadRaftState()) > 0 })
 	if !p.Commands || c.failure != nil {
 		p.ShowsLog = p.Commands && len(leader.log()) > 0
-		return
+		if c.failure != nil {
+			p.Obstacle = misreadMessages(p.Solution, c.failure)
+		}
+		return c.failure
 	}
-	p.ShowsLog, p.Snapshots = p.showsLog(leader), true
+	p.ShowsLog, p.OtherSnapshots = p.showsLog(leader), otherSnapshots(leader)
+	if p.Snapshots = p.OtherSnapshots == ""; p.Snapshots {
+		report(p)
+		p.probeSnapshot(c, leader)
+	}
 	report(p)
+	if p.Pauses = goesOnWithoutService(fresh(p.Solution)); p.Snapshots {
+		report(p)
+		p.Obstacle = misreadSnapshots(fresh(p.Solution))
+	}
+	return nil
+}
+
+func (p *profile) probeSnapshot(c *cluster, leader *server) {
 	before := len(leader.log())
 	c.take(Step{Server: leader.me, Do: "snapshot"})
 	c.on(leader.me, func() { leader.passTime(longestPoll, func() bool { return false }) })
 	p.Snapshots = c.failure != nil || len(leader.disk.ReadSnapshot()) > 0 ||
 		(p.ShowsLog && entriesField.of(reflect.ValueOf(leader.raft)).Len() < before)
-	report(p)
-	p.Pauses = goesOnWithoutService(fresh(p.Solution))
 }
 
 func (p *profile) probeElection(c *cluster) {
@@ -136,6 +159,9 @@ func (p *profile) showsLog(s *server) bool {
 	commit := p.commit(s)
 	same := func(entry raftdriver.Entry, command any) bool { return entry.Command == raftdriver.Text(command) }
 	log, commands := s.log(), s.service.commands
+	if slices.ContainsFunc(log, func(entry raftdriver.Entry) bool { return entry.Term == 0 }) {
+		return false // room for later entries, or a field that is not their term
+	}
 	return commit == len(commands) && len(log) >= commit && slices.EqualFunc(log[:commit], commands, same)
 }
 

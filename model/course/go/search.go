@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"raftdriver"
 )
@@ -44,6 +45,7 @@ var numbered sync.Once
 
 func (config *search) start(host *raftdriver.Host) raftdriver.Server {
 	rand.Seed(1) // deprecated, but the only way to repeat the solution's timeouts
+	time.Sleep(time.Until(epoch))
 	d := &driven{search: config, host: host}
 	disk := raftdriver.Load[persister](host, "disk")
 	ready := make(chan struct{})

@@ -25,6 +25,7 @@ type service struct {
 	commands     []any // from index 1 on
 	snapshot     int   // the index of the last snapshot that it has taken or installed
 	snapshotNext bool  // whether it takes one after the next command
+	refused      bool  // whether CondInstallSnapshot has refused one
 	jobs         chan func()
 	paused, busy atomic.Bool
 }
@@ -67,12 +68,17 @@ func (v *service) do(job func()) {
 }
 
 func (v *service) read(message reflect.Value) {
+	if !message.IsValid() { // a nil pointer
+		return
+	}
 	get := message.FieldByName
 	_, takesSnapshots := v.server.raft.(snapshotter)
-	if valid := get("SnapshotValid"); takesSnapshots && valid.IsValid() && valid.Bool() {
-		v.install(int(get("SnapshotTerm").Int()), int(get("SnapshotIndex").Int()), get("Snapshot").Bytes())
-	} else if valid := get("CommandValid"); valid.Bool() {
-		v.apply(int(get("CommandIndex").Int()), get("Command").Interface())
+	if takesSnapshots && carriesSnapshots(message.Type()) && get("SnapshotValid").Bool() {
+		term, _ := snapshotTermField.number(message)
+		index, _ := snapshotIndexField.number(message)
+		v.install(term, index, get("Snapshot").Bytes())
+	} else if index, command, ok := commandIn(message); ok {
+		v.apply(index, command)
 	}
 }
 
@@ -99,12 +105,16 @@ func (v *service) install(term, index int, data []byte) {
 		return
 	}
 	if raft, asks := s.raft.(installer); asks && !raft.CondInstallSnapshot(term, index, data) {
+		v.refused = true
 		return
 	}
 	commands := decodeSnapshot(string(data))
 	if len(commands) != index {
 		const text = "S%d sends a snapshot with SnapshotIndex %d on applyCh, but its data ends at index %d."
 		s.broken("snapshot-is-prefix", fmt.Sprintf(text, s.me, index, len(commands)))
+	} else if index < len(v.commands) {
+		const text = "S%d sends a snapshot with SnapshotIndex %d on applyCh, and so moves its service backwards from index %d."
+		s.broken("snapshot-only-advances", fmt.Sprintf(text, s.me, index, len(v.commands)))
 	}
 	v.restore(commands)
 }
@@ -119,11 +129,16 @@ func (v *service) takeSnapshot() {
 		return
 	}
 	v.snapshot, v.snapshotNext = len(v.commands), false
-	var data bytes.Buffer // in the tester's format
+	raft.Snapshot(v.snapshot, encodeSnapshot(v.commands))
+}
+
+// encodeSnapshot writes commands in the tester's format.
+func encodeSnapshot(commands []any) []byte {
+	var data bytes.Buffer
 	encoder := gob.NewEncoder(&data)
-	must(encoder.Encode(v.snapshot))
-	must(encoder.Encode(append([]any{nil}, v.commands...)))
-	raft.Snapshot(v.snapshot, data.Bytes())
+	must(encoder.Encode(len(commands)))
+	must(encoder.Encode(append([]any{nil}, commands...)))
+	return data.Bytes()
 }
 
 // decodeSnapshot returns the commands of a snapshot; none if the data is no snapshot.

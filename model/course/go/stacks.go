@@ -2,23 +2,31 @@ package harness
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 )
 
 const mostStackBytes = 64 << 20
 
 var (
-	bubblePattern = regexp.MustCompile(`synctest bubble \d+\]`)
-	framePattern  = regexp.MustCompile(`(?m)^course/[^.\s]+\.(?:\(\*Raft\)\.)?(\S+)\(.*\)\n\t.*/(.+:\d+)`)
+	bubblePattern  = regexp.MustCompile(`synctest bubble \d+\]`)
+	framePattern   = regexp.MustCompile(`(?m)^course/[^.\s]+\.(?:\(\*Raft\)\.)?(\S+)\(.*\)\n\t.*/(.+:\d+)`)
+	creatorPattern = regexp.MustCompile(`(?m)^created by course/.*\n\t.*/(.+:\d+)`)
+	// The heads of goroutines in virtual time.
+	callingPattern = regexp.MustCompile(`^goroutine .*\[syscall.*synctest bubble`)
+	runningPattern = regexp.MustCompile(`^goroutine .*\[runnable.*synctest bubble`)
+	durablePattern = regexp.MustCompile(`^goroutine .*\(durable\)`)
 )
+
+var dump = sync.OnceValue(func() []byte { return make([]byte, mostStackBytes) })
 
 // stacks returns the stacks of all goroutines, its own first.
 func stacks() []string {
-	dump := make([]byte, mostStackBytes)
-	return strings.Split(string(dump[:runtime.Stack(dump, true)]), "\n\n")
+	return strings.Split(string(dump()[:runtime.Stack(dump(), true)]), "\n\n")
 }
 
 // waitingGoroutines says where the goroutines of the caller's server are blocked, one line for each.
@@ -31,7 +39,46 @@ func waitingGoroutines() string {
 		whereabouts(all, "(*lock).wait(", "waits for a lock")
 }
 
-func runningGoroutines() string { return whereabouts(stacks(), "[runnable", "runs") }
+// standstill says why a step does not end. Only a goroutine that keeps running is a mistake of the solution. One that
+// waits for something outside of its virtual time stops the clock as well, but that is a rule of synctest.
+func standstill() failure {
+	const looks = 10
+	var all, running []string
+	for range looks {
+		runtime.Gosched() // a goroutine that a real timer has just woken goes back to waiting
+		if all = stacks(); slices.ContainsFunc(all, runningPattern.MatchString) {
+			running = all
+		} else if !slices.ContainsFunc(all, callingPattern.MatchString) { // a loop that prints is mostly in a system call
+			running = nil
+			break
+		}
+	}
+	if running != nil {
+		const text = "A goroutine runs without a pause, so no virtual time can pass."
+		return failure{"no-busy-loop", text + whereabouts(running, "[runnable", "runs")}
+	}
+	const text = "Virtual time (testing/synctest) stands still while a goroutine waits for something that its server " +
+		"has not made, such as a channel or a timer of the package, a file, or a socket."
+	return failure{"harness", text + whereabouts(slices.DeleteFunc(all, durablePattern.MatchString), "synctest bubble", "waits")}
+}
+
+// sharedGoroutine returns the place that starts a goroutine which a second cluster does not start again.
+func sharedGoroutine(startCluster func()) string {
+	var counts [2]map[string]int
+	for i := range counts {
+		startCluster()
+		counts[i] = map[string]int{}
+		for _, creator := range creatorPattern.FindAllStringSubmatch(strings.Join(stacks(), "\n"), -1) {
+			counts[i][creator[1]]++
+		}
+	}
+	for _, place := range slices.Sorted(maps.Keys(counts[0])) {
+		if counts[0][place] == counts[1][place] {
+			return place
+		}
+	}
+	return ""
+}
 
 // whereabouts has a line for each place of the solution at which a goroutine has a mark in its stack.
 func whereabouts(stacks []string, mark, verb string) string {

@@ -13,14 +13,14 @@ use crate::go::Go;
 use crate::harness::Harness;
 use crate::lead;
 use crate::report::{Races, Report, Searched};
-use crate::scene::Damage;
+use crate::scene::{Damage, Failure};
 use crate::script::Script;
 use crate::search::{LeftOut, Plan, explore};
 use crate::shorten::shorten;
-use crate::stage::Profile;
 use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
+use crate::stage::{Profile, Unfit};
 use crate::walks::walk;
-use crate::workshop::Workshop;
+use crate::workshop::{Built, Workshop};
 
 const TIME_TO_PROBE: Duration = Duration::from_secs(20);
 const TIME_TO_FOLLOW_A_LEAD: Duration = Duration::from_secs(2);
@@ -63,7 +63,7 @@ enum Task {
 
 /// What a check does, each with the most that it takes of the time limit, in percent. What is quick comes first, so
 /// that most mistakes are found within seconds. A search is left out if a larger one has ended before it.
-const TASKS: [(Task, u32); 23] = [
+const TASKS: [(Task, u32); 24] = [
     (Task::Walk(Elections, 3), 1),
     (Task::Walk(Replication, 3), 3),
     (Task::Walk(Crashes, 3), 3),
@@ -80,6 +80,7 @@ const TASKS: [(Task, u32); 23] = [
     (Task::Walk(Replication, 5), 3),
     (Task::Walk(Crashes, 5), 2),
     (Task::Search(Plan::of(Crashes, 2, 1)), 30),
+    (Task::Search(Plan::of(Crashes, 1, 1)), 10),
     (
         Task::Search(Plan {
             servers: 2,
@@ -100,19 +101,24 @@ const TASKS: [(Task, u32); 23] = [
 ///
 /// # Errors
 ///
-/// If the solution cannot be built or started.
+/// If the solution has no labrpc, or cannot be built or started.
 pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Report, Error> {
     let (began, deadline) = (Instant::now(), Deadline::new(options.time_limit, options.interrupt));
     (options.progress)("building");
-    let workshop = Workshop::new(go, solution, options.memory_limit)?;
-    let command = workshop.explorer(deadline)?;
-    let harness = if workshop.sources.has_timers() {
-        Harness::probe(&command, deadline.renewed(TIME_TO_PROBE))?
-    } else {
-        Harness::new(&command, &Profile::default())
+    solution.require_labrpc()?;
+    let workshop = Workshop::new(go, solution, options.memory_limit, deadline)?;
+    let (command, note) = match workshop.explorer(deadline)? {
+        Built::Program(command, note) => (command, note),
+        Built::Nothing(cause) => {
+            let mut report =
+                Report::new(&solution.package, &Profile::default(), options.stages, false);
+            report.give_up(Elections, &cause);
+            return Ok(report.conclude(began.elapsed(), false));
+        }
     };
-    let mut report = Report::new(&solution.package, &harness.profile, options.stages);
-    if options.race {
+    let (harness, mut report) = begin(&workshop, &command, options.stages, deadline)?;
+    report.notes.extend(note.map(str::to_owned));
+    if options.race && harness.profile.obstacle.as_ref().is_none_or(|it| it.stage > Elections) {
         (options.progress)("data races");
         let detector = Harness::new(&workshop.race_detector(deadline)?, &harness.profile);
         report.races = Some(races(detector, deadline.renewed(TIME_FOR_RACES))?);
@@ -132,7 +138,7 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Repo
         (options.progress)("shortening a run");
         let script = check.shortest(&script, damage)?;
         (options.progress)("testing the run");
-        match Finding::of(&workshop, &mut check.harness, &script, damage, deadline)? {
+        match Finding::of(&workshop, &check.harness, &script, damage, deadline)? {
             Some(finding) if finding.confirmed => {
                 check.report.finding = Some(finding);
                 break;
@@ -146,11 +152,49 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Repo
     Ok(check.report.conclude(began.elapsed(), deadline.is_interrupted()))
 }
 
+/// Finds out what is written of a solution, and what cannot be checked.
+fn begin(
+    workshop: &Workshop<'_>,
+    command: &str,
+    stages: &[Stage],
+    deadline: Deadline<'_>,
+) -> Result<(Harness, Report), Error> {
+    let (harness, failure) = if workshop.sources.has_timers() {
+        Harness::probe(command, deadline.renewed(TIME_TO_PROBE))?
+    } else {
+        (Harness::new(command, &Profile::default()), None)
+    };
+    let profile = &harness.profile;
+    let mut report = Report::new(&workshop.solution.package, profile, stages, failure.is_none());
+    if let Some(Unfit { stage, text }) = &profile.obstacle {
+        report.give_up(*stage, text);
+    } else if let Some(shared) = shared_goroutine(profile).filter(|_| !profile.has(Elections)) {
+        report.give_up(Elections, &format!("A server calls nobody within five seconds. {shared}"));
+    } else if let Some(Failure { property: Damage::Harness, text }) = &failure {
+        report.give_up(
+            Stage::ALL.into_iter().rfind(|it| profile.has(*it)).unwrap_or(Elections),
+            text,
+        );
+    }
+    Ok((harness, report))
+}
+
+/// Returns why it may be the harness's doing if a cluster does not get on.
+fn shared_goroutine(profile: &Profile) -> Option<String> {
+    (!profile.shared.is_empty()).then(|| {
+        format!(
+            "That may be because all servers share the goroutine that is started at {}: it does not run in their \
+             virtual times. Start one in each Make, or leave it out for the check.",
+            profile.shared
+        )
+    })
+}
+
 fn races(mut detector: Harness, deadline: Deadline<'_>) -> Result<Races, Error> {
     let mut runs = 0;
     while let Some(played) = detector.race(deadline)? {
         match played.failure {
-            Some(it) if it.text.contains("DATA RACE") => {
+            Some(it) if it.property != Damage::Harness && it.text.contains("DATA RACE") => {
                 return Ok(Races { runs, found: Some(it.text) });
             }
             Some(_) => {} // the stages explain other failures
@@ -228,7 +272,15 @@ impl Check<'_> {
                 ),
             );
         }
-        Ok(walked.found)
+        let Some((script, Failure { property, text })) = walked.found else { return Ok(None) };
+        match (property, shared_goroutine(&self.harness.profile)) {
+            (Damage::Harness, _) => self.report.give_up(stage, &text),
+            (Damage::CanRecover, Some(shared)) => {
+                self.report.give_up(stage, &format!("{text} {shared}"));
+            }
+            _ => return Ok(Some((script, property))),
+        }
+        Ok(None)
     }
 
     /// Explores, and begins again whenever there is something to leave out.
@@ -244,7 +296,7 @@ impl Check<'_> {
                 {
                     return Ok(Some(found));
                 }
-                again = self.dismiss(plan.stage(), run);
+                again = self.report.is_checked(plan.stage()) && self.dismiss(plan.stage(), run);
             } else if let Some(Obstacle::Grows(growth)) = &report.obstacle
                 && let Some(field) = growth.field.strip_prefix("rf.")
             {

@@ -3,6 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::text::{printable, printable_lines};
+
 /// The reason why a solution cannot be checked.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -13,13 +15,13 @@ pub enum Error {
     #[error("Go 1.25 or newer is not installed: `go` is {0:?}")]
     OldGo(String),
     /// A folder has no solution.
-    #[error("there is no solution of the Raft lab in {}", .0.display())]
+    #[error("there is no solution of the Raft lab in {}", printable(&.0.to_string_lossy()))]
     NoSolution(PathBuf),
     /// The compiler refuses a solution, with this text.
-    #[error("the solution does not build:\n{0}")]
+    #[error("the solution does not build:\n{}", printable_lines(.0))]
     Build(String),
     /// A file or a program cannot be used.
-    #[error("{}: {source}", path.display())]
+    #[error("{}: {}", printable(&path.to_string_lossy()), printable_lines(&source.to_string()))]
     Io {
         /// The file.
         path: PathBuf,
@@ -27,7 +29,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The solution does not get as far as a first step.
-    #[error("the solution does not start: {0}")]
+    #[error("the solution does not start: {}", printable_lines(.0))]
     Start(String),
     /// The user has ended the check before it began.
     #[error("interrupted")]
@@ -48,6 +50,11 @@ impl Error {
             Error::Start(_) => "look at its functions `init`; it runs in an empty folder",
             Error::Io { .. } | Error::Interrupted => return None,
         })
+    }
+
+    /// Returns the error of a program that cannot do its work.
+    pub(crate) fn of(program: &str, text: impl Into<String>) -> Error {
+        Error::at(program)(io::Error::other(text.into()))
     }
 
     pub(crate) fn at(path: impl AsRef<Path>) -> impl FnOnce(io::Error) -> Error {

@@ -7,6 +7,7 @@ use raft_checker::run_table::{Row, table_of_rows};
 use serde::Serialize;
 
 use crate::deadline::Deadline;
+use crate::death::cause_of_death;
 use crate::error::Error;
 use crate::figure_2::{Deviation, first_deviation};
 use crate::harness::{Harness, Tell};
@@ -15,7 +16,7 @@ use crate::script::{Do, Script};
 use crate::stage::Stage;
 use crate::story;
 use crate::test_file::TestFile;
-use crate::text::wrap;
+use crate::text::{printable, printable_lines, wrap};
 use crate::workshop::Workshop;
 
 const TIME_TO_TELL: Duration = Duration::from_secs(20);
@@ -28,6 +29,13 @@ const SLOW_SERVICE: &str = "A service is slow in this run. The course's tester r
 
 const RESTARTED_SERVICE: &str = "A crash leaves a service only its snapshot, so it needs the later commands again. The \
     course's tests of this stage do not ask for that, but the later labs do.";
+
+const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchanged code too. That rules out only \
+    raftcheck's changes to its copy. The test has the same service, network and virtual time as the check, so it is no \
+    second opinion on those.";
+
+const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way. It may need goroutines \
+    to run in a certain order. A test also stalls if a goroutine sleeps while it holds a lock.";
 
 /// A run that breaks a property.
 #[derive(Debug, Serialize)]
@@ -48,6 +56,11 @@ pub struct Finding {
     slow_service: bool,
     /// Whether the test has failed in the same way on the unchanged solution.
     pub(crate) confirmed: bool,
+    /// The reason why the test could not take the run.
+    test_obstacle: Option<String>,
+    /// The line for a shell that runs the test.
+    #[serde(skip)]
+    test_command: String,
     /// The run as a Go test.
     #[serde(skip)]
     pub test: String,
@@ -60,13 +73,14 @@ impl Finding {
     /// Takes a run once more to tell it, and runs its test. Returns none if it does no damage now.
     pub(crate) fn of(
         workshop: &Workshop<'_>,
-        harness: &mut Harness,
+        harness: &Harness,
         script: &Script,
         damage: Damage,
         deadline: Deadline<'_>,
     ) -> Result<Option<Finding>, Error> {
         let deadline = deadline.renewed(TIME_TO_TELL);
-        let plays = (0..ATTEMPTS).map(|_| harness.play(script, None, Tell::Scenes, deadline));
+        let plays =
+            (0..ATTEMPTS).map(|_| harness.fresh().play(script, None, Tell::Scenes, deadline));
         let told =
             plays.flatten_ok().filter_ok(|it| it.damage() == Some(damage)).next().transpose()?;
         let Some((failure, mut played)) = told.and_then(|it| Some((it.failure.clone()?, it)))
@@ -78,13 +92,17 @@ impl Finding {
         let marked = deviation.as_ref().map_or(0, |it| it.step);
         let mut run = story::rows(&played, script.servers, marked);
         for row in &mut run {
+            row.action = printable(&row.action);
+            row.servers.iter_mut().for_each(|cell| *cell = printable_lines(cell));
             row.mark = [(played.steps.len(), 'X'), (marked, '>')]
                 .iter()
                 .find(|it| it.0 == row.number)
                 .map(|it| it.1);
         }
         let script = &script.with(played.folded());
+        let test_command = printable(&workshop.sources.layout.test_command());
         let file = TestFile {
+            command: &test_command,
             package: &workshop.sources.package,
             polls_votes: harness.profile.polls_votes,
             script,
@@ -92,11 +110,13 @@ impl Finding {
             failure: &failure.text,
         };
         let package = workshop.solution.name();
-        let confirmed = match workshop.test(&file.text(&format!("course/{package}")), deadline) {
-            Ok(Some(words)) => shows(&words, damage),
-            Ok(None) | Err(Error::Interrupted) => false,
-            Err(error) => return Err(error),
-        };
+        let (confirmed, test_obstacle) =
+            match workshop.test(&file.text(&format!("course/{package}")), deadline) {
+                Ok(Some(words)) => compare(&words, &failure),
+                Ok(None) | Err(Error::Interrupted) => (false, None),
+                Err(Error::Build(errors)) => (false, Some(errors)),
+                Err(error) => return Err(error),
+            };
         Ok(Some(Finding {
             stage: script.stage(),
             servers: script.servers,
@@ -104,13 +124,20 @@ impl Finding {
             cut: run.len() < played.steps.len(),
             late_request: script.late_request().map(|step| step.n),
             slow_service: script.steps.iter().any(|step| step.what == Do::Pause),
-            test: file.text(&format!("{}{package}", workshop.sources.prefix)),
+            test: file.text(&format!("{}{package}", workshop.sources.layout.prefix)),
             log: story::log(&played, &run),
             failure,
             run,
             deviation,
             confirmed,
+            test_obstacle,
+            test_command,
         }))
+    }
+
+    /// Returns the line for a shell that runs the test, in the package of the solution.
+    pub fn test_command(&self) -> &str {
+        &self.test_command
     }
 
     pub(crate) fn property(&self) -> String {
@@ -142,22 +169,30 @@ impl Finding {
         if (self.failure.property, self.stage) == (Damage::AppliedInOrder, Stage::Crashes) {
             parts.push(wrap(RESTARTED_SERVICE));
         }
-        parts.push(wrap(if self.confirmed {
-            "Confirmed: as a Go test, this run fails on your unchanged code."
-        } else {
-            "Not confirmed: as a Go test, this run did not fail in the same way. It may need goroutines to run in a \
-             certain order. A test also stalls if a goroutine sleeps while it holds a lock."
+        parts.push(wrap(&match &self.test_obstacle {
+            Some(cause) => format!(
+                "Not confirmed: a Go test cannot take this run on your unchanged code:\n{cause}"
+            ),
+            None => if self.confirmed { CONFIRMED } else { NOT_CONFIRMED }.to_owned(),
         }));
         format!("\n{}\n", parts.join("\n\n"))
     }
 }
 
-/// Returns whether a test has failed with this damage; see `replay.go`.
-fn shows(words: &str, damage: Damage) -> bool {
-    match damage {
-        Damage::NoPanic => !words.contains("--- FAIL"),
-        Damage::NoBusyLoop => shows(words, Damage::ComesToRest),
-        _ => words.contains(&format!("breaks {}:", name(damage))),
+/// Returns whether a test that has failed shows the same damage, and the failure of the harness if it shows one.
+fn compare(words: &str, failure: &Failure) -> (bool, Option<String>) {
+    // Only `replay.go` ends a test in an orderly way.
+    if words.contains("--- FAIL") {
+        let damage = if failure.property == Damage::NoBusyLoop {
+            Damage::ComesToRest
+        } else {
+            failure.property
+        };
+        return (words.contains(&format!("breaks {}:", name(damage))), None);
+    }
+    match cause_of_death(words) {
+        Failure { property: Damage::Harness, text } => (false, Some(text)),
+        _ => (failure.property == Damage::NoPanic, None),
     }
 }
 
@@ -178,6 +213,10 @@ fn demand(damage: Damage) -> &'static str {
         Damage::SnapshotIsPrefix => {
             "Figure 13: a snapshot replaces exactly the entries up to lastIncludedIndex."
         }
+        Damage::SnapshotOnlyAdvances => {
+            "The lab: a snapshot on applyCh may only advance the service's state, and must not move it backwards. The \
+             course's tests of this stage may not notice."
+        }
         Damage::CanRecover => {
             "The lab: a majority that can communicate elects a leader within five seconds, and agrees on a command within \
              ten. This run fails with each of ten seeds for the random timeouts."
@@ -189,7 +228,7 @@ fn demand(damage: Damage) -> &'static str {
         Damage::NoBusyLoop => {
             "The lab: a loop that waits for something has to sleep, or to wait for a condition or a channel."
         }
-        Damage::NoPanic => {
+        Damage::NoPanic | Damage::Harness => {
             "A server has to cope with messages that are lost, late, or out of order."
         }
     }

@@ -13,6 +13,8 @@ const DEEPEST: usize = 7;
 /// The size of the largest file that is read.
 const LARGEST: u64 = 4 << 20;
 
+pub(crate) const MAKE: &str = "\nfunc Make(";
+
 /// A solution of the lab.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Solution {
@@ -27,34 +29,72 @@ impl Solution {
     pub(crate) fn name(&self) -> String {
         self.package.strip_prefix(&self.root).unwrap_or(&self.package).display().to_string()
     }
+
+    /// Returns what stands for a folder of a class that cannot be checked.
+    fn without_labrpc(folder: &Path) -> Solution {
+        Solution { package: folder.to_owned(), root: folder.to_owned() }
+    }
+
+    fn has_labrpc(&self) -> bool {
+        self.root != self.package
+    }
+
+    pub(crate) fn require_labrpc(&self) -> Result<(), Error> {
+        if self.has_labrpc() { Ok(()) } else { Err(Error::NoSolution(self.package.clone())) }
+    }
 }
 
 /// Returns the solutions in a folder and below it, in the order of their paths.
+///
+/// A class has at least one for each of its folders, so that nobody is overlooked. [`check`](crate::check) refuses
+/// those that have no Raft, or no labrpc.
 ///
 /// # Errors
 ///
 /// If the folder cannot be read, or has none.
 pub fn find(folder: &Path) -> Result<Vec<Solution>, Error> {
-    let found = below(&folder.canonicalize().map_err(Error::at(folder))?, DEEPEST);
-    if found.is_empty() { Err(Error::NoSolution(folder.to_owned())) } else { Ok(found) }
+    let mut found = below(&folder.canonicalize().map_err(Error::at(folder))?, DEEPEST);
+    let (first, last) = match &found[..] {
+        [only] if only.has_labrpc() => return Ok(found),
+        [first, .., last] => (first, last),
+        _ => return Err(Error::NoSolution(folder.to_owned())),
+    };
+    let class = first.package.ancestors().find(|it| last.package.starts_with(it));
+    if let Some(class) = class.filter(|it| !is_course(it)) {
+        let is_empty =
+            |it: &PathBuf| it.is_dir() && !found.iter().any(|found| found.package.starts_with(it));
+        let empty = entries(class)?.into_iter().filter(is_empty).collect_vec();
+        found.extend(empty.iter().map(|it| Solution::without_labrpc(it)));
+        found.sort_by(|a, b| a.package.cmp(&b.package));
+    }
+    Ok(found)
 }
 
 fn below(folder: &Path, depth: usize) -> Vec<Solution> {
     let root = folder.ancestors().skip(1).take(2).find(|it| it.join("labrpc").is_dir());
-    if let Some(root) = root
-        && go_files(folder).is_ok_and(|files| is_raft(&files))
-    {
+    let has_raft = go_files(folder).is_ok_and(|files| is_raft(&files));
+    if let Some(root) = root.filter(|_| has_raft) {
         return vec![Solution { package: folder.to_owned(), root: root.to_owned() }];
     }
     // Links are followed only at the top, where a class may be collected. So no circle is.
     let is_open = |it: &PathBuf| depth > 0 && it.is_dir() && (depth == DEEPEST || !it.is_symlink());
     let inner = entries(folder).unwrap_or_default().into_iter().filter(is_open);
-    inner.flat_map(|it| below(&it, depth - 1)).collect()
+    let mut found = inner.flat_map(|it| below(&it, depth - 1)).collect_vec();
+    if is_course(folder) && found.iter().any(Solution::has_labrpc) {
+        found.retain(Solution::has_labrpc); // the others are copies that its student keeps
+    } else if has_raft && found.is_empty() {
+        found.push(Solution::without_labrpc(folder));
+    }
+    found
+}
+
+fn is_course(folder: &Path) -> bool {
+    ["labrpc", "src/labrpc"].iter().any(|it| folder.join(it).is_dir())
 }
 
 fn is_raft(files: &[(String, String)]) -> bool {
     let has = |mark: &&str| files.iter().any(|(_, text)| text.contains(mark));
-    ["\nfunc Make(", "ClientEnd", ") GetState("].iter().all(has)
+    [MAKE, "ClientEnd", ") GetState("].iter().all(has)
 }
 
 /// Returns what a folder has, without the names that Go ignores.
@@ -77,4 +117,50 @@ pub(crate) fn go_files(package: &Path) -> Result<Vec<(String, String)>, Error> {
         }
     }
     Ok(files)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{find, fs};
+
+    /// Returns the solutions among these files, with whether they can be checked.
+    fn found(files: &[&str]) -> Vec<(String, bool)> {
+        let folder = tempfile::tempdir().expect("a folder");
+        let top = folder.path().canonicalize().expect("it exists");
+        for file in files.iter().map(|it| top.join(it)) {
+            fs::create_dir_all(file.parent().expect("a folder")).expect("it can be made");
+            let is_raft = file.ends_with("raft.go");
+            fs::write(file, if is_raft { "\nfunc Make(ClientEnd) GetState(" } else { "" })
+                .expect("it is ours");
+        }
+        let described = |it: super::Solution| {
+            let name = it
+                .package
+                .strip_prefix(&top)
+                .expect("it is inside")
+                .to_string_lossy()
+                .replace('\\', "/");
+            (name, it.has_labrpc())
+        };
+        find(&top).expect("there is one").into_iter().map(described).collect()
+    }
+
+    #[test]
+    fn every_folder_of_a_class_counts() {
+        let class = found(&[
+            "all/a/raft/raft.go",
+            "all/a/labrpc/x",
+            "all/b/lab.zip",
+            "all/c/raft.go",
+            "docs/x",
+        ]);
+        let expected = [("all/a/raft", true), ("all/b", false), ("all/c", false)];
+        assert_eq!(class, expected.map(|(name, is_whole)| (name.to_owned(), is_whole)));
+    }
+
+    #[test]
+    fn a_course_with_a_copy_of_raft_go_is_no_class() {
+        let course = found(&["src/raft/raft.go", "src/labrpc/x", "old/raft.go", "docs/x"]);
+        assert_eq!(course, [("src/raft".to_owned(), true)]);
+    }
 }

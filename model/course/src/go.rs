@@ -1,18 +1,23 @@
 //! The Go toolchain, and the programs that it builds.
 
-use std::io::{BufRead as _, BufReader, Read};
-use std::os::unix::process::CommandExt as _;
+use std::io::{BufRead as _, BufReader, Read, Seek as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
 
+use itertools::Itertools as _;
 use raft_cli::options::shell_word;
 
 use crate::deadline::{Deadline, GLANCE};
+use crate::death::LAST_WORDS;
 use crate::error::Error;
+use crate::layout::Layout;
 
 /// The first version with `testing/synctest` is 1.25.
-const LEAST_MINOR: u32 = 25;
+pub(crate) const LEAST_MINOR: u32 = 25;
+
+/// The most that is read of what Go says about packages, in bytes.
+const MOST_READ: u64 = 32 << 20;
 
 /// The most that is kept of what a program prints, in bytes.
 const MOST_KEPT: usize = 32 << 10;
@@ -20,13 +25,25 @@ const MOST_KEPT: usize = 32 << 10;
 /// The size of a file that a solution may write, in blocks of 512 bytes. Some have a debug log.
 const LARGEST_FILE: u64 = 20_000;
 
-/// The beginnings of the lines with which Go's runtime says why it ends a program.
-pub(crate) const LAST_WORDS: [&str; 3] = ["panic: ", "fatal error: ", "WARNING: DATA RACE"];
+const SHELL: &str = "/bin/sh";
+
+/// The arguments with which Go describes itself.
+const ABOUT: [&str; 4] = ["env", "GOVERSION", "GOROOT", "GOPATH"];
 
 /// A Go toolchain that is new enough.
 #[derive(Clone, Debug)]
 pub struct Go {
-    program: PathBuf,
+    root: PathBuf,
+    gopath: String,
+    /// The numbers after the `1.`.
+    pub(crate) version: (u32, u32),
+}
+
+/// Returns the numbers after the `1.` of a version such as `go1.25.5` or `1.22`.
+pub(crate) fn version(text: &str) -> Option<(u32, u32)> {
+    let number = |text: &str| text.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok();
+    let mut parts = text.split_once("1.")?.1.split('.');
+    Some((number(parts.next()?)?, parts.next().and_then(number).unwrap_or(0)))
 }
 
 impl Go {
@@ -34,47 +51,79 @@ impl Go {
     ///
     /// # Errors
     ///
-    /// If there is none, or if it is too old.
+    /// If there is none, if it is too old, or if the system is no Unix.
     pub fn find() -> Result<Go, Error> {
-        let asked =
-            Command::new("go").args(["env", "GOVERSION", "GOROOT"]).current_dir("/").output();
-        let text = String::from_utf8_lossy(&asked.map_err(Error::NoGo)?.stdout).into_owned();
-        let (version, root) = text.trim_end().split_once('\n').unwrap_or((text.trim(), ""));
-        let minor = version.split_once("go1.").and_then(|(_, rest)| {
-            rest.split(|it: char| !it.is_ascii_digit()).next()?.parse::<u32>().ok()
-        });
-        if minor < Some(LEAST_MINOR) {
-            return Err(Error::OldGo(version.to_owned()));
+        if cfg!(not(unix)) {
+            return Err(Error::of(SHELL, "checking a lab solution needs Linux, macOS or WSL"));
         }
-        Ok(Go { program: Path::new(root).join("bin/go") })
+        let asked = Command::new("go").args(ABOUT).current_dir("/").output();
+        Go::described_by(&String::from_utf8_lossy(&asked.map_err(Error::NoGo)?.stdout))
     }
 
-    /// Runs a command of Go that builds something in a module.
-    pub(crate) fn build(
-        &self,
-        module: &Path,
-        scratch: &Path,
-        args: &[&str],
-        deadline: Deadline<'_>,
-    ) -> Result<(), Error> {
-        let mut command = Command::new(&self.program);
-        // Without the paths of the copy, Go's cache knows the packages from the last check.
-        let flags = "-mod=mod -trimpath -buildvcs=false -ldflags=-s";
-        command.envs([
-            ("GOFLAGS", flags),
-            ("GO111MODULE", "on"),
-            ("GOWORK", "off"),
-            ("GOTOOLCHAIN", "local"),
-        ]);
-        // Go leaves its temporary files behind if it is ended.
-        command.env("GOTMPDIR", scratch);
-        match finish(command.args(args).current_dir(module), deadline)? {
-            _ if deadline.is_interrupted() => Err(Error::Interrupted),
-            (Some(true), _) => Ok(()),
-            (Some(false), text) => Err(Error::Build(text)),
-            (None, _) => Err(Error::Build("Go takes too long".to_owned())),
-        }
+    fn described_by(text: &str) -> Result<Go, Error> {
+        let (name, root, gopath) = text.lines().next_tuple().unwrap_or((text.trim(), "", ""));
+        let version = version(name).filter(|it| it.0 >= LEAST_MINOR);
+        let version = version.ok_or_else(|| Error::OldGo(name.to_owned()))?;
+        Ok(Go { root: root.into(), gopath: gopath.to_owned(), version })
     }
+
+    /// Returns the toolchain to which `go` changes if a solution's `go.mod` asks for a newer one.
+    pub(crate) fn chosen_in(&self, package: &Path, layout: &Layout, deadline: Deadline<'_>) -> Go {
+        let newer = || {
+            layout.directive("go").and_then(version).filter(|it| *it > self.version)?;
+            let said = output(Command::new("go").args(ABOUT).current_dir(package), deadline)?;
+            Go::described_by(&std::io::read_to_string(said).ok()?).ok()
+        };
+        newer().unwrap_or_else(|| self.clone())
+    }
+
+    pub(crate) fn is_standard(&self, import: &str) -> bool {
+        !import.starts_with('.') && self.root.join("src").join(import).is_dir()
+    }
+
+    /// Returns a command as the student would give it in the package. It writes nothing there.
+    pub(crate) fn in_place(&self, package: &Path, layout: &Layout) -> Command {
+        let mut command = self.command("-buildvcs=false");
+        layout.configure(command.current_dir(package), &self.gopath);
+        command
+    }
+
+    fn command(&self, flags: &str) -> Command {
+        let mut command = Command::new(self.root.join("bin/go"));
+        command.env("GOFLAGS", flags).env("GOTOOLCHAIN", "local").env("GOROOT", &self.root);
+        command
+    }
+
+    /// Returns a command for a module of the copy.
+    pub(crate) fn in_copy(&self, module: &Path) -> Command {
+        // Without the paths of the copy, Go's cache knows the packages from the last check.
+        let mut command = self.command("-mod=mod -trimpath -buildvcs=false -ldflags=-s");
+        command.env("GO111MODULE", "on").env("GOWORK", "off").current_dir(module);
+        command
+    }
+}
+
+/// Runs a command of Go that builds something.
+pub(crate) fn build(
+    command: &mut Command,
+    scratch: &Path,
+    deadline: Deadline<'_>,
+) -> Result<(), Error> {
+    // Go leaves its temporary files behind if it is ended.
+    match finish(command.env("GOTMPDIR", scratch).stdout(Stdio::null()), deadline)? {
+        _ if deadline.is_interrupted() => Err(Error::Interrupted),
+        (Some(true), _) => Ok(()),
+        (Some(false), text) => Err(Error::Build(text)),
+        (None, _) => Err(Error::of("go build", "it takes too long")),
+    }
+}
+
+/// Returns the standard output of a command that succeeds in time.
+pub(crate) fn output(command: &mut Command, deadline: Deadline<'_>) -> Option<impl Read + use<>> {
+    let mut file = tempfile::tempfile().ok()?;
+    finish(command.stdout(file.try_clone().ok()?), deadline).ok()?.0.filter(|ok| *ok)?;
+    file.rewind().ok()?;
+    Some(BufReader::new(file.take(MOST_READ)))
 }
 
 /// Returns the line for `sh` that runs a solution in the folder of its program, with limits on its files and memory.
@@ -89,8 +138,10 @@ pub(crate) fn confined(program: &Path, most_bytes: u64) -> String {
 
 /// Returns a command that Ctrl-C does not reach: the end of its process would look like a panic.
 pub(crate) fn shell(line: &str) -> Command {
-    let mut command = Command::new("/bin/sh");
-    command.args(["-c", line]).process_group(0);
+    let mut command = Command::new(SHELL);
+    command.args(["-c", line]);
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut command, 0);
     command
 }
 
@@ -106,6 +157,12 @@ impl Running {
         let mut child = started.map_err(Error::at(command.get_program()))?;
         let words = child.stderr.take().map(|errors| thread::spawn(|| last_words(errors)));
         Ok(Running { child, words })
+    }
+
+    /// Ends the process, and returns whether it had exited by itself.
+    pub(crate) fn has_exited(&mut self) -> bool {
+        let _ = self.child.kill();
+        self.child.wait().is_ok_and(|status| status.code().is_some())
     }
 
     /// Returns what an ended process has last written to standard error.
@@ -128,7 +185,7 @@ pub(crate) fn finish(
     command: &mut Command,
     deadline: Deadline<'_>,
 ) -> Result<(Option<bool>, String), Error> {
-    let mut running = Running::start(command.stdin(Stdio::null()).stdout(Stdio::null()))?;
+    let mut running = Running::start(command.stdin(Stdio::null()))?;
     while !deadline.is_over() {
         if let Some(status) = running.child.try_wait().map_err(Error::at(command.get_program()))? {
             return Ok((Some(status.success()), running.last_words()));

@@ -5,13 +5,13 @@ use std::process::Stdio;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 
-use itertools::Itertools as _;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::deadline::{Deadline, GLANCE};
+use crate::death::cause_of_death;
 use crate::error::Error;
-use crate::go::{LAST_WORDS, Running, shell};
+use crate::go::{Running, shell};
 use crate::scene::{Damage, Failure, Played, Scene};
 use crate::script::{Script, Step};
 use crate::stage::{Features, Profile, Stage};
@@ -24,8 +24,8 @@ const LONGEST_LINE: u64 = 16 << 20;
 /// The most lines that wait to be read.
 const MOST_WAITING: usize = 256;
 
-/// The most frames of a stack that are shown.
-const MOST_FRAMES: usize = 3;
+const NO_ANSWER: &str =
+    "The process was killed, perhaps for lack of memory, or it has written to descriptor 3.";
 
 /// How much the harness tells of a run.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
@@ -62,8 +62,29 @@ impl Harness {
         Harness { command: command.to_owned(), profile: profile.clone(), process: None }
     }
 
-    /// Finds out what is written of a solution.
-    pub(crate) fn probe(command: &str, deadline: Deadline<'_>) -> Result<Harness, Error> {
+    /// Finds out what is written of a solution. Returns also the failure that has kept it from trying all.
+    pub(crate) fn probe(
+        command: &str,
+        deadline: Deadline<'_>,
+    ) -> Result<(Harness, Option<Failure>), Error> {
+        let is_ours =
+            |it: &Option<Failure>| it.as_ref().is_some_and(|it| it.property == Damage::Harness);
+        let first = Harness::probe_once(command, deadline)?;
+        if is_ours(&first.1) {
+            // See `locks/once.go`. This changes what a solution does, so it is only for those that need it.
+            let second = Harness::probe_once(
+                &format!("export RAFTCHECK_ONCE_OUTSIDE=1; {command}"),
+                deadline,
+            );
+            return Ok(second.ok().filter(|it| !is_ours(&it.1)).unwrap_or(first));
+        }
+        Ok(first)
+    }
+
+    fn probe_once(
+        command: &str,
+        deadline: Deadline<'_>,
+    ) -> Result<(Harness, Option<Failure>), Error> {
         let mut harness = Harness::new(command, &Profile::default());
         let played = harness.ask(json!({"do": "probe", "servers": 3, "seed": 1}), deadline)?;
         match played.map(|it| it.failure) {
@@ -72,8 +93,13 @@ impl Harness {
             Some(Some(failure)) if !harness.profile.has(Stage::Elections) => {
                 Err(Error::Start(failure.text))
             }
-            Some(_) => Ok(harness),
+            Some(failure) => Ok((harness, failure)),
         }
+    }
+
+    /// Returns a harness whose solution has nothing from earlier runs in the variables of its package.
+    pub(crate) fn fresh(&self) -> Harness {
+        Harness::new(&self.command, &self.profile)
     }
 
     /// Takes the steps of a script, and then random ones if a walk is asked for. Returns none at the deadline.
@@ -120,13 +146,18 @@ impl Harness {
                 },
                 Ok(Line::End(failure)) => {
                     played.failure = failure;
-                    self.process = (played.damage() != Some(Damage::NoBusyLoop)).then_some(process);
+                    let has_ended =
+                        matches!(played.damage(), Some(Damage::NoBusyLoop | Damage::Harness));
+                    self.process = (!has_ended).then_some(process);
                     return Ok(Some(played));
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
-                    let text = cause_of_death(&process.running.last_words());
-                    played.failure = Some(Failure { property: Damage::NoPanic, text });
+                    played.failure = Some(if process.running.has_exited() {
+                        cause_of_death(&process.running.last_words())
+                    } else {
+                        Failure::of_harness(NO_ANSWER.to_owned())
+                    });
                     return Ok(Some(played));
                 }
             }
@@ -157,43 +188,4 @@ impl Process {
             let _ = input.write_all(format!("{job}\n").as_bytes());
         }
     }
-}
-
-/// Returns the runtime's report with only the solution's frames, or else the last line.
-fn cause_of_death(words: &str) -> String {
-    let Some(first) =
-        words.lines().next().filter(|line| LAST_WORDS.iter().any(|it| line.starts_with(it)))
-    else {
-        let last = words.lines().rfind(|it| !it.trim().is_empty());
-        return format!("The solution ends its process. Its last line: {}", last.unwrap_or("none"));
-    };
-    let stacks = words[first.len()..].trim_start().split("\n\n");
-    let lines = if first.contains("RACE") {
-        let access = |stack: &str| {
-            format!("{} in {}", stack.split(" at ").next().unwrap_or_default(), places(stack))
-        };
-        stacks.take(2).map(access).collect_vec()
-    } else {
-        stacks
-            .map(places)
-            .filter(|it| !it.is_empty())
-            .take(1)
-            .map(|it| format!("in {it}"))
-            .collect()
-    };
-    std::iter::once(first.to_owned()).chain(lines).join("\n  ")
-}
-
-fn places(stack: &str) -> String {
-    let place = |(function, file): (&str, &str)| {
-        let (_, name) =
-            function.trim().strip_prefix("course/")?.rsplit_once('(')?.0.split_once('.')?;
-        let line = file.rsplit('/').next()?.split(' ').next()?;
-        Some(format!("{} ({line})", name.trim_start_matches("(*Raft).")))
-    };
-    let own = stack
-        .lines()
-        .tuple_windows()
-        .filter(|(function, _): &(&str, &str)| !function.contains("/labgob."));
-    own.filter_map(place).take(MOST_FRAMES).join(", from ")
 }

@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::error::Error;
 use crate::report::Report;
 use crate::stage::Stage;
+use crate::text::printable;
 
 /// The width of a report on the page, in letters.
 const WIDTH: usize = 130;
@@ -46,15 +47,21 @@ impl Outcome {
 
     /// Returns the property that is broken, or in a few words why there is no report.
     pub fn remark(&self) -> String {
-        let error = self
-            .error
-            .as_ref()
-            .and_then(|it| it.trim_start_matches("the solution ").split(':').next());
-        self.report
-            .as_ref()
-            .and_then(Report::broken)
-            .or(error.map(str::to_owned))
-            .unwrap_or_default()
+        match (&self.report, self.error.as_deref().unwrap_or_default()) {
+            (Some(report), _) => {
+                let given_up = report.is_given_up().then(|| "raftcheck cannot check it".to_owned());
+                report.broken().or(given_up).unwrap_or_default()
+            }
+            (_, error) if error.starts_with("there is no solution") => {
+                "has no Raft with labrpc beside it".to_owned()
+            }
+            (_, error) => error
+                .trim_start_matches("the solution ")
+                .split(':')
+                .next()
+                .unwrap_or_default()
+                .to_owned(),
+        }
     }
 
     /// Returns its part in the exit code. A solution that cannot be checked leaves the whole incomplete.
@@ -80,14 +87,14 @@ pub fn page(outcomes: &[Outcome]) -> String {
                     tr { th { "solution" } @for stage in Stage::ALL { th { (stage) } } th { "what is wrong" } }
                     @for (number, outcome) in outcomes.iter().enumerate() {
                         tr {
-                            td { a href={ "#solution-" (number) } { (outcome.name) } }
+                            td { a href={ "#solution-" (number) } { (printable(&outcome.name)) } }
                             @for verdict in outcome.verdicts() { td class=(verdict) { (verdict) } }
                             td { (outcome.remark()) }
                         }
                     }
                 } }
                 @for (number, outcome) in outcomes.iter().enumerate() {
-                    h2 id={ "solution-" (number) } { (outcome.name) }
+                    h2 id={ "solution-" (number) } { (printable(&outcome.name)) }
                     @if let Some(report) = &outcome.report { pre { (report.show(WIDTH)) } }
                     @if let Some(error) = &outcome.error { pre { (error) } }
                 }

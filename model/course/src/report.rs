@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use raft_checker::exit_code::Exit;
 use raft_cli::quantity::count;
 use raft_driver::Obstacle;
@@ -12,12 +13,18 @@ use serde::Serialize;
 use crate::finding::Finding;
 use crate::search::Plan;
 use crate::stage::{Profile, Stage};
-use crate::text::wrap;
+use crate::text::{printable, wrap};
 
 const LIMITS: &str = "HOLDS: no run within the bounds of a line that says \"all\" breaks a property, and no random run \
-    did. Crashes and snapshots have no bound. \"No late replies\": only the newest call of each kind to a peer gets a \
+    did. The network was healed at the end of each random run, but at most in a sample of the states of a search. \
+    Crashes and snapshots have no bound. \"No late replies\": only the newest call of each kind to a peer gets a \
     reply, and only in its term. Everywhere, a server's goroutines run in one order, and come to rest before its next \
     input or crash.";
+
+const GIVEN_UP: &str = "raftcheck cannot check this stage; the cause is below.";
+
+const NOT_TRIED: &str =
+    "A run without faults has failed before it showed whether this stage is written.";
 
 /// The result of a stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -33,7 +40,7 @@ pub enum Verdict {
     Incomplete,
     /// The check has ended at a violation in another stage.
     Stopped,
-    /// The stage is not written.
+    /// The stage is not written, or not in the form of the lab.
     NotYet,
     /// The stage was not asked for.
     Skipped,
@@ -78,6 +85,10 @@ pub struct StageReport {
     pub(crate) random_runs: u64,
     /// What was seen, and could not be shown by a run.
     doubt: Option<String>,
+    /// The failure of the harness that has ended its check.
+    cannot_check: Option<String>,
+    /// What shows that it is not written, or not wholly.
+    missing: Option<String>,
 }
 
 /// How far a search came.
@@ -138,14 +149,31 @@ fn kind_of_input(description: &str) -> &str {
 }
 
 impl Report {
-    pub(crate) fn new(package: &Path, profile: &Profile, wanted: &[Stage]) -> Report {
+    /// `is_whole` says that the profile is from a run that has tried everything.
+    pub(crate) fn new(
+        package: &Path,
+        profile: &Profile,
+        wanted: &[Stage],
+        is_whole: bool,
+    ) -> Report {
         let stages = Stage::ALL.map(|stage| {
             let verdict = match (wanted.contains(&stage), profile.has(stage)) {
                 (false, _) => Verdict::Skipped,
                 (_, false) => Verdict::NotYet,
                 _ => Verdict::Incomplete,
             };
-            StageReport { stage, verdict, searches: Vec::new(), random_runs: 0, doubt: None }
+            // What is saved can be checked before there are commands, but the stage is about them.
+            let is_missing = !profile.has(stage)
+                || (stage == Stage::Crashes && !profile.has(Stage::Replication));
+            StageReport {
+                stage,
+                verdict,
+                searches: Vec::new(),
+                random_runs: 0,
+                doubt: (is_missing && !is_whole).then(|| NOT_TRIED.to_owned()),
+                cannot_check: None,
+                missing: (is_missing && is_whole).then(|| profile.missing(stage).to_owned()),
+            }
         });
         let remarks = [
             (
@@ -161,7 +189,7 @@ impl Report {
         ];
         let notes = remarks
             .iter()
-            .filter(|it| it.0 && profile.features.commands)
+            .filter(|it| it.0 && is_whole && profile.features.commands)
             .map(|it| it.1.to_owned())
             .collect();
         let package = package.display().to_string();
@@ -181,12 +209,13 @@ impl Report {
     }
 
     pub(crate) fn is_checked(&self, stage: Stage) -> bool {
-        self.stages[stage as usize].verdict == Verdict::Incomplete
+        let it = &self.stages[stage as usize];
+        it.verdict == Verdict::Incomplete && it.cannot_check.is_none()
     }
 
-    /// Returns whether a stage is checked, and none of its searches has come to its end.
+    /// Returns whether a stage is checked, and no search that it needs has come to its end.
     pub(crate) fn is_open(&self, stage: Stage) -> bool {
-        self.is_checked(stage) && !self.stages[stage as usize].searches.iter().any(|it| it.complete)
+        self.is_checked(stage) && !self.stages[stage as usize].is_searched()
     }
 
     /// Returns whether an ended search of the same stage has had all runs of this one.
@@ -202,19 +231,41 @@ impl Report {
         self.stage(stage).doubt.get_or_insert_with(|| text.to_owned());
     }
 
+    /// Ends the check of a stage, and of the later ones, which need all of it, without a verdict about the solution.
+    pub(crate) fn give_up(&mut self, first: Stage, cause: &str) {
+        for it in
+            self.stages[first as usize..].iter_mut().filter(|it| it.verdict != Verdict::Skipped)
+        {
+            it.verdict = Verdict::Incomplete;
+            it.cannot_check.get_or_insert_with(|| cause.to_owned());
+        }
+    }
+
+    /// Returns whether a failure of the harness has kept a stage from being checked.
+    pub(crate) fn is_given_up(&self) -> bool {
+        self.causes().next().is_some()
+    }
+
+    fn causes(&self) -> impl Iterator<Item = &String> {
+        let open = self.stages.iter().filter(|it| it.verdict == Verdict::Incomplete);
+        open.filter_map(|it| it.cannot_check.as_ref()).dedup()
+    }
+
     /// Gives each stage its verdict.
     pub(crate) fn conclude(mut self, took: Duration, interrupted: bool) -> Report {
         let worst = self.finding.as_ref().map_or(Verdict::Holds, verdict_of);
         let violated = self.finding.as_ref().map(|it| it.stage);
         for it in &mut self.stages {
-            let holds =
-                it.searches.iter().any(|it| it.complete) && it.doubt.is_none() && !interrupted;
+            let is_sure = it.doubt.is_none() && it.cannot_check.is_none();
+            let holds = it.is_searched() && is_sure && !interrupted;
             it.verdict = match (it.verdict, violated) {
                 (_, Some(stage)) if stage == it.stage => worst,
                 // A solution that fails early cannot show whether the rest is written.
                 (Verdict::Incomplete | Verdict::NotYet, Some(stage)) if stage < it.stage => {
                     Verdict::Stopped
                 }
+                (Verdict::NotYet, None) if !is_sure => Verdict::Incomplete,
+                (Verdict::Incomplete, _) if holds && it.missing.is_some() => Verdict::NotYet,
                 (Verdict::Incomplete, _) if holds => Verdict::Holds,
                 (Verdict::Incomplete, Some(_)) => Verdict::Stopped,
                 (verdict, _) => verdict,
@@ -253,7 +304,7 @@ impl Report {
 
     /// Returns the report for people.
     pub fn show(&self, width: usize) -> String {
-        let mut out = format!("{} ({:.1} s)\n\n", self.package, self.seconds);
+        let mut out = format!("{} ({:.1} s)\n\n", printable(&self.package), self.seconds);
         self.stages.iter().for_each(|stage| stage.write(&mut out, width));
         if let Some(Races { runs, found }) = &self.races {
             let _ = match found {
@@ -263,11 +314,17 @@ impl Report {
                 None => writeln!(out, "{:16}none in {} random runs", "data races", count(*runs)),
             };
         }
+        for cause in self.causes() {
+            let text = format!(
+                "This is no verdict about the solution. raftcheck cannot check it:\n{cause}"
+            );
+            let _ = writeln!(out, "\n{}", wrap(&text, "", width));
+        }
         let endings = [
             (self.has(Verdict::Holds) && self.finding.is_none(), LIMITS),
             (self.interrupted, "The check was interrupted."),
             (
-                self.has(Verdict::Incomplete) && !self.interrupted,
+                Stage::ALL.into_iter().any(|it| self.is_checked(it)) && !self.interrupted,
                 "INCOMPLETE: no run was found that breaks a property, but the \
              searches do not rule one out. A longer --time-limit lets them go further, and takes more random runs.",
             ),
@@ -289,15 +346,25 @@ fn verdict_of(finding: &Finding) -> Verdict {
 }
 
 impl StageReport {
+    /// Returns whether a search has come to its end. One without a command shows nothing about a log.
+    fn is_searched(&self) -> bool {
+        let needs_no_command = self.stage == Stage::Elections || self.missing.is_some();
+        self.searches.iter().any(|it| it.complete && (it.plan.commands > 0 || needs_no_command))
+    }
+
     fn write(&self, out: &mut String, width: usize) {
         let runs = count(self.random_runs);
         let rest = match self.verdict {
-            Verdict::NotYet => format!(": {}", self.stage.missing()),
+            Verdict::NotYet => format!(": {}", self.missing.as_deref().unwrap_or("not tried")),
             Verdict::Stopped if self.random_runs > 0 => format!(" after {runs} random runs"),
             _ => String::new(),
         };
         let _ = writeln!(out, "{:16}{}{rest}", self.stage, self.verdict.word());
         if !matches!(self.verdict, Verdict::Holds | Verdict::Incomplete) {
+            return;
+        }
+        if self.cannot_check.is_some() {
+            let _ = writeln!(out, "{}", wrap(GIVEN_UP, "    ", width));
             return;
         }
         let searches =
@@ -321,5 +388,34 @@ impl StageReport {
         {
             let _ = writeln!(out, "{}", wrap(&line, "    ", width));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, Path, Plan, Profile, Report, Searched, Stage, Verdict};
+
+    /// Returns the verdict of 3C after one search that has ended.
+    fn of_crashes(accepts_commands: bool, commands: u8) -> Verdict {
+        let mut profile = Profile::default();
+        (profile.features.crashes, profile.features.commands) = (true, accepts_commands);
+        let mut report = Report::new(Path::new(""), &profile, &Stage::ALL, true);
+        let plan = Plan::of(Stage::Crashes, 2, commands);
+        let searched = Searched { plan, complete: true, states: 1, seconds: 0.0, obstacle: None };
+        report.stage(Stage::Crashes).searches.push(searched);
+        report.conclude(Duration::ZERO, false).stage(Stage::Crashes).verdict
+    }
+
+    #[test]
+    fn crashes_hold_only_by_a_search_with_a_command() {
+        assert_eq!(of_crashes(true, 1), Verdict::Holds);
+        assert_eq!(of_crashes(true, 0), Verdict::Incomplete);
+        assert_eq!(of_crashes(false, 0), Verdict::NotYet);
+    }
+
+    #[test]
+    fn a_stage_that_was_not_tried_does_not_count_as_not_written() {
+        let report = Report::new(Path::new(""), &Profile::default(), &[Stage::Snapshots], false);
+        assert_eq!(report.conclude(Duration::ZERO, false).stages[3].verdict, Verdict::Incomplete);
     }
 }

@@ -15,6 +15,7 @@ pub(crate) enum Damage {
     AppliedInOrder,
     StartKeepsPromise,
     SnapshotIsPrefix,
+    SnapshotOnlyAdvances,
     CanRecover,
     ComesToRest,
     /// The process ends with this one.
@@ -22,6 +23,8 @@ pub(crate) enum Damage {
     NoPanic,
     /// No damage: a server waits for its paused service, or floods the network.
     Abandoned,
+    /// No damage, and no verdict: the harness or its virtual time has failed.
+    Harness,
 }
 
 /// The end of a run that breaks a property.
@@ -29,6 +32,12 @@ pub(crate) enum Damage {
 pub(crate) struct Failure {
     pub(crate) property: Damage,
     pub(crate) text: String,
+}
+
+impl Failure {
+    pub(crate) fn of_harness(text: String) -> Failure {
+        Failure { property: Damage::Harness, text }
+    }
 }
 
 /// A run that real servers have taken.

@@ -4,12 +4,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::fs;
+use std::path::{Path, PathBuf};
 
 use itertools::Itertools as _;
 
+use crate::deadline::Deadline;
 use crate::error::Error;
-use crate::folder::{Solution, go_files};
+use crate::folder::{MAKE, Solution, go_files};
+use crate::go::{Go, LEAST_MINOR, output, version};
+use crate::head::Head;
+use crate::layout::Layout;
+use crate::listing::{LIST, Listed};
 
 /// The package of the tester since 2025. A solution needs only its `Persister`.
 const TESTER: &str = "tester1";
@@ -17,42 +22,69 @@ const TESTER: &str = "tester1";
 /// Texts by their paths.
 pub(crate) type Files = BTreeMap<String, String>;
 
+/// The module that the tester needs to draw annotations.
+const PORCUPINE: &str = "porcupine";
+
 /// The copy of a solution.
 pub(crate) struct Sources {
+    /// The files of Go in the student's and the course's packages.
     pub(crate) files: Files,
-    /// What the solution's own imports have before `labrpc`: `6.5840/`, or `../`.
-    pub(crate) prefix: String,
+    /// Their other files, such as assembly, with the originals.
+    pub(crate) companions: BTreeMap<String, PathBuf>,
+    /// The packages of other modules. They are copied as they are.
+    pub(crate) libraries: Vec<Listed>,
+    /// Whether a module has to be downloaded.
+    lacks_modules: bool,
+    pub(crate) layout: Layout,
+    /// The toolchain that builds it.
+    pub(crate) go: Go,
     /// The name in the `package` clause.
     pub(crate) package: String,
 }
 
 impl Sources {
-    pub(crate) fn read(solution: &Solution) -> Result<Sources, Error> {
+    pub(crate) fn read(
+        solution: &Solution,
+        go: &Go,
+        deadline: Deadline<'_>,
+    ) -> Result<Sources, Error> {
         let own = go_files(&solution.package)?;
-        let lines = || own.iter().flat_map(|(_, text)| text.lines());
-        let prefix = lines().filter_map(import).find_map(|path| path.strip_suffix("labrpc"));
-        let package = lines().find_map(|it| it.strip_prefix("package ")?.split_whitespace().next());
+        // A file that is left out of the build may have another package.
+        let own = own.iter().sorted_by_key(|(_, text)| !text.contains(MAKE));
+        let heads = own.map(|(_, text)| Head::of(text)).collect_vec();
+        let prefix = heads.iter().flat_map(Head::imports).find_map(|it| it.strip_suffix("labrpc"));
+        let layout = Layout::new(solution, prefix.unwrap_or_default());
         let mut sources = Sources {
-            files: module_files(solution),
-            prefix: prefix.unwrap_or_default().to_owned(),
-            package: package.unwrap_or("raft").to_owned(),
+            files: Files::new(),
+            companions: BTreeMap::new(),
+            libraries: Vec::new(),
+            lacks_modules: false,
+            go: go.chosen_in(&solution.package, &layout, deadline),
+            layout,
+            package: heads.first().map_or("raft", |it| it.package).to_owned(),
         };
-        let (mut open, mut copied) = (vec![solution.name()], BTreeSet::new());
-        while let Some(package) = open.pop() {
-            if copied.insert(package.clone()) {
-                open.extend(sources.copy(solution, &package)?);
+        let (mut open, mut copied) =
+            (vec![(solution.package.clone(), solution.name())], BTreeMap::new());
+        while let Some((folder, name)) = open.pop() {
+            if !copied.values().contains(&name) {
+                open.extend(sources.copy(&folder, &name)?);
+                copied.insert(folder.canonicalize().map_err(Error::at(&folder))?, name);
             }
         }
-        if copied.contains(TESTER) {
+        if copied.values().any(|name| name == TESTER) {
             sources.files.insert(format!("{TESTER}/annotations.go"), sources.annotations());
         }
+        let mut list = sources.go.in_place(&solution.package, &sources.layout);
+        let listed = output(list.args(LIST).env("GOPROXY", "off"), deadline).map(Listed::parse);
+        sources.lacks_modules = listed.is_none();
+        listed.into_iter().flatten().for_each(|it| sources.add(it, &copied));
         Ok(sources)
     }
 
-    /// Copies a package, and returns the course's packages that it imports.
-    fn copy(&mut self, solution: &Solution, package: &str) -> Result<Vec<String>, Error> {
+    /// Copies a package, and returns the folders and names of the course's packages that it imports.
+    fn copy(&mut self, folder: &Path, package: &str) -> Result<Vec<(PathBuf, String)>, Error> {
         let mut imported = Vec::new();
-        for (name, text) in go_files(&solution.root.join(package))? {
+        for (name, text) in go_files(folder)? {
             let is_tester = match name.as_str() {
                 name if package == TESTER => name != "persister.go",
                 "test.go" | "server.go" | "proxy.go" => text.contains("rfsrv"),
@@ -61,17 +93,62 @@ impl Sources {
             if is_tester {
                 continue;
             }
-            let text = with_imports(&text, |path| {
-                let local = path.strip_prefix(&self.prefix).or(path.strip_prefix("../"))?;
-                let is_inside = local.split('/').all(|part| !["", ".", ".."].contains(&part));
-                (is_inside && solution.root.join(local).is_dir()).then(|| {
-                    imported.push(local.to_owned());
-                    format!("course/{local}")
-                })
+            let text = Head::of(&text).with_imports(|path| {
+                let found =
+                    self.layout.resolve(folder, path).filter(|_| !self.go.is_standard(path))?;
+                let name = self.layout.name(&found)?;
+                imported.push((found, name.clone()));
+                Some(format!("course/{name}"))
             });
             self.files.insert(format!("{package}/{name}"), text);
         }
         Ok(imported)
+    }
+
+    /// Takes what the copied packages lack of one that Go has listed.
+    fn add(&mut self, listed: Listed, copied: &BTreeMap<PathBuf, String>) {
+        let Ok(folder) = listed.dir.canonicalize() else {
+            self.lacks_modules |= !listed.import().contains(PORCUPINE);
+            return;
+        };
+        if let Some(package) = copied.get(&folder) {
+            let others =
+                listed.files().filter(|it| Path::new(it).extension() != Some("go".as_ref()));
+            self.companions.extend(others.map(|it| (format!("{package}/{it}"), folder.join(it))));
+        } else if Some(listed.module()) != self.layout.directive("module") {
+            self.libraries.push(listed);
+        }
+    }
+
+    /// Returns the lines of a `go.mod` that find the libraries in a folder.
+    pub(crate) fn replacements(&self, folder: &str) -> String {
+        let modules: BTreeSet<&str> = self.libraries.iter().map(Listed::module).collect();
+        modules.iter().map(|name| format!("replace {name} => {folder}/{name}\n")).join("")
+    }
+
+    /// Returns a version of the language as far as the toolchain has it.
+    pub(crate) fn language(&self, wanted: &str) -> u32 {
+        version(wanted).map_or(0, |it| it.0).min(self.go.version.0)
+    }
+
+    /// Returns the beginning of `go.mod`, with the modules that the solution requires.
+    pub(crate) fn go_mod(&self) -> String {
+        let minor = self.language(self.layout.directive("go").unwrap_or_default());
+        // Since Go 1.22, each turn of a loop has its own variables. A solution keeps the meaning that it has.
+        let minor = if minor >= 22 { minor.max(LEAST_MINOR) } else { 21 };
+        let mut module = format!("module course\n\ngo 1.{minor}\n");
+        let is_needed =
+            |it: &&str| self.lacks_modules && !it.contains(PORCUPINE) && !it.contains("=>");
+        for line in self.layout.go_mod.lines().filter(is_needed) {
+            let words = line.split_whitespace().skip_while(|word| *word == "require");
+            if let Some((name, version)) = words.take(2).collect_tuple()
+                && name.contains('.')
+                && version.starts_with('v')
+            {
+                let _ = writeln!(module, "require {name} {version}");
+            }
+        }
+        module
     }
 
     /// Returns a file in which each function of the tester that the solution calls does nothing.
@@ -88,15 +165,16 @@ impl Sources {
         file
     }
 
-    /// Returns whether the student's own files use the time. The skeleton of 2021 does not, and has a busy loop.
+    /// Returns whether the student's own files, or a library, may use the time. The skeleton of 2021 does not, and has a busy loop.
     pub(crate) fn has_timers(&self) -> bool {
         let is_own = |path: &str| !path.ends_with("/config.go") && !path.starts_with("labrpc/");
         let own = self.files.iter().filter(|(path, _)| is_own(path));
-        own.flat_map(|(_, text)| text.lines()).any(|line| import(line) == Some("time"))
+        !self.libraries.iter().all(|it| it.import().contains(PORCUPINE))
+            || own.flat_map(|(_, text)| Head::of(text).imports()).any(|it| it == "time")
     }
 
-    /// Returns the files with the harness's locks, and with a short way through labrpc.
-    pub(crate) fn instrumented(&self) -> Files {
+    /// Returns the files with a short way through labrpc, and if wanted with the harness's locks and sleeps.
+    pub(crate) fn instrumented(&self, with_locks: bool) -> Files {
         const END: &str = "type ClientEnd struct {";
         const CALL: &str = "func (e *ClientEnd) Call(";
         let instrument = |(path, text): (&String, &String)| {
@@ -106,12 +184,11 @@ impl Sources {
                     format!("{CALL}{signature} {{ return e.Shortcut(method, args, reply) }}");
                 text.replace(END, &format!("{END} Shortcut func({signature};"))
                     .replace(CALL, &format!("{call}; func (e *ClientEnd) _("))
-            } else if path.starts_with("labgob/") {
+            } else if !with_locks || path.starts_with("labgob/") {
                 text.clone()
             } else {
-                with_imports(&without_ties(text), |path| {
-                    (path == "sync").then(|| "harness/locks".to_owned())
-                })
+                Head::of(&without_ties(text))
+                    .with_imports(|path| (path == "sync").then(|| "harness/locks".to_owned()))
             };
             (path.clone(), text)
         };
@@ -126,63 +203,4 @@ fn without_ties(text: &str) -> String {
     lines
         .map(|(number, line)| line.replace("time.Sleep(", &format!("time.Sleep({number} + ")))
         .collect()
-}
-
-/// Returns `go.mod` and `go.sum`, with the modules that the solution requires.
-fn module_files(solution: &Solution) -> Files {
-    let folder = solution.package.ancestors().take(4).find(|it| it.join("go.mod").is_file());
-    let read =
-        |name| folder.and_then(|it| fs::read_to_string(it.join(name)).ok()).unwrap_or_default();
-    let original = read("go.mod");
-    let minor = original
-        .lines()
-        .find_map(|line| line.trim().strip_prefix("go 1.")?.split('.').next()?.parse::<u32>().ok());
-    // Since Go 1.22, each turn of a loop has its own variables. A solution keeps the meaning that it has.
-    let version = if minor >= Some(22) { "1.25" } else { "1.21" };
-    let mut module = format!("module course\n\ngo {version}\n");
-    for line in original.lines().filter(|it| !it.contains("porcupine") && !it.contains("=>")) {
-        let words = line.split_whitespace().skip_while(|word| *word == "require");
-        if let Some((name, version)) = words.take(2).collect_tuple()
-            && name.contains('.')
-            && version.starts_with('v')
-        {
-            let _ = writeln!(module, "require {name} {version}");
-        }
-    }
-    Files::from([("go.mod".to_owned(), module), ("go.sum".to_owned(), read("go.sum"))])
-}
-
-/// Returns the path that a line imports, if the line comes before the declarations of its file.
-fn import(line: &str) -> Option<&str> {
-    let (before, path, _) = line.splitn(3, '"').collect_tuple()?;
-    (!before.contains("//")).then_some(path)
-}
-
-/// Returns a file with some of its imports replaced.
-fn with_imports(text: &str, mut replace: impl FnMut(&str) -> Option<String>) -> String {
-    let (mut has_begun, mut has_ended) = (false, false);
-    let line = |line: &str| {
-        has_begun |= line.starts_with("import");
-        has_ended |=
-            has_begun && ["func", "type", "var", "const"].iter().any(|it| line.starts_with(it));
-        let path = import(line).filter(|_| has_begun && !has_ended);
-        match path.and_then(|old| Some((old, replace(old)?))) {
-            Some((old, new)) => line.replacen(&format!("\"{old}\""), &format!("\"{new}\""), 1),
-            None => line.to_owned(),
-        }
-    };
-    text.split_inclusive('\n').map(line).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::with_imports;
-
-    #[test]
-    fn only_imports_are_replaced() {
-        let file = |it| {
-            format!("import \"{it}\"\nimport (\n\t// \"a\"\n\ta \"{it}\"\r\n)\nvar x = \"a\"\n")
-        };
-        assert_eq!(with_imports(&file("a"), |_| Some("b".to_owned())), file("b"));
-    }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// A part of the lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -35,7 +35,7 @@ impl Stage {
     }
 
     /// Returns what shows that the stage is not written.
-    pub(crate) fn missing(self) -> &'static str {
+    fn missing(self) -> &'static str {
         match self {
             Stage::Elections => "a server calls nobody within five seconds",
             Stage::Replication => "no leader accepts a command from Start",
@@ -87,6 +87,26 @@ pub(crate) struct Profile {
     roles: BTreeMap<String, String>,
     #[serde(default)]
     zeros: BTreeMap<String, i64>,
+    /// The place that starts a goroutine for all servers together; empty if there is none.
+    #[serde(skip_serializing)]
+    pub(crate) shared: String,
+    /// The reason why the solution's snapshots are none of the lab; empty if they are.
+    #[serde(skip_serializing)]
+    other_snapshots: String,
+    #[serde(skip_serializing)]
+    pub(crate) obstacle: Option<Unfit>,
+}
+
+/// The reason why a stage, and those after it, cannot be checked.
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Unfit {
+    #[serde(deserialize_with = "by_letter")]
+    pub(crate) stage: Stage,
+    pub(crate) text: String,
+}
+
+fn by_letter<'d, D: Deserializer<'d>>(from: D) -> Result<Stage, D::Error> {
+    String::deserialize(from)?.parse().map_err(serde::de::Error::custom)
 }
 
 impl Profile {
@@ -96,6 +116,17 @@ impl Profile {
             Stage::Replication => self.features.commands,
             Stage::Crashes => self.features.crashes,
             Stage::Snapshots => self.features.snapshots,
+        }
+    }
+
+    /// Returns what shows that a stage is not written.
+    pub(crate) fn missing(&self, stage: Stage) -> &str {
+        match stage {
+            Stage::Snapshots if !self.other_snapshots.is_empty() => &self.other_snapshots,
+            Stage::Crashes if self.features.crashes => {
+                "without a command, only terms and votes were checked across crashes"
+            }
+            _ => stage.missing(),
         }
     }
 

@@ -6,12 +6,15 @@ use itertools::Itertools as _;
 
 use crate::scene::name;
 use crate::script::{Script, Step};
+use crate::text::printable;
 use crate::workshop::IN_TESTS;
 
 /// What a test says beside the harness.
 pub(crate) struct TestFile<'t> {
     /// The name of the solution's package.
     pub(crate) package: &'t str,
+    /// The line for a shell that runs it.
+    pub(crate) command: &'t str,
     pub(crate) polls_votes: bool,
     pub(crate) script: &'t Script,
     /// A comment for each step.
@@ -23,14 +26,11 @@ pub(crate) struct TestFile<'t> {
 impl TestFile<'_> {
     /// Returns the file for a solution with this import path. It has a package of its own, so no name can clash.
     pub(crate) fn text(&self, import: &str) -> String {
-        let TestFile { package, polls_votes, script: Script { servers, seed, steps }, .. } = self;
-        let parts = IN_TESTS
-            .iter()
-            .filter_map(|(_, text)| text.split_once("import (\n")?.1.split_once(")\n"));
-        let (imports, bodies): (Vec<&str>, String) = parts.unzip();
-        let imports =
-            imports.iter().flat_map(|it| it.lines()).collect::<BTreeSet<_>>().iter().join("\n");
-        let failure = self.failure.lines().next().unwrap_or_default();
+        let TestFile {
+            package, command, polls_votes, script: Script { servers, seed, steps }, ..
+        } = self;
+        let (imports, bodies) = merged(IN_TESTS.iter().map(|(_, text)| *text));
+        let failure = printable(self.failure.lines().next().unwrap_or_default());
         let steps = steps
             .iter()
             .zip(&self.actions)
@@ -39,7 +39,7 @@ impl TestFile<'_> {
         format!(
             "//go:build go1.25
 
-// Written by raftcheck lab. Put it beside raft.go, and run: go test -run TestRaftcheck
+// Written by raftcheck lab. Put it beside raft.go, and run: {command}
 
 package {package}_test
 
@@ -62,6 +62,17 @@ func TestRaftcheck(t *testing.T) {{
     }
 }
 
+/// Returns the imports of some files, each once, and the rest of their lines. A clone may have them with CRLF.
+fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
+    let (mut imports, mut bodies) = (BTreeSet::new(), String::new());
+    for file in files {
+        let mut lines = file.lines().skip_while(|line| *line != "import (").skip(1);
+        imports.extend(lines.by_ref().take_while(|line| *line != ")"));
+        bodies.extend(lines.flat_map(|line| [line, "\n"]));
+    }
+    (imports.iter().join("\n"), bodies)
+}
+
 fn literal(Step { n, server, what, peer, method, sent_at, nth }: &Step) -> String {
     let call = (!method.is_empty())
         .then(|| format!(", Peer: {peer}, Method: {method:?}, SentAt: {sent_at}"));
@@ -72,4 +83,19 @@ fn literal(Step { n, server, what, peer, method, sent_at, nth }: &Step) -> Strin
         call.unwrap_or_default(),
         nth.unwrap_or_default()
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{IN_TESTS, merged};
+
+    #[test]
+    fn a_test_is_the_same_from_a_clone_with_crlf() {
+        for (name, text) in IN_TESTS {
+            let lf = text.replace('\r', "");
+            let [of_lf, of_crlf] =
+                [&lf, &lf.replace('\n', "\r\n")].map(|it| merged(std::iter::once(it.as_str())));
+            assert!(of_lf == of_crlf && of_lf.1.contains("\nfunc "), "{name}");
+        }
+    }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::harness::{Harness, Tell};
-use crate::scene::Damage;
+use crate::scene::{Damage, Failure};
 use crate::script::Script;
 use crate::shorten::repeats;
 use crate::stage::Features;
@@ -19,12 +19,12 @@ const LONGEST_RUN: Duration = Duration::from_secs(5);
 /// The result of random runs.
 pub(crate) struct Walked {
     pub(crate) runs: u64,
-    pub(crate) found: Option<(Script, Damage)>,
+    pub(crate) found: Option<(Script, Failure)>,
     /// The text of a violation that was seen once, and not again.
     pub(crate) elusive: Option<String>,
 }
 
-/// Takes random runs until one does damage. `beginning` gives the first steps of each by its number.
+/// Takes random runs until one does damage, or the harness fails in it. `beginning` gives the first steps of each by its number.
 pub(crate) fn walk(
     like: &Harness,
     beginning: impl Fn(u64) -> Script + Sync,
@@ -41,13 +41,13 @@ pub(crate) fn walk(
             let mut play =
                 |tell| harness.play(&script, Some(features), tell, deadline.renewed(LONGEST_RUN));
             let first = play(Tell::End)?.unwrap_or_default();
-            let Some(damage) = first.damage() else { continue };
+            let (Some(damage), Some(failure)) = (first.damage(), first.failure) else { continue };
             let script = script.with(play(Tell::Steps)?.unwrap_or_default().folded());
             if damage == Damage::NoBusyLoop
                 || repeats(&mut harness, &script, damage, deadline.renewed(LONGEST_RUN))?
             {
-                found.get_or_init(|| (script, damage));
-            } else if let Some(failure) = first.failure.filter(|_| damage != Damage::CanRecover) {
+                found.get_or_init(|| (script, failure));
+            } else if damage != Damage::CanRecover {
                 elusive.get_or_init(|| failure.text);
             }
         }

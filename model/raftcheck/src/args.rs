@@ -427,6 +427,7 @@ impl TableArgs {
 }
 
 #[derive(Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("files").multiple(true))]
 pub(crate) struct LabArgs {
     /// The course's folder, its src, the package, or a folder of such folders. Nothing is written
     /// there. The code runs with your rights, as in `go test`; it needs Go 1.25
@@ -442,15 +443,15 @@ pub(crate) struct LabArgs {
     pub(crate) race: bool,
 
     /// Write the run that breaks the solution to a new file, as a Go test
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", group = "files")]
     pub(crate) write_test: Option<PathBuf>,
 
     /// Write that run to a new file, as a log for `raftcheck columns`
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", group = "files")]
     pub(crate) write_log: Option<PathBuf>,
 
     /// Write the results to a new file, as a page
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", group = "files")]
     pub(crate) html: Option<PathBuf>,
 
     /// How long each solution is explored, for example 20s or 10m
@@ -467,8 +468,14 @@ pub(crate) struct LabArgs {
     #[command(flatten)]
     pub(crate) table: TableArgs,
 
-    #[command(flatten)]
-    pub(crate) json: JsonArgs,
+    /// Write the results to a new file, as JSON; - is standard output, and the text goes to standard
+    /// error then
+    #[arg(long, value_name = "FILE", group = "files")]
+    pub(crate) json: Option<PathBuf>,
+
+    /// Overwrite the files that exist
+    #[arg(long, requires = "files")]
+    pub(crate) force: bool,
 }
 
 #[derive(Debug, clap::Args)]

@@ -1,31 +1,27 @@
 //! `raftcheck lab`: checks solutions of the Raft lab of MIT's 6.5840.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 
 use itertools::Itertools as _;
 use raft_checker::exit_code::Exit;
-use raft_cli::file::Destination;
+use raft_cli::file::{Destination, FileError};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Progress, Share};
-use raft_course::{Error, Go, Options, Outcome, Report, Solution, Stage};
+use raft_course::{Error, Go, Options, Outcome, Report, Solution, Stage, printable};
 
 use crate::args::LabArgs;
 use crate::failure::{Failure, refuse_without_effect};
 
 pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
-    let (mut out, json) = args.json.open()?;
-    let open =
-        |path: &Option<PathBuf>| path.as_deref().map(|it| Destination::new(it, false)).transpose();
-    let files = [open(&args.write_test)?, open(&args.write_log)?, open(&args.html)?];
-    if files.iter().flatten().any(Destination::is_stdout) {
-        out = Output::stderr();
-    }
-    let [test, log, page] = files;
+    let files = destinations(args)?;
+    let has_stdout = files.iter().flatten().any(Destination::is_stdout);
+    let mut out = if has_stdout { Output::stderr() } else { Output::stdout() };
+    let [test, log, page, json] = files;
     let solutions = raft_course::find(&args.folder)?;
     for (file, option) in [(&test, "--write-test"), (&log, "--write-log")] {
         refuse_without_effect(
@@ -40,12 +36,31 @@ pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
     } else {
         lab.many(&mut out)
     };
-    json.write(&BTreeMap::from([("solutions", &outcomes)]))?;
+    if let Some(json) = json {
+        let results = BTreeMap::from([("solutions", &outcomes)]);
+        let pretty = serde_json::to_string_pretty(&results).expect("results are plain data");
+        json.write((pretty + "\n").as_bytes())?;
+    }
     if let Some(page) = page {
         page.write(raft_course::page(&outcomes).as_bytes())?;
     }
     out.finish()?;
     Ok(outcomes.iter().map(Outcome::exit).min().unwrap_or(Exit::Fine))
+}
+
+/// Checks that the test, the log, the page and the JSON can be written, as far as they are wanted.
+fn destinations(args: &LabArgs) -> Result<[Option<Destination>; 4], FileError> {
+    let paths = [&args.write_test, &args.write_log, &args.html, &args.json].map(Option::as_deref);
+    let is_file = |path: &Path| path != Path::new("-");
+    if args.force && !paths.into_iter().flatten().any(is_file) {
+        return Err(FileError::NothingToForce);
+    }
+    let open = |path| match Destination::new(path, args.force && is_file(path)) {
+        Err(FileError::Exists { path, .. }) => Err(FileError::Exists { path, can_force: true }),
+        opened => opened,
+    };
+    let [test, log, page, json] = paths.map(|path| path.map(open).transpose());
+    Ok([test?, log?, page?, json?])
 }
 
 /// Returns for each solution the shortest beginning of its path in the folder that no other one has.
@@ -91,7 +106,8 @@ impl Lab<'_> {
                 file.write(finding.test.as_bytes())?;
                 writeln!(
                     out,
-                    "The test is written. With it beside raft.go, run: go test -run TestRaftcheck"
+                    "The test is written. With it beside raft.go, run: {}",
+                    finding.test_command()
                 );
             }
             (Some(_), None) => {
@@ -109,8 +125,11 @@ impl Lab<'_> {
     }
 
     fn many(&self, out: &mut Output) -> Vec<Outcome> {
-        let width =
-            self.names.iter().map(|name| name.chars().count()).fold("solution".len(), usize::max);
+        let width = self
+            .names
+            .iter()
+            .map(|name| printable(name).chars().count())
+            .fold("solution".len(), usize::max);
         let mut row = |name: &str, cells: [&str; 4], remark: &str| {
             let cells = cells.map(|cell| format!("{cell:12}")).concat();
             writeln!(out, "{}", format!("{name:width$}  {cells}{remark}").trim_end());
@@ -119,7 +138,7 @@ impl Lab<'_> {
         let mut outcomes = Vec::new();
         self.check_all(|place, result| {
             let outcome = Outcome::new(self.names[place].clone(), result);
-            row(&outcome.name, outcome.verdicts(), &outcome.remark());
+            row(&printable(&outcome.name), outcome.verdicts(), &outcome.remark());
             outcomes.push(outcome);
         });
         let counts = outcomes.iter().counts_by(|it| it.exit().code());

@@ -11,12 +11,11 @@ import (
 	"time"
 )
 
-// Everything but the locks is the standard library's.
+// Everything but the locks and Once is the standard library's.
 type (
 	Cond      = sync.Cond
 	Locker    = sync.Locker
 	Map       = sync.Map
-	Once      = sync.Once
 	Pool      = sync.Pool
 	WaitGroup = sync.WaitGroup
 )
@@ -24,17 +23,14 @@ type (
 // NewCond is [sync.NewCond].
 func NewCond(l Locker) *Cond { return sync.NewCond(l) }
 
-// OnceFunc is [sync.OnceFunc].
-func OnceFunc(f func()) func() { return sync.OnceFunc(f) }
-
-// OnceValue is [sync.OnceValue].
-func OnceValue[T any](f func() T) func() T { return sync.OnceValue(f) }
-
 // Tracing makes locks remember where they were taken.
 var Tracing atomic.Bool
 
 // Contended is the place that has taken the last lock for which a goroutine had to wait. It needs [Tracing].
 var Contended atomic.Uintptr
+
+// Turn is the number of the virtual time that passes at present.
+var Turn = new(atomic.Int64)
 
 // Mutex is a lock.
 type Mutex struct{ lock }
@@ -51,6 +47,7 @@ type lock struct {
 	writers  int       // among those that wait; they keep new readers out
 	since    time.Time // when the last one began to wait
 	takenAt  [1]uintptr
+	takenIn  int64 // the Turn
 }
 
 func (l *lock) Lock() {
@@ -68,7 +65,10 @@ func (l *lock) TryLock() bool {
 	l.guard.Lock()
 	defer l.guard.Unlock()
 	free := !l.held && l.readers == 0
-	l.held = l.held || free
+	if free {
+		l.held = true
+		l.trace()
+	}
 	return free
 }
 
@@ -97,6 +97,18 @@ func (l *RWMutex) RLock() {
 	l.trace()
 }
 
+// TryRLock is [sync.RWMutex.TryRLock].
+func (l *RWMutex) TryRLock() bool {
+	l.guard.Lock()
+	defer l.guard.Unlock()
+	free := !l.held && l.writers == 0
+	if free {
+		l.readers++
+		l.trace()
+	}
+	return free
+}
+
 // RUnlock is [sync.RWMutex.RUnlock].
 func (l *RWMutex) RUnlock() {
 	l.guard.Lock()
@@ -117,12 +129,15 @@ func (r reader) Lock()   { r.of.RLock() }
 func (r reader) Unlock() { r.of.RUnlock() }
 
 func (l *lock) trace() {
-	if Tracing.Load() {
+	if l.takenIn = Turn.Load(); Tracing.Load() {
 		runtime.Callers(3, l.takenAt[:])
 	}
 }
 
 func (l *lock) wait() {
+	if l.takenIn != Turn.Load() { // its holder stands still, which would look like a deadlock
+		panic("wait for a lock that is held in another synctest bubble")
+	}
 	if l.since = time.Now(); l.released == nil {
 		l.released = sync.NewCond(&l.guard)
 	}

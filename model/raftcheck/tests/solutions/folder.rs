@@ -32,7 +32,10 @@ impl Course {
     pub(crate) fn correct() -> Course {
         let Course(files) =
             Course::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/solutions/course"));
-        Course(files.into_iter().map(|(path, text)| (Path::new("src").join(path), text)).collect())
+        // A clone may have CRLF, and the edits have LF.
+        let file =
+            |(path, text): (PathBuf, String)| (Path::new("src").join(path), text.replace('\r', ""));
+        Course(files.into_iter().map(file).collect())
     }
 
     pub(crate) fn with_mistake(name: &str) -> Course {
@@ -64,6 +67,11 @@ impl Course {
     pub(crate) fn with(mut self, path: &str, text: &str) -> Course {
         self.0.insert(path.into(), text.to_owned());
         self
+    }
+
+    /// Returns one file alone, under another path.
+    pub(crate) fn only(self, path: &str, to: &str) -> Course {
+        Course(BTreeMap::new()).with(to, &self.0[Path::new(path)])
     }
 
     fn moved(mut self, from: &str, to: &str, package: &str) -> Course {

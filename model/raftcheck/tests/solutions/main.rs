@@ -1,6 +1,7 @@
 //! `raftcheck lab` on a subject of our own. These tests need Go 1.25.
 
 mod folder;
+mod styles;
 
 use std::fs;
 use std::process::Command;
@@ -41,6 +42,11 @@ fn a_majority_that_elects_nobody_is_found() {
 #[test]
 fn a_run_with_a_slow_service_says_that_the_tester_has_none() {
     is_found_and_explained("gives-up-on-a-slow-service");
+}
+
+#[test]
+fn a_snapshot_that_moves_the_service_backwards_is_found() {
+    is_found_and_explained("moves-its-service-backwards");
 }
 
 #[test]
@@ -130,6 +136,7 @@ fn one_solution_of_a_class_harms_no_other() {
         ("a", at_start("go ticker()")),
         ("b", at_start("for all := [][]byte{}; ; { all = append(all, make([]byte, 1<<28)) }")),
         ("c", at_start("for {}")),
+        ("e\u{1b}[2J", Course::correct().only(RAFT, "raft.go")),
         ("<d>", Course::with_mistake("votes-twice").of_2025()),
     ];
     for (name, course) in solutions {
@@ -140,6 +147,7 @@ fn one_solution_of_a_class_harms_no_other() {
         "a - - - - does not build",
         "b VIOLATED stopped stopped stopped no-panic",
         "c VIOLATED stopped stopped stopped no-busy-loop",
+        r"e\u{1b}[2J - - - - has no Raft with labrpc beside it",
     ];
     lab(class.path(), &["--json", "all.json", "--html", "all.html"]).expect(1, &rows);
     let read = |name| fs::read_to_string(class.path().join(name)).expect("it is written");

@@ -1,0 +1,81 @@
+package harness
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+)
+
+// A solution may be right for a tester that the harness does not know. What goes wrong for that reason is no verdict.
+
+// obstacle is the reason why a stage, and those after it, cannot be checked.
+type obstacle struct {
+	Stage string `json:"stage"`
+	Text  string `json:"text"`
+}
+
+func messageOf(solution Solution) reflect.Type {
+	return pointee(reflect.TypeOf(solution.Make).In(3).Elem())
+}
+
+// unknownMake says why Make cannot be called; nothing if it can.
+func unknownMake(solution Solution) *obstacle {
+	if t := reflect.TypeOf(solution.Make); t.NumIn() != 4 || t.In(3).Kind() != reflect.Chan {
+		return &obstacle{"3A", fmt.Sprintf("Make is a %v. The course's takes peers, me, persister and applyCh.", t)}
+	}
+	return nil
+}
+
+// misreadMessages says why a run without faults may have failed by the service's reading of ApplyMsg.
+func misreadMessages(solution Solution, broken *failure) *obstacle {
+	t := messageOf(solution)
+	if hasFields(t, "CommandValid", "Command", "CommandIndex") || hasFields(t, "Index", "Command", "UseSnapshot") {
+		return nil
+	}
+	const text = "Its service has to guess what the fields of %v mean, and a run without faults fails: %s " +
+		"Name the fields CommandValid, Command and CommandIndex."
+	return &obstacle{"3A", fmt.Sprintf(text, t, broken.Text)}
+}
+
+// otherSnapshots says why the snapshots of a solution are not those of the lab of 2021 and later; nothing if they are,
+// or if it has none.
+func otherSnapshots(s *server) string {
+	has := func(name string) bool { _, ok := methodsOf(reflect.TypeOf(s.raft))[name]; return ok }
+	_, takes := s.raft.(snapshotter)
+	_, asks := s.raft.(installer)
+	switch {
+	case !has("Snapshot"):
+		return ""
+	case !takes:
+		return "Snapshot is not the course's func(index int, snapshot []byte), so no service calls it"
+	case !carriesSnapshots(messageOf(s.Solution)):
+		return "ApplyMsg lacks SnapshotValid, SnapshotIndex or Snapshot, by which a service gets snapshots since 2021"
+	case has("CondInstallSnapshot") && !asks:
+		return "CondInstallSnapshot is not the course's func(term, index int, snapshot []byte) bool"
+	}
+	return ""
+}
+
+// misreadSnapshots lets a server install a snapshot, and another one restart from its own. It says why a failure in
+// that may be one only for the testers of some years.
+func misreadSnapshots(c *cluster) *obstacle {
+	c.take(Step{Do: "agree-without"})
+	for _, s := range c.servers {
+		c.take(Step{Server: s.me, Do: "snapshot"})
+	}
+	given := encodeSnapshot(c.servers[1].service.commands)
+	if c.take(Step{Do: "agree"}); c.failure != nil {
+		if service := c.servers[0].service; service.refused && service.snapshot == 0 {
+			return &obstacle{"3D", "CondInstallSnapshot refuses a snapshot that its service needs: " + c.failure.Text +
+				" That is a mistake if your tester calls it, as in 2021 and 2022. If it does not, remove the method."}
+		}
+		return nil
+	}
+	stored := c.servers[1].disk.ReadSnapshot()
+	c.take(Step{Server: 1, Do: "crash"})
+	if c.take(Step{Do: "agree"}); c.failure != nil && bytes.Index(stored, given) > 0 {
+		return &obstacle{"3D", "The persister has the snapshot inside of other data, where a service that restarts " +
+			"does not find it. The testers since 2022 read it there too: save it as it was given."}
+	}
+	return nil
+}
