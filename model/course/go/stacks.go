@@ -16,9 +16,7 @@ var (
 	bubblePattern  = regexp.MustCompile(`synctest bubble \d+\]`)
 	framePattern   = regexp.MustCompile(`(?m)^course/[^.\s]+\.(?:\(\*Raft\)\.)?(\S+)\(.*\)\n\t.*/(.+:\d+)`)
 	creatorPattern = regexp.MustCompile(`(?m)^created by course/.*\n\t.*/(.+:\d+)`)
-	// The heads of goroutines in virtual time.
-	callingPattern = regexp.MustCompile(`^goroutine .*\[syscall.*synctest bubble`)
-	runningPattern = regexp.MustCompile(`^goroutine .*\[runnable.*synctest bubble`)
+	statePattern   = regexp.MustCompile(`^goroutine .*\[(runnable|syscall).*synctest bubble`)
 	durablePattern = regexp.MustCompile(`^goroutine .*\(durable\)`)
 )
 
@@ -43,23 +41,27 @@ func waitingGoroutines() string {
 // waits for something outside of its virtual time stops the clock as well, but that is a rule of synctest.
 func standstill() failure {
 	const looks = 10
-	var all, running []string
-	for range looks {
+	var all []string
+	for look := 1; ; look++ {
 		runtime.Gosched() // a goroutine that a real timer has just woken goes back to waiting
-		if all = stacks(); slices.ContainsFunc(all, runningPattern.MatchString) {
-			running = all
-		} else if !slices.ContainsFunc(all, callingPattern.MatchString) { // a loop that prints is mostly in a system call
-			running = nil
+		all = stacks()
+		running := slices.DeleteFunc(slices.Clone(all), func(stack string) bool { return !isRunning(stack) })
+		if len(running) == 0 {
 			break
+		} else if look == looks {
+			const text = "A goroutine runs without a pause, so no virtual time can pass."
+			return failure{"no-busy-loop", text + whereabouts(running, "", "runs")}
 		}
-	}
-	if running != nil {
-		const text = "A goroutine runs without a pause, so no virtual time can pass."
-		return failure{"no-busy-loop", text + whereabouts(running, "[runnable", "runs")}
 	}
 	const text = "Virtual time (testing/synctest) stands still while a goroutine waits for something that its server " +
 		"has not made, such as a channel or a timer of the package, a file, or a socket."
 	return failure{"harness", text + whereabouts(slices.DeleteFunc(all, durablePattern.MatchString), "synctest bubble", "waits")}
+}
+
+// isRunning reports whether a goroutine of a server is at work. One that prints in a loop is mostly in a system call.
+func isRunning(stack string) bool {
+	state := statePattern.FindStringSubmatch(stack)
+	return state != nil && (state[1] == "runnable" || strings.Contains(stack, "(*FD).Write("))
 }
 
 // sharedGoroutine returns the place that starts a goroutine which a second cluster does not start again.

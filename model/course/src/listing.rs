@@ -48,9 +48,9 @@ impl Listed {
         self.module.as_ref().map_or(self.import(), |it| &it.path)
     }
 
-    /// Returns the version of the language that it is written in.
+    /// Returns the version of the language that it is written in; nothing if it has none.
     pub(crate) fn go_version(&self) -> &str {
-        self.module.as_ref().and_then(|it| it.go_version.as_deref()).unwrap_or("1.21")
+        self.module.as_ref().and_then(|it| it.go_version.as_deref()).unwrap_or_default()
     }
 
     /// Returns the files that are built: Go, assembly, C, and what is embedded.

@@ -126,16 +126,9 @@ impl Sources {
         modules.iter().map(|name| format!("replace {name} => {folder}/{name}\n")).join("")
     }
 
-    /// Returns a version of the language as far as the toolchain has it.
-    pub(crate) fn language(&self, wanted: &str) -> u32 {
-        version(wanted).map_or(0, |it| it.0).min(self.go.version.0)
-    }
-
     /// Returns the beginning of `go.mod`, with the modules that the solution requires.
     pub(crate) fn go_mod(&self) -> String {
-        let minor = self.language(self.layout.directive("go").unwrap_or_default());
-        // Since Go 1.22, each turn of a loop has its own variables. A solution keeps the meaning that it has.
-        let minor = if minor >= 22 { minor.max(LEAST_MINOR) } else { 21 };
+        let minor = language(self.layout.directive("go").unwrap_or_default(), self.go.version.0);
         let mut module = format!("module course\n\ngo 1.{minor}\n");
         let is_needed =
             |it: &&str| self.lacks_modules && !it.contains(PORCUPINE) && !it.contains("=>");
@@ -196,6 +189,15 @@ impl Sources {
     }
 }
 
+/// Returns the minor version of Go for the copy of a module, as far as the toolchain has it.
+pub(crate) fn language(wanted: &str, toolchain: u32) -> u32 {
+    match version(wanted) {
+        Some((minor @ 22.., _)) => minor.clamp(LEAST_MINOR, toolchain),
+        // Since Go 1.22, each turn of a loop has its own variables. A module keeps the meaning that it has.
+        _ => 21,
+    }
+}
+
 /// Makes each sleep longer by the number of its line, in nanoseconds. Timers that run out together do so in a random
 /// order, and a search needs the same one every time.
 fn without_ties(text: &str) -> String {
@@ -203,4 +205,15 @@ fn without_ties(text: &str) -> String {
     lines
         .map(|(number, line)| line.replace("time.Sleep(", &format!("time.Sleep({number} + ")))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::language;
+
+    #[test]
+    fn a_copy_keeps_the_language_of_its_module() {
+        let wanted = ["", "1.15", "1.21.3", "1.22", "1.26", "1.26rc1", "1.27.1"];
+        assert_eq!(wanted.map(|it| language(it, 26)), [21, 21, 21, 25, 26, 26, 26]);
+    }
 }

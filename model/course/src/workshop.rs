@@ -12,7 +12,7 @@ use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::folder::Solution;
 use crate::go::{Go, build, confined, finish, shell, version};
-use crate::sources::{Files, Sources};
+use crate::sources::{Files, Sources, language};
 
 /// The first build compiles Go's standard library as well.
 const LONGEST_BUILD: Duration = Duration::from_mins(5);
@@ -111,7 +111,8 @@ impl<'w> Workshop<'w> {
                     &library.dir.join(name),
                 )?;
             }
-            let (module, minor) = (library.module(), self.sources.language(library.go_version()));
+            let (module, minor) =
+                (library.module(), language(library.go_version(), self.sources.go.version.0));
             self.write(
                 &format!("libraries/{module}/go.mod"),
                 &format!("module {module}\ngo 1.{minor}\n"),

@@ -136,6 +136,14 @@ fn one_solution_of_a_class_harms_no_other() {
         ("a", at_start("go ticker()")),
         ("b", at_start("for all := [][]byte{}; ; { all = append(all, make([]byte, 1<<28)) }")),
         ("c", at_start("for {}")),
+        (
+            "d",
+            at_start("go func() { for { os.Stdout.WriteString(\"a loop\") } }()").edit(
+                RAFT,
+                "\"sync\"",
+                "\"sync\"; \"os\"",
+            ),
+        ),
         ("e\u{1b}[2J", Course::correct().only(RAFT, "raft.go")),
         ("<d>", Course::with_mistake("votes-twice").of_2025()),
     ];
@@ -147,6 +155,7 @@ fn one_solution_of_a_class_harms_no_other() {
         "a - - - - does not build",
         "b VIOLATED stopped stopped stopped no-panic",
         "c VIOLATED stopped stopped stopped no-busy-loop",
+        "d VIOLATED stopped stopped stopped no-busy-loop",
         r"e\u{1b}[2J - - - - has no Raft with labrpc beside it",
     ];
     lab(class.path(), &["--json", "all.json", "--html", "all.html"]).expect(1, &rows);
