@@ -233,3 +233,18 @@ fn demand(damage: Damage) -> &'static str {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Damage, Failure, compare};
+
+    #[test]
+    fn a_test_that_ends_in_its_harness_confirms_no_panic() {
+        let failure = Failure { property: Damage::NoPanic, text: String::new() };
+        let confirms = |function| {
+            compare(&format!("panic: x\n\ngoroutine 1:\n{function}()\n\ta.go:1\n"), &failure).0
+        };
+        assert!(confirms("course/raft.(*Raft).Start"));
+        assert!(!confirms("course/raft_test.(*service).read"));
+    }
+}

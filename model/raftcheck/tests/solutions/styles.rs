@@ -123,6 +123,22 @@ fn heartbeats_by_a_clock_of_the_package_are_no_verdict() {
         .gets_no_verdict("share the goroutine that is started at hook.go:4");
 }
 
+#[test]
+fn the_time_since_the_start_of_the_package_is_positive() {
+    let code = "import \"time\"\nvar began = time.Now()\nfunc hook() { if time.Since(began) < 0 { panic(began) } }";
+    Course::correct().with_hook(code).is_checked("3A");
+}
+
+#[test]
+fn a_snapshot_that_is_saved_inside_of_other_data_is_no_verdict() {
+    let save = "rf.persister.Save(data, slices.Concat(make([]byte, min(2, len(rf.snapshot))), rf.snapshot))";
+    Course::correct()
+        .edit(RAFT, "rf.persister.Save(data, rf.snapshot)", save)
+        .edit(RAFT, "ReadSnapshot()", "ReadSnapshot()[min(2, 2*s.Base):]")
+        .check(&["--stage", "3D", "--time-limit", "10s"])
+        .expect(6, &[NO_VERDICT, "inside of other data"]);
+}
+
 /// Returns the subject with a `CondInstallSnapshot`, to which it sends every snapshot that arrives.
 fn asking(body: &str) -> Course {
     let method = format!(
@@ -152,7 +168,12 @@ fn an_old_snapshot_that_is_refused_or_sent_at_a_restart_is_no_alarm() {
 #[test]
 fn a_method_that_refuses_every_snapshot_may_be_one_that_no_tester_calls() {
     let method = "package raft\nfunc (rf *Raft) CondInstallSnapshot(int, int, []byte) bool { return false }\n";
-    let said = Course::correct().with("src/raft/asks.go", method).check(&["--stage", "3D"]);
+    let said = Course::correct().with("src/raft/asks.go", method).check(&[
+        "--stage",
+        "3D",
+        "--time-limit",
+        "10s",
+    ]);
     said.expect(6, &[NO_VERDICT, "CondInstallSnapshot refuses"]);
 }
 
