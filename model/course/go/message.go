@@ -17,7 +17,9 @@ var (
 
 	commandName  = regexp.MustCompile(`(?i)(command|cmd)$`)
 	commandField = firstField(func(f field) bool { return f.typ.Kind() == reflect.Interface })
-	namedCommand = firstField(func(f field) bool { return f.typ.Kind() == reflect.Interface && commandName.MatchString(f.name) })
+	namedCommand = firstField(func(f field) bool {
+		return f.typ.Kind() == reflect.Interface && commandName.MatchString(f.name)
+	})
 )
 
 // hasFields reports whether a type has fields with exactly these names.

@@ -55,7 +55,8 @@ func standstill() failure {
 	}
 	const text = "Virtual time (testing/synctest) stands still while a goroutine waits for something that its server " +
 		"has not made, such as a channel or a timer of the package, a file, or a socket."
-	return failure{"harness", text + whereabouts(slices.DeleteFunc(all, durablePattern.MatchString), "synctest bubble", "waits")}
+	all = slices.DeleteFunc(all, durablePattern.MatchString)
+	return failure{"harness", text + whereabouts(all, "synctest bubble", "waits")}
 }
 
 // isRunning reports whether a goroutine of a server is at work. One that prints in a loop is mostly in a system call.

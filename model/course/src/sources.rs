@@ -158,7 +158,8 @@ impl Sources {
         file
     }
 
-    /// Returns whether the student's own files, or a library, may use the time. The skeleton of 2021 does not, and has a busy loop.
+    /// Returns whether the student's own files, or a library, may use the time. The skeleton of 2021 does not,
+    /// and has a busy loop.
     pub(crate) fn has_timers(&self) -> bool {
         let is_own = |path: &str| !path.ends_with("/config.go") && !path.starts_with("labrpc/");
         let own = self.files.iter().filter(|(path, _)| is_own(path));

@@ -24,7 +24,8 @@ pub(crate) struct Walked {
     pub(crate) elusive: Option<String>,
 }
 
-/// Takes random runs until one does damage, or the harness fails in it. `beginning` gives the first steps of each by its number.
+/// Takes random runs until one does damage, or the harness fails in it. `beginning` gives the first steps of each by
+/// its number.
 pub(crate) fn walk(
     like: &Harness,
     beginning: impl Fn(u64) -> Script + Sync,
