@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use anstyle::{AnsiColor, Style};
 use itertools::Itertools as _;
 use raft_checker::text_width::wrapped;
+use raft_cli::text::printable_line;
 use textwrap::core::display_width;
 
-use crate::text::printable;
 use line::Line;
 pub use lines::Lines;
 
@@ -176,7 +176,7 @@ fn without_escapes(line: &str) -> String {
             None => plain.extend(["\u{1b}", part]),
         }
     }
-    printable(&plain)
+    printable_line(&plain)
 }
 
 #[cfg(test)]

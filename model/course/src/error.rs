@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::text::{printable, printable_lines};
+use raft_cli::text::{printable, printable_line};
 
 /// The reason why a solution cannot be checked.
 #[derive(Debug, thiserror::Error)]
@@ -15,13 +15,13 @@ pub enum Error {
     #[error("Go 1.25 or newer is not installed: `go` is {0:?}")]
     OldGo(String),
     /// A folder has no solution.
-    #[error("there is no solution of the Raft lab in {}", printable(&.0.to_string_lossy()))]
+    #[error("there is no solution of the Raft lab in {}", printable_line(&.0.to_string_lossy()))]
     NoSolution(PathBuf),
     /// The compiler refuses a solution, with this text.
-    #[error("the solution does not build:\n{}", printable_lines(.0))]
+    #[error("the solution does not build:\n{}", printable(.0))]
     Build(String),
     /// A file or a program cannot be used.
-    #[error("{}: {}", printable(&path.to_string_lossy()), printable_lines(&source.to_string()))]
+    #[error("{}: {}", printable_line(&path.to_string_lossy()), printable(&source.to_string()))]
     Io {
         /// The file.
         path: PathBuf,
@@ -29,7 +29,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The solution does not get as far as a first step.
-    #[error("the solution does not start: {}", printable_lines(.0))]
+    #[error("the solution does not start: {}", printable(.0))]
     Start(String),
     /// The user has ended the check before it began.
     #[error("interrupted")]

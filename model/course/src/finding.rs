@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use raft_checker::run_table::{Row, table_of_rows};
+use raft_cli::text::{printable, printable_line};
 use serde::Serialize;
 
 use crate::deadline::Deadline;
@@ -16,7 +17,7 @@ use crate::script::{Do, Script};
 use crate::stage::Stage;
 use crate::story;
 use crate::test_file::TestFile;
-use crate::text::{printable, printable_lines, wrap};
+use crate::text::wrap;
 use crate::workshop::Workshop;
 
 const TIME_TO_TELL: Duration = Duration::from_secs(20);
@@ -92,15 +93,15 @@ impl Finding {
         let marked = deviation.as_ref().map_or(0, |it| it.step);
         let mut run = story::rows(&played, script.servers, marked);
         for row in &mut run {
-            row.action = printable(&row.action);
-            row.servers.iter_mut().for_each(|cell| *cell = printable_lines(cell));
+            row.action = printable_line(&row.action);
+            row.servers.iter_mut().for_each(|cell| *cell = printable(cell).replace('\t', " "));
             row.mark = [(played.steps.len(), 'X'), (marked, '>')]
                 .iter()
                 .find(|it| it.0 == row.number)
                 .map(|it| it.1);
         }
         let script = &script.with(played.folded());
-        let test_command = printable(&workshop.sources.layout.test_command());
+        let test_command = printable_line(&workshop.sources.layout.test_command());
         let file = TestFile {
             command: &test_command,
             package: &workshop.sources.package,

@@ -40,4 +40,3 @@ pub use go::Go;
 pub use page::{Outcome, page};
 pub use report::{Report, StageReport, Verdict};
 pub use stage::Stage;
-pub use text::printable;

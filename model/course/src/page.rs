@@ -2,12 +2,12 @@
 
 use maud::{DOCTYPE, PreEscaped, html};
 use raft_checker::exit_code::Exit;
+use raft_cli::text::printable_line;
 use serde::Serialize;
 
 use crate::error::Error;
 use crate::report::Report;
 use crate::stage::Stage;
-use crate::text::printable;
 
 /// The width of a report on the page, in letters.
 const WIDTH: usize = 130;
@@ -87,14 +87,14 @@ pub fn page(outcomes: &[Outcome]) -> String {
                     tr { th { "solution" } @for stage in Stage::ALL { th { (stage) } } th { "what is wrong" } }
                     @for (number, outcome) in outcomes.iter().enumerate() {
                         tr {
-                            td { a href={ "#solution-" (number) } { (printable(&outcome.name)) } }
+                            td { a href={ "#solution-" (number) } { (printable_line(&outcome.name)) } }
                             @for verdict in outcome.verdicts() { td class=(verdict) { (verdict) } }
                             td { (outcome.remark()) }
                         }
                     }
                 } }
                 @for (number, outcome) in outcomes.iter().enumerate() {
-                    h2 id={ "solution-" (number) } { (printable(&outcome.name)) }
+                    h2 id={ "solution-" (number) } { (printable_line(&outcome.name)) }
                     @if let Some(report) = &outcome.report { pre { (report.show(WIDTH)) } }
                     @if let Some(error) = &outcome.error { pre { (error) } }
                 }

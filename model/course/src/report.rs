@@ -7,13 +7,14 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use raft_checker::exit_code::Exit;
 use raft_cli::quantity::count;
+use raft_cli::text::printable_line;
 use raft_driver::Obstacle;
 use serde::Serialize;
 
 use crate::finding::Finding;
 use crate::search::Plan;
 use crate::stage::{Profile, Stage};
-use crate::text::{printable, wrap};
+use crate::text::wrap;
 
 const LIMITS: &str = "HOLDS: no run within the bounds of a line that says \"all\" breaks a property, and no random run \
     did. The network was healed at the end of each random run, but at most in a sample of the states of a search. \
@@ -304,7 +305,7 @@ impl Report {
 
     /// Returns the report for people.
     pub fn show(&self, width: usize) -> String {
-        let mut out = format!("{} ({:.1} s)\n\n", printable(&self.package), self.seconds);
+        let mut out = format!("{} ({:.1} s)\n\n", printable_line(&self.package), self.seconds);
         self.stages.iter().for_each(|stage| stage.write(&mut out, width));
         if let Some(Races { runs, found }) = &self.races {
             let _ = match found {

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
+use raft_cli::text::printable_line;
 
 use crate::scene::name;
 use crate::script::{Script, Step};
-use crate::text::printable;
 use crate::workshop::IN_TESTS;
 
 /// What a test says beside the harness.
@@ -30,7 +30,7 @@ impl TestFile<'_> {
             package, command, polls_votes, script: Script { servers, seed, steps }, ..
         } = self;
         let (imports, bodies) = merged(IN_TESTS.iter().map(|(_, text)| *text));
-        let failure = printable(self.failure.lines().next().unwrap_or_default());
+        let failure = printable_line(self.failure.lines().next().unwrap_or_default());
         let steps = steps
             .iter()
             .zip(&self.actions)

@@ -1,7 +1,7 @@
 //! What a server does at an input, as others see it.
 
 use raft_checker::properties::Property;
-use raft_cli::text::printable;
+use raft_cli::text::printable_line;
 use serde::{Deserialize, Serialize};
 
 /// What a server does at one input: the messages that it sends, the writes that it makes, and the reads that it
@@ -112,7 +112,7 @@ impl Sent {
 
     /// Returns its words in one line that can be printed.
     pub(crate) fn line(&self) -> String {
-        printable(self.words()).replace(['\n', '\t'], " ")
+        printable_line(self.words())
     }
 
     /// Says that the message answers the call with this request.

@@ -12,7 +12,8 @@ use raft_cli::file::{Destination, FileError};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Progress, Share};
-use raft_course::{Error, Go, Options, Outcome, Report, Solution, Stage, printable};
+use raft_cli::text::printable_line;
+use raft_course::{Error, Go, Options, Outcome, Report, Solution, Stage};
 
 use crate::args::LabArgs;
 use crate::failure::{Failure, refuse_without_effect};
@@ -128,7 +129,7 @@ impl Lab<'_> {
         let width = self
             .names
             .iter()
-            .map(|name| printable(name).chars().count())
+            .map(|name| printable_line(name).chars().count())
             .fold("solution".len(), usize::max);
         let mut row = |name: &str, cells: [&str; 4], remark: &str| {
             let cells = cells.map(|cell| format!("{cell:12}")).concat();
@@ -138,7 +139,7 @@ impl Lab<'_> {
         let mut outcomes = Vec::new();
         self.check_all(|place, result| {
             let outcome = Outcome::new(self.names[place].clone(), result);
-            row(&printable(&outcome.name), outcome.verdicts(), &outcome.remark());
+            row(&printable_line(&outcome.name), outcome.verdicts(), &outcome.remark());
             outcomes.push(outcome);
         });
         let counts = outcomes.iter().counts_by(|it| it.exit().code());

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use raft_cli::text::printable;
+use raft_cli::text::printable_line;
 
 use crate::properties::Property;
 use crate::story::{Fate, Message, Story};
@@ -72,8 +72,7 @@ fn write_marks(out: &mut String, story: &Story, place: usize) {
 fn escape(text: &str) -> String {
     let shown = |letter: char| match letter {
         '#' | ';' | '<' | '&' | '%' | '$' => format!("#{};", u32::from(letter)),
-        '\n' | '\t' => " ".to_owned(),
         letter => letter.to_string(),
     };
-    printable(text).chars().map(shown).collect()
+    printable_line(text).chars().map(shown).collect()
 }

@@ -205,7 +205,7 @@ fn control_characters_of_a_driver_reach_no_terminal_and_no_picture() {
     ];
     let texts = outputs.iter().map(|output| stdout(output) + &stderr(output));
     for text in texts.chain(["r.svg", "r.mmd", "r.html"].map(|name| python.read(name))) {
-        assert!(text.contains("x1b]0"), "{text}");
+        assert!(text.contains("u{1b}]0"), "{text}");
         assert!(!text.contains(|letter: char| letter.is_control() && letter != '\n'), "{text:?}");
     }
     assert!(!python.read("r.mmd").contains(['<', '%']));
