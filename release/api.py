@@ -38,11 +38,12 @@ class Item:
 
     def find(self, number: int | None) -> "Item | None":
         """Returns an item that this one names, if one of the libraries has it."""
-        if str(number) in self.crate["index"]:
+        if number is not None and str(number) in self.crate["index"]:
             return Item(self.crates, self.crate, number)
         wanted = self.crate["paths"].get(str(number))
-        home = wanted and self.crates.get(wanted["path"][0])
-        for other, found in home["paths"].items() if home else []:
+        if not wanted or not (home := self.crates.get(wanted["path"][0])):
+            return None
+        for other, found in home["paths"].items():
             if (found["path"], found["kind"]) == (wanted["path"], wanted["kind"]) and other in home["index"]:
                 return Item(self.crates, home, other)
         return None
@@ -107,7 +108,8 @@ def function(item: Item, path: str) -> Iterator[str]:
 def fields(item: Item, path: str) -> Iterator[str]:
     """Yields the fields of a struct or a variant, and whether a literal or a pattern can name them all."""
     kind = item.inner["kind"]
-    [(shape, inner)] = kind.items() if isinstance(kind, dict) else [("unit", [])]
+    shapes: Json = kind if isinstance(kind, dict) else {"unit": []}
+    [(shape, inner)] = shapes.items()
     numbers = inner if isinstance(inner, list) else [*inner["fields"], *[None] * inner["has_stripped_fields"]]
     public = item.all(numbers)
     yield from (f"{path}.{field.name}" for field in public)
@@ -139,7 +141,7 @@ def implementations(item: Item, path: str) -> Iterator[str]:
 
 
 def last_name(reference: Json) -> str:
-    return reference["path"].rpartition("::")[2]
+    return str(reference["path"]).rpartition("::")[2]
 
 
 def output(command: list[str], folder: pathlib.Path, settings: dict[str, str]) -> str:
