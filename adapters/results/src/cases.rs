@@ -31,6 +31,9 @@ pub(crate) struct Case {
     pub(crate) flags: String,
     #[serde(default)]
     bounds: Bounds,
+    /// The properties that a search leaves out.
+    #[serde(default)]
+    except: Vec<Property>,
     /// A trace below `adapters/` that is replayed instead of a search.
     pub(crate) trace: Option<String>,
     /// Without a finding, the case has to hold.
@@ -91,7 +94,8 @@ impl Case {
             ensure!(both.is_some_and(|((_, all), one)| all.contains(one)), "{surprise}\n{run}");
             return Ok(Outcome::Replayed(run));
         }
-        let mut options = Options { compare_all, ..Options::default() };
+        let except = self.except.iter().copied().collect();
+        let mut options = Options { except, compare_all, ..Options::default() };
         if expected.is_some() {
             options.threads = 1; // With more, the run that is found first depends on their order.
         }
