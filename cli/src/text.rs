@@ -41,6 +41,9 @@ const SETTINGS_BYTES: u64 = 1 << 20;
 /// The most bytes of a file that a program has written, and that is read whole: a trace, results.
 const RESULTS_BYTES: u64 = 64 << 20;
 
+/// The most bytes of a line in a text that is read piece by piece. A line of a server's log may have a whole message.
+const LINE_BYTES: usize = 256 << 20;
+
 /// A text that is read piece by piece.
 pub type Text = Box<dyn BufRead + Send>;
 
@@ -165,7 +168,31 @@ fn decode(path: &Path, mut source: impl Read + Send + 'static) -> io::Result<Tex
     let mut decoder = DecodeReaderBytesBuilder::new();
     decoder.encoding(utf16_without_mark(&head)).utf8_passthru(true).strip_bom(true);
     let source = decoder.build(Cursor::new(head).chain(source));
+    let source = ShortLines { source, most: LINE_BYTES, length: 0 };
     Ok(Box::new(BufReader::with_capacity(BUFFER, source)))
+}
+
+/// Fails at a line that does not end, before its reader runs out of memory.
+struct ShortLines<R> {
+    source: R,
+    most: usize,
+    /// The bytes since the last end of a line.
+    length: usize,
+}
+
+impl<R: Read> Read for ShortLines<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.source.read(buffer)?;
+        let after_end = buffer[..read].iter().rev().position(|byte| matches!(byte, b'\n' | b'\r'));
+        self.length = after_end.unwrap_or(self.length + read);
+        if self.length > self.most {
+            return Err(unusable(format!(
+                "a line is longer than {} MiB; is it a text?",
+                self.most >> 20
+            )));
+        }
+        Ok(read)
+    }
 }
 
 /// Returns the encoding of a text that begins with an ASCII letter in two bytes. With a byte order mark,
@@ -250,6 +277,16 @@ mod tests {
         };
         assert_eq!(read(1 << 20), Ok(1 << 20));
         assert!(read((1 << 20) + 1).is_err_and(|text| text.starts_with("it is longer than 1 MiB")));
+    }
+
+    #[test]
+    fn a_line_has_a_limit_and_a_stream_has_none() {
+        let read = |text: String| {
+            let mut lines = ShortLines { source: text.as_bytes(), most: 100, length: 0 };
+            io::copy(&mut lines, &mut io::sink())
+        };
+        assert_eq!(read("line\n".repeat(100)).ok(), Some(500));
+        assert!(read("line ".repeat(100)).is_err());
     }
 
     #[test]

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 /// The most terms, commands, reads and changes of the members. No search ends with so many.
 const MOST: u64 = 20;
 
+/// The most sets of members. Five servers have fewer different ones.
+const MOST_MEMBERS: u64 = 256;
+
 /// How much may happen in the explored runs. Messages and heartbeats have no bound.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -107,6 +110,7 @@ impl Bounds {
             ("commands", self.commands.into(), 0, MOST),
             ("reads", self.reads.into(), 0, MOST),
             ("changes", self.changes.into(), 0, MOST),
+            ("the number of sets of members", self.members.len() as u64, 0, MOST_MEMBERS),
         ];
         for (name, bound, least, most) in ranges {
             if !(least..=most).contains(&bound) {

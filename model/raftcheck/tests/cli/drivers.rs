@@ -216,11 +216,13 @@ fn wrong_bounds_and_options_without_effect_are_refused() {
     let python = Python::correct();
     python.write("typo.toml", "servers = 3\ncrashs = 1\n");
     python.write("small.toml", SMALL);
+    python.write("many.toml", "[[members]]\nvoters = [1]\n".repeat(257));
     python.write("long.toml", "#".repeat(2 << 20));
     for (options, message) in [
         ("--bounds typo.toml", "typo.toml:2:1: unknown field `crashs`"),
         ("--bounds small.toml", "this is a bounded configuration"),
         ("--bounds long.toml", "longer than 1 MiB"),
+        ("--bounds many.toml", "sets of members is 257"),
         ("--servers 9", "servers is 9"),
         ("--crashes 255", "0 to 254, or any"),
         ("--members 1,x", "1,2+3"),
