@@ -7,7 +7,7 @@
 //! | [`quantity`] | counts and sizes for people |
 //! | [`output`] | the text that a program prints, even if nobody reads it |
 //! | [`mod@file`] | files that are checked to be writable before the work begins |
-//! | [`text`] | files that people have saved |
+//! | [`text`] | files that people have saved, and their texts in a form that can be printed |
 //! | [`name`] | names that people type, or files in their place |
 //! | [`kind`] | which command reads a file, if another one got it |
 //! | [`json`] | `--json FILE` |
@@ -24,6 +24,7 @@ mod manual;
 pub mod name;
 pub mod options;
 pub mod output;
+mod printable;
 pub mod progress;
 pub mod quantity;
 pub mod text;

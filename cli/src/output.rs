@@ -9,7 +9,7 @@ use std::io::{self, Write};
 
 use anstream::{AutoStream, ColorChoice};
 
-use crate::text::printable;
+use crate::printable::printable;
 
 /// The destination of the text for people.
 #[derive(Debug)]

@@ -5,7 +5,6 @@
 //! text is refused, with the reason and what to do. Data whose bytes count, such as the value of a key
 //! or the files of a server, are not read here.
 
-use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::path::Path;
@@ -14,6 +13,7 @@ use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 use crate::options::shell_word;
+pub use crate::printable::{printable, printable_line};
 
 /// The name that stands for standard input.
 pub(crate) const STDIN: &str = "-";
@@ -130,28 +130,6 @@ pub fn name(path: &Path) -> String {
         Some(stem) if stem != STDIN => printable_line(&stem.to_string_lossy()),
         _ => "stdin".to_owned(),
     }
-}
-
-/// Returns somebody's text with its control characters written out, as in `\u{1b}`, so that no terminal obeys them.
-/// Line feeds and tabs stay.
-pub fn printable(text: &str) -> Cow<'_, str> {
-    let is_obeyed = |letter: char| {
-        let turns_the_line = matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        turns_the_line || (letter.is_control() && !matches!(letter, '\n' | '\t'))
-    };
-    if !text.contains(is_obeyed) {
-        return Cow::Borrowed(text);
-    }
-    let shown = |letter: char| {
-        if is_obeyed(letter) { letter.escape_default().to_string() } else { letter.to_string() }
-    };
-    text.replace("\r\n", "\n").chars().map(shown).collect()
-}
-
-/// Does what [`printable`] does, for a text that has to stay in one line. A line feed is written out as well, and a
-/// tab becomes a blank.
-pub fn printable_line(text: &str) -> String {
-    printable(text).replace('\n', "\\n").replace('\t', " ")
 }
 
 fn decode(path: &Path, mut source: impl Read + Send + 'static) -> io::Result<Text> {
@@ -287,13 +265,6 @@ mod tests {
         };
         assert_eq!(read("line\n".repeat(100)).ok(), Some(500));
         assert!(read("line ".repeat(100)).is_err());
-    }
-
-    #[test]
-    fn control_characters_are_written_out() {
-        let text = "\u{1b}[31mrot\r\u{9b}\u{202e}\tfür\r\nalle";
-        assert_eq!(printable(text), "\\u{1b}[31mrot\\r\\u{9b}\\u{202e}\tfür\nalle");
-        assert_eq!(printable_line(text), r"\u{1b}[31mrot\r\u{9b}\u{202e} für\nalle");
     }
 
     #[test]
