@@ -82,7 +82,7 @@ fn a_commit_that_a_majority_of_the_committed_voters_lacks_is_found() {
 }
 
 #[test]
-fn a_stall_in_few_states_is_found_with_the_default_recovery() {
+fn a_follower_that_never_answers_an_old_snapshot_stalls() {
     let bounds = Bounds { commands: 0, snapshots: 1, ..small(3) };
     breaks(Property::CanRecover, Habit::IgnoresOldSnapshot, &bounds);
 }
