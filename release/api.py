@@ -168,6 +168,7 @@ def describe(sources: pathlib.Path) -> Iterator[tuple[str, Json]]:
         target, folder = built[number]["target"], pathlib.Path(package["manifest_path"]).parent
         command = ["rustdoc", target["src_path"], "--crate-name", target["name"], "--edition", target["edition"]]
         command += ["-Zunstable-options", "--output-format=json", "--out-dir=-", "--cap-lints=allow"]
+        command.append("--document-hidden-items")
         command.append(f"-Ldependency={workspace['target_directory']}/debug/deps")
         command += [f"--extern={it['name']}={built[it['pkg']]['filenames'][0]}" for it in uses[number] if it["pkg"] in built]
         # Rustdoc has not stabilised its JSON.

@@ -24,7 +24,7 @@ mod manual;
 pub mod name;
 pub mod options;
 pub mod output;
-mod printable;
 pub mod progress;
-pub mod quantity;
 pub mod text;
+
+pub use raft_support::quantity;

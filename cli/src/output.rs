@@ -8,8 +8,7 @@ use std::fmt;
 use std::io::{self, Write};
 
 use anstream::{AutoStream, ColorChoice};
-
-use crate::printable::printable;
+use raft_support::printable::printable;
 
 /// The destination of the text for people.
 #[derive(Debug)]

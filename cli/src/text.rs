@@ -13,7 +13,7 @@ use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 use crate::options::shell_word;
-pub use crate::printable::{printable, printable_line};
+pub use raft_support::printable::{printable, printable_line};
 
 /// The name that stands for standard input.
 pub(crate) const STDIN: &str = "-";

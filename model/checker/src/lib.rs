@@ -60,10 +60,10 @@ pub mod server_state;
 pub mod stateright_model;
 pub mod story;
 pub mod term_colours;
-pub mod text_width;
 pub mod trace_file;
 
 pub use raft_explore::{any_network, bounded_network, control};
+pub use raft_support::text_width;
 
 /// The former name of [`stateright_model`].
 #[deprecated(note = "its name is `stateright_model`")]

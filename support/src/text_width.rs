@@ -2,8 +2,9 @@
 
 use std::io::{self, IsTerminal as _};
 
-use raft_cli::text::printable;
 use textwrap::{Options, WordSeparator, WordSplitter};
+
+use crate::printable::printable;
 
 /// The width of output where there is no terminal, and of sentences everywhere.
 pub const WIDTH: usize = 100;
