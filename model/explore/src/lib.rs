@@ -14,11 +14,12 @@
 //! - the step of a server depends only on that server and its input, so each *local transition* is
 //!   computed once and looked up from then on (`LTSmin`'s transition caching).
 //!
-//! [`explicit`] explores without any reduction, to compare with.
+//! [`explicit`] explores without any reduction, to compare with. It needs the default feature `stateright`.
 
 pub mod any_network;
 pub mod bounded_network;
 pub mod control;
+#[cfg(feature = "stateright")]
 pub mod explicit;
 mod hash;
 mod intern;

@@ -10,6 +10,7 @@
 pub mod level;
 pub mod path;
 mod state;
+#[cfg(feature = "stateright")]
 pub mod stateright;
 
 use std::sync::Arc;
