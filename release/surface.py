@@ -20,7 +20,7 @@ from cluster import FOUNDERS, Cluster, in_session, wait_for
 HERE = pathlib.Path(__file__).resolve().parent
 PROGRAMS = ("raftcheck", "raftgate", "raftd", "raftctl")
 HEADERS = ("ETag", "Location", "Retry-After")
-os.environ["DRIVER"] = shlex.join(["python3", "-B", str(HERE.parent / "adapters/python/driver.py")])
+os.environ["DRIVER"] = shlex.join(["python3", "-B", str(HERE.parent / "model/driver/python/driver.py")])
 
 # Their exit codes count, and the fields of the JSON that they print. They run in the folder of a cluster.
 CALLS = """\

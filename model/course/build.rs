@@ -4,7 +4,7 @@
 //! Windows does not make them.
 
 fn main() {
-    let link = std::fs::symlink_metadata("packaged/adapters/go/raftdriver");
+    let link = std::fs::symlink_metadata("packaged/model/driver/go");
     let repository = if link.is_ok_and(|link| link.is_dir()) { "packaged" } else { "../.." };
     println!("cargo::rustc-env=REPOSITORY={repository}");
     println!("cargo::rerun-if-changed=build.rs");

@@ -4,4 +4,4 @@ go 1.25
 
 require raftdriver v0.0.0
 
-replace raftdriver => ../raftdriver
+replace raftdriver => ../../../model/driver/go

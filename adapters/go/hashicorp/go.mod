@@ -7,4 +7,4 @@ require (
 	raftdriver v0.0.0
 )
 
-replace raftdriver => ../raftdriver
+replace raftdriver => ../../../model/driver/go

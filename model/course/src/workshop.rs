@@ -35,7 +35,7 @@ const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
     "probe.go" "race.go" "search.go" "stacks.go" "walk.go" "wire.go");
 
 const RAFTDRIVER: &[(&str, &str)] = embedded!(
-    concat!("../", env!("REPOSITORY"), "/adapters/go/raftdriver/");
+    concat!("../", env!("REPOSITORY"), "/model/driver/go/");
     "go.mod" "bubble.go" "calls.go" "disk.go" "driver.go" "host.go" "notation.go" "protocol.go"
     "reflect.go" "requests.go" "serve.go" "session.go" "stacks.go");
 

@@ -9,8 +9,8 @@ use tempfile::TempDir;
 use crate::support::{assert_exit, raftcheck, stderr, stdout};
 
 const FILES: [(&str, &str); 2] = [
-    ("raft.py", include_str!("../../../../adapters/python/raft.py")),
-    ("driver.py", include_str!("../../../../adapters/python/driver.py")),
+    ("raft.py", include_str!("../../../driver/python/raft.py")),
+    ("driver.py", include_str!("../../../driver/python/driver.py")),
 ];
 
 /// The command of the driver.
