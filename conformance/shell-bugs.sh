@@ -16,7 +16,7 @@
 # A bug is a file specs/shell-bugs/NAME.patch. Its first line is a sentence: what is wrong. Lines between
 # that and the diff may say how the bug is found:
 #
-#   # test: cargo test -p raft-node --test snapshots arrives    what conform and simulate do not drive
+#   # test: cargo test -p raft-node --test integration panics   what conform and simulate do not drive
 #   # conform: restore-3-queue                                  other configurations than the usual ones
 #   # simulate: --seeds 0..2000                                 other options than the usual ones
 #   # long: each server does what the model does                why the trace has more than 60 steps

@@ -3,39 +3,14 @@
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-fn raftctl(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
-    command.args(arguments).env_remove("RAFTCTL_SERVERS");
-    command
-}
-
-fn raftd(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftd"));
-    command.args(arguments);
-    command
-}
+use crate::support::programs::{assert_exit, raftctl, raftd, stderr};
 
 fn run(mut command: Command) -> Output {
     command.output().expect("the program was built")
 }
 
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
-
-fn assert_exit(output: &Output, code: i32) {
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
-    assert_eq!(output.status.code(), Some(code), "stdout:\n{out}\nstderr:\n{err}");
-}
-
 /// An address at which no server listens, so that connections are refused.
 const NOBODY: &str = "http://127.0.0.1:1";
-
-#[test]
-fn the_version_names_the_program() {
-    assert!(text(&run(raftd(&["--version"])).stdout).starts_with("raftd "));
-    assert!(text(&run(raftctl(&["--version"])).stdout).starts_with("raftctl "));
-}
 
 #[test]
 fn results_on_standard_output_are_nothing_but_json() {
@@ -43,7 +18,7 @@ fn results_on_standard_output_are_nothing_but_json() {
     assert_exit(&output, 1);
     let results: serde_json::Value = serde_json::from_slice(&output.stdout).expect("only JSON");
     assert_eq!(results["majority_agrees"], false);
-    assert!(text(&output.stderr).contains("NO LEADER"), "{}", text(&output.stderr));
+    assert!(stderr(&output).contains("NO LEADER"), "{}", stderr(&output));
 }
 
 #[test]
@@ -83,7 +58,7 @@ fn a_reader_that_goes_away_is_no_error() {
         drop(child.stdout.take());
         let output = child.wait_with_output().expect("it ends");
         assert_exit(&output, 0);
-        assert!(output.stderr.is_empty(), "{}", text(&output.stderr));
+        assert!(output.stderr.is_empty(), "{}", stderr(&output));
     }
 }
 
@@ -112,7 +87,7 @@ mod full_device {
         ] {
             let output = command.stdout(full()).output().expect("it ends");
             assert_exit(&output, code);
-            let message = text(&output.stderr);
+            let message = stderr(&output);
             assert!(
                 message.contains("No space left") && !message.contains("panicked"),
                 "{message}"

@@ -1,23 +1,16 @@
 //! The stepper sends no message too early, and answers each client's command.
 
-use std::collections::BTreeSet;
-
 use raft_core::{
-    AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Config, Entry, Index, Input,
-    InstallSnapshot, LeaderStability, Limits, LogPosition, Mark, Message, Node, NodeId, Paper,
-    Payload, ReadRound, RequestVote, RequestVoteReply, Snapshot, Term,
+    AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, Input, InstallSnapshot,
+    LeaderStability, LogPosition, Mark, Message, NodeId, Payload, ReadRound, RequestVote,
+    RequestVoteReply, Snapshot, Term,
 };
 use raft_node::node_stepper::{Answer, NodeStepper, ProposalId, Task};
 
-const ONE: NodeId = NodeId(1);
-const TWO: NodeId = NodeId(2);
-const THREE: NodeId = NodeId(3);
+use crate::support::{THREE, TWO, one_of_three};
 
 fn stepper() -> NodeStepper {
-    let voters = BTreeSet::from([ONE, TWO, THREE]);
-    let config =
-        Config { id: ONE, voters, limits: Limits::default(), stability: LeaderStability::off() };
-    NodeStepper::new(Node::boot(&Paper, config).unwrap())
+    NodeStepper::new(one_of_three(LeaderStability::off()))
 }
 
 fn receive(stepper: &mut NodeStepper, from: NodeId, message: Message) {

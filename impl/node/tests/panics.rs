@@ -1,13 +1,13 @@
 //! A panic in any thread stops the server, and the error contains the reason.
 
-use std::collections::BTreeMap;
 use std::io::{Read, Write};
-use std::net::SocketAddr;
 
-use raft_core::{Bytes, Entry, Index, NodeId};
+use raft_core::{Bytes, Entry, Index};
 use raft_node::{
-    NodeError, NodeHandle, Options, RunningNode, SnapshotView, StateMachine, StateMachineError,
+    NodeError, NodeHandle, RunningNode, SnapshotView, StateMachine, StateMachineError,
 };
+
+use crate::support::single_server;
 
 /// The call in which a state machine panics.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,10 +71,7 @@ impl SnapshotView for View {
 /// takes a snapshot. Returns the reason of the panic that stops the server.
 fn end(panics: PanicsIn) -> String {
     let directory = tempfile::tempdir().unwrap();
-    let address: SocketAddr = "127.0.0.1:0".parse().unwrap();
-    let founders = BTreeMap::from([(NodeId(1), "127.0.0.1:1".to_owned())]);
-    let options = Options::new("test", NodeId(1), founders, address, directory.path().join("data"));
-    RunningNode::create_data(&options).unwrap();
+    let options = single_server(&directory.path().join("data"));
     let machine = Counting { applied: Index::ZERO, panics };
     let node = RunningNode::start(options, Box::new(machine)).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

@@ -9,7 +9,7 @@ use raft_kv::config::{
 use serde_aux::serde_introspection::serde_introspect;
 use toml::Value;
 
-use crate::{SMALLEST, read};
+use super::{SMALLEST, read};
 
 /// Returns the names that serde accepts in a table.
 fn fields(table: &str) -> Vec<&'static str> {

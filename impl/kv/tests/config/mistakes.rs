@@ -2,7 +2,7 @@
 
 use raft_kv::config::ConfigError;
 
-use crate::{SMALLEST, file, read};
+use super::{SMALLEST, file, read};
 
 /// Checks that the file is refused with a message that contains these words and refers to the line
 /// that contains `line`.

@@ -2,7 +2,7 @@
 
 use raft_kv::config::Config;
 
-use crate::{SMALLEST, file, read};
+use super::{SMALLEST, file, read};
 
 #[test]
 fn a_configuration_is_the_same_however_it_was_saved() {

@@ -1,7 +1,7 @@
 //! A page in a browser cannot make a server do anything, whatever host name the page uses.
 
-use crate::cluster::{CALM, Cluster};
-use crate::raw::{ask, await_ok, get, rest, say};
+use crate::support::cluster::{CALM, Cluster};
+use crate::support::http::{ask, await_ok, get, rest, say};
 
 fn status_of(port: u16, headers: &str) -> u16 {
     ask(port, "GET /v1/status HTTP/1.1", headers).0

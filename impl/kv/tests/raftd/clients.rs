@@ -8,8 +8,8 @@ use raft_kv::client::{Client, Options};
 use raft_kv::store::MAX_SESSIONS;
 use tokio::net::TcpSocket;
 
-use crate::cluster::{Cluster, PATIENCE, wait_for};
-use crate::raw::{ask, metric, rest, say};
+use crate::support::cluster::{Cluster, PATIENCE, wait_for};
+use crate::support::http::{ask, metric, rest, say};
 
 const LOCAL: &str = "Host: localhost\r\n";
 

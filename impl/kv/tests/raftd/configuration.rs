@@ -1,30 +1,23 @@
 //! `raftd config check`, `raftd run --help`, and the messages of a server that does not start.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
-use crate::cluster::{Cluster, failing, flat, wait_for};
+use crate::support::cluster::{Cluster, failing, wait_for};
+use crate::support::programs::{assert_exit, assert_failure, raftctl, raftd, stderr, stdout};
 
-fn raftd(args: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_raftd")).args(args).output().unwrap()
+fn run(arguments: &[&str]) -> Output {
+    raftd(arguments).output().unwrap()
 }
 
 fn check(config: &Path) -> Output {
-    raftd(&["config", "check", config.to_str().unwrap()])
-}
-
-fn stderr(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
+    run(&["config", "check", config.to_str().unwrap()])
 }
 
 #[track_caller]
 fn refused(output: &Output, words: &[&str]) {
-    let said = stderr(output);
-    assert_eq!(output.status.code(), Some(2), "{said}");
+    assert_failure(output, 2, words);
     assert!(output.stdout.is_empty());
-    for word in words {
-        assert!(flat(&said).contains(&flat(word)), "\"{word}\" is not in: {said}");
-    }
 }
 
 fn with_tls(cluster: &Cluster, key: &str) {
@@ -37,7 +30,7 @@ fn with_tls(cluster: &Cluster, key: &str) {
 #[test]
 fn the_help_of_run_describes_the_whole_configuration() {
     for command in [&["run", "--help"][..], &["config", "check", "--help"]] {
-        let help = String::from_utf8(raftd(command).stdout).unwrap();
+        let help = String::from_utf8(run(command).stdout).unwrap();
         for key in raft_kv::config::KEYS {
             let described = help.lines().any(|line| line.trim_start().starts_with(key.name));
             assert!(described, "{} is not in: {help}", key.path());
@@ -63,17 +56,17 @@ fn every_command_takes_the_configuration_with_and_without_the_option() {
     let config = cluster.config(2);
     let config = config.to_str().unwrap();
     for arguments in [&["config", "check", config][..], &["config", "check", "--config", config]] {
-        assert_eq!(raftd(arguments).status.code(), Some(0), "{arguments:?}");
+        assert_eq!(run(arguments).status.code(), Some(0), "{arguments:?}");
     }
     std::fs::remove_dir_all(cluster.path("node-2")).unwrap();
     for command in ["run", "recover"] {
         for arguments in [&[command, config][..], &[command, "--config", config]] {
-            assert_eq!(raftd(arguments).status.code(), Some(3), "there is no data: {arguments:?}");
+            assert_eq!(run(arguments).status.code(), Some(3), "there is no data: {arguments:?}");
         }
-        refused(&raftd(&[command]), &["--config"]);
+        refused(&run(&[command]), &["--config"]);
     }
-    assert_eq!(raftd(&["init", config]).status.code(), Some(0));
-    assert_eq!(raftd(&["init", "--config", config]).status.code(), Some(3), "there is data now");
+    assert_eq!(run(&["init", config]).status.code(), Some(0));
+    assert_eq!(run(&["init", "--config", config]).status.code(), Some(3), "there is data now");
 }
 
 #[test]
@@ -104,15 +97,12 @@ fn certificates_and_keys_that_cannot_be_used_are_named_with_their_keys() {
     refused(&check(&cluster.config(1)), &words);
     refused(&failing(&cluster.config(1)), &words);
 
-    let made = Command::new(env!("CARGO_BIN_EXE_raftctl"))
-        .args(["cert", "--nodes", "2", "--out"])
-        .arg(cluster.path("pki"))
-        .output()
-        .unwrap();
-    assert!(made.status.success(), "{}", stderr(&made));
+    let made =
+        raftctl(&["cert", "--nodes", "2", "--out"]).arg(cluster.path("pki")).output().unwrap();
+    assert_exit(&made, 0);
     let sound = check(&cluster.config(1));
     assert_eq!(sound.status.code(), Some(0), "{}", stderr(&sound));
-    assert!(String::from_utf8_lossy(&sound.stdout).contains("with TLS"));
+    assert!(stdout(&sound).contains("with TLS"));
 
     with_tls(&cluster, "pki/node-1.pem");
     let words = ["tls.key: ", "pki/node-1.pem cannot be used: there is no private key in it"];
@@ -132,11 +122,8 @@ fn a_snapshot_that_cannot_be_read_is_named_with_what_to_do() {
     cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
     let leader = cluster.leader();
     let address = cluster.addresses().swap_remove(usize::try_from(leader - 1).unwrap());
-    let taken = Command::new(env!("CARGO_BIN_EXE_raftctl"))
-        .args(["--servers", &address.to_string(), "snapshot"])
-        .output()
-        .unwrap();
-    assert!(taken.status.success(), "{}", stderr(&taken));
+    let taken = raftctl(&["--servers", &address.to_string(), "snapshot"]).output().unwrap();
+    assert_exit(&taken, 0);
     wait_for("a snapshot", || (cluster.status(leader)?.snapshot_index > 0).then_some(()));
     assert_eq!(cluster.terminate(leader), Some(0));
     let directory = cluster.path(&format!("node-{leader}/snapshots"));
@@ -172,7 +159,7 @@ fn the_reason_of_an_end_is_printed_once_and_as_json_if_the_log_is() {
         [(&config, 4, "cannot listen for clients on"), (&broken, 2, "broken.toml:1: ")]
     {
         let config = config.to_str().unwrap();
-        let output = raftd(&["--log-format", "json", "run", "--config", config]);
+        let output = run(&["--log-format", "json", "run", "--config", config]);
         let said = stderr(&output);
         assert_eq!(output.status.code(), Some(code), "{said}");
         let lines: Vec<serde_json::Value> =

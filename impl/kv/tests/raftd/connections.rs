@@ -3,8 +3,8 @@
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpStream};
 
-use crate::cluster::{Cluster, wait_for};
-use crate::raw::{get, rest, say};
+use crate::support::cluster::{Cluster, wait_for};
+use crate::support::http::{get, rest, say};
 
 fn put(length: usize, headers: &str) -> Vec<u8> {
     format!("PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n{headers}Content-Length: {length}\r\n\r\n")

@@ -5,12 +5,13 @@ use std::process::{Command, Stdio};
 use raft_kv::api::Outcome;
 use raft_kv::client::Error;
 
-use crate::cluster::{CALM, Cluster, wait_for};
+use crate::support::cluster::{CALM, Cluster, wait_for};
+use crate::support::programs::RAFTD;
 
 /// Starts a server whose files can have 50 MiB at most.
 fn start_confined(cluster: &mut Cluster, id: u64) {
     let mut shell = Command::new("bash");
-    shell.args(["-c", "ulimit -f 51200 && exec \"$0\" run \"$1\"", env!("CARGO_BIN_EXE_raftd")]);
+    shell.args(["-c", "ulimit -f 51200 && exec \"$0\" run \"$1\"", RAFTD]);
     shell.env_remove("NOTIFY_SOCKET");
     cluster.start_as(id, shell.arg(cluster.config(id)).stderr(Stdio::null()));
 }
@@ -50,7 +51,9 @@ fn a_follower_whose_disk_alone_is_full_runs_on_and_is_not_ready() {
     for key in 0..60 {
         cluster.runtime.block_on(client.put(&[key], vec![0; 1_000_000])).unwrap();
     }
-    wait_for("the reason", || crate::raw::get(port, "/readyz").1.find("the disk is full"));
+    wait_for("the reason", || {
+        crate::support::http::get(port, "/readyz").1.find("the disk is full")
+    });
     assert!(cluster.is_running(3));
 }
 
@@ -58,8 +61,12 @@ fn a_follower_whose_disk_alone_is_full_runs_on_and_is_not_ready() {
 fn below_the_reserve_only_what_adds_to_the_state_is_refused() {
     let (_cluster, port) = Cluster::single("reserve_mib = 1073741824").ready();
     let status = |line: &str, headers: &str| {
-        crate::raw::ask(port, &format!("{line} HTTP/1.1"), &format!("Host: localhost\r\n{headers}"))
-            .0
+        crate::support::http::ask(
+            port,
+            &format!("{line} HTTP/1.1"),
+            &format!("Host: localhost\r\n{headers}"),
+        )
+        .0
     };
     wait_for("a refusal", || (status("PUT /v1/kv/k", "") == 507).then_some(()));
     assert_eq!(status("POST /v1/kv/k/append", ""), 507);

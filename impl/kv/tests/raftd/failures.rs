@@ -1,18 +1,7 @@
 //! Mistakes and damage are reported, and do not change any data.
 
-use std::path::Path;
-
-use crate::cluster::{Cluster, failing, flat, init, wait_for};
-
-#[track_caller]
-pub(crate) fn refuses(config: &Path, code: i32, words: &[&str]) {
-    let output = failing(config);
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(code), "{said}");
-    for word in words {
-        assert!(flat(&said).contains(&flat(word)), "\"{word}\" is not in: {said}");
-    }
-}
+use crate::support::cluster::{Cluster, failing, init, refuses, server, wait_for};
+use crate::support::programs::{raftd, stderr};
 
 /// Returns a cluster whose first server has data and is not running.
 fn with_data() -> Cluster {
@@ -98,8 +87,7 @@ fn two_servers_with_one_id() {
     std::fs::write(cluster.path("twin.toml"), cluster.on_any_ports(&twin)).unwrap();
     init(&cluster.path("twin.toml"));
     let log = std::fs::File::create(cluster.path("twin.log")).unwrap();
-    let mut process =
-        crate::cluster::raftd(&cluster.path("twin.toml")).stderr(log).spawn().unwrap();
+    let mut process = server(&cluster.path("twin.toml")).stderr(log).spawn().unwrap();
     wait_for("a word about it", || {
         let said = std::fs::read_to_string(cluster.path("twin.log")).ok()?;
         said.contains("another data directory").then_some(())
@@ -131,7 +119,7 @@ fn a_log_that_is_damaged() {
         config.insert_str(0, &format!("listen_peers = \"127.0.0.1:{taken}\"\n"));
         std::fs::write(cluster.config(1), config).unwrap();
         let output = failing(&cluster.config(1));
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        let said = stderr(&output);
         assert!(!said.contains("panicked"), "{said}");
         let damaged = output.status.code() == Some(3) && said.contains("log-a");
         assert!(damaged || output.status.code() == Some(4), "{said}");
@@ -159,10 +147,9 @@ fn data_that_is_gone() {
 fn data_that_is_there_already() {
     let cluster = with_data();
     let config = cluster.config(1);
-    let mut init = std::process::Command::new(env!("CARGO_BIN_EXE_raftd"));
-    let output = init.arg("init").arg("--config").arg(config).output().unwrap();
+    let output = raftd(&["init", "--config"]).arg(config).output().unwrap();
     assert_eq!(output.status.code(), Some(3));
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
+    let said = stderr(&output);
     assert!(said.contains("already. Nothing was changed"), "{said}");
 }
 

@@ -7,8 +7,8 @@ use raft_node::wire::{self, Frame, Hello, Purpose};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::cluster::{Cluster, wait_for};
-use crate::raw::{metric, say};
+use crate::support::cluster::{Cluster, wait_for};
+use crate::support::http::{metric, say};
 
 fn frame(frame: &Frame) -> Vec<u8> {
     let mut bytes = Vec::new();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use raft_kv::client::Client;
 use tokio::task::JoinHandle;
 
-use crate::cluster::{Cluster, wait_for};
+use crate::support::cluster::{Cluster, wait_for};
 
 /// Clients that each append numbers to their own key until they are told to stop. Each returns the
 /// number of its acknowledged appends.

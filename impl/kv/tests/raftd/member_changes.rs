@@ -1,52 +1,20 @@
 //! The commands of the page `MEMBERS.md`, in the right order and in wrong ones.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::time::Duration;
 
 use raft_kv::api::{Replication, Vote};
 use raft_kv::client::{Client, Options};
 
-use crate::cluster::{CALM, Cluster, failing, flat, init, wait_for};
-use crate::members::{Processes, start};
-
-/// Writes the configuration of a server that joins, and creates its data. Returns its addresses.
-pub(crate) fn joins(cluster: &Cluster, id: u64) -> [String; 2] {
-    let ports = cluster.spare_ports();
-    let place = usize::try_from(id % 2).unwrap() * 2;
-    let [peer, client] = [0, 1].map(|port| format!("127.0.0.1:{}", ports[place + port]));
-    let text = cluster.config_text(id, "test");
-    let text = format!("{text}[join]\npeer = \"{peer}\"\nclient = \"{client}\"\n");
-    std::fs::write(cluster.config(id), text).unwrap();
-    init(&cluster.config(id));
-    [peer, client]
-}
-
-pub(crate) fn raftctl(cluster: &Cluster, arguments: &[&str]) -> Output {
-    let servers: Vec<_> = cluster.addresses().iter().map(ToString::to_string).collect();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
-    command.args(["--servers", &servers.join(",")]).args(arguments).output().unwrap()
-}
-
-/// Runs `raftctl member`, which has to succeed. Returns what it prints.
-#[track_caller]
-pub(crate) fn member(cluster: &Cluster, arguments: &[&str]) -> String {
-    let output = raftctl(cluster, &[&["member"], arguments].concat());
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
+use crate::support::cluster::{CALM, Cluster, Processes, failing, init, start, wait_for};
+use crate::support::operator::{client_of, joins, member, offline};
+use crate::support::programs::{assert_exit, assert_failure, flat, raftd, stderr};
 
 /// Runs `raftctl member`, which has to be refused with these words.
 #[track_caller]
 fn refused(cluster: &Cluster, arguments: &[&str], code: i32, words: &str) {
-    let output = raftctl(cluster, &[&["member"], arguments].concat());
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(code), "{said}");
-    assert!(flat(&said).contains(&flat(words)), "\"{words}\" is not in: {said}");
-}
-
-pub(crate) fn client_of(address: &str) -> Client {
-    Client::new(vec![format!("http://{address}").parse().unwrap()], Options::default()).unwrap()
+    assert_failure(&cluster.raftctl(&[&["member"], arguments].concat()), code, &[words]);
 }
 
 #[test]
@@ -114,15 +82,6 @@ fn the_only_voter_stays_and_can_be_replaced() {
     cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
 }
 
-/// Runs `raftd` with a command and a configuration. Returns what it prints.
-#[track_caller]
-pub(crate) fn raftd(command: &str, config: &Path, options: &[&str]) -> String {
-    let mut raftd = Command::new(env!("CARGO_BIN_EXE_raftd"));
-    let output = raftd.args([command, "--config"]).arg(config).args(options).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
-}
-
 #[test]
 fn a_cluster_goes_on_with_one_server_after_it_has_lost_the_others() {
     let mut cluster = Cluster::started("");
@@ -134,9 +93,9 @@ fn a_cluster_goes_on_with_one_server_after_it_has_lost_the_others() {
     assert!(running.contains("another process is using it"), "{running}");
     (1..=3).for_each(|id| cluster.kill(id));
 
-    let asked = raftd("recover", &cluster.config(3), &[]);
+    let asked = offline("recover", &cluster.config(3), &[]);
     assert!(asked.contains("Nothing was changed.") && asked.contains("removes for good: n1 n2."));
-    let done = raftd("recover", &cluster.config(3), &["--lose-what-is-missing"]);
+    let done = offline("recover", &cluster.config(3), &["--lose-what-is-missing"]);
     assert!(done.contains("is the only member now."), "{done}");
     cluster.start(3);
     let mut client = client_of(&format!("127.0.0.1:{}", cluster.client_ports[2]));
@@ -168,7 +127,7 @@ fn a_change_waits_for_a_majority_of_the_new_voters() {
     let replace =
         ["member", "replace", &leaves, "4", "--peer", &peer, "--client", &address, "--force"];
     std::thread::scope(|scope| {
-        let change = scope.spawn(|| raftctl(&cluster, &replace));
+        let change = scope.spawn(|| cluster.raftctl(&replace));
         wait_for("the change to begin", || {
             let members = cluster.status(leader)?.members;
             members.iter().any(|member| member.vote == Vote::Leaves).then_some(())
@@ -178,7 +137,7 @@ fn a_change_waits_for_a_majority_of_the_new_voters() {
         cluster.runtime.block_on(client.put(b"key", "of a minority")).unwrap_err();
         let _back = Processes(vec![start(&cluster, stays)]);
         let output = change.join().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        assert_exit(&output, 0);
         cluster.runtime.block_on(cluster.client().put(b"key", "of the new voters")).unwrap();
     });
 }
@@ -204,7 +163,7 @@ fn a_server_that_works_is_not_removed_while_another_one_of_three_is_down() {
 fn move_to(cluster: &Cluster, follower: u64, peer: &str) -> Output {
     let (id, place) = (follower.to_string(), usize::try_from(follower - 1).unwrap());
     let client = format!("127.0.0.1:{}", cluster.client_ports[place]);
-    raftctl(cluster, &["member", "add", &id, "--peer", peer, "--client", &client])
+    cluster.raftctl(&["member", "add", &id, "--peer", peer, "--client", &client])
 }
 
 #[test]
@@ -212,7 +171,7 @@ fn a_server_that_answers_moves_only_to_where_it_answers() {
     let cluster = Cluster::started("");
     let moves = cluster.leader() % 3 + 1;
     let refused = move_to(&cluster, moves, &format!("127.0.0.1:{}", cluster.spare_ports()[0]));
-    let said = flat(&String::from_utf8_lossy(&refused.stderr));
+    let said = flat(&stderr(&refused));
     assert_eq!(refused.status.code(), Some(2), "{said}");
     assert!(said.contains(&flat("answers at its present address, and not at")), "{said}");
     let port = cluster.peer_ports[usize::try_from(moves - 1).unwrap()];
@@ -239,8 +198,7 @@ fn a_server_that_is_stopped_moves_to_any_address() {
 }
 
 fn failing_recovery(config: &Path) -> String {
-    let mut raftd = Command::new(env!("CARGO_BIN_EXE_raftd"));
-    let output = raftd.args(["recover", "--config"]).arg(config).output().unwrap();
+    let output = raftd(&["recover", "--config"]).arg(config).output().unwrap();
     assert_eq!(output.status.code(), Some(3));
     String::from_utf8(output.stderr).unwrap()
 }
@@ -256,8 +214,8 @@ fn every_backup_has_the_latest_state_also_with_a_server_down() {
     std::fs::create_dir(&folder).unwrap();
     for _ in 0..3 {
         let written = cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
-        let output = raftctl(&cluster, &["backup", folder.to_str().unwrap()]);
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let output = cluster.raftctl(&["backup", folder.to_str().unwrap()]);
+        assert_exit(&output, 0);
         let file = String::from_utf8(output.stdout).unwrap();
         assert!(file.contains(&format!("snapshot-{}-", written.version)), "{file}");
     }
@@ -268,14 +226,14 @@ fn every_backup_has_the_latest_state_also_with_a_server_down() {
 fn begin_again(cluster: &mut Cluster, without: Option<u64>) -> String {
     let mut client = cluster.client();
     cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
-    let output = raftctl(cluster, &["backup", cluster.path("backups").to_str().unwrap()]);
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let output = cluster.raftctl(&["backup", cluster.path("backups").to_str().unwrap()]);
+    assert_exit(&output, 0);
     let backup = String::from_utf8(output.stdout).unwrap().trim().to_owned();
     for id in 1..=3 {
         cluster.kill(id);
         std::fs::remove_dir_all(cluster.path(&format!("node-{id}"))).unwrap();
         let options: &[&str] = if without == Some(id) { &[] } else { &["--backup", &backup] };
-        raftd("init", &cluster.config(id), options);
+        offline("init", &cluster.config(id), options);
     }
     (1..=3).for_each(|id| cluster.start(id));
     backup
@@ -289,7 +247,7 @@ fn a_founder_without_the_backup_of_the_others_is_refused() {
     let found = cluster.runtime.block_on(client.get(b"key")).unwrap().unwrap();
     assert_eq!(found.value.as_ref(), b"value");
     wait_for("a refusal", || {
-        let status = raftctl(&cluster, &["status"]);
+        let status = cluster.raftctl(&["status"]);
         let status = String::from_utf8(status.stdout).unwrap();
         status.contains("the founding members began with different backups").then_some(())
     });
@@ -309,8 +267,8 @@ fn a_new_cluster_begins_with_the_backup_of_another_one() {
     // A server that joins could have the wrong one.
     joins(&cluster, 4);
     std::fs::remove_dir_all(cluster.path("node-4")).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftd"));
-    command.args(["init", "--backup", &backup, "--config"]).arg(cluster.config(4));
+    let mut command = raftd(&["init", "--backup", &backup, "--config"]);
+    command.arg(cluster.config(4));
     assert_eq!(command.output().unwrap().status.code(), Some(2));
 
     // A backup that was changed is refused, and no server starts from it.
@@ -319,8 +277,8 @@ fn a_new_cluster_begins_with_the_backup_of_another_one() {
     let mut bytes = std::fs::read(&backup).unwrap();
     bytes[20] ^= 1;
     std::fs::write(&backup, bytes).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftd"));
-    command.args(["init", "--backup", &backup, "--config"]).arg(cluster.config(1));
+    let mut command = raftd(&["init", "--backup", &backup, "--config"]);
+    command.arg(cluster.config(1));
     assert_eq!(command.output().unwrap().status.code(), Some(3));
     assert_eq!(failing(&cluster.config(1)).status.code(), Some(3));
 }

@@ -2,25 +2,13 @@
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::{Child, Command, Output};
 
 use raft_kv::api::Replication;
 use raft_kv::client::{Client, Options};
 
-use crate::cluster::{Cluster, PATIENCE, failing, init, raftd, wait_for};
-use crate::raw::metric;
-
-/// Servers that are killed at the end of the test.
-pub(crate) struct Processes(pub(crate) Vec<Child>);
-
-impl Drop for Processes {
-    fn drop(&mut self) {
-        for child in &mut self.0 {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
+use crate::support::cluster::{Cluster, PATIENCE, Processes, failing, init, start, wait_for};
+use crate::support::http::metric;
+use crate::support::programs::{stderr, stdout};
 
 /// Returns all files and directories under a directory, with the contents of the files.
 fn contents(directory: &Path) -> Vec<(String, Vec<u8>)> {
@@ -56,19 +44,6 @@ fn configure_five(cluster: &Cluster) {
     }
 }
 
-pub(crate) fn start(cluster: &Cluster, id: u64) -> Child {
-    let log = std::fs::File::create(cluster.path(&format!("node-{id}.log"))).unwrap();
-    raftd(&cluster.config(id)).stderr(log).spawn().unwrap()
-}
-
-fn status(cluster: &Cluster) -> Output {
-    let servers: Vec<_> = cluster.addresses().iter().map(ToString::to_string).collect();
-    Command::new(env!("CARGO_BIN_EXE_raftctl"))
-        .args(["status", "--servers", &servers.join(",")])
-        .output()
-        .unwrap()
-}
-
 #[test]
 fn servers_with_another_list_of_members_do_not_take_over() {
     let mut cluster = Cluster::started("");
@@ -82,7 +57,7 @@ fn servers_with_another_list_of_members_do_not_take_over() {
     configure_five(&cluster);
     let before = contents(&cluster.path("node-3"));
     let refused = failing(&cluster.config(3));
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+    let said = stderr(&refused);
     assert_eq!(refused.status.code(), Some(2), "{said}");
     assert!(
         said.contains("members 1 2 3 have formed, the configuration names 1 2 3 4 5"),
@@ -120,14 +95,16 @@ fn the_status_shows_that_a_server_with_new_data_is_refused() {
     let mut cluster = Cluster::started("");
     let mut client = cluster.client();
     cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
-    wait_for("every server to do its part", || status(&cluster).status.success().then_some(()));
+    wait_for("every server to do its part", || {
+        cluster.raftctl(&["status"]).status.success().then_some(())
+    });
     cluster.kill(3);
     std::fs::remove_dir_all(cluster.path("node-3")).unwrap();
     init(&cluster.config(3));
     cluster.start(3);
     let said = wait_for("the refusal", || {
-        let output = status(&cluster);
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
+        let output = cluster.raftctl(&["status"]);
+        let said = stdout(&output);
         (output.status.code() == Some(1) && said.contains("3 of 3 agree")).then_some(said)
     });
     assert!(said.contains("REDUNDANCY LOST: 2 of 3 do their part; n3 is refused."), "{said}");

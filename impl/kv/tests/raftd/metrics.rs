@@ -6,8 +6,8 @@ use std::net::TcpStream;
 
 use raft_kv::server::metrics::all;
 
-use crate::cluster::{CALM, Cluster, wait_for};
-use crate::exposition::{Exposition, parse};
+use crate::support::cluster::{CALM, Cluster, wait_for};
+use crate::support::prometheus::{Exposition, parse};
 
 /// Sends a request, and returns the whole answer.
 fn ask(port: u16, head: &str, body: &[u8]) -> String {

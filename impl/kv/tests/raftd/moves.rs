@@ -2,10 +2,8 @@
 
 use std::process::Stdio;
 
-use crate::cluster::{Cluster, raftd, wait_for};
-use crate::findings::says;
-use crate::member_changes::{client_of, joins, member};
-use crate::members::{Processes, start};
+use crate::support::cluster::{Cluster, Processes, server, start, wait_for};
+use crate::support::operator::{client_of, joins, member, says};
 
 /// Gives the servers the ports of another cluster, in their files only.
 fn move_all(from: &Cluster, to: &Cluster, servers: &[u64]) {
@@ -61,7 +59,7 @@ fn without_a_founder_one_address_on_the_command_line_is_enough() {
     drop(joined);
     move_all(&cluster, &there, &[4, 5]);
     let [peer, client, ..] = there.spare_ports().map(|port| format!("127.0.0.1:{port}"));
-    let mut five = raftd(&cluster.config(5));
+    let mut five = server(&cluster.config(5));
     five.args(["--peer", &format!("4={peer}")]).stderr(Stdio::null());
     let _moved = Processes(vec![start(&cluster, 4), five.spawn().unwrap()]);
     cluster.runtime.block_on(client_of(&client).open_session()).unwrap();

@@ -2,15 +2,15 @@
 
 use std::process::Output;
 
-use crate::cluster::{Cluster, flat};
-use crate::member_changes::raftctl;
-use crate::raw::ask;
+use crate::support::cluster::Cluster;
+use crate::support::http::ask;
+use crate::support::programs::{flat, stderr};
 
 /// A leader without followers leads for long enough to get the request.
 const CALM: &str = "timing = { election_min = \"1s\", election_max = \"2s\" }\n";
 
 fn said(output: &Output) -> String {
-    flat(&String::from_utf8_lossy(&output.stderr))
+    flat(&stderr(output))
 }
 
 #[test]
@@ -31,14 +31,14 @@ fn a_change_that_began_while_the_followers_were_paused_is_unknown_and_can_be_ask
     assert!(status == 504 && answer.contains("\"outcome\":\"unknown\""), "{answer}");
     // Nobody leads now, and two servers do not answer.
     let remove = ["member", "remove", &leaves, "--force"];
-    let output = raftctl(&cluster, &[&["--timeout", "1s"][..], &remove].concat());
+    let output = cluster.raftctl(&[&["--timeout", "1s"][..], &remove].concat());
     assert_eq!(output.status.code(), Some(3), "{}", said(&output));
     assert!(said(&output).contains(&flat("`raftctl member list` shows the members")));
 
     for id in &followers {
         cluster.signal(*id, "CONT");
     }
-    let output = raftctl(&cluster, &remove);
+    let output = cluster.raftctl(&remove);
     assert!(output.status.success(), "{}", said(&output));
 }
 
@@ -47,7 +47,7 @@ fn a_replacement_whose_new_server_does_not_run_says_that_the_server_was_added() 
     let cluster = Cluster::started("");
     let [peer, client, ..] = cluster.spare_ports().map(|port| format!("127.0.0.1:{port}"));
     let new = ["--peer", &peer, "--client", &client, "--patience", "100ms"];
-    let output = raftctl(&cluster, &[&["member", "replace", "3", "4"][..], &new].concat());
+    let output = cluster.raftctl(&[&["member", "replace", "3", "4"][..], &new].concat());
     assert_eq!(output.status.code(), Some(1), "{}", said(&output));
     let done = "n4 was added, and has not taken the place of n3";
     assert!(said(&output).contains(&flat(done)), "{}", said(&output));

@@ -7,33 +7,24 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::cluster::{Cluster, Ports, wait_for};
-
-fn raftctl() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
-    command.env_remove("RAFTCTL_SERVERS").stdin(Stdio::null());
-    command
-}
+use crate::support::cluster::{Cluster, Ports, signal, wait_for};
+use crate::support::programs::{RAFTCTL, RAFTD, assert_exit, raftctl, raftd, stderr, stdout};
 
 fn dev(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftd"));
-    command.arg("dev").args(arguments).stdin(Stdio::null());
+    let mut command = raftd(&["dev"]);
+    command.args(arguments);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     wait_for("its end", || child.try_wait().unwrap());
     child.wait_with_output().unwrap()
 }
 
-fn said(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
-}
-
 #[test]
 fn a_program_says_its_name_and_version() {
-    let raftd = Command::new(env!("CARGO_BIN_EXE_raftd")).arg("--version").output().unwrap();
-    let raftctl = raftctl().arg("--version").output().unwrap();
+    let raftd = raftd(&["--version"]).output().unwrap();
+    let raftctl = raftctl(&["--version"]).output().unwrap();
     let version = env!("CARGO_PKG_VERSION");
-    assert_eq!(String::from_utf8_lossy(&raftd.stdout), format!("raftd {version}\n"));
-    assert_eq!(String::from_utf8_lossy(&raftctl.stdout), format!("raftctl {version}\n"));
+    assert_eq!(stdout(&raftd), format!("raftd {version}\n"));
+    assert_eq!(stdout(&raftctl), format!("raftctl {version}\n"));
 }
 
 #[test]
@@ -51,7 +42,7 @@ fn dev_says_once_that_a_port_is_taken() {
     };
     for taken in [1, 5, 6] {
         let (output, address) = arguments(taken);
-        let text = said(&output);
+        let text = stderr(&output);
         assert_eq!(output.status.code(), Some(4), "{text}");
         assert_eq!(text.matches(&address.to_string()).count(), 1, "{text}");
         assert_eq!(text.lines().count(), 1, "{text}");
@@ -73,7 +64,7 @@ fn dev_refuses_ports_that_do_not_exist_or_overlap() {
     ];
     for (options, words) in cases {
         let output = dev(&[options, &["--data", data.to_str().unwrap()]].concat());
-        let text = said(&output);
+        let text = stderr(&output);
         assert_eq!(output.status.code(), Some(2), "{text}");
         assert!(text.contains(words), "{text}");
         assert_eq!(text.lines().count(), 1, "{text}");
@@ -106,7 +97,7 @@ fn the_files_of_a_server_are_for_its_owner() {
     let script = format!(
         "umask 000; exec {} dev --nodes 1 --trace-log --data {} --client-port {} --peer-port {} \
          --health-port {}",
-        env!("CARGO_BIN_EXE_raftd"),
+        RAFTD,
         data.display(),
         ports.at(0),
         ports.at(1),
@@ -120,13 +111,13 @@ fn the_files_of_a_server_are_for_its_owner() {
         .unwrap();
     let servers = format!("http://127.0.0.1:{}", ports.at(0));
     let put = |key: &str| {
-        let mut command = raftctl();
+        let mut command = raftctl(&[]);
         command.args(["--servers", &servers, "--timeout", "1s", "put", key, "value"]);
         command.output().unwrap().status.success().then_some(())
     };
     wait_for("a server", || put("key"));
-    let snapshot = raftctl().args(["--servers", &servers, "snapshot"]).output().unwrap();
-    assert!(snapshot.status.success(), "{}", said(&snapshot));
+    let snapshot = raftctl(&["--servers", &servers, "snapshot"]).output().unwrap();
+    assert_exit(&snapshot, 0);
     let snapshots = data.join("node-1/snapshots");
     wait_for("a snapshot", || {
         let mut files = std::fs::read_dir(&snapshots).ok()?.flatten();
@@ -134,7 +125,7 @@ fn the_files_of_a_server_are_for_its_owner() {
     });
     let mut wrong = Vec::new();
     for_others(&data, &mut wrong);
-    crate::cluster::signal(&child, "TERM");
+    signal(&child, "TERM");
     child.wait().unwrap();
     assert!(wrong.is_empty(), "{wrong:#?}");
     for name in ["kv/state.redb", "log-a", "trace.jsonl", "acknowledged"] {
@@ -146,8 +137,7 @@ fn the_files_of_a_server_are_for_its_owner() {
 fn the_keys_of_certificates_are_for_their_owner() {
     let directory = tempfile::tempdir().unwrap();
     let pki = directory.path().join("pki");
-    let script =
-        format!("umask 000; exec {} cert --out {}", env!("CARGO_BIN_EXE_raftctl"), pki.display());
+    let script = format!("umask 000; exec {} cert --out {}", RAFTCTL, pki.display());
     assert!(Command::new("sh").args(["-c", &script]).output().unwrap().status.success());
     for name in ["ca", "node-1", "node-2", "node-3", "client"] {
         let key = std::fs::metadata(pki.join(format!("{name}.key"))).unwrap();
@@ -167,13 +157,7 @@ fn a_client_waits_as_long_as_it_is_told_whatever_it_meets() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let silent = silent.local_addr().unwrap();
     assert!(
-        raftctl()
-            .args(["cert", "--out"])
-            .arg(cluster.path("pki"))
-            .output()
-            .unwrap()
-            .status
-            .success()
+        raftctl(&["cert", "--out"]).arg(cluster.path("pki")).output().unwrap().status.success()
     );
     let authority = cluster.path("pki/ca.pem");
     let dead = format!("http://127.0.0.1:{}", cluster.client_ports[1]);
@@ -192,7 +176,7 @@ fn a_client_waits_as_long_as_it_is_told_whatever_it_meets() {
     let mut running = Vec::new();
     for servers in servers {
         for command in commands {
-            let mut program = raftctl();
+            let mut program = raftctl(&[]);
             program.args(["--timeout", "3s", "--servers", servers, "--ca"]).arg(&authority);
             program.args(command).stdout(Stdio::null()).stderr(Stdio::piped());
             let what = format!("{command:?} of {servers}");

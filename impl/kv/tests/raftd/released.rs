@@ -7,8 +7,8 @@ use std::process::Command;
 use raft_kv::api::Written;
 use serde::Deserialize;
 
-use crate::cluster::{Cluster, wait_for};
-use crate::raw::{rest, say};
+use crate::support::cluster::{Cluster, wait_for};
+use crate::support::http::{rest, say};
 
 /// What the released servers answered before they were killed.
 #[derive(Deserialize)]

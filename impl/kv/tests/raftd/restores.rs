@@ -2,10 +2,8 @@
 
 use raft_kv::client::Client;
 
-use crate::cluster::{Cluster, wait_for};
-use crate::findings::says;
-use crate::member_changes::{joins, member, raftctl, raftd};
-use crate::members::{Processes, start};
+use crate::support::cluster::{Cluster, Processes, start, wait_for};
+use crate::support::operator::{joins, member, offline, says};
 
 fn put(cluster: &Cluster, key: &str) -> u64 {
     cluster.runtime.block_on(session(cluster).put(key.as_bytes(), "value")).unwrap().version
@@ -27,7 +25,7 @@ fn session(cluster: &Cluster) -> Client {
 
 fn backup(cluster: &Cluster) -> String {
     let output = wait_for("a backup", || {
-        let output = raftctl(cluster, &["backup", cluster.path("backups").to_str().unwrap()]);
+        let output = cluster.raftctl(&["backup", cluster.path("backups").to_str().unwrap()]);
         output.status.success().then_some(output)
     });
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
@@ -43,7 +41,7 @@ fn create_from(cluster: &mut Cluster, ids: &[u64], name: &str, backup: &str) {
         cluster.kill(id);
         std::fs::remove_dir_all(cluster.path(&format!("node-{id}"))).unwrap();
         std::fs::write(cluster.config(id), cluster.config_text(id, name)).unwrap();
-        raftd("init", &cluster.config(id), &["--backup", backup]);
+        offline("init", &cluster.config(id), &["--backup", backup]);
     }
 }
 
@@ -88,7 +86,7 @@ fn a_recovery_keeps_snapshot_and_log_and_does_not_use_the_numbers_of_what_is_los
     let mut cluster = Cluster::started("");
     let in_snapshot = put(&cluster, "in the snapshot");
     wait_for("a snapshot on server 3", || {
-        raftctl(&cluster, &["snapshot", "--all"]);
+        cluster.raftctl(&["snapshot", "--all"]);
         (cluster.status(3)?.snapshot_index >= in_snapshot).then_some(())
     });
     let in_log = put(&cluster, "in the log");
@@ -100,7 +98,7 @@ fn a_recovery_keeps_snapshot_and_log_and_does_not_use_the_numbers_of_what_is_los
     std::fs::create_dir(cluster.path("node-3/kv-recovery")).unwrap();
     std::fs::write(cluster.path("node-3/kv-recovery/state.redb"), "half").unwrap();
 
-    raftd("recover", &cluster.config(3), &["--lose-what-is-missing"]);
+    offline("recover", &cluster.config(3), &["--lose-what-is-missing"]);
     cluster.start(3);
     let versions = ["in the snapshot", "in the log", "lost"].map(|key| version(&cluster, key));
     assert_eq!(versions, [Some(in_snapshot), Some(in_log), None]);
@@ -117,7 +115,7 @@ fn a_server_that_has_joined_the_former_cluster_has_no_say_in_the_restored_one() 
     member(&cluster, &["add", "4", "--peer", &peer, "--client", &client]);
     member(&cluster, &["promote", "4"]);
     wait_for("server 4 to lead", || {
-        raftctl(&cluster, &["transfer", "4"]).status.success().then_some(())
+        cluster.raftctl(&["transfer", "4"]).status.success().then_some(())
     });
     drop(four);
     restore(&mut cluster, "test", &backup);

@@ -5,8 +5,8 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::process::{Child, Command, Stdio};
 
-use crate::cluster::{Cluster, PATIENCE, raftd, wait_for};
-use crate::raw::{await_ok, get, metric};
+use crate::support::cluster::{Cluster, PATIENCE, refuses, server, wait_for};
+use crate::support::http::{await_ok, get, metric};
 
 /// Takes a lease on a file of the first server. Whoever opens the file waits, until the returned process is awaited.
 fn hold_up_start(cluster: &Cluster) -> Child {
@@ -91,7 +91,8 @@ fn systemd_hears_of_the_start_and_the_stop_of_a_server_without_a_majority() {
         let length = manager.recv(&mut message).unwrap();
         String::from_utf8_lossy(&message[..length]).into_owned()
     });
-    cluster.start_as(1, raftd(&cluster.config(1)).env("NOTIFY_SOCKET", path).stderr(Stdio::null()));
+    cluster
+        .start_as(1, server(&cluster.config(1)).env("NOTIFY_SOCKET", path).stderr(Stdio::null()));
     let first = heard.next().unwrap();
     assert!(first.contains("EXTEND_TIMEOUT_USEC=") && first.contains("STATUS=starting"), "{first}");
     heard.find(|message| message.contains("READY=1"));
@@ -107,7 +108,7 @@ fn a_server_serves_and_stops_although_nobody_reads_its_log() {
     while full.write(b"x").is_ok() {}
     full.set_nonblocking(false).unwrap();
     let mut cluster = Cluster::single("");
-    cluster.start_as(1, raftd(&cluster.config(1)).stderr(OwnedFd::from(full)));
+    cluster.start_as(1, server(&cluster.config(1)).stderr(OwnedFd::from(full)));
     cluster.runtime.block_on(cluster.client().put(b"key", "value")).unwrap();
     assert_eq!(cluster.terminate(1), Some(0));
 }
@@ -138,7 +139,7 @@ fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
     cluster.terminate(1);
     assert!(cluster.log(1).contains("the file of the store is sound"));
     damage_last_value(&cluster);
-    crate::failures::refuses(&cluster.config(1), 3, &["serving", "state.redb is damaged"]);
+    refuses(&cluster.config(1), 3, &["serving", "state.redb is damaged"]);
 }
 
 #[test]
@@ -158,12 +159,16 @@ fn a_damaged_value_is_not_served_before_the_check_has_come_to_it() {
 fn a_busy_leader_that_is_killed_after_a_snapshot_does_not_load_it() {
     let mut cluster = Cluster::single("cache_mib = 1\nsnapshots = { log_mib = 256 }");
     let log = std::fs::File::create(cluster.path("node-1.log")).unwrap();
-    cluster.start_as(1, raftd(&cluster.config(1)).env("RAFTD_LOG", "debug").stderr(log));
+    cluster.start_as(1, server(&cluster.config(1)).env("RAFTD_LOG", "debug").stderr(log));
     let mut client = cluster.client();
     for key in 0..33 {
         cluster.runtime.block_on(client.put(&[key], vec![0; 1 << 20])).unwrap();
     }
-    crate::raw::ask(cluster.client_ports[0], "POST /v1/snapshot HTTP/1.1", "Host: localhost\r\n");
+    crate::support::http::ask(
+        cluster.client_ports[0],
+        "POST /v1/snapshot HTTP/1.1",
+        "Host: localhost\r\n",
+    );
     wait_for("a sync of a store that is never idle", || {
         cluster.runtime.block_on(client.put(b"busy", "")).unwrap();
         cluster.log(1).split_once("snapshot taken")?.1.find("the store was synced")

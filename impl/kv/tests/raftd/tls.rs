@@ -1,20 +1,19 @@
 //! TLS: servers and clients with the right certificate are served, and others are refused.
 
-use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
 use raft_kv::client::{Client, Options, Tls};
 
-use crate::cluster::{Cluster, wait_for};
-use crate::raw::{ask, await_ok, get, rest, say};
+use crate::support::cluster::{Cluster, wait_for};
+use crate::support::http::{ask, await_ok, get, rest, say};
+use crate::support::programs::{assert_exit, raftctl, stderr};
 
 fn certificates(cluster: &Cluster) {
-    let made = Command::new(env!("CARGO_BIN_EXE_raftctl"))
-        .args(["cert", "--force", "--nodes", "3", "--out"])
+    let made = raftctl(&["cert", "--force", "--nodes", "3", "--out"])
         .arg(cluster.path("pki"))
         .output()
         .unwrap();
-    assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+    assert_exit(&made, 0);
 }
 
 fn configure(cluster: &Cluster, id: u64, certificate_of: u64) {
@@ -48,15 +47,14 @@ fn a_cluster_with_certificates_serves_those_who_have_one() {
 }
 
 /// Runs `raftctl` with a scheme for the servers. Returns its message and its exit code.
-fn raftctl(cluster: &Cluster, scheme: &str) -> (String, Option<i32>) {
+fn put_over(cluster: &Cluster, scheme: &str) -> (String, Option<i32>) {
     let servers = format!("{scheme}://127.0.0.1:{}", cluster.client_ports[0]);
-    let output = Command::new(env!("CARGO_BIN_EXE_raftctl"))
-        .args(["--servers", &servers, "--ca"])
+    let output = raftctl(&["--servers", &servers, "--ca"])
         .arg(cluster.path("pki/ca.pem"))
         .args(["put", "key", "value"])
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
+    let said = stderr(&output);
     (said.split_whitespace().collect::<Vec<_>>().join(" "), output.status.code())
 }
 
@@ -74,7 +72,7 @@ fn who_speaks_in_the_clear_to_a_server_with_certificates_is_told() {
         assert!(answer.starts_with("HTTP/1.1 400"), "{answer}");
         assert!(answer.contains("this port speaks HTTPS"), "{answer}");
     }
-    let (said, code) = raftctl(&cluster, "http");
+    let (said, code) = put_over(&cluster, "http");
     assert_eq!(code, Some(2), "{said}");
     assert!(said.contains("this port speaks HTTPS") && said.contains("https://"), "{said}");
     // Health checks are served without TLS, on a separate port.
@@ -85,7 +83,7 @@ fn who_speaks_in_the_clear_to_a_server_with_certificates_is_told() {
 fn who_speaks_tls_to_a_server_without_certificates_is_told() {
     let cluster = Cluster::started("");
     certificates(&cluster);
-    let (said, code) = raftctl(&cluster, "https");
+    let (said, code) = put_over(&cluster, "https");
     assert_eq!(code, Some(2), "{said}");
     assert!(said.contains("does not speak TLS") && said.contains("http://"), "{said}");
 }

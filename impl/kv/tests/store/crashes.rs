@@ -9,7 +9,7 @@ use raft_kv::store::{KvStore, StoreError};
 use raft_node::StateMachine;
 use redb::{Builder, Database, TableDefinition};
 
-use crate::{CACHE_BYTES, append, ask, directory, get, open, put, snapshot};
+use super::{CACHE_BYTES, append, ask, directory, get, open, put, snapshot};
 
 /// Copies the directory as a killed process leaves it. The store is not closed before, because
 /// closing would write to its file.

@@ -11,7 +11,7 @@ use raft_kv::store::{KvStore, MAX_SESSIONS};
 use raft_node::StateMachine;
 use tempfile::TempDir;
 
-use crate::{command, directory, entry, open, snapshot};
+use super::{command, directory, entry, open, snapshot};
 
 #[derive(Clone, Debug)]
 enum Step {

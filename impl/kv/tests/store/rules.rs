@@ -5,7 +5,7 @@ use raft_kv::command::{Answer, MAX_VALUE, Operation};
 use raft_kv::store::StoreError;
 use raft_node::StateMachine;
 
-use crate::{append, ask, command, compare_and_set, delete, directory, entry, get, open, put};
+use super::{append, ask, command, compare_and_set, delete, directory, entry, get, open, put};
 
 #[test]
 fn a_version_is_the_index_of_the_entry_that_changed_the_key() {

@@ -4,7 +4,7 @@ use raft_core::{Index, NodeId};
 use raft_node::StateMachine;
 use raft_node::log_store::Identity;
 
-use crate::{ask, command, directory, entry, get, open, put, snapshot};
+use super::{ask, command, directory, entry, get, open, put, snapshot};
 
 fn server(id: u64, disk: u64) -> Identity {
     Identity {

@@ -5,7 +5,7 @@ use raft_kv::command::{Answer, ClientId, Operation, Owner};
 use raft_kv::store::{KvStore, MAX_SESSIONS};
 use raft_node::StateMachine;
 
-use crate::{append, ask, command, compare_and_set, directory, get, open, put, snapshot};
+use super::{append, ask, command, compare_and_set, directory, get, open, put, snapshot};
 
 fn open_session(store: &mut KvStore) -> ClientId {
     match ask(store, None, Operation::OpenSession) {

@@ -9,7 +9,7 @@ use raft_kv::command::{Answer, ClientId, MAX_VALUE, Operation, Owner};
 use raft_kv::store::{KvStore, SnapshotError, StoreError};
 use raft_node::StateMachine;
 
-use crate::{append, ask, delete, directory, get, open, put, snapshot, written};
+use super::{append, ask, delete, directory, get, open, put, snapshot, written};
 
 /// Returns a store with a few keys and sessions.
 fn sample(dir: &Path) -> KvStore {

@@ -8,7 +8,7 @@ use raft_node::log_store::{Files, Identity, LogStore, LogStoreError, Sizes};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use crate::disk::{Disk, Faults};
+use super::disk::{Disk, Faults};
 
 pub(crate) fn identity() -> Identity {
     let founders = [1, 2, 3].map(NodeId).into();

@@ -6,8 +6,8 @@ use raft_node::log_store::{LogStore, Sizes};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::disk::Disk;
-use crate::disks::{Disks, append, compact, some_write};
+use super::disk::Disk;
+use super::disks::{Disks, append, compact, some_write};
 
 const SMALL: Sizes = Sizes { growth: (4 << 10, 16 << 10), part: 4096, worthwhile: 1 << 10 };
 

@@ -10,8 +10,8 @@ use rand::{RngExt, SeedableRng};
 use redb::StorageBackend;
 use serde::Serialize;
 
-use crate::disk::Disk;
-use crate::disks::{Disks, append, identity, some_write};
+use super::disk::Disk;
+use super::disks::{Disks, append, identity, some_write};
 
 const SIZES: Sizes = Sizes { growth: (2048, 4096), part: 1000, worthwhile: 4096 };
 

@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use crate::cluster::{PATIENCE, wait_for};
+use super::cluster::{PATIENCE, wait_for};
 
 /// Opens a connection and sends these bytes.
 pub(crate) fn say(port: u16, bytes: &[u8]) -> TcpStream {

@@ -12,6 +12,8 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::{MissedTickBehavior, interval};
 
+use super::programs::{assert_exit, assert_failure, raftctl, raftd};
+
 /// The maximum time for each step of these tests.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -160,7 +162,7 @@ impl Cluster {
             .create(true)
             .open(self.path(&format!("node-{id}.log")))
             .unwrap();
-        self.start_as(id, raftd(&self.config(id)).stderr(log));
+        self.start_as(id, server(&self.config(id)).stderr(log));
     }
 
     pub(crate) fn start_as(&mut self, id: u64, command: &mut Command) {
@@ -208,6 +210,12 @@ impl Cluster {
             .iter()
             .map(|port| format!("http://127.0.0.1:{port}").parse().unwrap())
             .collect()
+    }
+
+    /// Runs `raftctl` with the addresses of the servers.
+    pub(crate) fn raftctl(&self, arguments: &[&str]) -> Output {
+        let servers: Vec<_> = self.addresses().iter().map(ToString::to_string).collect();
+        raftctl(&["--servers", &servers.join(",")]).args(arguments).output().unwrap()
     }
 
     /// Returns a client that waits for a slow disk.
@@ -258,30 +266,45 @@ impl Drop for Cluster {
 
 /// Creates the data of a new server.
 pub(crate) fn init(config: &Path) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftd"));
-    let output = command.arg("init").arg("--config").arg(config).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_exit(&raftd(&["init", "--config"]).arg(config).output().unwrap(), 0);
 }
 
 /// Returns the command that runs a server.
-pub(crate) fn raftd(config: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftd"));
-    command.arg("run").arg("--config").arg(config).stdin(Stdio::null()).stdout(Stdio::null());
-    command.env_remove("NOTIFY_SOCKET");
+pub(crate) fn server(config: &Path) -> Command {
+    let mut command = raftd(&["run", "--config"]);
+    command.arg(config).stdout(Stdio::null());
     command
+}
+
+/// Starts a server that is not one of the first three.
+pub(crate) fn start(cluster: &Cluster, id: u64) -> Child {
+    let log = std::fs::File::create(cluster.path(&format!("node-{id}.log"))).unwrap();
+    server(&cluster.config(id)).stderr(log).spawn().unwrap()
+}
+
+/// Servers that are killed at the end of the test.
+pub(crate) struct Processes(pub(crate) Vec<Child>);
+
+impl Drop for Processes {
+    fn drop(&mut self) {
+        for child in &mut self.0 {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+/// Runs a server that has to refuse to start, with this exit code and these phrases.
+#[track_caller]
+pub(crate) fn refuses(config: &Path, code: i32, phrases: &[&str]) {
+    assert_failure(&failing(config), code, phrases);
 }
 
 /// Runs a server that is expected not to start.
 pub(crate) fn failing(config: &Path) -> Output {
-    let mut child = raftd(config).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = server(config).stderr(Stdio::piped()).spawn().unwrap();
     wait_for("its end", || child.try_wait().unwrap());
     child.wait_with_output().unwrap()
-}
-
-/// Removes the frame and the white space of a report for terminals, because line breaks can be
-/// inside words.
-pub(crate) fn flat(text: &str) -> String {
-    text.chars().filter(|c| !c.is_whitespace() && !"|\u{2502}".contains(*c)).collect()
 }
 
 /// Sends a signal to a process.

@@ -1,27 +1,19 @@
 //! A message which states that its sender leads and is busy with a snapshot resets the election
 //! timer only if the sender may be the leader.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use raft_core::{
-    Config, Input, LeaderStability, Limits, Node, NodeId, Paper, RequestVote, Term, step,
-};
+use raft_core::{Input, LeaderStability, Paper, RequestVote, Term, step};
 use raft_node::Bounds;
 use raft_node::peer_message::PeerMessage;
 use raft_node::replica::Replica;
 use raft_node::timers::Timing;
 
-const ONE: NodeId = NodeId(1);
-const TWO: NodeId = NodeId(2);
-const THREE: NodeId = NodeId(3);
+use crate::support::{THREE, TWO, one_of_three};
 
 /// Returns a follower in term 5 that knows no leader.
 fn replica() -> Replica {
-    let voters = BTreeSet::from([ONE, TWO, THREE]);
-    let config =
-        Config { id: ONE, voters, limits: Limits::default(), stability: LeaderStability::off() };
-    let mut node = Node::boot(&Paper, config).unwrap();
+    let mut node = one_of_three(LeaderStability::off());
     let request =
         RequestVote { term: Term(5), last_log: node.log.last(), leadership_transfer: false };
     let message = raft_core::Message::RequestVote(request);

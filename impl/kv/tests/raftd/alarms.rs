@@ -6,20 +6,8 @@ use std::time::Instant;
 
 use redb::{Database, TableDefinition};
 
-use crate::cluster::{Cluster, PATIENCE, flat, init, wait_for};
-use crate::failures::refuses;
-use crate::member_changes::raftctl;
-use crate::members::{Processes, start};
-
-/// Waits until a command of `raftctl` ends with this code and prints these words. Returns what it prints.
-pub(crate) fn says(cluster: &Cluster, command: &[&str], code: i32, words: &str) -> String {
-    wait_for(words, || {
-        let output = raftctl(cluster, command);
-        let said = String::from_utf8(output.stdout).unwrap();
-        println!("{said}");
-        (output.status.code() == Some(code) && flat(&said).contains(&flat(words))).then_some(said)
-    })
-}
+use crate::support::cluster::{Cluster, PATIENCE, Processes, init, refuses, start, wait_for};
+use crate::support::operator::says;
 
 /// Writes a key, and waits until all servers have applied it and have told each other.
 fn write_everywhere(cluster: &Cluster, value: &str) {
@@ -95,7 +83,7 @@ fn a_state_that_differs_is_found_and_is_not_served_until_it_is_equal() {
     wait_for("server 2 to know it", || cluster.status(2)?.draining.then_some(()));
     // The second time, it waits before it hands over again.
     for _ in 0..2 {
-        raftctl(&cluster, &["transfer", "2"]);
+        cluster.raftctl(&["transfer", "2"]);
         assert_eq!(says(&cluster, &["get", "key"], 0, "").trim(), "right");
     }
 

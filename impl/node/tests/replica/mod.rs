@@ -4,6 +4,7 @@ mod answers;
 mod check_quorum;
 mod followers;
 mod former_names;
+mod leader_alive;
 mod member_changes;
 mod outcomes;
 mod snapshots;
@@ -13,8 +14,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use raft_core::{
-    AppendEntriesReply, AppendOutcome, Bytes, Config, Index, LeaderStability, Limits, Message,
-    Node, NodeId, Paper, PreVoteReply, ReadRound, RequestVoteReply, Term,
+    AppendEntriesReply, AppendOutcome, Bytes, Index, LeaderStability, Message, NodeId,
+    PreVoteReply, ReadRound, RequestVoteReply, Term,
 };
 use raft_node::Bounds;
 use raft_node::applier::Done;
@@ -27,9 +28,8 @@ use raft_node::timers::Timing;
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 
-const ONE: NodeId = NodeId(1);
-const TWO: NodeId = NodeId(2);
-const THREE: NodeId = NodeId(3);
+use crate::support::{ONE, THREE, TWO, one_of_three};
+
 const SECOND: Duration = Duration::from_secs(1);
 const IDLE: IdleWorkers = IdleWorkers { disk: true, machine: true };
 
@@ -43,7 +43,8 @@ struct Server {
     sent: Vec<(NodeId, PeerMessage)>,
 }
 
-fn empty_log(founders: BTreeSet<NodeId>) -> LogStore {
+fn empty_log() -> LogStore {
+    let founders = BTreeSet::from([ONE, TWO, THREE]);
     let file = || Box::new(InMemoryBackend::new()) as Box<dyn StorageBackend>;
     let files = Files { logs: [file(), file()], witness: file() };
     let identity = Identity { cluster: "test".into(), node: ONE, founders, backup: None, disk: 1 };
@@ -53,12 +54,9 @@ fn empty_log(founders: BTreeSet<NodeId>) -> LogStore {
 impl Server {
     /// Returns a server that has never run, at time 0.
     fn starts(stability: LeaderStability, bounds: Bounds) -> Server {
-        let voters = BTreeSet::from([ONE, TWO, THREE]);
-        let limits = Limits::default();
-        let config = Config { id: ONE, voters: voters.clone(), limits, stability };
-        let node = Node::boot(&Paper, config).unwrap();
+        let node = one_of_three(stability);
         let replica = Replica::new(node, Timing::default(), bounds, Duration::ZERO, 1, None);
-        Server { replica, log: empty_log(voters), answers: Vec::new(), sent: Vec::new() }
+        Server { replica, log: empty_log(), answers: Vec::new(), sent: Vec::new() }
     }
 
     /// Returns a leader of term 1 at the time of one second, without pre-vote and check quorum. Server

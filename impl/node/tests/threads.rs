@@ -1,4 +1,4 @@
-//! The owner's threads: no work counts as done before the thread that does it has reported it.
+//! The threads of a running node: no work counts as done before the thread that does it has reported it.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
@@ -16,6 +16,8 @@ use raft_node::start::LOG_FILES;
 use raft_node::wire::{self, Frame, Hello, Purpose};
 use raft_node::{NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError};
 use redb::StorageBackend;
+
+use crate::support::single_server;
 
 /// A gate. While it is closed, the syncs of the log wait.
 #[derive(Debug, Default)]
@@ -179,11 +181,7 @@ async fn a_command_is_neither_durable_nor_answered_while_the_disk_is_still_busy_
     let gate = Arc::<Gate>::default();
     let inner = OsDirectory::at(place.path()).unwrap();
     let directory: Arc<dyn Directory> = Arc::new(Gated { inner, gate: gate.clone() });
-    let id = NodeId(1);
-    let founders = BTreeMap::from([(id, "127.0.0.1:1".to_owned())]);
-    let address = ([127, 0, 0, 1], 0).into();
-    let options = Options::new("gated", id, founders, address, place.path().to_owned());
-    RunningNode::create_data(&options).unwrap();
+    let options = single_server(place.path());
     let node = RunningNode::start_in(&directory, options, Box::new(Echo::default())).unwrap();
     // Wait until the server leads.
     while node.handle.propose(Bytes::from("first")).await.is_err() {
@@ -209,10 +207,7 @@ async fn a_command_is_neither_durable_nor_answered_while_the_disk_is_still_busy_
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_answers_while_a_state_machine_that_was_quick_hangs() {
     let place = tempfile::tempdir().unwrap();
-    let founders = BTreeMap::from([(NodeId(1), "127.0.0.1:1".to_owned())]);
-    let address = ([127, 0, 0, 1], 0).into();
-    let options = Options::new("gated", NodeId(1), founders, address, place.path().to_owned());
-    RunningNode::create_data(&options).unwrap();
+    let options = single_server(place.path());
     let gate = Arc::<Gate>::default();
     gate.set_closed(true);
     let node = RunningNode::start(options, Box::new(Echo(Index::ZERO, gate.clone()))).unwrap();

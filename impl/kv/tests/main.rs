@@ -1,0 +1,11 @@
+//! The tests of raft-kv, as one program. `raftd` and `command_line` start the real programs.
+
+mod client;
+mod command;
+mod command_line;
+mod config;
+mod production;
+mod raftd;
+mod routes;
+mod store;
+mod support;

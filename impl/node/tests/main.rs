@@ -1,0 +1,9 @@
+//! The tests of raft-node, as one program. They need no other process.
+
+mod log_store;
+mod node_stepper;
+mod panics;
+mod replica;
+mod snapshot_store;
+mod support;
+mod threads;
