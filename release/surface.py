@@ -62,6 +62,13 @@ def commands(programs, words):
         yield from commands(programs, [*words, word])
 
 
+def hidden_commands(programs, facts):
+    """Yields the same for each command among the facts that still answers to -h. The help omits former names."""
+    for kind, *words in map(str.split, facts):
+        if kind == "command" and run(programs, [*words, "-h"]).returncode == 0:
+            yield from commands(programs, words)
+
+
 def fields(value, path):
     """Yields the path of each field in JSON, and its type unless it is null."""
     yield path
@@ -171,6 +178,7 @@ def check(programs):
     today, lists = surface(programs, HERE.parent), sorted(HERE.glob("surface/*.txt"))
     released = [(path.stem, fact) for path in lists for fact in path.read_text().splitlines()]
     assert released, "release/surface has no list"
+    today.update(hidden_commands(pathlib.Path(programs).resolve(), {fact for _, fact in released} - today))
     if gone := [f"gone since {release}: {fact}" for release, fact in released if fact not in today]:
         sys.exit("\n".join(gone))
     print(f"all {len(released)} facts of {', '.join(path.stem for path in lists)} are kept")

@@ -17,7 +17,7 @@ use raft_checker::scenario;
 use raft_cli::output::Output;
 use tiny_http::{Header, Response, Server};
 
-use crate::args::ExploreArgs;
+use crate::args::StepThroughArgs;
 use crate::failure::Failure;
 use api::{Answer, Api, MOST_BYTES, Request};
 use page::POLICY;
@@ -28,7 +28,7 @@ const WORKERS: usize = 4;
 /// The largest body that is read to its end although it is refused, so that the client sees the answer.
 const MOST_BYTES_DISCARDED: usize = 64 * MOST_BYTES;
 
-pub(crate) fn run(folder: Option<&Path>, args: &ExploreArgs) -> Result<Exit, Failure> {
+pub(crate) fn run(folder: Option<&Path>, args: &StepThroughArgs) -> Result<Exit, Failure> {
     let catalog = Catalog::open(folder)?;
     let mut api = Api::new(catalog.all().to_vec(), scenario::catalog::embedded()?);
     if let Some(name) = &args.config {

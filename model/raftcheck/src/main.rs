@@ -15,7 +15,6 @@ mod comparison;
 mod counterexample;
 mod coverage;
 mod drawing;
-mod driver_args;
 mod explore;
 mod failure;
 mod graph;
@@ -77,7 +76,7 @@ fn run(args: Args) -> Result<Exit, Failure> {
         Command::Bless(args) => bless::run(configs, &args),
         Command::List(args) => list::run(configs, &args),
         Command::Replay(args) => replay::run(configs, &args),
-        Command::Explore(args) => explore::run(configs, &args),
+        Command::StepThrough(args) => explore::run(configs, &args),
         Command::Mutants(args) => mutants::run(configs, &args),
         Command::Coverage(args) => coverage::run(configs, &args),
         Command::Trace(args) => trace::run(configs, &args),

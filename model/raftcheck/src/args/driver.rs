@@ -1,4 +1,4 @@
-//! The part of the command line that is for other people's Rafts.
+//! The options for your own Raft: its driver, and the bounds of the search.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -46,7 +46,7 @@ impl DriverArgs {
 #[command(next_help_heading = HEADING)]
 #[group(requires = "driver")]
 pub(crate) struct BoundsArgs {
-    /// A TOML or JSON file with bounds; the options below go before it
+    /// A TOML or JSON file with bounds; the options below override it
     #[arg(long, value_name = "FILE")]
     bounds: Option<PathBuf>,
 
@@ -74,7 +74,7 @@ pub(crate) struct BoundsArgs {
     #[arg(long, value_name = "N", value_parser = number)]
     reads: Option<u8>,
 
-    /// How often a leader is asked to hand over [default: 0]
+    /// How often a leader is asked to transfer the leadership [default: 0]
     #[arg(long, value_name = "N|any", value_parser = number_or_any)]
     transfers: Option<u8>,
 
@@ -90,7 +90,7 @@ pub(crate) struct BoundsArgs {
     #[arg(long)]
     check_quorum: bool,
 
-    /// Let no open call end with an error
+    /// Never let an open call (RPC) end with an error
     #[arg(long)]
     no_failing_calls: bool,
 
@@ -102,7 +102,7 @@ pub(crate) struct BoundsArgs {
     #[arg(long, value_name = "PROPERTY", value_parser = property, value_delimiter = ',')]
     pub(crate) except: Vec<Property>,
 
-    /// Compare all paths into a view, to find what the view forgets; slower
+    /// Test all paths into each view instead of a sample, to find state that the view omits; slower
     #[arg(long)]
     pub(crate) compare_all: bool,
 }

@@ -1,0 +1,106 @@
+//! Options that several commands have.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bytesize::ByteSize;
+use clap::ValueEnum;
+use raft_checker::config::Tier;
+use raft_checker::diagram::Theme;
+use raft_checker::text_width::terminal_width;
+use raft_cli::options::{ThreadsArgs, positive_duration};
+
+/// The threads and limits of a search.
+#[derive(Debug, Default, Clone, clap::Args)]
+pub(crate) struct SearchArgs {
+    #[command(flatten)]
+    pub(crate) threads: ThreadsArgs,
+
+    /// Give up on a configuration (or a mutant) after this time, for example 90s or 10m; a number alone
+    /// is seconds
+    #[arg(long, value_name = "TIME", value_parser = positive_duration)]
+    pub(crate) time_limit: Option<Duration>,
+
+    /// Give up when the process holds this much memory, for example 4GB
+    #[arg(long, value_name = "SIZE")]
+    pub(crate) memory_limit: Option<ByteSize>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum TierArg {
+    Smoke,
+    Nightly,
+    Deep,
+}
+
+impl From<TierArg> for Tier {
+    fn from(tier: TierArg) -> Tier {
+        match tier {
+            TierArg::Smoke => Tier::Smoke,
+            TierArg::Nightly => Tier::Nightly,
+            TierArg::Deep => Tier::Deep,
+        }
+    }
+}
+
+/// Pictures of a run.
+#[derive(Debug, clap::Args)]
+pub(crate) struct DiagramArgs {
+    /// Write a sequence diagram as SVG
+    #[arg(long, value_name = "FILE")]
+    pub(crate) svg: Option<PathBuf>,
+
+    /// Write a sequence diagram in Mermaid's language
+    #[arg(long, value_name = "FILE")]
+    pub(crate) mermaid: Option<PathBuf>,
+
+    /// Write an HTML page on which to step through the run
+    #[arg(long, value_name = "FILE")]
+    pub(crate) html: Option<PathBuf>,
+
+    /// Write the run in the Informal Trace Format of Apalache and Quint
+    #[arg(long, value_name = "FILE")]
+    pub(crate) itf: Option<PathBuf>,
+
+    /// The colours of the SVG picture
+    #[arg(long, value_enum, value_name = "THEME", default_value_t, requires = "svg")]
+    pub(crate) theme: ThemeArg,
+
+    /// Overwrite existing files
+    #[arg(long)]
+    pub(crate) force: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ThemeArg {
+    /// As the reader's system prefers
+    #[default]
+    Auto,
+    Light,
+    Dark,
+}
+
+impl From<ThemeArg> for Theme {
+    fn from(theme: ThemeArg) -> Theme {
+        match theme {
+            ThemeArg::Auto => Theme::Auto,
+            ThemeArg::Light => Theme::Light,
+            ThemeArg::Dark => Theme::Dark,
+        }
+    }
+}
+
+/// The table of a run.
+#[derive(Debug, clap::Args)]
+pub(crate) struct TableArgs {
+    /// The width of the table; text that does not fit into a column is wrapped
+    /// [default: that of the terminal, or 100]
+    #[arg(long, value_name = "COLUMNS", value_parser = clap::value_parser!(u16).range(40..))]
+    width: Option<u16>,
+}
+
+impl TableArgs {
+    pub(crate) fn width(&self) -> usize {
+        self.width.map_or_else(terminal_width, usize::from)
+    }
+}
