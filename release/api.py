@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Lists what programs can rely on in the libraries, one fact in a line, and names what a release had and is gone.
 
-    release/api.py check             compares with every list release/surface/COMMIT.api
+    release/api.py check [PROFILE]   compares with every list release/surface/COMMIT.api
     release/api.py list SOURCES      prints the list of a release
 
-It builds nothing after `cargo test`, and needs no history. The types of parameters and fields are not compared.
+It builds nothing after `cargo test` with the same profile, and needs no history. The types of parameters and fields
+are not compared.
 """
 
 import json
@@ -152,11 +153,11 @@ def output(command: list[str], folder: pathlib.Path, settings: dict[str, str]) -
     return result.stdout.decode()
 
 
-def describe(sources: pathlib.Path) -> Iterator[tuple[str, Json]]:
+def describe(sources: pathlib.Path, profile: str) -> Iterator[tuple[str, Json]]:
     """Yields the name and the JSON of each library. `cargo doc` would compile all dependencies again for that."""
     # With the programs and examples, cargo chooses the libraries that the tests have built.
     build = "cargo build --quiet --locked --workspace --lib --bins --examples --message-format json-render-diagnostics"
-    messages = [json.loads(line) for line in output(build.split(), sources, {}).splitlines()]
+    messages = [json.loads(line) for line in output([*build.split(), f"--profile={profile}"], sources, {}).splitlines()]
     built = {it["package_id"]: it for it in messages if {"lib", "proc-macro"} & {*it.get("target", {}).get("kind", [])}}
     generated = {it["package_id"]: {"OUT_DIR": it["out_dir"], **dict(it["env"])} for it in messages if "out_dir" in it}
     metadata = "cargo metadata --quiet --locked --format-version 1 --filter-platform host-tuple"
@@ -169,16 +170,16 @@ def describe(sources: pathlib.Path) -> Iterator[tuple[str, Json]]:
         command = ["rustdoc", target["src_path"], "--crate-name", target["name"], "--edition", target["edition"]]
         command += ["-Zunstable-options", "--output-format=json", "--out-dir=-", "--cap-lints=allow"]
         command.append("--document-hidden-items")
-        command.append(f"-Ldependency={workspace['target_directory']}/debug/deps")
+        command.append(f"-Ldependency={workspace['target_directory']}/{'debug' if profile == 'dev' else profile}/deps")
         command += [f"--extern={it['name']}={built[it['pkg']]['filenames'][0]}" for it in uses[number] if it["pkg"] in built]
         # Rustdoc has not stabilised its JSON.
         settings = {"RUSTC_BOOTSTRAP": "1", "CARGO_MANIFEST_DIR": str(folder), "CARGO_PKG_VERSION": package["version"]}
         yield target["name"], json.loads(output(command, folder, settings | generated.get(number, {})))
 
 
-def api(sources: pathlib.Path) -> set[str]:
+def api(sources: pathlib.Path, profile: str = "dev") -> set[str]:
     """Returns the facts of all libraries of a workspace."""
-    crates = dict(describe(sources))
+    crates = dict(describe(sources, profile))
     return {fact for name, crate in crates.items() for fact in facts(Item(crates, crate, crate["root"]), name)}
 
 
@@ -190,8 +191,8 @@ def is_kept(fact: str, today: set[str]) -> bool:
     return any(set(it.split()) <= set(required.split()) for it in now)
 
 
-def check() -> None:
-    today, lists = api(HERE.parent), sorted(HERE.glob("surface/*.api"))
+def check(profile: str) -> None:
+    today, lists = api(HERE.parent, profile), sorted(HERE.glob("surface/*.api"))
     released = [(path.stem, fact) for path in lists for fact in path.read_text().splitlines()]
     assert released, "release/surface has no list"
     problems = [f"gone since {release}: {fact}" for release, fact in released if not is_kept(fact, today)]
@@ -205,7 +206,9 @@ def check() -> None:
 if __name__ == "__main__":
     match sys.argv[1:]:
         case ["check"]:
-            check()
+            check("dev")
+        case ["check", profile]:
+            check(profile)
         case ["list", sources]:
             print(*sorted(api(pathlib.Path(sources).resolve())), sep="\n")
         case _:

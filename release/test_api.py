@@ -36,6 +36,8 @@ HARMLESS = [
     ("pub fn f(a: u8) {}", "pub const fn f(b: u8) {}"),
     ("pub enum E { A }", "mod m { pub enum E { A } } pub use m::*;"),
     ("pub enum E { Only }", "pub use other::Moved as E;"),
+    ("pub enum Moved { Only }", "pub use other::*;"),
+    ("pub enum E { A }", "mod m { pub enum E { A } } #[doc(hidden)] pub use m::*;"),
     ("#[non_exhaustive] pub enum E { A }", "#[non_exhaustive] pub enum E { A, B }"),
     ("pub struct S { a: u8 }", "pub struct S { a: u8, pub b: u8 }"),
     ("pub struct S { pub a: u8 }", "pub struct New { pub a: u8 } #[deprecated] pub type S = New;"),

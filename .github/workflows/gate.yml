@@ -23,7 +23,7 @@ concurrency:
 env:
   TIER: ${{ github.event_name == 'schedule' && 'nightly' || 'smoke' }}
   SINCE: ${{ github.event.pull_request.base.sha }}
-  PROGRAMS: target/debug
+  PROGRAMS: target/gate
 
 jobs:
   checks:
@@ -50,10 +50,10 @@ jobs:
             target
           key: gate-${{ env.TIER }}-${{ matrix.shard }}-${{ github.sha }}
           restore-keys: gate-${{ env.TIER }}-${{ matrix.shard }}-
-      # With the examples, cargo chooses the features of libraries as for tests: after `cargo test`, this builds
-      # nothing.
+      # With the examples, cargo chooses the features of libraries as for tests: after the tests of `.ci/run`,
+      # this builds nothing.
       - name: Build
-        run: cargo build --locked --bin raftcheck --bin raftgate --examples
+        run: cargo build --locked --profile gate --bin raftcheck --bin raftgate --examples
       - name: Checks
         run: >
           "$PROGRAMS/raftgate" run --tier "$TIER" --shard "$SHARD" --programs "$PROGRAMS"
@@ -68,7 +68,7 @@ jobs:
         uses: actions/upload-artifact@v7
         with:
           name: gate-program
-          path: target/debug/raftgate
+          path: target/gate/raftgate
 
   report:
     runs-on: ubuntu-latest
@@ -110,7 +110,7 @@ jobs:
           key: pages-${{ github.sha }}
           restore-keys: pages-
       - name: Build
-        run: cargo build --locked --bin raftcheck --bin raftgate
+        run: cargo build --locked --profile gate --bin raftcheck --bin raftgate
       # Ubuntu's own Python refuses packages.
       - name: Playwright
         run: |

@@ -164,15 +164,16 @@ fn run_as_built(root: &Path) -> Failure {
         what,
         advice: "the messages of cargo are above; nothing was checked".to_owned(),
     };
-    // The same selection as in `cargo run --bin raftgate`, whose dependencies are built already.
+    // The same selection as in `cargo run --profile gate --bin raftgate`, so that nothing is built twice.
     let mut build = cargo();
-    build.args(["build", "--locked"]).args(PROGRAMS.iter().flat_map(|program| ["--bin", program]));
+    build.args(["build", "--locked", "--profile=gate"]);
+    build.args(PROGRAMS.iter().flat_map(|program| ["--bin", program]));
     match build.current_dir(root).stdin(Stdio::null()).status() {
         Ok(status) if status.success() => {}
         Ok(_) => return failed("the programs cannot be built".to_owned()),
         Err(error) => return failed(format!("cargo cannot be started: {error}")),
     }
-    let programs = target(root).join("debug");
+    let programs = target(root).join("gate");
     let arguments = std::env::args_os().skip(1);
     let mut again = Command::new(programs.join("raftgate"));
     let error = again.args(arguments).arg("--built").arg("--programs").arg(&programs).exec();

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use raft_checker::properties::Property;
+use raft_testing::repository;
 
 /// A page: the places that a link can name, and its links.
 struct Page {
@@ -13,17 +14,13 @@ struct Page {
     links: Vec<String>,
 }
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
-}
-
 /// Returns every page of the repository by its path.
 fn pages() -> BTreeMap<PathBuf, Page> {
     let list = ["ls-files", "--cached", "--others", "--exclude-standard", "*.md"];
-    let output = Command::new("git").args(list).current_dir(root()).output().unwrap();
+    let output = Command::new("git").args(list).current_dir(repository("")).output().unwrap();
     let paths = String::from_utf8(output.stdout).unwrap();
-    let exist = paths.lines().map(PathBuf::from).filter(|path| root().join(path).exists());
-    exist.map(|path| (path.clone(), read(&root().join(path)))).collect()
+    let exist = paths.lines().map(PathBuf::from).filter(|path| repository(path).exists());
+    exist.map(|path| (path.clone(), read(&repository(path)))).collect()
 }
 
 fn read(path: &Path) -> Page {
@@ -87,7 +84,7 @@ fn every_link_leads_to_a_file_and_to_a_heading_in_it() {
             let Some((file, place)) = target(path, link) else { continue };
             let has_place =
                 |place: String| pages.get(&file).is_some_and(|page| page.anchors.contains(&place));
-            if !root().join(&file).exists() || !place.is_none_or(has_place) {
+            if !repository(&file).exists() || !place.is_none_or(has_place) {
                 dead.push(format!("{}: {link}", path.display()));
             }
         }
@@ -114,7 +111,7 @@ fn the_readme_leads_to_every_page() {
 
 #[test]
 fn the_page_about_results_has_every_property_with_its_sentence() {
-    let page = std::fs::read_to_string(root().join("docs/results.md")).unwrap();
+    let page = std::fs::read_to_string(repository("docs/results.md")).unwrap();
     for property in Property::ALL {
         let (name, witness) = (property.name(), property.witness().name());
         let row = format!("| `{name}` | {} | `{witness}` |", property.sentence());
@@ -124,7 +121,7 @@ fn the_page_about_results_has_every_property_with_its_sentence() {
 
 #[test]
 fn the_readme_is_one_page() {
-    let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
+    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
     let lines = readme.lines().count();
     assert!(lines <= 120, "README.md has {lines} lines; move what is for looking up to a page");
 }

@@ -4,21 +4,13 @@
 
 use std::fs::File;
 use std::io::BufReader;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use raft_checker::cluster::Cluster;
 use raft_checker::properties::{can_recover, recovers_on_any_graph};
 use raft_core::Paper;
+use raft_testing::corpus;
 use raft_trace::ClusterTrace;
-
-const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus");
-
-fn files() -> Vec<PathBuf> {
-    let folder = std::fs::read_dir(CORPUS).expect("the corpus is a folder");
-    let mut files: Vec<PathBuf> = folder.map(|file| file.expect("a file").path()).collect();
-    files.sort();
-    files
-}
 
 fn read(path: &Path) -> Result<ClusterTrace, String> {
     let file = File::open(path).map_err(|error| error.to_string())?;
@@ -48,7 +40,7 @@ fn replay(path: &Path) -> Result<(), String> {
 
 #[test]
 fn every_trace_replays_and_breaks_nothing() {
-    let failures: Vec<String> = files()
+    let failures: Vec<String> = corpus()
         .iter()
         .filter_map(|path| Some(format!("{}: {}", path.display(), replay(path).err()?)))
         .collect();
@@ -57,7 +49,7 @@ fn every_trace_replays_and_breaks_nothing() {
 
 #[test]
 fn the_corpus_is_there_and_says_what_it_shows() {
-    let files = files();
+    let files = corpus();
     assert!(files.len() >= 9, "only {} traces", files.len());
     for path in files {
         let trace = read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));

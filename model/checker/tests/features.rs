@@ -1,9 +1,8 @@
 //! Every two features of Raft are explored together, and the page about them is up to date.
 
-use std::path::Path;
-
 use raft_checker::config::Catalog;
 use raft_checker::features::{page, pairs};
+use raft_testing::repository;
 
 #[test]
 fn every_two_features_are_in_one_cluster_of_some_configuration() {
@@ -18,7 +17,7 @@ fn every_two_features_are_in_one_cluster_of_some_configuration() {
 
 #[test]
 fn the_page_about_features_is_up_to_date() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/features.md");
+    let path = repository("specs/features.md");
     let catalog = Catalog::embedded().expect("they are sound");
     let page = page(catalog.all());
     if std::env::var_os("UPDATE_PAGES").is_some() {

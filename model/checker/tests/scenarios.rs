@@ -2,8 +2,6 @@
 //! in `specs/corpus`, word for word, which can be replayed and viewed. When the messages change,
 //! `BLESS=1 cargo test -p raft-checker --test library scenarios` writes the traces again.
 
-use std::path::{Path, PathBuf};
-
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::server::{Process, Server};
 use raft_checker::properties::{Witness, WitnessSet, can_recover};
@@ -11,9 +9,8 @@ use raft_checker::property_checks::check_stability;
 use raft_core::{
     Bytes, Entry, LeaderStability, Limits, Message, Node, NodeId, Paper, Payload, ReadId,
 };
+use raft_testing::repository;
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
-
-const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus");
 
 /// A cluster, and the actions that it has done, none of which may break a property.
 struct Scenario {
@@ -187,7 +184,7 @@ impl Scenario {
         let mut trace = Vec::new();
         let written = ClusterTrace { settings, about: about.to_owned(), actions }.write(&mut trace);
         written.expect("memory takes everything");
-        let path: PathBuf = Path::new(CORPUS).join(name).with_extension("jsonl");
+        let path = repository("specs/corpus").join(name).with_extension("jsonl");
         if std::env::var_os("BLESS").is_some() {
             std::fs::write(&path, &trace).expect("the corpus can be written to");
         }

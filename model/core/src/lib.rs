@@ -29,9 +29,9 @@
 //! ```
 //! use std::collections::BTreeSet;
 //!
-//! use raft_core::{Config, Effect, Input, LeaderStability, Limits, Node, NodeId, Paper, step};
+//! use checked_raft_core::{Config, Effect, Input, LeaderStability, Limits, Node, NodeId, Paper, step};
 //!
-//! # fn main() -> Result<(), raft_core::HaltReason> {
+//! # fn main() -> Result<(), checked_raft_core::HaltReason> {
 //! // Server 1 of three starts for the first time, and its election timeout runs out.
 //! let voters = BTreeSet::from([NodeId(1), NodeId(2), NodeId(3)]);
 //! let (limits, stability) = (Limits::default(), LeaderStability::off());

@@ -1,9 +1,7 @@
 //! Laws of the small parts. Each law compares a part with a definition that is written down
 //! independently and as simply as possible.
 
-mod arbitrary;
-
-use arbitrary::Story;
+use crate::arbitrary::Story;
 use itertools::Itertools;
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use raft_core::quorum::{majority, reached_by};

@@ -4,11 +4,9 @@
 //! The inputs in these stories may be false. The model checker checks the properties of clusters of
 //! correct servers; the laws here must hold for false inputs as well.
 
-mod arbitrary;
-
 use std::collections::{BTreeSet, VecDeque};
 
-use arbitrary::{Step, Story};
+use crate::arbitrary::{Step, Story};
 use itertools::Itertools;
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use raft_core::{

@@ -1,12 +1,10 @@
 //! The table of rules names the handlers that consult each rule. Arbitrary stories of a server show
 //! whether it names them all.
 
-mod arbitrary;
-
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use arbitrary::{Step, Story};
+use crate::arbitrary::{Step, Story};
 use quickcheck::{Arbitrary, Gen};
 use raft_core::{Handler, Input, Message, Rule, Rules, step};
 

@@ -1,6 +1,8 @@
 //! The traces of the corpus conform.
 
-use crate::support::{corpus, held, read};
+use raft_testing::corpus;
+
+use crate::support::{held, read};
 
 #[test]
 fn every_trace_of_the_corpus_conforms() {

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::BufReader;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use raft_checker::cluster::Cluster;
 use raft_checker::config::{BoundedConfig, Catalog};
@@ -15,14 +15,6 @@ use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
 pub(crate) fn config(name: &str) -> BoundedConfig {
     let catalog = Catalog::embedded().expect("the configurations are sound");
     catalog.find(name).expect("it is one of them")
-}
-
-pub(crate) fn corpus() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/corpus");
-    let entries = std::fs::read_dir(folder).expect("the corpus is there");
-    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
-    paths.sort();
-    paths
 }
 
 pub(crate) fn read(path: &Path) -> ClusterTrace {

@@ -79,21 +79,23 @@ impl<'a> CargoMutants<'a> {
         if open.is_empty() {
             return Ok(());
         }
-        let (which, selection) = match tests {
-            Tests::Golden => ("the golden scripts", "--cargo-arg=--test=golden"),
-            Tests::All => ("all tests of raft-core", "--cargo-arg=--tests"),
+        let (which, filter) = match tests {
+            Tests::Golden => ("the golden scripts", Some("golden::")),
+            Tests::All => ("all tests of raft-core", None),
         };
         complain(format!("Trying {} changes with {which}.", open.len()));
         let results = self.folder.join("mutants.out");
         let _ = std::fs::remove_dir_all(&results);
         let jobs = std::thread::available_parallelism().map_or(1, NonZero::get).min(MOST_JOBS);
         let mut run = self.command();
-        run.args([selection, "--profile=mutations", "--cap-lints=true", "--gitignore=true"]);
+        // The tests belong to the package with the former name.
+        run.args(["--cargo-arg=--package=raft-core", "--cargo-arg=--tests"]);
+        run.args(["--profile=mutations", "--cap-lints=true", "--gitignore=true"]);
         run.args(["--minimum-test-timeout=5", &format!("--jobs={jobs}"), "--output"])
             .arg(self.folder);
         run.args(open.iter().map(|mutation| format!("--re=^{}$", escaped(&mutation.name))));
         // The long runs notice that something differs, and not that it is wrong.
-        run.args(["--", "--", "--skip=long_runs"]);
+        run.args(["--", "--", "--skip=long_runs"]).args(filter);
         let code = run.stdout(std::io::stderr()).status().ok().and_then(|status| status.code());
         for (list, outcome) in [
             ("caught.txt", Outcome::Noticed),
@@ -113,7 +115,9 @@ impl<'a> CargoMutants<'a> {
 
     fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
-        command.args(["mutants", "--package=raft-core", "--no-shuffle"]).current_dir(self.root);
+        command
+            .args(["mutants", "--package=checked-raft-core", "--no-shuffle"])
+            .current_dir(self.root);
         // Jobs must not share a target folder, and each change is built on top of the last one.
         command.env_remove("CARGO_TARGET_DIR").env("CARGO_INCREMENTAL", "1");
         command.env_remove("UPDATE_GOLDENFILES");

@@ -2,20 +2,14 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
-use serde_json::Value;
+use raft_testing::{corpus, json, stderr, stdout};
 
-use crate::conform_traces::{corpus, read, too_many_reads};
+use super::conform_traces::{read, too_many_reads};
 
 fn conform(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftgate"));
-    command.arg("conform").args(arguments);
-    command.output().expect("the program starts")
-}
-
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8(bytes.to_vec()).expect("text")
+    super::run(&[&["conform"], arguments].concat())
 }
 
 fn fits(text: &str) {
@@ -24,17 +18,13 @@ fn fits(text: &str) {
     }
 }
 
-fn json(path: &Path) -> Value {
-    serde_json::from_str(&fs::read_to_string(path).expect("it was written")).expect("JSON")
-}
-
 #[test]
 fn a_configuration_that_conforms_ends_with_0() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("result.json");
     let output = conform(&["any-graph-3", "--json", &path.display().to_string()]);
-    let out = text(&output.stdout);
-    assert_eq!(output.status.code(), Some(0), "{out}{}", text(&output.stderr));
+    let out = stdout(&output);
+    assert_eq!(output.status.code(), Some(0), "{out}{}", stderr(&output));
     for part in [
         "CONFORMS: all 686 local transitions",
         "686 of them are new",
@@ -54,7 +44,7 @@ fn a_configuration_that_conforms_ends_with_0() {
 #[test]
 fn a_run_that_is_cut_short_ends_with_6() {
     let output = conform(&["commit-3", "--time-limit", "1ms"]);
-    let out = text(&output.stdout);
+    let out = stdout(&output);
     assert_eq!(output.status.code(), Some(6), "{out}");
     assert!(out.contains("INCOMPLETE: ") && out.contains("the time limit was reached"), "{out}");
     fits(&out);
@@ -64,8 +54,8 @@ fn a_run_that_is_cut_short_ends_with_6() {
 fn a_trace_that_conforms_ends_with_0() {
     let path = &corpus()[0];
     let output = conform(&["--trace", &path.display().to_string()]);
-    let out = text(&output.stdout);
-    assert_eq!(output.status.code(), Some(0), "{out}{}", text(&output.stderr));
+    let out = stdout(&output);
+    assert_eq!(output.status.code(), Some(0), "{out}{}", stderr(&output));
     assert!(out.contains("CONFORMS: "), "{out}");
     fits(&out);
 }
@@ -81,21 +71,21 @@ fn a_difference_ends_with_3_and_what_is_saved_leads_to_it_again() {
 
     let result = file("result.json").display().to_string();
     let output = conform(&["--trace", &trace, "--save", &saved, "--json", &result]);
-    let out = text(&output.stdout);
-    assert_eq!(output.status.code(), Some(3), "{out}{}", text(&output.stderr));
+    let out = stdout(&output);
+    assert_eq!(output.status.code(), Some(3), "{out}{}", stderr(&output));
     assert!(out.contains("DIVERGED on n1") && out.contains("X differs: "), "{out}");
     let json = json(Path::new(&result));
     assert_eq!((&json["verdict"], &json["divergence"]["server"]), (&"DIVERGED".into(), &1.into()));
 
     assert!(read(Path::new(&saved)).actions.len() < read(Path::new(&trace)).actions.len());
     let again = conform(&["--trace", &saved]);
-    assert_eq!(again.status.code(), Some(3), "{}", text(&again.stderr));
+    assert_eq!(again.status.code(), Some(3), "{}", stderr(&again));
 
     // The saved file is not overwritten.
     let before = fs::read(&saved).expect("it is there");
     let refused = conform(&["--trace", &trace, "--save", &saved]);
     assert_eq!(refused.status.code(), Some(2));
-    assert!(text(&refused.stderr).contains("exists already"));
+    assert!(stderr(&refused).contains("exists already"));
     assert_eq!(fs::read(&saved).expect("it is there"), before);
 }
 
@@ -117,7 +107,7 @@ fn what_cannot_be_read_ends_with_2_and_a_reason() {
     ];
     for (arguments, reason) in cases {
         let output = conform(arguments);
-        let error = text(&output.stderr);
+        let error = stderr(&output);
         assert_eq!(output.status.code(), Some(2), "{arguments:?}: {error}");
         assert!(error.contains(reason), "{arguments:?}: {error}");
         assert!(output.stdout.is_empty());

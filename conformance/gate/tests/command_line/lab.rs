@@ -1,27 +1,21 @@
 //! `raftgate lab` as people and scripts use it.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use raft_lab::{run, select};
+use raft_testing::{stderr, stdout};
 
-fn raftgate(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftgate"));
-    command.args(arguments).output().expect("the program runs")
-}
+use super::run as raftgate;
 
 fn lab(arguments: &[&str]) -> Output {
     raftgate(&[&["lab"], arguments].concat())
 }
 
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8(bytes.to_vec()).expect("text")
-}
-
 #[test]
 fn it_lists_every_test_with_a_sentence() {
     let output = lab(&["--list"]);
-    let out = text(&output.stdout);
+    let out = stdout(&output);
     assert!(output.status.success());
     assert!(
         out.contains("  Backup\n      Long logs that conflict are brought in line.\n"),
@@ -36,7 +30,7 @@ fn it_runs_what_is_chosen_and_says_what_came_of_it() {
     let file = directory.path().join("result.json");
     let arguments = ["basicagree", "persist3", "--seeds", "40..42", "--json"];
     let output = lab(&[&arguments[..], &[file.to_str().expect("a path")]].concat());
-    let out = text(&output.stdout);
+    let out = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{out}");
     assert!(out.contains("2 tests, 4 runs, 0 failed"), "{out}");
     assert!(out.lines().all(|line| line.len() <= 100), "{out}");
@@ -49,7 +43,7 @@ fn it_runs_what_is_chosen_and_says_what_came_of_it() {
     let before = std::fs::read(&file).expect("a file");
     let output = lab(&[&arguments[..], &[file.to_str().expect("a path")]].concat());
     assert_eq!(output.status.code(), Some(2));
-    assert!(text(&output.stderr).contains("exists already"));
+    assert!(stderr(&output).contains("exists already"));
     assert_eq!(std::fs::read(&file).expect("a file"), before);
 }
 
@@ -57,7 +51,7 @@ fn it_runs_what_is_chosen_and_says_what_came_of_it() {
 fn a_wrong_name_or_number_is_refused() {
     let output = lab(&["Figure9"]);
     assert_eq!(output.status.code(), Some(2));
-    let error = text(&output.stderr);
+    let error = stderr(&output);
     assert!(error.contains("there is no lab test \"Figure9\""), "{error}");
     assert!(error.contains("did you mean Figure8"), "{error}");
     for wrong in [["--seeds", "0"], ["--threads", "0"], ["--seeds", "7..3"]] {
@@ -91,9 +85,9 @@ fn the_logs_of_a_run_are_shown_in_columns_and_explained_by_the_model() {
         }
         let files: Vec<&str> = files.iter().map(String::as_str).collect();
         let output = raftgate(&[&["log"], files.as_slice()].concat());
-        assert!(output.status.success(), "{}", text(&output.stderr));
-        assert!(text(&output.stdout).lines().count() > 100);
+        assert!(output.status.success(), "{}", stderr(&output));
+        assert!(stdout(&output).lines().count() > 100);
         let output = raftgate(&[&["validate"], files.as_slice()].concat());
-        assert_eq!(output.status.code(), Some(0), "{name}: {}", text(&output.stdout));
+        assert_eq!(output.status.code(), Some(0), "{name}: {}", stdout(&output));
     }
 }

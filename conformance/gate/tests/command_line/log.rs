@@ -6,8 +6,8 @@ use std::process::{Command, Output, Stdio};
 
 use raft_core::Input;
 
-use crate::column_log_cluster::Cluster;
-use crate::column_log_files::{corpus, lines};
+use super::column_log_cluster::Cluster;
+use super::column_log_files::{corpus, lines};
 
 fn program(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftgate"));

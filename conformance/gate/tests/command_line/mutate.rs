@@ -14,7 +14,7 @@ change() { echo "model/core/src/a.rs:$1:3: replace + with - in f$1"; }
 case "$*" in
     *--version*) echo cargo-mutants 27.1.0 ;;
     *--list*) change 1; change 2; change 3 ;;
-    *--test=golden*) printf '%s\n' "$@" > asked; change 1 > $out/caught.txt; exit "$(cat code)" ;;
+    *golden::*) printf '%s\n' "$@" > asked; change 1 > $out/caught.txt; exit "$(cat code)" ;;
     *) change 2 > $out/timeout.txt; exit 3 ;;
 esac
 "#;

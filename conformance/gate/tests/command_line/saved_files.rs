@@ -2,13 +2,14 @@
 
 use std::fs;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Stdio;
 
+use raft_testing::{assert_exit, repository, stderr, stdout};
 use tempfile::TempDir;
 
-use crate::cluster::Cluster;
-use crate::{assert_exit, command, run, text};
+use super::cluster::Cluster;
+use super::{command, run};
 
 /// Returns the log of a server as editors and shells of other systems save it.
 fn saved(log: &str) -> Vec<(&'static str, Vec<u8>)> {
@@ -38,13 +39,13 @@ fn with_first_piped(name: &str, first: &str, input: &str, others: &[PathBuf]) ->
     drop(pipe);
     let output = child.wait_with_output().expect("it ends");
     assert_exit(&output, 0);
-    text(&output.stdout)
+    stdout(&output)
 }
 
 fn on_all(name: &str, paths: &[PathBuf]) -> String {
     let output = command(&[name]).args(paths).output().expect("it was built");
     assert_exit(&output, 0);
-    text(&output.stdout)
+    stdout(&output)
 }
 
 /// Returns the part of the output that does not name the files.
@@ -84,12 +85,12 @@ fn logs_are_shown_however_they_were_saved() {
 fn a_pipe_is_not_followed() {
     let output = run(&["log", "--follow", "-"]);
     assert_exit(&output, 2);
-    assert!(text(&output.stderr).contains("leave out --follow"), "{}", text(&output.stderr));
+    assert!(stderr(&output).contains("leave out --follow"), "{}", stderr(&output));
 }
 
 #[test]
 fn a_file_of_another_kind_is_said_to_be_one_with_its_command() {
-    let specs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs");
+    let specs = repository("specs");
     let file = |name: &str| specs.join(name).display().to_string();
     for (arguments, expected) in [
         (["log", &file("scenarios/split-vote.toml")].as_slice(), "for `raftcheck ask`"),
@@ -99,7 +100,7 @@ fn a_file_of_another_kind_is_said_to_be_one_with_its_command() {
     ] {
         let output = run(arguments);
         assert_exit(&output, 2);
-        let message = text(&output.stderr);
+        let message = stderr(&output);
         let words = message.split_whitespace().filter(|word| *word != "|");
         let message = words.collect::<Vec<_>>().join(" ");
         assert!(message.contains(expected), "{arguments:?}: {message}");

@@ -4,19 +4,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use raft_testing::{stderr, stdout};
 use serde_json::Value;
 
-use crate::cluster::Cluster;
-use crate::logs::Logs;
+use super::cluster::Cluster;
+use super::logs::Logs;
 
 fn raftgate(logs: &[PathBuf], more: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftgate"));
     command.arg("validate").args(logs).args(more);
     command.output().expect("the program is there")
-}
-
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
 }
 
 fn tampered() -> Logs {
@@ -41,8 +38,8 @@ fn fits(text: &str, directory: &Path) {
 fn logs_that_are_explained_end_with_0() {
     let (directory, paths) = Cluster::ran(4, 1500).logs.write();
     let output = raftgate(&paths, &[]);
-    assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
-    let out = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
+    let out = stdout(&output);
     assert!(out.contains("EXPLAINED: all"), "{out}");
     fits(&out, directory.path());
 }
@@ -52,8 +49,8 @@ fn logs_that_are_refused_end_with_3_and_the_line() {
     let (directory, paths) = tampered().write();
     let json = directory.path().join("result.json");
     let output = raftgate(&paths, &["--json", &json.display().to_string()]);
-    assert_eq!(output.status.code(), Some(3), "{}", text(&output.stderr));
-    let out = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(3), "{}", stderr(&output));
+    let out = stdout(&output);
     assert!(out.contains("REFUSED"), "{out}");
     assert!(out.contains("> after.commit: "), "{out}");
     assert!(out.contains("Rules that the model asked in this step:"), "{out}");
@@ -80,10 +77,10 @@ fn a_file_is_not_overwritten() {
 /// Checks that the program ends with 2 and prints this error.
 fn is_refused(paths: &[PathBuf], says: &str) {
     let output = raftgate(paths, &[]);
-    let error = text(&output.stderr).split_whitespace().collect::<Vec<_>>().join(" ");
+    let error = stderr(&output).split_whitespace().collect::<Vec<_>>().join(" ");
     assert_eq!(output.status.code(), Some(2), "{error}");
     assert!(error.contains(says), "{error}");
-    assert_eq!(text(&output.stdout), "");
+    assert_eq!(stdout(&output), "");
 }
 
 #[test]

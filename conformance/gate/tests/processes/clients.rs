@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use crate::cluster::Cluster;
+use super::cluster::Cluster;
 
 const CLIENTS: u64 = 6;
 /// The number of clients that only read. They have the lowest numbers. Such a client stays with a

@@ -14,8 +14,8 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::proxy::{Link, Mode};
-use crate::server::Server;
+use super::proxy::{Link, Mode};
+use super::server::Server;
 
 /// The longest time that anything may take here before the test fails.
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -1,9 +1,9 @@
 //! Servers run but cannot reach each other.
 
-use crate::clients::Load;
-use crate::cluster::{Cluster, others};
-use crate::proxy::Mode;
-use crate::verdict::{Floor, judge};
+use super::clients::Load;
+use super::cluster::{Cluster, others};
+use super::proxy::Mode;
+use super::verdict::{Floor, judge};
 
 #[test]
 fn a_leader_that_is_cut_off_is_replaced_and_comes_back() {

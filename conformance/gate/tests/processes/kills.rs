@@ -1,8 +1,8 @@
 //! Servers are killed or halted.
 
-use crate::clients::Load;
-use crate::cluster::{Cluster, IDS, others};
-use crate::verdict::{Floor, judge};
+use super::clients::Load;
+use super::cluster::{Cluster, IDS, others};
+use super::verdict::{Floor, judge};
 
 #[test]
 fn servers_are_killed_one_after_the_other_and_all_at_once() {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use raft_kv::client::Client;
 use tokio::task::JoinHandle;
 
-use crate::cluster::Cluster;
+use super::cluster::Cluster;
 
 const WRITERS: u64 = 16;
 

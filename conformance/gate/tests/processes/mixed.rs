@@ -10,11 +10,11 @@ use std::time::Duration;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::clients::{Ballast, Load};
-use crate::cluster::{Cluster, IDS, pairs};
-use crate::proxy::Mode;
-use crate::snapshots::SMALL;
-use crate::verdict::{Floor, judge};
+use super::clients::{Ballast, Load};
+use super::cluster::{Cluster, IDS, pairs};
+use super::proxy::Mode;
+use super::snapshots::SMALL;
+use super::verdict::{Floor, judge};
 
 const BALLAST: Ballast = Ballast { keys: 16, bytes: 16 << 10, puts: u64::MAX };
 

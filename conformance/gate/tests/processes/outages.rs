@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use itertools::Itertools;
 use raft_kv::api::Status;
 
-use crate::clients::Load;
-use crate::cluster::{Cluster, IDS, others};
-use crate::proxy::Mode;
-use crate::verdict::{Floor, judge};
+use super::clients::Load;
+use super::cluster::{Cluster, IDS, others};
+use super::proxy::Mode;
+use super::verdict::{Floor, judge};
 
 /// The longest election timeout of the default configuration.
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(300);

@@ -1,9 +1,9 @@
 //! Servers are stopped by an operator. The leader hands over first, so nobody waits for an election.
 
-use crate::clients::Load;
-use crate::cluster::{Cluster, IDS, others};
-use crate::latency::{LONG_ELECTION_TIMEOUTS, Writers};
-use crate::verdict::{Floor, judge};
+use super::clients::Load;
+use super::cluster::{Cluster, IDS, others};
+use super::latency::{LONG_ELECTION_TIMEOUTS, Writers};
+use super::verdict::{Floor, judge};
 
 #[test]
 fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election() {

@@ -27,11 +27,11 @@ fn build() -> PathBuf {
         Some("debug") | None => "test",
         Some(name) => name,
     };
-    // Cargo builds the programs of a package for its tests, so `cargo test` has built them already. `cargo
-    // build`, or a selection without this test, would build them and their dependencies in another variant.
+    // With the examples, cargo chooses the features of libraries as for tests. So it finds the programs that
+    // `cargo test` has built.
     let mut cargo = cargo();
-    cargo.args(["test", "--quiet", "--no-run", "--workspace"]);
-    cargo.args(["--test", "raftd", "--test", "processes"]);
+    cargo.args(["build", "--quiet", "--workspace", "--examples"]);
+    cargo.args(["--bin", "raftd", "--bin", "raftctl"]);
     cargo.args(["--profile", profile]);
     cargo.arg("--target-dir").arg(target).current_dir(env!("CARGO_MANIFEST_DIR"));
     let status = cargo.status().expect("cargo can be started");

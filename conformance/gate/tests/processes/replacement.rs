@@ -7,11 +7,11 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt, SeedableRng};
 
-use crate::clients::Load;
-use crate::cluster::Cluster;
-use crate::latency::{LONG_ELECTION_TIMEOUTS, Writers};
-use crate::program::raftctl;
-use crate::verdict::{Floor, judge};
+use super::clients::Load;
+use super::cluster::Cluster;
+use super::latency::{LONG_ELECTION_TIMEOUTS, Writers};
+use super::program::raftctl;
+use super::verdict::{Floor, judge};
 
 /// Each server, and the one that takes its place.
 const REPLACEMENTS: [(u64, u64); 3] = [(1, 4), (2, 5), (3, 6)];

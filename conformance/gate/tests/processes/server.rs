@@ -4,7 +4,7 @@ use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use crate::program::raftd;
+use super::program::raftd;
 
 /// The state of a server's process.
 #[derive(Debug)]

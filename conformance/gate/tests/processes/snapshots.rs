@@ -1,10 +1,10 @@
 //! A follower is down for so long that it needs a snapshot, and the connections break during the
 //! transfer.
 
-use crate::clients::{Ballast, Load};
-use crate::cluster::{Cluster, others};
-use crate::proxy::Mode;
-use crate::verdict::{Floor, judge};
+use super::clients::{Ballast, Load};
+use super::cluster::{Cluster, others};
+use super::proxy::Mode;
+use super::verdict::{Floor, judge};
 
 /// A configuration with frequent snapshots.
 pub(crate) const SMALL: &str = "snapshots = { log_mib = 1, mib_per_second = 64 }";

@@ -11,9 +11,9 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::clients::Load;
-use crate::cluster::Cluster;
-use crate::verdict::{Floor, judge, trace_logs};
+use super::clients::Load;
+use super::cluster::Cluster;
+use super::verdict::{Floor, judge, trace_logs};
 
 /// The number of places that are changed in each way.
 const PLACES: usize = 12;

@@ -6,9 +6,9 @@ use std::time::Instant;
 use raft_linearizability::{KvModel, Limit, check};
 use raft_logs::validate::{Options, Report, validate};
 
-use crate::clients::Load;
-use crate::cluster::Cluster;
-use crate::server::Server;
+use super::clients::Load;
+use super::cluster::Cluster;
+use super::server::Server;
 
 /// The least numbers of events in a meaningful run.
 #[derive(Clone, Copy, Debug)]

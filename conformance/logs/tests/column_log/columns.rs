@@ -2,9 +2,10 @@
 
 use raft_core::{Input, NodeId};
 use raft_logs::column_log::{Columns, Event, Filter, Flag, Layout, NARROWEST, Topic};
+use raft_testing::corpus;
 
-use crate::cluster::Cluster;
-use crate::support::{event_lines, lines, picture, whole_corpus};
+use super::cluster::Cluster;
+use super::support::{event_lines, lines, picture};
 
 /// Writes logs of seven servers, with long commands.
 fn seven_logs() -> (tempfile::TempDir, Vec<std::path::PathBuf>) {
@@ -43,7 +44,7 @@ fn seven_servers_and_long_commands_fit_into_a_hundred_columns() {
 
 #[test]
 fn every_trace_of_the_corpus_fits_into_a_hundred_columns() {
-    for path in whole_corpus() {
+    for path in corpus() {
         let text = picture(std::slice::from_ref(&path), Filter::default(), Layout::default());
         assert!(longest(&text) <= 100, "{}: {text}", path.display());
         assert!(event_lines(&text).len() > 10, "{}: {text}", path.display());

@@ -6,8 +6,8 @@ use proptest::prelude::*;
 use raft_core::Input;
 use raft_logs::column_log::{Form, LogError, Options};
 
-use crate::cluster::Cluster;
-use crate::support::{corpus, lines, shown};
+use super::cluster::Cluster;
+use super::support::{corpus, lines, shown};
 
 /// Writes a text to a new file, and shows the file. Returns the number of events, and the errors.
 fn shown_of(text: &str) -> (usize, Vec<LogError>) {

@@ -4,7 +4,7 @@ use raft_core::{NodeId, Term};
 use raft_logs::column_log::{Filter, Form, Layout, Options, Span, Topic};
 use serde_json::Value;
 
-use crate::support::{corpus, event_lines, picture, shown};
+use super::support::{corpus, event_lines, picture, shown};
 
 const TRACE: &str = "read-over-a-leader-change.jsonl";
 

@@ -8,8 +8,8 @@ use raft_core::Input;
 use raft_logs::column_log::{Form, LogError, Options, show};
 use serde_json::Value;
 
-use crate::cluster::Cluster;
-use crate::support::{corpus, lines, shown};
+use super::cluster::Cluster;
+use super::support::{corpus, lines, shown};
 
 /// A change to the files. One is made each time that there is nothing new.
 type Change<'a> = Box<dyn FnMut() + 'a>;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use raft_core::Input;
 use raft_logs::column_log::{Filter, Layout};
 
-use crate::cluster::Cluster;
-use crate::support::{corpus, lines, picture};
+use super::cluster::Cluster;
+use super::support::{corpus, lines, picture};
 
 const TRACE: &str = "\
 A server votes, crashes, and refuses another candidate of the same term: the vote was durable before

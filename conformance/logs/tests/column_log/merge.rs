@@ -7,8 +7,8 @@ use raft_core::{Input, Message, NodeId};
 use raft_logs::column_log::{Flag, Merge, Merged, Next};
 use raft_trace::NodeRecord;
 
-use crate::cluster::Cluster;
-use crate::support::{in_memory, lines};
+use super::cluster::Cluster;
+use super::support::{in_memory, lines};
 
 /// The next action of a run. A number beside it selects the server or the message.
 #[derive(Clone, Copy, Debug)]

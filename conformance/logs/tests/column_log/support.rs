@@ -4,22 +4,12 @@ use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
 use raft_logs::column_log::{Filter, Form, Layout, LogError, NodeLog, Options, show};
+use raft_testing::repository;
 use raft_trace::NodeRecord;
 
 /// Returns the path of a file of the corpus.
 pub(crate) fn corpus(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/corpus").join(name)
-}
-
-/// Returns the paths of all files of the corpus.
-pub(crate) fn whole_corpus() -> Vec<PathBuf> {
-    let folder = std::fs::read_dir(corpus("")).expect("the corpus is there");
-    let paths = folder.map(|entry| entry.expect("a file").path());
-    let mut traces: Vec<_> =
-        paths.filter(|path| path.extension().is_some_and(|e| e == "jsonl")).collect();
-    traces.sort();
-    assert!(!traces.is_empty(), "the corpus is empty");
-    traces
+    repository("specs/corpus").join(name)
 }
 
 /// Writes records as the lines of a log.

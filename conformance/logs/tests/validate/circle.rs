@@ -7,8 +7,8 @@ use raft_core::{
 use raft_logs::validate::Refusal;
 use raft_trace::{NodeDigest, NodeRecord};
 
-use crate::cluster::config;
-use crate::logs::Logs;
+use super::cluster::config;
+use super::logs::Logs;
 
 /// Returns the log of a server that received these inputs after its first start.
 fn told(id: u64, inputs: &[Input]) -> Vec<String> {

@@ -10,7 +10,7 @@ use raft_core::{
 };
 use raft_trace::{NodeDigest, NodeRecord};
 
-use crate::logs::Logs;
+use super::logs::Logs;
 
 /// The number of bytes of entries that a transport of these tests sends in one piece.
 const PIECE: usize = 80 << 10;

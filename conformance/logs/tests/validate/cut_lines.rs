@@ -2,8 +2,8 @@
 
 use raft_logs::validate::{Options, ReadError, validate};
 
-use crate::cluster::Cluster;
-use crate::logs::Logs;
+use super::cluster::Cluster;
+use super::logs::Logs;
 
 /// Returns logs of which one ends with a line that is cut short, and the number of that line.
 fn cut_at_the_end(seed: u64, place: usize) -> (Logs, u64) {

@@ -4,7 +4,7 @@ use std::fs;
 
 use raft_logs::validate::{Options, validate};
 
-use crate::cluster::{Cluster, Dice};
+use super::cluster::{Cluster, Dice};
 
 /// Damages a text in one of several ways.
 fn damage(text: &mut Vec<u8>, dice: &mut Dice) {

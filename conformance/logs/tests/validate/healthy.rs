@@ -2,7 +2,7 @@
 
 use raft_logs::validate::{Options, Report, validate};
 
-use crate::cluster::Cluster;
+use super::cluster::Cluster;
 
 fn explained(cluster: &Cluster) -> Report {
     let report = cluster.logs.validate().expect("every line can be read");

@@ -4,8 +4,8 @@ use raft_core::{Node, Paper, step};
 use raft_logs::validate::Refusal;
 use raft_trace::{NodeDigest, NodeRecord};
 
-use crate::cluster::{Cluster, Dice};
-use crate::logs::Logs;
+use super::cluster::{Cluster, Dice};
+use super::logs::Logs;
 
 #[test]
 fn steps_that_changed_places_with_their_numbers_are_noticed_at_the_first() {

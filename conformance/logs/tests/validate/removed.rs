@@ -5,7 +5,7 @@
 
 use raft_logs::validate::{ReadError, Refusal};
 
-use crate::cluster::{Cluster, Dice};
+use super::cluster::{Cluster, Dice};
 
 #[test]
 fn a_step_that_is_missing_inside_an_incarnation_is_noticed_at_the_next_one() {

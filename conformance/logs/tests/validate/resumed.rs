@@ -5,8 +5,8 @@ use raft_core::{Entry, Index, Log, NodeId, Payload, PersistentState, Snapshot, T
 use raft_logs::validate::{EnvironmentRule, Options, Refusal};
 use raft_trace::NodeRecord;
 
-use crate::cluster::{Cluster, config};
-use crate::logs::Logs;
+use super::cluster::{Cluster, config};
+use super::logs::Logs;
 
 const RESUMED: Options = Options { resumed: true };
 

@@ -4,8 +4,8 @@ use raft_logs::validate::{EnvironmentRule, Refusal};
 use raft_trace::NodeRecord;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Dice};
-use crate::logs::Logs;
+use super::cluster::{Cluster, Dice};
+use super::logs::Logs;
 
 /// The amount by which numbers are changed. No other value in these logs is as large as the result.
 const FAR: u64 = 1_000_003;
@@ -157,7 +157,7 @@ fn an_input_that_was_changed_is_noticed_in_its_line() {
     });
 }
 
-fn is_world(place: &crate::logs::Place, wanted: EnvironmentRule) -> bool {
+fn is_world(place: &super::logs::Place, wanted: EnvironmentRule) -> bool {
     matches!(place.refusal, Refusal::Environment { rule, .. } if rule == wanted)
 }
 

@@ -14,13 +14,8 @@ use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
 
 use crate::schedules::choice::schedules;
 
-const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus");
-
 /// Returns every trace of the corpus, with its name and its description.
 pub(crate) fn corpus() -> Vec<(String, String, Replay)> {
-    let folder = std::fs::read_dir(CORPUS).expect("the corpus is a folder");
-    let mut files: Vec<PathBuf> = folder.map(|file| file.expect("a file").path()).collect();
-    files.sort();
     let read = |path: PathBuf| {
         let file = BufReader::new(File::open(&path).expect("it is there"));
         let ClusterTrace { settings, actions, about, .. } =
@@ -28,7 +23,7 @@ pub(crate) fn corpus() -> Vec<(String, String, Replay)> {
         let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
         (name, about, Replay::run(&settings, &actions).expect("it replays"))
     };
-    files.into_iter().map(read).collect()
+    raft_testing::corpus().into_iter().map(read).collect()
 }
 
 /// Returns the paper's Figure 8, on five servers.

@@ -1,16 +1,16 @@
 //! The scenarios of `specs/scenarios`.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use raft_checker::control::Control;
 use raft_checker::mutants;
 use raft_checker::scenario::ask::{Answered, Verdict, ask, ask_mutant, replay};
 use raft_checker::scenario::catalog;
+use raft_testing::repository;
 
 #[test]
 fn the_program_carries_every_file() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../specs/scenarios");
+    let folder = repository("specs/scenarios");
     let files = std::fs::read_dir(folder).expect("the folder is there");
     let paths = files.map(|file| file.expect("an entry").path());
     let is_scenario = |path: &std::path::PathBuf| path.extension().is_some_and(|e| e == "toml");

@@ -1,12 +1,12 @@
 //! Random schedules break nothing, and they reach every witness.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, TestRunner};
 use raft_checker::properties::Witness;
 use raft_core::Paper;
+use raft_testing::repository;
 
 use super::choice::schedules;
 use super::counterexample::Counterexample;
@@ -14,9 +14,6 @@ use super::run::Run;
 
 /// The number of choices in a schedule. About half of them mean an action in their state.
 const CHOICES: std::ops::Range<usize> = 100..1200;
-
-/// The folder of the traces that must break nothing.
-const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus");
 
 /// The schedules differ every time. The environment variables `PROPTEST_CASES` and
 /// `PROPTEST_RNG_SEED` set their number (eight for each case: a run takes a millisecond) and the
@@ -28,8 +25,7 @@ fn figure_3_holds_under_random_schedules() {
     let Some(found) = Counterexample::search(config, CHOICES, &Paper) else {
         return;
     };
-    let path = found.save(Path::new(CORPUS));
-    let path = path.canonicalize().unwrap_or(path);
+    let path = found.save(&repository("specs/corpus"));
     panic!(
         "{} is broken after {} steps: {}\nsee them with: raftcheck replay {}",
         found.property.name(),

@@ -10,7 +10,7 @@ use raft_core::{
     Node, NodeId, Paper, PersistentState, Role, Snapshot, Write, step,
 };
 
-use crate::notation;
+use super::notation;
 
 /// The servers, the network between them, and the output of the current command so far.
 #[derive(Default)]

@@ -10,7 +10,7 @@ use std::path::Path;
 use itertools::Itertools;
 use raft_core::{Bytes, Input, LeaderStability, Limits, Membership, Node, NodeId, ReadId};
 
-use crate::cluster::{Cluster, Refused};
+use super::cluster::{Cluster, Refused};
 
 const RUNS: u64 = 96;
 const LETTERS_OF_A_RUN: usize = 100;

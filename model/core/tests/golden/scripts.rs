@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use itertools::Itertools;
 
-use crate::{Outcome, Runner};
+use super::{Outcome, Runner};
 
 /// Returns the directory of the scripts.
 fn scripts() -> PathBuf {

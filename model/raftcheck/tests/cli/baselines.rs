@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use crate::support::{SMALL, assert_exit, folder_with, json, raftcheck, stderr, stdout};
+use raft_testing::{assert_exit, json, stderr, stdout};
+
+use crate::support::{SMALL, folder_with, raftcheck};
 
 fn with_terms(terms: usize) -> String {
     SMALL.replace("max_term = 1", &format!("max_term = {terms}"))

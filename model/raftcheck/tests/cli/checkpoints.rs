@@ -3,10 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::{
-    assert_exit, checkpoints, counts, end_with, folder_with, raftcheck, start, stderr, stdout,
-    wait_for,
-};
+use raft_testing::{assert_exit, end_with, stderr, stdout, wait_for};
+
+use crate::support::{checkpoints, counts, folder_with, raftcheck, start};
 
 /// An exploration that takes a moment: long enough to be stopped.
 const CONFIG: &str = "reads-3";

@@ -1,6 +1,8 @@
 //! Configurations by name and by file, and those that cannot be used.
 
-use crate::support::{SMALL, assert_exit, folder_with, parse, raftcheck, stderr, stdout};
+use raft_testing::{assert_exit, parse_json, stderr, stdout};
+
+use crate::support::{SMALL, folder_with, raftcheck};
 
 #[test]
 fn an_unknown_configuration_names_the_nearest_ones() {
@@ -98,7 +100,7 @@ fn each_configuration_is_checked_once() {
     ] {
         let output = raftcheck(&[arguments, &["--json", "-"]].concat(), folder.path());
         assert_exit(&output, 0);
-        let report = parse(&stdout(&output));
+        let report = parse_json(&stdout(&output));
         assert_eq!(report["configs"].as_array().map(Vec::len), Some(1), "{arguments:?}");
     }
 }

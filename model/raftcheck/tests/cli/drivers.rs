@@ -1,7 +1,9 @@
 //! `check --driver` and `replay --driver`: verdicts, reports, bounds and traces.
 
+use raft_testing::{assert_exit, json, parse_json, stderr, stdout};
+
 use crate::python::{Python, assert_says};
-use crate::support::{SMALL, assert_exit, json, parse, raftcheck, stderr, stdout};
+use crate::support::{SMALL, raftcheck};
 
 const TRACE: &str = "raftcheck-traces/driver-election-safety.jsonl";
 
@@ -103,7 +105,7 @@ fn a_counter_in_the_view_is_named() {
 
 #[test]
 fn the_json_report_has_the_run() {
-    let report = parse(&stdout(&generous().check("--crashes 0 --json -")));
+    let report = parse_json(&stdout(&generous().check("--crashes 0 --json -")));
     assert_eq!((&report["verdict"], &report["exit_code"]), (&"VIOLATED".into(), &1.into()));
     assert_eq!(report["configs"][0]["trace"], TRACE);
     let last = report["run"].as_array().and_then(|run| run.last()).expect("a run");

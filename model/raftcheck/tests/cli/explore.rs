@@ -4,7 +4,9 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::Child;
 
-use crate::support::{SMALL, assert_exit, folder_with, raftcheck, start, stderr};
+use raft_testing::{assert_exit, stderr};
+
+use crate::support::{SMALL, folder_with, raftcheck, start};
 
 /// The program, which is killed at the end.
 struct Served(Child);

@@ -1,6 +1,8 @@
 //! Files that are written: the program first checks that it can write them, and it overwrites none.
 
-use crate::support::{SMALL, assert_exit, folder_with, parse, raftcheck, stderr, stdout};
+use raft_testing::{assert_exit, parse_json, stderr, stdout};
+
+use crate::support::{SMALL, folder_with, raftcheck};
 
 #[test]
 fn the_json_report_has_the_documented_fields_and_overwrites_nothing() {
@@ -38,11 +40,11 @@ fn results_on_standard_output_are_nothing_but_json() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let output = raftcheck(&["check", "small.toml", "--json", "-"], folder.path());
     assert_exit(&output, 0);
-    assert_eq!(parse(&stdout(&output))["verdict"], "HOLDS");
+    assert_eq!(parse_json(&stdout(&output))["verdict"], "HOLDS");
     assert!(stderr(&output).contains("HOLDS: "), "the text goes to stderr");
     let output = raftcheck(&["mutants", "P-01", "--tier", "smoke", "--json", "-"], folder.path());
     assert_exit(&output, 0);
-    assert_eq!(parse(&stdout(&output))["mutants"][0]["id"], "P-01");
+    assert_eq!(parse_json(&stdout(&output))["mutants"][0]["id"], "P-01");
 }
 
 #[test]

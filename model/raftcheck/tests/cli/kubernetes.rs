@@ -2,7 +2,9 @@
 
 use std::net::TcpListener;
 
-use crate::support::{assert_exit, counts, folder_with, raftcheck, start};
+use raft_testing::assert_exit;
+
+use crate::support::{counts, folder_with, raftcheck, start};
 
 const JOB: &str = include_str!("../../../../specs/scale/kubernetes.yaml");
 

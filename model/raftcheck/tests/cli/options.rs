@@ -1,6 +1,8 @@
 //! Options that mean the same in every command, and options that would have no effect.
 
-use crate::support::{SMALL, assert_exit, folder_with, raftcheck, stderr, stdout};
+use raft_testing::{assert_exit, stderr, stdout};
+
+use crate::support::{SMALL, folder_with, raftcheck};
 
 #[test]
 fn an_option_without_effect_is_refused() {

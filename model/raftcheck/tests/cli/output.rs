@@ -1,8 +1,8 @@
 //! The output of the program.
 
-use crate::support::{
-    SMALL, assert_exit, command, folder_with, json, raftcheck, start, stderr, stdout,
-};
+use raft_testing::{assert_exit, json, stderr, stdout};
+
+use crate::support::{SMALL, command, folder_with, raftcheck, start};
 
 #[test]
 fn no_line_is_wider_than_100_columns() {

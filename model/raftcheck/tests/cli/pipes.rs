@@ -3,10 +3,11 @@
 use std::path::Path;
 use std::process::{Child, Output};
 
+use raft_testing::{assert_exit, end_with, wait_for};
 use tempfile::TempDir;
 
 use crate::python::{Python, assert_says};
-use crate::support::{assert_exit, end_with, raftcheck, start, wait_for};
+use crate::support::{raftcheck, start};
 
 /// The beginning of a script that greets, and reads the first request.
 const GREETS: &str = r#"echo '{"protocol":1}'; read request;"#;

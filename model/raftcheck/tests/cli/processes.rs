@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::{Child, Output};
 use std::time::{Duration, Instant};
 
-use crate::support::{
-    assert_exit, checkpoints, counts, folder_with, raftcheck, start, stderr, stdout, wait_for,
-};
+use raft_testing::{assert_exit, stderr, stdout, wait_for};
+
+use crate::support::{checkpoints, counts, folder_with, raftcheck, start};
 
 /// The longest time until a process notices that another one is gone.
 const SOON: Duration = Duration::from_secs(5);

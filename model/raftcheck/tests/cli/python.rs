@@ -4,9 +4,10 @@ use std::path::Path;
 use std::process::Output;
 
 use itertools::Itertools as _;
+use raft_testing::{assert_exit, stderr, stdout};
 use tempfile::TempDir;
 
-use crate::support::{assert_exit, raftcheck, stderr, stdout};
+use crate::support::raftcheck;
 
 const FILES: [(&str, &str); 2] = [
     ("raft.py", include_str!("../../../driver/python/raft.py")),

@@ -5,7 +5,9 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use crate::support::{SMALL, assert_exit, command, folder_with, parse, raftcheck, stderr, stdout};
+use raft_testing::{assert_exit, parse_json, stderr, stdout};
+
+use crate::support::{SMALL, command, folder_with, raftcheck};
 
 const TRACE: &str = include_str!("../../../../specs/corpus/vote-survives-a-crash.jsonl");
 
@@ -66,7 +68,7 @@ fn a_configuration_is_checked_however_it_was_saved() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let transitions = |output: &Output| {
         assert_exit(output, 0);
-        parse(&stdout(output))["configs"][0]["transitions"].as_u64()
+        parse_json(&stdout(output))["configs"][0]["transitions"].as_u64()
     };
     let expected = transitions(&raftcheck(&["check", "small.toml", "--json", "-"], folder.path()));
     assert!(expected > Some(0));
@@ -77,7 +79,7 @@ fn a_configuration_is_checked_however_it_was_saved() {
     }
     let piped = with_input(&["check", "-", "--json", "-"], folder.path(), SMALL);
     assert_eq!(transitions(&piped), expected);
-    assert_eq!(parse(&stdout(&piped))["configs"][0]["name"], "stdin");
+    assert_eq!(parse_json(&stdout(&piped))["configs"][0]["name"], "stdin");
 }
 
 #[test]

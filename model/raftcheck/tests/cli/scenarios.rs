@@ -1,6 +1,8 @@
 //! `raftcheck ask`: its exit codes, its runs and its report.
 
-use crate::support::{assert_exit, folder_with, parse, raftcheck, stderr, stdout};
+use raft_testing::{assert_exit, parse_json, stderr, stdout};
+
+use crate::support::{folder_with, raftcheck};
 
 /// A scenario whose exploration takes a moment.
 const ELECTION: &str = r#"
@@ -106,7 +108,7 @@ fn the_report_has_every_question() {
     let (folder, _) = folder_with("election.toml", ELECTION);
     let output = raftcheck(&["ask", "election.toml", "--json", "-"], folder.path());
     assert_exit(&output, 0);
-    let report = parse(&stdout(&output));
+    let report = parse_json(&stdout(&output));
     assert_eq!(report["exit_code"], 0);
     let scenario = &report["scenarios"][0];
     assert_eq!((&scenario["name"], &scenario["complete"]), (&"election".into(), &true.into()));

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::support::{SMALL, assert_exit, end_with, folder_with, json, start, stderr, stdout};
+use raft_testing::{assert_exit, end_with, json, stderr, stdout};
+
+use crate::support::{SMALL, folder_with, start};
 
 /// The longest time until the program ends. On a quiet machine it takes at most a second, but tests
 /// share the machine.

@@ -4,10 +4,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
+use raft_testing::{assert_exit, json, stderr, stdout};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::support::{SMALL, assert_exit, command, folder_with, json, raftcheck, stderr, stdout};
+use crate::support::{SMALL, command, folder_with, raftcheck};
 
 const SPECIFICATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/tla");
 const FOLDER_OF_JAVA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/tlc");

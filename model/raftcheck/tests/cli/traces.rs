@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::support::{SMALL, assert_exit, folder_with, raftcheck, stderr};
+use raft_testing::{assert_exit, stderr};
+
+use crate::support::{SMALL, folder_with, raftcheck};
 
 /// Makes a trace of a run to a witness, with the program itself.
 fn make_trace(folder: &Path) -> PathBuf {

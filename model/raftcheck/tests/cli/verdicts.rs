@@ -1,6 +1,8 @@
 //! The verdicts of a check, and its exit codes.
 
-use crate::support::{SMALL, assert_exit, folder_with, json, raftcheck, stderr, stdout};
+use raft_testing::{assert_exit, json, stderr, stdout};
+
+use crate::support::{SMALL, folder_with, raftcheck};
 
 #[test]
 fn a_configuration_that_holds_exits_0_and_is_quiet_on_stderr() {

@@ -26,8 +26,12 @@ mod conform_traces;
 #[expect(dead_code, reason = "the suite of the logs needs more of it")]
 mod logs;
 
-use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
+
+use raft_testing::{assert_exit, json, stderr, stdout};
+
+const TRACE: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus/vote-survives-a-crash.jsonl");
 
 fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftgate"));
@@ -43,38 +47,17 @@ fn start(arguments: &[&str]) -> Child {
     command(arguments).spawn().expect("raftgate was built")
 }
 
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
-
-fn assert_exit(output: &Output, code: i32) {
-    let (out, err) = (text(&output.stdout), text(&output.stderr));
-    assert_eq!(output.status.code(), Some(code), "stdout:\n{out}\nstderr:\n{err}");
-}
-
-fn json(path: &Path) -> serde_json::Value {
-    let text = std::fs::read_to_string(path).expect("the file was written");
-    serde_json::from_str(&text).expect("JSON")
-}
-
 #[cfg(target_os = "linux")]
 mod signals {
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
+
+    use raft_testing::end_with;
 
     use super::*;
 
     /// The longest time until a signal ends the program. On an idle machine it takes a second, but
     /// tests run in parallel.
     const SOON: Duration = Duration::from_secs(5);
-
-    /// Returns whether a process catches SIGINT and SIGTERM.
-    fn catches_signals(process: u32) -> bool {
-        let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
-        let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
-        let caught = caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
-        let bits = 1 << (2 - 1) | 1 << (15 - 1);
-        caught & bits == bits
-    }
 
     #[test]
     fn a_signal_ends_each_long_command_with_what_was_counted() {
@@ -91,26 +74,13 @@ mod signals {
         {
             let path = directory.path().join(format!("{number}.json"));
             let file = path.display().to_string();
-            let mut child = start(&[arguments, &["--json", &file]].concat());
-            let began = Instant::now();
-            while !catches_signals(child.id()) {
-                assert!(began.elapsed() < Duration::from_secs(20), "it does not catch signals");
-                std::thread::yield_now();
-            }
-            let sent = Instant::now();
-            let id = child.id().to_string();
-            let killed = Command::new("kill").args(["-s", signal, &id]).status().expect("kill");
-            assert!(killed.success());
-            // The process is killed if it does not end, so that a failure leaves no process behind.
-            while child.try_wait().expect("its state").is_none() && sent.elapsed() < SOON {
-                std::thread::yield_now();
-            }
-            let _ = child.kill();
-            let output = child.wait_with_output().expect("it ends");
+            let child = start(&[arguments, &["--json", &file]].concat());
+            let (output, time) = end_with(signal, child);
+            assert!(time < SOON, "{arguments:?} took {time:?}");
             assert_exit(&output, 6);
-            let out = text(&output.stdout);
+            let out = stdout(&output);
             assert!(out.contains("INCOMPLETE: ") && out.contains("it was interrupted"), "{out}");
-            assert!(output.stderr.is_empty(), "{}", text(&output.stderr));
+            assert!(output.stderr.is_empty(), "{}", stderr(&output));
             assert_eq!(json(&path)["exit_code"], 6, "{arguments:?}");
         }
     }
@@ -121,10 +91,8 @@ fn a_reader_that_goes_away_is_no_error_and_the_verdict_stands() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("r.json");
     let path = file.display().to_string();
-    let trace =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus/vote-survives-a-crash.jsonl");
     for arguments in [
-        &["conform", "--trace", trace, "--json", &path][..],
+        &["conform", "--trace", TRACE, "--json", &path][..],
         &["simulate", "--seeds", "1", "--list"],
         &["lab", "--list"],
         &["lab", "BasicAgree", "--seeds", "1"],
@@ -134,7 +102,7 @@ fn a_reader_that_goes_away_is_no_error_and_the_verdict_stands() {
         let output = child.wait_with_output().expect("it ends");
         assert_exit(&output, 0);
         // A slow run prints its progress, and nothing else.
-        let stderr = text(&output.stderr);
+        let stderr = stderr(&output);
         assert!(!stderr.contains("panicked") && !stderr.contains("error"), "{stderr}");
     }
     assert_eq!(json(&file)["verdict"], "CONFORMS");
@@ -143,19 +111,17 @@ fn a_reader_that_goes_away_is_no_error_and_the_verdict_stands() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_full_device_is_said_in_one_message() {
-    let trace =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus/vote-survives-a-crash.jsonl");
     for arguments in [
         &["simulate", "--seeds", "1"][..],
         &["lab", "--list"],
         &["lab", "BasicAgree", "--seeds", "1"],
-        &["conform", "--trace", trace],
-        &["log", trace],
+        &["conform", "--trace", TRACE],
+        &["log", TRACE],
     ] {
         let full = std::fs::File::options().write(true).open("/dev/full").expect("a device");
         let output = command(arguments).stdout(full).output().expect("it ends");
         assert_exit(&output, 2);
-        let message = text(&output.stderr);
+        let message = stderr(&output);
         assert!(message.contains("No space left") && !message.contains("panicked"), "{message}");
     }
 }
@@ -186,10 +152,8 @@ fn what_cannot_be_written_is_known_before_the_work_begins() {
 
 #[test]
 fn results_on_standard_output_are_nothing_but_json() {
-    let trace =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/corpus/vote-survives-a-crash.jsonl");
     for arguments in [
-        &["conform", "--trace", trace][..],
+        &["conform", "--trace", TRACE][..],
         &["simulate", "--seeds", "1"],
         &["lab", "BasicAgree", "--seeds", "1"],
     ] {
@@ -200,9 +164,9 @@ fn results_on_standard_output_are_nothing_but_json() {
         assert_eq!(results["exit_code"], 0, "{arguments:?}");
         assert!(!output.stderr.is_empty(), "the text goes to stderr");
     }
-    let output = run(&["log", trace, "--json", "-"]);
+    let output = run(&["log", TRACE, "--json", "-"]);
     assert_exit(&output, 0);
-    let out = text(&output.stdout);
+    let out = stdout(&output);
     let is_json = |line: &str| serde_json::from_str::<serde_json::Value>(line).is_ok();
     assert!(out.lines().count() > 5 && out.lines().all(is_json), "{out}");
 }
@@ -230,11 +194,11 @@ fn an_option_without_effect_is_refused() {
 fn a_time_limit_without_a_unit_is_in_seconds() {
     let output = run(&["simulate", "--seeds", "1000000", "--time-limit", "0.01"]);
     assert_exit(&output, 6);
-    let out = text(&output.stdout);
+    let out = stdout(&output);
     assert!(out.contains("INCOMPLETE: ") && out.contains("the time limit was reached"), "{out}");
 }
 
 #[test]
 fn the_version_names_the_program() {
-    assert!(text(&run(&["--version"]).stdout).starts_with("raftgate "));
+    assert!(stdout(&run(&["--version"])).starts_with("raftgate "));
 }

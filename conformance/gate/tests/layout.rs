@@ -1,0 +1,81 @@
+//! The layout of the repository: which folders depend on which, and what a first build leaves out.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use raft_cli::cargo::cargo;
+use raft_testing::{assert_exit, parse_json, repository, stdout};
+
+/// A folder at the top, and another one on which it depends.
+type Edge = (String, String);
+
+fn output_of(mut command: Command, arguments: &str) -> String {
+    let output = command.args(arguments.split(' ')).current_dir(repository("")).output().unwrap();
+    assert_exit(&output, 0);
+    stdout(&output)
+}
+
+/// Returns the folder at the top that contains a path.
+fn top(path: &str) -> String {
+    let path = Path::new(path).strip_prefix(repository("")).unwrap_or(Path::new(path));
+    path.iter().next().unwrap().to_string_lossy().into_owned()
+}
+
+/// Returns the dependencies of all kinds between the packages of a workspace.
+fn edges_of_packages(manifest: &str) -> Vec<Edge> {
+    let arguments = format!("metadata --no-deps --format-version 1 --manifest-path {manifest}");
+    let metadata = parse_json(&output_of(cargo(), &arguments));
+    let mut edges = Vec::new();
+    for package in metadata["packages"].as_array().unwrap() {
+        let user = top(package["manifest_path"].as_str().unwrap());
+        let dependencies = package["dependencies"].as_array().unwrap();
+        let paths = dependencies.iter().filter_map(|dependency| dependency["path"].as_str());
+        edges.extend(paths.map(|path| (user.clone(), top(path))));
+    }
+    edges
+}
+
+/// Returns the folders into which Rust sources, Go modules and symbolic links lead.
+fn edges_of_files() -> Vec<Edge> {
+    let files = output_of(Command::new("git"), "ls-files");
+    let folders: BTreeSet<String> = files.lines().map(top).collect();
+    let mut edges = Vec::new();
+    for file in files.lines() {
+        let path = repository(file);
+        let is_source = path.extension().is_some_and(|it| it == "rs" || it == "mod");
+        let text = match path.read_link() {
+            Ok(target) => target.display().to_string(),
+            Err(_) if is_source => std::fs::read_to_string(path).unwrap_or_default(),
+            Err(_) => continue,
+        };
+        let is_named = |folder: &&String| {
+            ["../", "repository(\""].iter().any(|way| text.contains(&format!("{way}{folder}/")))
+        };
+        edges.extend(folders.iter().filter(is_named).map(|folder| (top(file), folder.clone())));
+    }
+    edges
+}
+
+#[test]
+fn no_folder_at_the_top_depends_on_one_that_depends_on_it() {
+    let packages = ["Cargo.toml", "adapters/Cargo.toml"].into_iter().flat_map(edges_of_packages);
+    let mut edges: BTreeSet<Edge> =
+        packages.chain(edges_of_files()).filter(|(user, used)| user != used).collect();
+    for (user, used) in [("impl", "model"), ("adapters", "model"), ("model", "specs")] {
+        assert!(edges.contains(&(user.to_owned(), used.to_owned())), "{user} uses {used}");
+    }
+    // An edge to a folder that depends on nothing is in no cycle.
+    while let Some(edge) =
+        edges.iter().find(|(_, used)| edges.iter().all(|(user, _)| user != used)).cloned()
+    {
+        edges.remove(&edge);
+    }
+    assert!(edges.is_empty(), "these dependencies contain a cycle: {edges:?}");
+}
+
+#[test]
+fn no_dependency_brings_icu() {
+    let lock = std::fs::read_to_string(repository("Cargo.lock")).unwrap();
+    assert!(!lock.contains("name = \"icu_"), "Cargo.toml names the releases that do without it");
+}

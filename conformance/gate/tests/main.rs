@@ -1,0 +1,6 @@
+//! The tests of `raftgate`, of real servers, and of the repository as a whole, as one program.
+
+mod command_line;
+mod documentation;
+mod layout;
+mod processes;

@@ -1,0 +1,4 @@
+//! The tests of the column log and of validation, as one program.
+
+mod column_log;
+mod validate;

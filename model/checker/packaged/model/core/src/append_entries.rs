@@ -1,0 +1,1 @@
+../../../../../core/src/append_entries.rs

@@ -1,0 +1,1 @@
+../../../../../core/src/election.rs

@@ -1,0 +1,1 @@
+../../../../../core/src/read_index.rs

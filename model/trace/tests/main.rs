@@ -1,0 +1,4 @@
+//! The tests of trace files and node logs, as one program.
+
+mod node_log;
+mod trace_files;

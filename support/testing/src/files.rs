@@ -1,0 +1,30 @@
+//! Files of the repository, and files that a program has written.
+
+use std::path::{Path, PathBuf};
+
+/// Returns the absolute path of a file or folder of the repository.
+pub fn repository(path: impl AsRef<Path>) -> PathBuf {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
+    root.expect("this crate is two folders below the root").join(path)
+}
+
+/// Returns the paths of all traces in `specs/corpus`, sorted.
+pub fn corpus() -> Vec<PathBuf> {
+    let folder = std::fs::read_dir(repository("specs/corpus")).expect("the corpus is a folder");
+    let mut traces: Vec<PathBuf> = folder.map(|file| file.expect("a file").path()).collect();
+    assert!(!traces.is_empty(), "the corpus is empty");
+    traces.sort();
+    traces
+}
+
+/// Reads a file as JSON.
+#[track_caller]
+pub fn json(path: &Path) -> serde_json::Value {
+    parse_json(&std::fs::read_to_string(path).expect("the file was written"))
+}
+
+/// Reads a text as JSON.
+#[track_caller]
+pub fn parse_json(text: &str) -> serde_json::Value {
+    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
+}

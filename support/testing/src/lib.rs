@@ -1,0 +1,16 @@
+//! What the tests of several crates need: the size of a sweep, files of the repository, and the output of programs.
+
+#![expect(clippy::missing_panics_doc, reason = "a panic is how a test fails")]
+
+mod files;
+mod process;
+
+pub use files::{corpus, json, parse_json, repository};
+pub use process::{assert_exit, end_with, stderr, stdout, wait_for};
+
+/// Chooses the size of a sweep: `small` for plain `cargo test`, and `full` for a run that includes the ignored
+/// tests, as that of `.ci/run` does.
+pub fn size<T>(small: T, full: T) -> T {
+    let is_full = std::env::args().any(|word| word == "--include-ignored" || word == "--ignored");
+    if is_full { full } else { small }
+}

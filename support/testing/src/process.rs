@@ -1,0 +1,65 @@
+//! A program under test: its output, its exit code, and signals to it.
+
+use std::process::{Child, Command, Output};
+use std::time::{Duration, Instant};
+
+/// The time after which a wait counts as failed.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// The time between two looks. Without it, a waiting test would take a core from the program.
+const PAUSE: Duration = Duration::from_millis(1);
+
+/// Returns what a program has written to standard output.
+pub fn stdout(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Returns what a program has written to standard error.
+pub fn stderr(output: &Output) -> String {
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+/// Asserts the exit code of a program. A failure shows all its output.
+#[track_caller]
+pub fn assert_exit(output: &Output, code: i32) {
+    let (out, err) = (stdout(output), stderr(output));
+    assert_eq!(output.status.code(), Some(code), "stdout:\n{out}\nstderr:\n{err}");
+}
+
+/// Waits until `look` finds something, and returns that.
+#[track_caller]
+pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+    let began = Instant::now();
+    loop {
+        if let Some(found) = look() {
+            return found;
+        }
+        assert!(began.elapsed() < PATIENCE, "{what} is not there");
+        std::thread::sleep(PAUSE);
+    }
+}
+
+/// Sends a signal such as `INT` to a process, as soon as the process catches it. Returns the output of the process
+/// and the time until it ended. Works only on Linux.
+pub fn end_with(signal: &str, mut child: Child) -> (Output, Duration) {
+    wait_for("a handler of signals", || catches_signals(child.id()).then_some(()));
+    let sent = Instant::now();
+    let id = child.id().to_string();
+    assert!(Command::new("kill").args(["-s", signal, &id]).status().expect("kill").success());
+    // A process that does not end is killed, so that a failure leaves nothing behind.
+    while child.try_wait().expect("its state").is_none() && sent.elapsed() < PATIENCE {
+        std::thread::sleep(PAUSE);
+    }
+    let elapsed = sent.elapsed();
+    let _ = child.kill();
+    (child.wait_with_output().expect("it ends"), elapsed)
+}
+
+/// Returns whether a process catches SIGINT and SIGTERM, and has begun its work in a second thread.
+fn catches_signals(process: u32) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
+    let caught = caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
+    let bits = 1 << (2 - 1) | 1 << (15 - 1);
+    caught & bits == bits && !status.contains("Threads:\t1\n")
+}
