@@ -13,6 +13,11 @@ pub fn count(number: u64) -> String {
     out
 }
 
+/// Formats a number with a noun whose plural ends in `s`, as in `1 step` and `2 steps`.
+pub fn counted(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
 /// Formats a size in bytes with a decimal unit, rounded to a tenth of the unit.
 pub fn bytes(size: u64) -> String {
     const UNITS: [&str; 6] = ["kB", "MB", "GB", "TB", "PB", "EB"];
@@ -39,6 +44,14 @@ mod tests {
     #[test]
     fn counts_have_separators() {
         assert_eq!([0, 999, 1000, 1_234_567].map(count), ["0", "999", "1,000", "1,234,567"]);
+    }
+
+    #[test]
+    fn only_one_is_singular() {
+        assert_eq!(
+            [0, 1, 2].map(|number| counted(number, "step")),
+            ["0 steps", "1 step", "2 steps"]
+        );
     }
 
     #[test]

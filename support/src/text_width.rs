@@ -56,3 +56,21 @@ pub fn wrap_to(text: &str, indent: &str, most: usize) -> String {
     }
     out
 }
+
+/// Shortens a text to at most `width` letters. A text that was cut ends with `..`.
+pub fn cut(text: &str, width: usize) -> String {
+    if text.chars().nth(width).is_none() {
+        return text.to_owned();
+    }
+    text.chars().take(width.saturating_sub(2)).chain("..".chars()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_text_that_is_too_long_is_cut() {
+        assert_eq!([5, 4].map(|width| cut("größe", width)), ["größe", "gr.."]);
+    }
+}
