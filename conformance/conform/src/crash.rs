@@ -62,20 +62,19 @@ impl Allowed {
     fn admits(&self, started: &ColdStart) -> Result<(), Divergence> {
         let found = &started.state;
         let Some(place) = self.disks.iter().position(|disk| disk == found) else {
-            return Err(Divergence {
-                field: "what a crash leaves on the disk".to_owned(),
-                model: format!("one of {:?}", self.disks),
-                node: format!("{found:?}"),
-            });
+            return Err(Divergence::of_several(
+                "what a crash leaves on the disk",
+                &self.disks,
+                found,
+            ));
         };
         let base = found.log.base().index;
         let applied = started.applied();
         let known = if applied == base { &self.bases[place] } else { &self.state_machine };
         let count = usize::try_from(applied.0).unwrap_or(usize::MAX);
-        let differs = |what: &str, node: String| Divergence {
-            field: "what a crash leaves of the state machine".to_owned(),
-            model: format!("a prefix of {what} from index {base} on"),
-            node,
+        let differs = |what: &str, node: String| {
+            let model = format!("a prefix of {what} from index {base} on");
+            Divergence::in_words("what a crash leaves of the state machine", model, node)
         };
         let Some(entries) = known.get(..count).filter(|_| applied >= base) else {
             return Err(differs(&format!("{known:?}"), format!("applied up to {applied}")));
@@ -177,12 +176,14 @@ pub(super) fn try_all(
 }
 
 fn try_one(allowed: &Allowed, setup: &Setup, disk: &Disk) -> Result<(), Divergence> {
-    match ColdStart::at(setup, disk) {
-        Ok(started) => allowed.admits(&started),
-        Err(failure) => Err(Divergence {
-            field: "whether it starts after a crash".to_owned(),
-            model: "starts".to_owned(),
-            node: failure.to_string(),
-        }),
-    }
+    let fails =
+        |failure| Divergence::in_words("whether it starts after a crash", "starts", failure);
+    allowed.admits(&ColdStart::at(setup, disk).map_err(fails)?)
+}
+
+/// Returns disks that a crash at a moment may leave: without the unsynced data, with it, and torn in four random ways.
+pub(super) fn left(moment: &Moment, random: &mut SmallRng) -> Vec<Disk> {
+    let mut disks = vec![moment.after_power_loss(|| false), moment.after_kill()];
+    disks.extend((0..4).map(|_| moment.after_power_loss(|| random.random())));
+    disks
 }

@@ -143,10 +143,7 @@ impl<'a> Course<'a> {
     ) -> Result<Lockstep<'a>, Divergence> {
         match led {
             Some(led) if !next.iter().any(|action| needs_store(action)) => {
-                let copy = led.fork();
-                let copy = copy
-                    .map_err(|failure| Divergence::failure("whether it can be copied", &failure))?;
-                copy.map_or_else(|| self.lead(actions, next), Ok)
+                led.copied()?.map_or_else(|| self.lead(actions, next), Ok)
             }
             _ => self.lead(actions, next),
         }

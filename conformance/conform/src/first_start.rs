@@ -7,18 +7,16 @@ use std::time::Duration;
 use raft_core::{Index, LeaderStability, Limits, NodeId, PersistentState};
 use raft_node::StateMachine as _;
 use raft_node::wire::BATCH_BYTES;
+use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use rand::{RngExt, SeedableRng};
 
+use crate::crash::left;
 use crate::lockstep::{BOUNDS, Divergence, TIMING};
 use raft_simulation::disk::{Disk, Fault, Moment};
 use raft_simulation::server::{Running, SMALL_FILES, Setup};
 
-/// The number of random ways to tear unsynced data that are tried.
-const TEARS: usize = 4;
-
 /// The numbers of cases that were tried.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct FirstStarts {
     /// Moments inside the first start at which a crash was simulated.
     pub crash_points: u64,
@@ -84,13 +82,6 @@ fn setup() -> Setup {
     }
 }
 
-/// Returns disks that a crash may leave.
-fn left(moment: &Moment, random: &mut SmallRng) -> Vec<Disk> {
-    let mut disks = vec![moment.after_power_loss(|| false), moment.after_kill()];
-    disks.extend((0..TEARS).map(|_| moment.after_power_loss(|| random.random())));
-    disks
-}
-
 /// Starts a server. Returns the contents of the disk before each operation and after the last one.
 fn record(disk: &Disk, what: &str) -> Result<Vec<Moment>, Divergence> {
     disk.record();
@@ -103,11 +94,7 @@ fn record(disk: &Disk, what: &str) -> Result<Vec<Moment>, Divergence> {
 
 /// Checks that a server starts and is blank.
 fn start(disk: &Disk, what: &str) -> Result<(), Divergence> {
-    let differs = |node: String| Divergence {
-        field: what.to_owned(),
-        model: "a blank server".to_owned(),
-        node,
-    };
+    let differs = |node: String| Divergence::in_words(what, "a blank server", node);
     match Running::start(&setup(), disk, Duration::ZERO, 1, None) {
         Err(failure) => Err(differs(failure.to_string())),
         Ok(running) => {

@@ -207,10 +207,7 @@ impl<'a> Before<'a> {
         actions: &[Action],
     ) -> Result<Option<&Lockstep<'a>>, Difference> {
         if matches!(self, Before::Unknown) {
-            let copy = course.lead(actions, &[]).map_err(plainly)?.fork();
-            let copy = copy.map_err(|failure| {
-                plainly(Divergence::failure("whether it can be copied", &failure))
-            })?;
+            let copy = course.lead(actions, &[]).and_then(|led| led.copied()).map_err(plainly)?;
             *self = Before::Reached(copy.map(Box::new));
         }
         Ok(match self {

@@ -5,9 +5,7 @@ mod accepted_inputs;
 mod clients;
 mod compare;
 mod divergence;
-mod parsed_debug;
 mod timer;
-mod value_difference;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,14 +29,13 @@ use raft_node::{Bounds, StateMachine as _};
 use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
 
 use crate::refinement_mapping::Refinement;
-pub use divergence::Divergence;
+pub use divergence::{Difference, Divergence};
 use raft_simulation::disk::{DirectoryContents, Disk, Moment};
 use raft_simulation::failure::Failure;
 use raft_simulation::lazily_opened_store::DIRECTORY;
 use raft_simulation::reference_store::Reference;
 use raft_simulation::server::{Applied, Running, SMALL_FILES, Sent, Setup, frames};
 pub(crate) use timer::timer_runs;
-pub use value_difference::Difference;
 
 /// Inputs and effects of the production server's steps during the current actions.
 #[derive(Default)]
@@ -112,7 +109,7 @@ pub(crate) const BOUNDS: Bounds = Bounds {
 
 /// A command, and the term in which its client proposed it. The same command may have been proposed
 /// to another leader in another term.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 struct Proposed {
     term: Term,
     command: Bytes,
@@ -190,7 +187,7 @@ impl<'w> Lockstep<'w> {
             log_sizes: SMALL_FILES,
         };
         let started = refinement.started(&setup);
-        let disk = started.map_err(|failure| Divergence::failure("the first start", &failure))?;
+        let disk = started.map_err(|failure| Divergence::failure("the first start", failure))?;
         let mut lockstep = Lockstep {
             settings,
             refinement,
@@ -212,7 +209,7 @@ impl<'w> Lockstep<'w> {
             drawn: None,
             durable: RefCell::default(),
         };
-        lockstep.start().map_err(|failure| Divergence::failure("the start", &failure))?;
+        lockstep.start().map_err(|failure| Divergence::failure("the start", failure))?;
         Ok(lockstep)
     }
 
@@ -256,6 +253,11 @@ impl<'w> Lockstep<'w> {
             drawn: self.drawn,
             durable: self.durable.clone(),
         }))
+    }
+
+    /// Does what [`fork`](Lockstep::fork) does. A disk that cannot be read is a divergence.
+    pub(crate) fn copied(&self) -> Result<Option<Lockstep<'w>>, Divergence> {
+        self.fork().map_err(|failure| Divergence::failure("whether it can be copied", failure))
     }
 
     fn start(&mut self) -> Result<(), Failure> {
@@ -306,20 +308,19 @@ impl<'w> Lockstep<'w> {
         *self.watcher.lock().unwrap_or_else(PoisonError::into_inner) = Watcher::default();
         for action in actions {
             let done = self.perform(action);
-            done.map_err(|failure| Divergence::failure("whether it goes on", &failure))?;
+            done.map_err(|failure| Divergence::failure("whether it goes on", failure))?;
         }
-        self.settle().map_err(|failure| Divergence::failure("whether it goes on", &failure))?;
+        self.settle().map_err(|failure| Divergence::failure("whether it goes on", failure))?;
         self.check_timer(timer, actions);
         Ok(())
     }
 
     fn perform_on_model(&mut self, settings: &Settings, action: &Action) -> Result<(), Divergence> {
         if !timer_runs(&self.model, action) {
-            return Err(impossible(&"this timer does not run"));
+            return Err(impossible("this timer does not run"));
         }
         let protocol = Refusing::default();
-        let reaction =
-            self.model.run(settings, &protocol, action).map_err(|reason| impossible(&reason))?;
+        let reaction = self.model.run(settings, &protocol, action).map_err(impossible)?;
         self.refused.extend(protocol.0.into_inner());
         let sent = reaction.sent.iter();
         let sent = sent.flat_map(|sent| {
@@ -512,9 +513,8 @@ impl<'w> Lockstep<'w> {
 /// The field of a [`Divergence`] that is not a difference: the model cannot perform the action.
 const IMPOSSIBLE: &str = "whether it is possible";
 
-fn impossible(reason: &dyn ToString) -> Divergence {
-    let (model, node) = (reason.to_string(), "is not asked".to_owned());
-    Divergence { field: IMPOSSIBLE.to_owned(), model, node }
+fn impossible(reason: impl std::fmt::Display) -> Divergence {
+    Divergence::in_words(IMPOSSIBLE, reason, "is not asked")
 }
 
 impl Divergence {

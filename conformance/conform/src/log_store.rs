@@ -34,7 +34,7 @@ const CHOICES: u32 = 4;
 const ID: NodeId = NodeId(1);
 
 /// The numbers of cases that were tried.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct LogStores {
     /// Disk operations of the first process that failed, or before which the process ended.
     pub operations: u64,
@@ -89,7 +89,7 @@ impl Scenario {
         Scenario(format!("{}, {what}", self.0))
     }
 
-    fn differs(&self, model: impl std::fmt::Debug, node: impl std::fmt::Debug) -> Divergence {
+    fn differs(&self, model: impl serde::Serialize, node: impl serde::Serialize) -> Divergence {
         Divergence::of(&format!("the log after {}", self.0), model, node)
     }
 }

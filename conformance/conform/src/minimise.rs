@@ -3,6 +3,7 @@
 //! later ones.
 
 use raft_core::Message;
+use raft_support::shrink::delta_debug;
 use raft_trace::{Action, Envelope};
 
 use super::Found;
@@ -42,24 +43,16 @@ struct Shortening<'p, 'a, T> {
 }
 
 impl<T: Fn(&Projected<'_>) -> Option<Found>> Shortening<'_, '_, T> {
-    fn length(&self) -> usize {
-        self.best.trace.actions.len()
-    }
-
     fn leave_out_parts(&mut self) {
-        let mut size = self.length().div_ceil(2);
-        while size > 0 && self.steps > 0 {
-            let mut smaller = false;
-            // From the end, because later actions depend on earlier ones.
-            let mut end = self.length();
-            while end > 0 {
-                let mut actions = self.best.trace.actions.clone();
-                actions.drain(end.saturating_sub(size)..end);
-                smaller |= self.is_shorter(actions);
-                end = end.saturating_sub(size).min(self.length());
+        // The steps may be used up. The caller sees that as well.
+        let _ = delta_debug(self.best.trace.actions.len(), |range| {
+            if self.steps == 0 {
+                return Err(());
             }
-            size = if smaller { size.min(self.length()) } else { size / 2 };
-        }
+            let mut actions = self.best.trace.actions.clone();
+            actions.drain(range);
+            Ok(self.is_shorter(actions).then_some(self.best.trace.actions.len()))
+        });
     }
 
     fn leave_out_numbers(&mut self) {
@@ -94,13 +87,7 @@ impl<T: Fn(&Projected<'_>) -> Option<Found>> Shortening<'_, '_, T> {
                 && !found.divergence.is_impossible()
                 && size(&found.trace.actions) < largest
         };
-        match found.filter(same) {
-            Some(found) => {
-                self.best = found;
-                true
-            }
-            None => false,
-        }
+        found.filter(same).map(|found| self.best = found).is_some()
     }
 }
 

@@ -24,7 +24,7 @@ const RUNS: u64 = 32;
 const STEPS: usize = 80;
 
 /// The numbers of runs and steps.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Walks {
     /// Runs.
     pub runs: u64,

@@ -4,14 +4,11 @@
 use std::fmt::Write as _;
 
 use raft_checker::notation::describe_action;
-use raft_checker::text_width::wrap;
+use raft_support::text_width::{WIDTH, cut, wrap};
 
 use super::Found;
 use super::snapshot_transfer::Scenario;
 use crate::lockstep::{Difference, Divergence};
-
-/// The width of a report.
-const WIDTH: usize = 100;
 
 /// The number of steps that are shown from the beginning of a long trace, and from its end.
 const ENDS: (usize, usize) = (3, 13);
@@ -89,18 +86,9 @@ fn lines(value: Option<&str>) -> String {
 /// Returns a text in ASCII that fits into the width. A text that is too long is cut and ends with
 /// `..`.
 fn clip(text: &str, width: usize) -> String {
-    let text: String = text
-        .chars()
-        .flat_map(|letter| {
-            if letter.is_ascii() && !letter.is_ascii_control() {
-                vec![letter]
-            } else {
-                letter.escape_default().collect()
-            }
-        })
-        .collect();
-    if text.len() <= width {
-        return text;
-    }
-    format!("{}..", &text[..width - 2])
+    let ascii = |letter: char| match letter {
+        ' '..='~' => letter.to_string(),
+        _ => letter.escape_default().to_string(),
+    };
+    cut(&text.chars().map(ascii).collect::<String>(), width)
 }

@@ -15,9 +15,10 @@ use raft_node::wire::{Chunk, Frame};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+use crate::crash::left;
 use crate::lockstep::Divergence;
 use crate::refinement_mapping::{Refinement, SnapshotFile};
-use raft_simulation::disk::{Disk, Fault, Moment};
+use raft_simulation::disk::{Disk, Fault};
 use raft_simulation::failure::Failure;
 use raft_simulation::server::{SMALL_CHUNK, over_the_wire};
 
@@ -29,14 +30,11 @@ const PARTS: usize = 24;
 /// sends everything again.
 const CONNECTIONS: usize = 2;
 
-/// The number of random ways to tear unsynced data that are tried.
-const TEARS: usize = 4;
-
 /// The number of orders in which two transfers are interleaved.
 const ORDERS: u64 = 8;
 
 /// The numbers of cases that were tried.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Transfers {
     /// Snapshots.
     pub snapshots: u64,
@@ -147,8 +145,7 @@ pub fn try_all(snapshots: &[SnapshotFile], control: &Control) -> (Transfers, Opt
 }
 
 fn differs(model: &str, failure: &Failure) -> Divergence {
-    let field = "the transfer".to_owned();
-    Divergence { field, model: model.to_owned(), node: failure.to_string() }
+    Divergence::in_words("the transfer", model, failure)
 }
 
 /// The transfer of one snapshot.
@@ -362,11 +359,9 @@ impl<'a> Transfer<'a> {
     fn check(&self, disk: &Disk, stored: bool) -> Result<(), Divergence> {
         let lost = disk.moment().after_power_loss(|| false);
         for (disk, when) in [(disk, "now"), (&lost, "after a power loss")] {
-            let wrong = |node: String| Divergence {
-                field: format!("the file under the snapshot's name, {when}"),
-                model: "exactly the bytes that were sent".to_owned(),
-                node,
-            };
+            let field = format!("the file under the snapshot's name, {when}");
+            let wrong =
+                |node| Divergence::in_words(&field, "exactly the bytes that were sent", node);
             match self.file(disk).map_err(|failure| wrong(failure.to_string()))? {
                 None if stored => return Err(wrong("there is none".to_owned())),
                 None => {}
@@ -404,11 +399,8 @@ impl<'a> Transfer<'a> {
                 Err(failure) => last = failure.to_string(),
             }
         }
-        Err(Divergence {
-            field: "the transfer after that".to_owned(),
-            model: format!("succeeds within {CONNECTIONS} connections"),
-            node: last,
-        })
+        let model = format!("succeeds within {CONNECTIONS} connections");
+        Err(Divergence::in_words("the transfer after that", model, last))
     }
 }
 
@@ -438,11 +430,4 @@ fn directory(disk: &Disk) -> Result<std::sync::Arc<dyn raft_node::directory::Dir
 
 fn store(disk: &Disk) -> Result<SnapshotStore, Failure> {
     Ok(SnapshotStore::new(directory(disk)?, u64::MAX))
-}
-
-/// Returns disks that a crash may leave.
-fn left(moment: &Moment, random: &mut SmallRng) -> Vec<Disk> {
-    let mut disks = vec![moment.after_power_loss(|| false), moment.after_kill()];
-    disks.extend((0..TEARS).map(|_| moment.after_power_loss(|| random.random())));
-    disks
 }

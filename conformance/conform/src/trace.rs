@@ -19,7 +19,7 @@ use super::fault_variant::{Course, Difference, FaultVariant, is_batch, plainly};
 use super::minimise::minimise;
 use super::server_projection::Projected;
 use super::{Found, Progress};
-use crate::lockstep::{Divergence, Lockstep, timer_runs};
+use crate::lockstep::{Lockstep, timer_runs};
 use crate::refinement_mapping::Refinement;
 
 /// The tests that are made in addition to the comparison after each step.
@@ -46,7 +46,7 @@ const MAX_SERVERS: u64 = 64;
 const MAX_NAME: usize = 256;
 
 /// The numbers of tests that were made with a trace.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Held {
     /// Steps of servers.
     pub steps: u64,
@@ -185,9 +185,7 @@ impl<'a> Projected<'a> {
         if effort.rest {
             let asked = lockstep.accepts();
             held.asked += asked.map_err(|divergence| (divergence, FaultVariant::Asked))?;
-            copy = lockstep.fork().map_err(|failure| {
-                plainly(Divergence::failure("whether it can be copied", &failure))
-            })?;
+            copy = lockstep.copied().map_err(plainly)?;
         }
         let crashed = course.with_crashes(lockstep, &[action])?;
         held.crash_points += crashed.tried.moments;

@@ -4,7 +4,6 @@ mod report;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
@@ -22,6 +21,7 @@ use raft_conform::trace::{BadTrace, hold};
 use raft_conform::{
     CompletedTests, Found, Progress, conform, first_start, log_store, show, snapshot_transfer,
 };
+use raft_support::watchdog::watched;
 
 use crate::failure::Failure;
 use report::Run;
@@ -200,15 +200,10 @@ impl Watch {
 
     /// Runs one part of the work and shows its progress. Tells it to stop on an interrupt or at the
     /// time limit.
-    fn run<T: Send>(
-        &mut self,
-        name: &str,
-        work: impl FnOnce(&Control, &Progress) -> T + Send,
-    ) -> T {
-        let progress = Progress::default();
-        let (done, finished) = mpsc::channel::<()>();
+    fn run<T>(&mut self, name: &str, work: impl FnOnce(&Control, &Progress) -> T) -> T {
         let Watch { time_limit, interrupt, control, began, shown } = self;
-        let watch = |control: &Control, progress: &Progress| {
+        let (control, progress) = (&*control, Progress::default());
+        let look = || {
             if interrupt.requested() {
                 control.stop(StopReason::Interrupted);
             }
@@ -219,20 +214,8 @@ impl Watch {
             let share = Share { done: progress.tried.load(Ordering::Relaxed), all: known };
             shown.show(name, (known > 0).then_some(share));
         };
-        let (control, progress) = (&*control, &progress);
-        let result = std::thread::scope(|scope| {
-            scope.spawn(move || {
-                let mut watch = watch;
-                while finished.recv_timeout(INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
-                    watch(control, progress);
-                }
-            });
-            let result = work(control, progress);
-            // The watching thread ends when the sender is dropped, also if the work panics.
-            drop(done);
-            result
-        });
-        self.shown.clear();
+        let result = watched(INTERVAL, look, || work(control, &progress));
+        shown.clear();
         result
     }
 }

@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use raft_support::process::output;
+
 use crate::failure::Failure;
 
 /// The place of the gate's plan below the root.
@@ -29,15 +31,8 @@ pub(crate) fn target(root: &Path) -> PathBuf {
 
 /// Returns the output of git.
 pub(crate) fn git(root: &Path, arguments: &[&str]) -> Result<String, Failure> {
-    let failed = |reason: String| Failure::Input {
-        what: format!("git {}: {}", arguments.join(" "), reason.trim()),
+    output(Command::new("git").current_dir(root).args(arguments)).map_err(|reason| Failure::Input {
+        what: format!("git {}: {reason}", arguments.join(" ")),
         advice: "name a commit, a branch or a tag; nothing was checked".to_owned(),
-    };
-    let output = Command::new("git").current_dir(root).args(arguments).output();
-    let output = output.map_err(|error| failed(error.to_string()))?;
-    if output.status.success() {
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-    } else {
-        Err(failed(String::from_utf8_lossy(&output.stderr).into_owned()))
-    }
+    })
 }

@@ -28,6 +28,7 @@ use raft_cli::cargo::cargo;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
+use raft_support::process::output;
 
 use self::cache::{Cache, file_name};
 use self::plan::{Check, Plan, Tier};
@@ -276,10 +277,8 @@ fn of_changed_lines(change: &Change) -> Option<Check> {
 
 /// Returns the version of the compiler and what else changes the programs.
 fn toolchain() -> String {
-    let output = Command::new("rustc").arg("-vV").output();
-    let version = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned());
-    let flags = std::env::var("RUSTFLAGS").unwrap_or_default();
-    format!("{}{flags}", version.unwrap_or_default())
+    let version = output(Command::new("rustc").arg("-vV")).unwrap_or_default();
+    version + &std::env::var("RUSTFLAGS").unwrap_or_default()
 }
 
 fn print_change(out: &mut Output, change: &Change) {

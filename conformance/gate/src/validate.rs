@@ -3,13 +3,13 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use comfy_table::{CellAlignment, Table, presets};
 use raft_checker::exit_code::Exit;
 use raft_checker::text_width::wrap;
 use raft_cli::json::JsonArgs;
 use raft_cli::progress::Share;
 use raft_cli::quantity::count;
-use raft_logs::validate::{Options, Progress, Report, validate};
+use raft_logs::validate::{Options, Progress, Report, ServerReport, validate};
+use raft_support::columns::table;
 
 use crate::failure::Failure;
 
@@ -70,37 +70,26 @@ fn show(report: &Report) -> String {
 
 /// Returns a table of the explained part of each log.
 fn servers(report: &Report) -> String {
-    let header = ["server", "log", "explained", "steps", "starts", "cut lines"];
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(header);
-    for place in [3, 4, 5] {
-        if let Some(column) = table.column_mut(place) {
-            column.set_cell_alignment(CellAlignment::Right);
-        }
-    }
-    for server in &report.servers {
+    let rows = report.servers.iter().map(|server| {
         let explained = match &server.incomplete {
             None => "all".to_owned(),
             Some(incomplete) => format!("up to line {}", incomplete.line.saturating_sub(1)),
         };
-        table.add_row(vec![
+        [
             server.id.to_string(),
             server.path.display().to_string(),
             explained,
             count(server.steps),
             count(server.incarnations),
             count(server.cut_lines.len() as u64),
-        ]);
-    }
-    let lines = table.lines().map(|line| line.trim_end().to_owned() + "\n");
-    lines.collect()
+        ]
+    });
+    table(&["server", "log", "explained", "steps", "starts", "cut lines"], rows, 3..)
 }
 
 fn summary(report: &Report) -> String {
     let messages = report.messages;
-    let sum = |of: fn(&raft_logs::validate::ServerReport) -> u64| {
-        count(report.servers.iter().map(of).sum())
-    };
+    let sum = |of: fn(&ServerReport) -> u64| count(report.servers.iter().map(of).sum());
     let lines = [
         format!(
             "{} messages left, {} receipts ({} of parts), {} of them repeated, {} messages lost.",

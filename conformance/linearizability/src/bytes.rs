@@ -4,7 +4,6 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use itertools::Itertools;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A key or a value.
@@ -85,8 +84,7 @@ impl Serialize for Bytes {
         if let Ok(text) = str::from_utf8(self) {
             return serializer.serialize_str(text);
         }
-        let hex = self.iter().map(|byte| format!("{byte:02x}")).join("");
-        Json::Hex(Hex { hex }).serialize(serializer)
+        Json::Hex(Hex { hex: hex::encode(&self.0) }).serialize(serializer)
     }
 }
 
@@ -94,20 +92,9 @@ impl<'de> Deserialize<'de> for Bytes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
         match Json::deserialize(deserializer)? {
             Json::Text(text) => Ok(text.as_str().into()),
-            Json::Hex(Hex { hex }) => decode_hex(&hex)
+            Json::Hex(Hex { hex }) => hex::decode(hex)
                 .map(Bytes::from)
-                .ok_or_else(|| de::Error::custom("`hex` holds pairs of hexadecimal digits")),
+                .map_err(|_| de::Error::custom("`hex` holds pairs of hexadecimal digits")),
         }
     }
-}
-
-fn decode_hex(hex: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    hex.as_bytes()
-        .chunks(2)
-        .map(|pair| match pair {
-            &[high, low] => Some(digit(high)? << 4 | digit(low)?),
-            _ => None,
-        })
-        .collect()
 }

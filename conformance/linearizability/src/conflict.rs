@@ -6,6 +6,8 @@
 
 use std::fmt;
 
+use raft_support::shrink::shrink;
+
 use super::explain::{Line, write_table};
 use super::history::until;
 use super::report::{Report, Verdict};
@@ -40,35 +42,29 @@ pub fn conflict<M: Model>(
     let calls = history.calls().iter().filter(|call| call.key == key.key);
     let calls: Vec<_> = calls.cloned().collect();
     let last = explanation.broken_by.as_ref().and_then(|line| line.returned);
-    let mut calls = last.map_or_else(|| calls.clone(), |last| until(&calls, last));
-    let mut size = calls.len().div_ceil(2);
-    while size > 0 {
-        let answered: Vec<usize> =
-            (0..calls.len()).filter(|place| calls[*place].answer().is_some()).collect();
-        let mut smaller = false;
-        for places in answered.chunks(size) {
-            let fewer = without::<M>(&calls, places);
-            if is_impossible::<M>(&fewer) {
-                (calls, smaller) = (fewer, true);
-            }
-        }
-        size = if smaller && size == 1 { 1 } else { size / 2 };
-    }
+    let calls = last.map_or_else(|| calls.clone(), |last| until(&calls, last));
+    // Early answers are left out first: the conflict is usually near the end.
+    let answered = (0..calls.len()).rev().filter(|place| calls[*place].answer().is_some());
+    let kept = shrink(answered.collect(), |kept| is_impossible::<M>(&only::<M>(&calls, kept)));
+    let mut calls = only::<M>(&calls, &kept);
     let others = calls.iter().filter(|call| call.is_unknown()).count();
     calls.retain(|call| call.answer().is_some());
     calls.sort_by_key(|call| call.invoked);
     Some(Conflict { key: key.key.clone(), calls, others })
 }
 
-/// Returns the same calls, without the answers at these places.
-fn without<M: Model>(
+/// Returns the same calls, with only the answers at these places, which descend.
+fn only<M: Model>(
     calls: &[Call<M::Operation, M::Answer>],
     places: &[usize],
 ) -> Vec<Call<M::Operation, M::Answer>> {
     let model = M::new(calls);
     let mut calls = calls.to_vec();
-    for place in places {
-        let call = &mut calls[*place];
+    let mut kept = places.iter().rev().peekable();
+    for (place, call) in calls.iter_mut().enumerate() {
+        if kept.next_if_eq(&&place).is_some() || call.answer().is_none() {
+            continue;
+        }
         let reads = model.effect(&call.operation, None) == Effect::Reads;
         call.outcome = if reads { Outcome::NotDone } else { Outcome::Unknown };
     }

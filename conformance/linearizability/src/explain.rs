@@ -10,7 +10,7 @@
 use std::collections::HashSet;
 use std::fmt;
 
-use comfy_table::{CellAlignment, Table, presets};
+use raft_support::columns::table;
 use serde::Serialize;
 
 use super::history::until;
@@ -200,18 +200,11 @@ pub(super) fn write_table<'a>(
     f: &mut fmt::Formatter<'_>,
     rows: impl Iterator<Item = (String, &'a Line)>,
 ) -> fmt::Result {
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING);
-    table.set_header(["", "client", "called", "returned", "operation", "answer"]);
-    for (mark, line) in rows {
-        let returned =
-            line.returned.map_or_else(|| "?".to_owned(), |returned| returned.to_string());
+    let rows = rows.map(|(mark, line)| {
+        let returned = line.returned.map_or_else(|| "?".to_owned(), |time| time.to_string());
         let answer = line.answer.clone().unwrap_or_else(|| "?".to_owned());
         let (client, invoked) = (line.client.to_string(), line.invoked.to_string());
-        table.add_row([mark, client, invoked, returned, line.operation.clone(), answer]);
-    }
-    for column in table.column_iter_mut().take(4) {
-        column.set_cell_alignment(CellAlignment::Right);
-    }
-    writeln!(f, "{}", table.trim_fmt())
+        [mark, client, invoked, returned, line.operation.clone(), answer]
+    });
+    f.write_str(&table(&["", "client", "called", "returned", "operation", "answer"], rows, ..4))
 }

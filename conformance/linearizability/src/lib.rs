@@ -26,7 +26,6 @@
 //! assert!(report.to_string().contains("client 2: get -> absent"));
 //! ```
 
-mod bit_set;
 mod bytes;
 mod conflict;
 mod conflict_window;

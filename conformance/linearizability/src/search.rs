@@ -31,7 +31,8 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::time::Instant;
 
-use super::bit_set::{BitSet, Frontier};
+use fixedbitset::{Block, FixedBitSet};
+
 use super::conflict_window::window;
 use super::model::{Effect, Model};
 use super::{Call, Limit};
@@ -183,9 +184,9 @@ struct Search<'a, M: Model> {
     unknown: Vec<Pending<'a, M>>,
     /// The known operations that have a rank, ordered by rank.
     by_rank: Vec<usize>,
-    placed: BitSet,
-    used: BitSet,
-    seen: HashMap<Frontier, Vec<(M::State, BitSet)>>,
+    placed: FixedBitSet,
+    used: FixedBitSet,
+    seen: HashMap<Frontier, Vec<(M::State, FixedBitSet)>>,
     furthest: Furthest,
     /// The greatest length of a chain.
     longest_chain: usize,
@@ -208,8 +209,8 @@ impl<'a, M: Model> Search<'a, M> {
             (0..known.len()).filter(|index| known[*index].rank.is_some()).collect();
         by_rank.sort_by_key(|index| known[*index].rank);
         Search {
-            placed: BitSet::new(known.len()),
-            used: BitSet::new(unknown.len()),
+            placed: FixedBitSet::with_capacity(known.len()),
+            used: FixedBitSet::with_capacity(unknown.len()),
             model,
             known,
             unknown,
@@ -227,8 +228,8 @@ impl<'a, M: Model> Search<'a, M> {
     fn start_again(&mut self) {
         self.longest_chain += 1;
         self.is_cut_short = false;
-        self.placed = BitSet::new(self.known.len());
-        self.used = BitSet::new(self.unknown.len());
+        self.placed.clear();
+        self.used.clear();
         self.seen.clear();
     }
 
@@ -306,7 +307,7 @@ impl<'a, M: Model> Search<'a, M> {
     /// Returns whether the placed operations were already tried with this state, or with one that
     /// covers it. If not, records them as tried.
     fn is_hopeless(&mut self, state: &M::State) -> bool {
-        let tried = self.seen.entry(self.placed.frontier()).or_default();
+        let tried = self.seen.entry(frontier(&self.placed)).or_default();
         self.budget.steps += tried.len() as u64;
         let (model, used) = (self.model, &self.used);
         if tried.iter().any(|(old, fewer)| fewer.is_subset(used) && model.covers(old, state)) {
@@ -323,7 +324,7 @@ impl<'a, M: Model> Search<'a, M> {
         placed: Option<(Vec<usize>, usize)>,
         (first, lowest): (usize, usize),
     ) -> Frame<M::State> {
-        let first = self.placed.missing(first).next().unwrap_or(self.known.len());
+        let first = missing(&self.placed, first).next().unwrap_or(self.known.len());
         let is_placed = |index: &&usize| self.placed.contains(**index);
         let lowest = lowest + self.by_rank[lowest..].iter().take_while(is_placed).count();
         let (candidates, deadline) = self.candidates(first, lowest);
@@ -355,7 +356,7 @@ impl<'a, M: Model> Search<'a, M> {
     fn candidates(&self, first: usize, lowest: usize) -> (Vec<usize>, u64) {
         let mut deadline = u64::MAX;
         let mut candidates = Vec::new();
-        for index in self.placed.missing(first) {
+        for index in missing(&self.placed, first) {
             match self.known.get(index) {
                 Some(known) if known.invoked <= deadline => {
                     deadline = deadline.min(known.returned);
@@ -479,6 +480,26 @@ impl<'a, M: Model> Search<'a, M> {
         let swapped = middle.and_then(|middle| self.model.step(&middle, second.operation, None));
         swapped.as_ref() == Some(state)
     }
+}
+
+/// The placed operations in a short form: the number of full blocks at the beginning, and the blocks from there to
+/// the last one that is not empty. Nearly all early operations are placed, and nearly no late ones.
+type Frontier = (usize, Box<[Block]>);
+
+fn frontier(placed: &FixedBitSet) -> Frontier {
+    let blocks = placed.as_slice();
+    let full = blocks.iter().take_while(|block| **block == Block::MAX).count();
+    let used = blocks.iter().rposition(|block| *block != 0).map_or(0, |last| last + 1);
+    (full, blocks[full..used].into())
+}
+
+/// Returns the numbers from `start` on that are not in a set. `zeroes` would begin at 0 each time.
+fn missing(set: &FixedBitSet, start: usize) -> impl Iterator<Item = usize> {
+    const BITS: usize = Block::BITS as usize;
+    let blocks = set.as_slice().iter().enumerate().skip(start / BITS);
+    let open = blocks.filter(|(_, block)| **block != Block::MAX).map(|(place, _)| place * BITS);
+    let numbers = open.flat_map(move |first| first.max(start)..set.len().min(first + BITS));
+    numbers.filter(|number| !set.contains(*number))
 }
 
 fn known<'a, M: Model>(model: &M, calls: &'a [Call<M::Operation, M::Answer>]) -> Vec<Known<'a, M>> {

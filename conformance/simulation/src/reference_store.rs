@@ -9,16 +9,18 @@ use std::collections::BTreeMap;
 use raft_core::{Bytes, Entry, Index, Payload};
 use raft_kv::command::{Answer, ClientId, Command, MAX_VALUE, Operation, Owner, RequestId};
 use raft_kv::store::MAX_SESSIONS;
+use serde::{Serialize, Serializer};
 
 /// A value, and the index of the entry that wrote it.
 pub type Versioned = (u64, Vec<u8>);
 
 /// The state after some prefix of the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Reference {
     /// The index of the last entry that it reflects.
     pub applied: Index,
     /// The keys.
+    #[serde(serialize_with = "as_texts")]
     pub keys: BTreeMap<Vec<u8>, Versioned>,
     sessions: BTreeMap<u64, Session>,
     max_sessions: u64,
@@ -30,7 +32,13 @@ impl Default for Reference {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Writes keys and values as texts with escapes: a key of JSON cannot be a list of bytes.
+fn as_texts<S: Serializer>(keys: &BTreeMap<Vec<u8>, Versioned>, to: S) -> Result<S::Ok, S::Error> {
+    let text = |bytes: &[u8]| bytes.escape_ascii().to_string();
+    to.collect_map(keys.iter().map(|(key, (version, value))| (text(key), (version, text(value)))))
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct Session {
     owner: Owner,
     used: u64,

@@ -4,12 +4,12 @@ mod line;
 mod lines;
 
 use std::collections::BTreeSet;
+use std::iter::once;
 
 use anstyle::{AnsiColor, Style};
-use itertools::Itertools as _;
-use raft_checker::text_width::wrapped;
-use raft_cli::text::printable_line;
-use textwrap::core::display_width;
+use raft_support::columns::{self, equal_width};
+use raft_support::printable::printable_line;
+use raft_support::text_width::wrapped;
 
 use line::Line;
 pub use lines::Lines;
@@ -103,19 +103,18 @@ impl<'f> Columns<'f> {
             self.hidden += 1;
             return String::new();
         }
-        let mut label: String =
+        let label: String =
             format!("{} {}", line.time, line.topic).trim().chars().take(WIDEST_MARGIN).collect();
         let mut out = String::new();
         if self.servers.insert(line.server) || label.len() > self.margin || self.shown == 0 {
             self.margin = self.margin.max(label.len());
-            out = self.row("", Style::new(), |server| format!("S{server}"));
+            out = self.row(String::new(), |server| format!("S{server}"));
         }
         self.shown += 1;
-        for part in wrapped(line.text, self.column()) {
-            let cell = |server| if server == line.server { part.clone() } else { String::new() };
-            out += &self.row(&std::mem::take(&mut label), style, cell);
-        }
-        out
+        let lines = wrapped(line.text, self.column());
+        let text = lines.iter().map(|line| format!("{style}{line}{style:#}")).collect::<Vec<_>>();
+        let cell = |server| if server == line.server { text.join("\n") } else { String::new() };
+        out + &self.row(format!("{style}{label}{style:#}"), cell)
     }
 
     /// Returns what a reader has to know after the last line.
@@ -146,20 +145,13 @@ impl<'f> Columns<'f> {
     }
 
     fn column(&self) -> usize {
-        (self.width.saturating_sub(self.margin) / self.servers.len())
-            .saturating_sub(BAR.len())
-            .max(NARROWEST)
+        equal_width(self.width.saturating_sub(self.margin), self.servers.len(), BAR).max(NARROWEST)
     }
 
-    fn row(&self, label: &str, style: Style, cell: impl Fn(usize) -> String) -> String {
-        let padded = |text: &str, width: usize| {
-            format!("{style}{text}{style:#}{:1$}", "", width.saturating_sub(display_width(text)))
-        };
-        let cells = self.servers.iter().map(|server| padded(&cell(*server), self.column()));
-        format!(
-            "{}\n",
-            std::iter::once(padded(label, self.margin)).chain(cells).join(BAR).trim_end()
-        )
+    fn row(&self, label: String, cell: impl Fn(usize) -> String) -> String {
+        let widths = once(self.margin).chain(self.servers.iter().map(|_| self.column()));
+        let cells: Vec<_> = once(label).chain(self.servers.iter().copied().map(cell)).collect();
+        columns::Columns::new(widths, BAR).row("", &cells)
     }
 }
 

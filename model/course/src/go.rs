@@ -2,13 +2,14 @@
 
 use std::io::{BufRead as _, BufReader, Read, Seek as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::thread;
 
 use itertools::Itertools as _;
 use raft_cli::options::shell_word;
+use raft_support::process::ProcessGroup;
 
-use crate::deadline::{Deadline, GLANCE};
+use crate::deadline::Deadline;
 use crate::death::LAST_WORDS;
 use crate::error::Error;
 use crate::layout::Layout;
@@ -24,8 +25,6 @@ const MOST_KEPT: usize = 32 << 10;
 
 /// The size of a file that a solution may write, in blocks of 512 bytes. Some have a debug log.
 const LARGEST_FILE: u64 = 20_000;
-
-const SHELL: &str = "/bin/sh";
 
 /// The arguments with which Go describes itself.
 const ABOUT: [&str; 4] = ["env", "GOVERSION", "GOROOT", "GOPATH"];
@@ -54,7 +53,7 @@ impl Go {
     /// If there is none, if it is too old, or if the system is no Unix.
     pub fn find() -> Result<Go, Error> {
         if cfg!(not(unix)) {
-            return Err(Error::of(SHELL, "checking a lab solution needs Linux, macOS or WSL"));
+            return Err(Error::of("/bin/sh", "checking a lab solution needs Linux, macOS or WSL"));
         }
         let asked = Command::new("go").args(ABOUT).current_dir("/").output();
         Go::described_by(&String::from_utf8_lossy(&asked.map_err(Error::NoGo)?.stdout))
@@ -136,67 +135,42 @@ pub(crate) fn confined(program: &Path, most_bytes: u64) -> String {
     format!("{limits}; cd {folder} && exec {} 3>&1 1>&2", word(program))
 }
 
-/// Returns a command that Ctrl-C does not reach: the end of its process would look like a panic.
-pub(crate) fn shell(line: &str) -> Command {
-    let mut command = Command::new(SHELL);
-    command.args(["-c", line]);
-    #[cfg(unix)]
-    std::os::unix::process::CommandExt::process_group(&mut command, 0);
-    command
-}
-
-/// A process that ends with its owner.
+/// A process, and the thread that reads its standard error. Ctrl-C does not reach it: its end would look like a panic.
 pub(crate) struct Running {
-    pub(crate) child: Child,
-    words: Option<thread::JoinHandle<String>>,
+    pub(crate) group: ProcessGroup,
+    errors: thread::JoinHandle<String>,
 }
 
 impl Running {
     pub(crate) fn start(command: &mut Command) -> Result<Running, Error> {
-        let started = command.stderr(Stdio::piped()).spawn();
-        let mut child = started.map_err(Error::at(command.get_program()))?;
-        let words = child.stderr.take().map(|errors| thread::spawn(|| last_words(errors)));
-        Ok(Running { child, words })
+        let started = ProcessGroup::spawn(command.stderr(Stdio::piped()));
+        let mut group = started.map_err(Error::at(command.get_program()))?;
+        let errors = group.child.stderr.take().expect("it is piped");
+        Ok(Running { group, errors: thread::spawn(|| stderr_excerpt(errors)) })
     }
 
-    /// Ends the process, and returns whether it had exited by itself.
-    pub(crate) fn has_exited(&mut self) -> bool {
-        let _ = self.child.kill();
-        self.child.wait().is_ok_and(|status| status.code().is_some())
-    }
-
-    /// Returns what an ended process has last written to standard error.
-    pub(crate) fn last_words(mut self) -> String {
-        let _ = self.child.kill();
-        self.words.take().and_then(|it| it.join().ok()).unwrap_or_default()
+    /// Ends the process. Returns what it has last written to standard error, if it had exited by itself.
+    pub(crate) fn errors_at_exit(mut self) -> Option<String> {
+        self.group.kill()?.code()?;
+        self.errors.join().ok()
     }
 }
 
-impl Drop for Running {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-/// Runs a command. Returns whether it has succeeded, if it has ended in time, and its last words.
+/// Runs a command. Returns whether it has succeeded, if it has ended in time, and the end of its standard error.
 pub(crate) fn finish(
     command: &mut Command,
     deadline: Deadline<'_>,
 ) -> Result<(Option<bool>, String), Error> {
-    let mut running = Running::start(command.stdin(Stdio::null()))?;
-    while !deadline.is_over() {
-        if let Some(status) = running.child.try_wait().map_err(Error::at(command.get_program()))? {
-            return Ok((Some(status.success()), running.last_words()));
-        }
-        thread::sleep(GLANCE / 4);
-    }
-    Ok((None, String::new()))
+    let Running { mut group, errors } = Running::start(command.stdin(Stdio::null()))?;
+    let status = group.wait_while(|_| !deadline.is_over());
+    let status = status.map_err(Error::at(command.get_program()))?;
+    drop(group);
+    let errors = status.and_then(|_| errors.join().ok());
+    Ok((status.map(|status| status.success()), errors.unwrap_or_default()))
 }
 
 /// Reads to the end. Returns the beginning of the runtime's report if there is one, and else the last lines.
-fn last_words(from: impl Read) -> String {
+fn stderr_excerpt(from: impl Read) -> String {
     let (mut from, mut line, mut kept, mut is_report) =
         (BufReader::new(from), Vec::new(), Vec::new(), false);
     while from

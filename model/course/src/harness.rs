@@ -5,13 +5,14 @@ use std::process::Stdio;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 
+use raft_support::process::shell;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::deadline::{Deadline, GLANCE};
 use crate::death::cause_of_death;
 use crate::error::Error;
-use crate::go::{Running, shell};
+use crate::go::Running;
 use crate::scene::{Damage, Failure, Played, Scene};
 use crate::script::{Script, Step};
 use crate::stage::{Features, Profile, Stage};
@@ -153,10 +154,9 @@ impl Harness {
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
-                    played.failure = Some(if process.running.has_exited() {
-                        cause_of_death(&process.running.last_words())
-                    } else {
-                        Failure::of_harness(NO_ANSWER.to_owned())
+                    played.failure = Some(match process.running.errors_at_exit() {
+                        Some(errors) => cause_of_death(&errors),
+                        None => Failure::of_harness(NO_ANSWER.to_owned()),
                     });
                     return Ok(Some(played));
                 }
@@ -170,7 +170,7 @@ impl Process {
     fn start(command: &str) -> Result<Process, Error> {
         let mut running =
             Running::start(shell(command).stdin(Stdio::piped()).stdout(Stdio::piped()))?;
-        let mut output = BufReader::new(running.child.stdout.take().expect("it is piped"));
+        let mut output = BufReader::new(running.group.child.stdout.take().expect("it is piped"));
         let (sender, lines) = mpsc::sync_channel(MOST_WAITING);
         let read = move || {
             let mut line = Vec::new();
@@ -183,7 +183,7 @@ impl Process {
 
     fn give(&mut self, job: &serde_json::Value) {
         self.jobs += 1;
-        if let Some(input) = &mut self.running.child.stdin {
+        if let Some(input) = &mut self.running.group.child.stdin {
             // The end of its output shows that a process has ended.
             let _ = input.write_all(format!("{job}\n").as_bytes());
         }

@@ -1,24 +1,24 @@
 //! The results of many solutions, and the page that shows them.
 
-use maud::{DOCTYPE, PreEscaped, html};
+use std::fmt::Write as _;
+
 use raft_checker::exit_code::Exit;
 use raft_cli::text::printable_line;
+use raft_support::html::{self, escape};
 use serde::Serialize;
 
 use crate::error::Error;
 use crate::report::Report;
 use crate::stage::Stage;
 
+const TITLE: &str = "Lab solutions";
+
 /// The width of a report on the page, in letters.
 const WIDTH: usize = 130;
 
-const STYLE: &str = ":root { color-scheme: light dark; font-family: system-ui, sans-serif }
-body { max-width: 75rem; margin: 2rem auto; padding: 0 1rem }
-table { border-collapse: collapse }
-th, td { padding: .3rem .8rem; text-align: left; border-bottom: 1px solid #8884 }
-div, pre { overflow-x: auto }
-.HOLDS { color: light-dark(#116329, #56d364) }
-.VIOLATED { color: light-dark(#a40e26, #ff7b72); font-weight: bold }";
+const STYLE: &str = "pre { overflow-x: auto; }
+.HOLDS { color: var(--good); }
+.VIOLATED { color: var(--bad); font-weight: bold; }";
 
 /// The result of one solution among many.
 #[derive(Debug, Serialize)]
@@ -72,34 +72,18 @@ impl Outcome {
 
 /// Returns a page with a table of all solutions, and the report of each. It needs no other file.
 pub fn page(outcomes: &[Outcome]) -> String {
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { "Lab solutions" }
-                style { (PreEscaped(STYLE)) }
-            }
-            body {
-                h1 { "Lab solutions" }
-                div { table {
-                    tr { th { "solution" } @for stage in Stage::ALL { th { (stage) } } th { "what is wrong" } }
-                    @for (number, outcome) in outcomes.iter().enumerate() {
-                        tr {
-                            td { a href={ "#solution-" (number) } { (printable_line(&outcome.name)) } }
-                            @for verdict in outcome.verdicts() { td class=(verdict) { (verdict) } }
-                            td { (outcome.remark()) }
-                        }
-                    }
-                } }
-                @for (number, outcome) in outcomes.iter().enumerate() {
-                    h2 id={ "solution-" (number) } { (printable_line(&outcome.name)) }
-                    @if let Some(report) = &outcome.report { pre { (report.show(WIDTH)) } }
-                    @if let Some(error) = &outcome.error { pre { (error) } }
-                }
-            }
-        }
-    };
-    page.into_string()
+    let header = Stage::ALL.map(|stage| format!("<th>{stage}</th>")).concat();
+    let mut rows = format!("<tr><th>solution</th>{header}<th>what is wrong</th></tr>\n");
+    let mut reports = String::new();
+    for (number, outcome) in outcomes.iter().enumerate() {
+        let (name, remark) = (escape(&printable_line(&outcome.name)), escape(&outcome.remark()));
+        let link = format!(r##"<a href="#solution-{number}">{name}</a>"##);
+        let verdicts = outcome.verdicts().map(|it| format!(r#"<td class="{it}">{it}</td>"#));
+        let _ = writeln!(rows, "<tr><td>{link}</td>{}<td>{remark}</td></tr>", verdicts.concat());
+        let text = outcome.report.as_ref().map(|report| report.show(WIDTH));
+        let text = escape(&text.or_else(|| outcome.error.clone()).unwrap_or_default());
+        let _ = writeln!(reports, r#"<h2 id="solution-{number}">{name}</h2><pre>{text}</pre>"#);
+    }
+    let body = format!(r#"<h1>{TITLE}</h1><div class="wide"><table>{rows}</table></div>{reports}"#);
+    html::page(TITLE, STYLE, &body, "")
 }

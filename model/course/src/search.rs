@@ -1,7 +1,6 @@
 //! The exhaustive searches. Several small ones with different limits find more in a minute than a large one.
 
 use std::fmt;
-use std::thread;
 use std::time::Duration;
 
 use raft_checker::control::StopReason;
@@ -10,6 +9,8 @@ use raft_driver::{
     ANY, About, Answer, Bounds, Connection, Control, Driver, DriverError, Options, Pipe, Property,
     PropertySet, Recovery, Report, Request, check_with,
 };
+use raft_support::quantity::counted;
+use raft_support::watchdog::watched;
 use serde::Serialize;
 use serde_json::json;
 
@@ -81,12 +82,10 @@ impl Plan {
 
 impl fmt::Display for Plan {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let several =
-            |count: u64, what| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
         let parts = [
-            (true, &*several(self.servers, "server")),
-            (true, &several(self.terms, "term")),
-            (self.commands > 0, &several(self.commands.into(), "command")),
+            (true, &*counted(self.servers, "server")),
+            (true, &counted(self.terms, "term")),
+            (self.commands > 0, &counted(self.commands.into(), "command")),
             (self.crashes, "crashes"),
             (self.snapshots, "snapshots"),
             (self.failing_calls, "failing calls"),
@@ -149,18 +148,14 @@ pub(crate) fn explore(
     let (options, control) =
         (Options { threads, except, ..Options::default() }, Control::default());
     let driver = Until(pipe, deadline.renewed(deadline.left().saturating_add(GRACE)));
-    thread::scope(|scope| {
-        let search = scope.spawn(|| check_with(&driver, &bounds, &options, &control));
-        while !search.is_finished() {
-            if deadline.is_over() {
-                control.stop(StopReason::TimeLimit);
-            }
-            thread::sleep(GLANCE);
+    let look = || {
+        if deadline.is_over() {
+            control.stop(StopReason::TimeLimit);
         }
-        let report = search.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        let report = report.expect("the bounds are valid, and there are no checkpoints");
-        Report { obstacle: report.obstacle.filter(|_| !driver.1.is_over()), ..report }
-    })
+    };
+    let report = watched(GLANCE, look, || check_with(&driver, &bounds, &options, &control));
+    let report = report.expect("the bounds are valid, and there are no checkpoints");
+    Report { obstacle: report.obstacle.filter(|_| !driver.1.is_over()), ..report }
 }
 
 /// A driver or a connection that fails after a deadline. A stopped search finishes the state that it is at, and that

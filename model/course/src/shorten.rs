@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use itertools::Itertools as _;
+use raft_support::shrink::sweep;
 
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -138,12 +139,15 @@ impl Shortening<'_> {
     }
 
     fn leave_out_ranges(&mut self) -> Result<(), Error> {
+        // The last step does the damage, and stays.
+        let length = |script: &Script| script.steps.len().saturating_sub(1);
         for size in [64, 32, 16, 8, 4, 3, 2, 1] {
-            let mut end = self.best.steps.len().saturating_sub(1);
-            while end >= size && !self.deadline.is_over() {
-                self.without(|place, _| (end - size..end).contains(&place))?;
-                end = (end - size.div_ceil(2)).min(self.best.steps.len());
-            }
+            sweep(length(&self.best), size, size.div_ceil(2), |range| {
+                let is_shorter = !self.deadline.is_over()
+                    && range.len() == size
+                    && self.without(|place, _| range.contains(&place))?;
+                Ok(is_shorter.then(|| length(&self.best)))
+            })?;
         }
         Ok(())
     }

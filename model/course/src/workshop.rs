@@ -6,12 +6,13 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use itertools::Itertools as _;
+use raft_support::process::shell;
 use tempfile::TempDir;
 
 use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::folder::Solution;
-use crate::go::{Go, build, confined, finish, shell, version};
+use crate::go::{Go, build, confined, finish, version};
 use crate::sources::{Files, Sources, language};
 
 /// The first build compiles Go's standard library as well.

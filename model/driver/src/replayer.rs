@@ -1,6 +1,7 @@
 //! Replays paths from a first start, and finds out why two answers differ that should be equal.
 
 use itertools::Itertools as _;
+use raft_support::shrink::shrink_once;
 
 use crate::driver::DriverError;
 use crate::event::{Event, Path};
@@ -69,10 +70,12 @@ impl Replayer<'_, '_> {
             return Ok(());
         }
         let before = self.repeatedly(one)?;
-        let other = Self::shortened(other, |path| {
-            self.observe(path, false).is_ok_and(|seen| seen.view() == before.view())
+        let path = |events: &[Event]| events.iter().copied().collect::<Path>();
+        let other = path(&shrink_once(other.events(), |events| {
+            let path = path(events);
+            self.observe(&path, false).is_ok_and(|seen| seen.view() == before.view())
                 && self.observe(&path.then(event), true).is_ok_and(|seen| seen == b)
-        });
+        }));
         Err(Obstacle::Forgotten(Box::new(Forgotten {
             server: self.server,
             paths: [self.words(one), self.words(&other)],
@@ -80,18 +83,6 @@ impl Replayer<'_, '_> {
             advice: advice(before.view(), event, &differences).to_owned(),
             differences,
         })))
-    }
-
-    /// Leaves out events of a path, one at a time, as long as it shows the same.
-    fn shortened(path: &Path, shows: impl Fn(&Path) -> bool) -> Path {
-        let mut events = path.events();
-        for place in (0..events.len()).rev() {
-            let left_out = events.remove(place);
-            if !shows(&events.iter().copied().collect()) {
-                events.insert(place, left_out);
-            }
-        }
-        events.into_iter().collect()
     }
 
     pub(crate) fn not_deterministic(&self, path: &Path, differences: &[Difference]) -> DriverError {

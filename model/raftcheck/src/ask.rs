@@ -49,7 +49,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &AskArgs) -> Result<Exit, Failure
             None => ask(scenario, threads, control),
             Some(mutant) => ask_mutant(mutant.clone(), scenario, threads, control),
         };
-        let (answers, _) = watch.run(&place, None, explore);
+        let (answers, _) = watch.run(&place, explore);
         out.print(&describe(scenario, &answers));
         if let Some(answered) = shown.and_then(|place| answers.questions.get(place)) {
             show_runs(&mut out, scenario, answered, args.table.width())?;

@@ -68,7 +68,7 @@ fn measure_here(
     let limits = SearchArgs::default();
     let mut watch = Watch::new(&limits);
     let (report, peak_bytes) =
-        watch.run(&config.name, None, |control| check(config, options(engine, threads), control));
+        watch.run(&config.name, |control| check(config, options(engine, threads), control));
     let samples = watch.samples().to_vec();
     let measurement = Measurement::of(&report, engine, threads, peak_bytes, samples);
     let mut out = Output::stdout();

@@ -102,7 +102,7 @@ fn skipped_lines(config: &BoundedConfig, out: &mut Output) {
 }
 
 fn explore(config: &BoundedConfig, place: &str, options: Options, watch: &mut Watch<'_>) -> Report {
-    let (report, peak_bytes) = watch.run(place, None, |control| check(config, options, control));
+    let (report, peak_bytes) = watch.run(place, |control| check(config, options, control));
     Report { peak_bytes, ..report }
 }
 
@@ -114,7 +114,7 @@ fn explore_at_scale(
     watch: &mut Watch<'_>,
 ) -> Result<Report, Failure> {
     let (report, peak_bytes) =
-        watch.run(place, None, |control| check_at_scale(config, options, scale, control));
+        watch.run(place, |control| check_at_scale(config, options, scale, control));
     Ok(Report { peak_bytes, ..report? })
 }
 

@@ -39,7 +39,7 @@ pub(crate) fn run(
     let traces = Traces::open(args.traces.as_deref())?;
 
     let search = |control: &_| pipe.check(&bounds, &options, control);
-    let (report, peak_bytes) = Watch::new(&args.search).with_drivers().run("driver", None, search);
+    let (report, peak_bytes) = Watch::new(&args.search).with_drivers().run("driver", search);
     let mut report = report.map_err(|error| match error {
         CheckError::Bounds(reason) => Failure::Bounds(reason),
         CheckError::Search(error) => error.into(),

@@ -103,7 +103,7 @@ pub(crate) fn explore(
     list: &(dyn Fn(&Step) -> bool + Sync),
 ) -> Compared {
     let threads = options.threads;
-    let ((report, behaviour), peak_bytes) = watch.run(place, None, |control| {
+    let ((report, behaviour), peak_bytes) = watch.run(place, |control| {
         let mut behaviour = Behaviour::default();
         let report = check_and_look(config, options, control, &mut |transitions| {
             behaviour = Behaviour::of(config, transitions, threads, list);

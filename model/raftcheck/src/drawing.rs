@@ -13,6 +13,7 @@ use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_cli::text::printable;
 use raft_driver::{Run, Style};
+use raft_support::html;
 
 use crate::args::DiagramArgs;
 use crate::failure::{Failure, refuse_without_effect};
@@ -111,13 +112,13 @@ impl<'t> Drawing<'t> {
             "states": self.states,
             "rows": run_table::rows(&self.story, describe_server),
         });
-        format!(
+        let body = format!(
             include_str!("drawing/page.html"),
-            style = [include_str!("explore/page.css"), &log_figure::style()].concat(),
             picture = diagram::svg(self.story.clone(), "", Theme::Auto),
-            // No text of a driver may end the element.
-            run = run.to_string().replace('<', "\\u003c"),
-            script = [log_figure::SCRIPT, include_str!("drawing/page.js")].concat(),
-        )
+            run = html::script_data(&run),
+        );
+        let style = [include_str!("explore/page.css"), &log_figure::style()].concat();
+        let script = [log_figure::SCRIPT, include_str!("drawing/page.js")].concat();
+        html::page("raftcheck replay", &style, &body, &script)
     }
 }

@@ -1,15 +1,16 @@
 //! Numbers and tables for people: at most 100 columns wide, without colour.
 
-use comfy_table::{CellAlignment, Table, presets};
 use raft_checker::check::Report;
 use raft_checker::claim::claim;
-use raft_checker::config::{BoundedConfig, Network};
+use raft_checker::config::BoundedConfig;
 use raft_checker::properties::Property;
 use raft_checker::scenario::ask::{Answered, Answers};
 use raft_checker::scenario::question::Answer;
 use raft_checker::text_width::{WIDTH, wrap, wrapped};
 use raft_cli::quantity::count;
 use raft_cli::text::printable;
+use raft_support::columns::table;
+use raft_support::quantity::counted;
 
 use crate::measurement::Measurement;
 
@@ -18,16 +19,6 @@ pub(crate) fn rate(transitions: u64, seconds: f64) -> String {
     #[expect(clippy::cast_precision_loss, reason = "a rate needs two digits")]
     let rate = transitions as f64 / seconds.max(1e-9) / 1e6;
     format!("{rate:.1} M/s")
-}
-
-fn new(columns: &[&str], numbers: &[usize]) -> Table {
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(columns.to_vec());
-    for (place, column) in table.column_iter_mut().enumerate() {
-        let right = numbers.contains(&place);
-        column.set_cell_alignment(if right { CellAlignment::Right } else { CellAlignment::Left });
-    }
-    table
 }
 
 /// Returns the table of what was explored, with a line for each configuration.
@@ -43,14 +34,10 @@ pub(crate) fn results(reports: &[Report]) -> String {
         "depth",
         "time",
     ];
-    let mut table = new(&columns, &[3, 4, 5, 6, 7, 8]);
-    for report in reports {
-        table.add_row(vec![
+    let row = |report: &Report| {
+        [
             report.name.clone(),
-            match report.network {
-                Network::Any => "any".to_owned(),
-                Network::Bounded => "bounded".to_owned(),
-            },
+            report.network.name().to_owned(),
             report.verdict.name().to_owned(),
             count(report.distinct_states),
             count(report.orbit_states),
@@ -58,9 +45,9 @@ pub(crate) fn results(reports: &[Report]) -> String {
             count(report.local_transitions),
             report.depth.map_or("-".to_owned(), |depth| depth.to_string()),
             format!("{:.1} s", report.seconds),
-        ]);
-    }
-    trim(&table)
+        ]
+    };
+    table(&columns, reports.iter().map(row), 3..)
 }
 
 /// Returns the table of the engines.
@@ -76,21 +63,17 @@ pub(crate) fn measurements(all: &[Measurement]) -> String {
         "k states/s",
         "B/state",
     ];
-    let mut table = new(&columns, &[2, 3, 4, 5, 6, 7, 8]);
-    for measured in all {
-        let engine = measured.engine.name().to_owned();
-        let mut row = vec![measured.config.clone(), engine, measured.threads.to_string()];
-        row.extend(measured.numbers());
-        table.add_row(row);
-    }
-    trim(&table)
+    let row = |it: &Measurement| {
+        let names = [it.config.clone(), it.engine.name().to_owned(), it.threads.to_string()];
+        names.into_iter().chain(it.numbers())
+    };
+    table(&columns, all.iter().map(row), 2..)
 }
 
 /// Returns the table of the properties, with the witness of each and the configurations that
 /// reached it.
 pub(crate) fn witnesses(reports: &[Report]) -> String {
-    let mut table = new(&["property", "witness", "reached in"], &[]);
-    for property in Property::ALL {
+    let rows = Property::ALL.map(|property| {
         let witness = property.witness();
         let reached = reports.iter().filter(|report| report.witnesses.contains(&witness));
         let names: Vec<&str> = reached.map(|report| report.name.as_str()).collect();
@@ -99,25 +82,24 @@ pub(crate) fn witnesses(reports: &[Report]) -> String {
             [name] => (*name).to_owned(),
             [name, others @ ..] => format!("{name} and {} more", others.len()),
         };
-        table.add_row(vec![property.name().to_owned(), witness.name().to_owned(), reached]);
-    }
-    trim(&table)
+        [property.name().to_owned(), witness.name().to_owned(), reached]
+    });
+    table(&["property", "witness", "reached in"], rows, ..0)
 }
 
 /// Returns the table of the answers of a scenario. A long question goes on in the next line.
 pub(crate) fn answers(answers: &Answers) -> String {
-    let mut table = new(&["", "question", "answer", "expected", "known from"], &[0]);
     let rows = || answers.questions.iter().map(answer);
     let widest = |column: usize| rows().map(|row| row[column].len()).max().unwrap_or(0).max(10);
     // The number, and a blank on each side of every column but for the first and the last one.
     let others = 3 + 8 + (0..3).map(widest).sum::<usize>();
     let width = WIDTH.saturating_sub(others).max(20);
-    for (place, (row, answered)) in rows().zip(&answers.questions).enumerate() {
+    let rows = rows().zip(&answers.questions).enumerate().map(|(place, (row, answered))| {
         let question = wrapped(&printable(&answered.ask), width).join("\n");
         let [answer, expected, known] = row;
-        table.add_row(vec![(place + 1).to_string(), question, answer, expected, known]);
-    }
-    trim(&table)
+        [(place + 1).to_string(), question, answer, expected, known]
+    });
+    table(&["", "question", "answer", "expected", "known from"], rows, ..1)
 }
 
 /// Returns the answer to a question, the expected one, and what it is known from.
@@ -150,8 +132,7 @@ fn is_decided_by_runs(answered: &Answered) -> bool {
 fn steps(count: usize) -> String {
     match count {
         0 => "the start".to_owned(),
-        1 => "a run of 1 step".to_owned(),
-        count => format!("a run of {count} steps"),
+        count => format!("a run of {}", counted(count as u64, "step")),
     }
 }
 
@@ -186,8 +167,3 @@ pub(crate) fn properties() -> String {
 }
 
 const INDENT: &str = "    ";
-
-fn trim(table: &Table) -> String {
-    let lines = table.lines().map(|line| format!("{}\n", line.trim_end()));
-    lines.collect()
-}

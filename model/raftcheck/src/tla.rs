@@ -26,7 +26,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &TlaArgs) -> Result<Exit, Failure
         Some(folder) => work.export(folder),
         None => work.compare(),
     };
-    // Ctrl-C reaches TLC as well, which then seems to have failed.
+    // Ctrl-C reaches the download of TLC as well, which then seems to have failed.
     if done.is_err() && work.watch.is_interrupted() {
         return Err(Error::Stopped(StopReason::Interrupted).into());
     }
@@ -101,8 +101,7 @@ impl Work<'_> {
                 writeln!(self.out, " {name:24} {:>17}  not covered: {reason}", "-");
                 continue;
             }
-            let added =
-                self.watch.run(name, None, |control| export.add(config, threads, control)).0?;
+            let added = self.watch.run(name, |control| export.add(config, threads, control)).0?;
             write!(self.out, " {name:24} {:>17}", count(added.transitions));
             if !added.complete {
                 write!(self.out, "  up to a violation, which `raftcheck check` shows");
@@ -120,7 +119,7 @@ impl Work<'_> {
         for (number, module) in (1..).zip(modules) {
             let (name, shown) =
                 (format!("steps ({number} of {})", modules.len()), found.examples.len());
-            let compared = self.watch.run(&name, None, |control| found.add(tlc, module, control)).0;
+            let compared = self.watch.run(&name, |control| found.add(tlc, module, control)).0;
             for example in &found.examples[shown..] {
                 writeln!(self.out, "{}", example.show(&specification));
             }
@@ -149,7 +148,7 @@ impl Work<'_> {
         );
         for config in &configs {
             let name = &config.name;
-            match self.watch.run(name, None, |control| clusters::compare(tlc, config, control)).0? {
+            match self.watch.run(name, |control| clusters::compare(tlc, config, control)).0? {
                 clusters::Comparison::Explored { of_raftcheck, of_tlc, states, difference } => {
                     let equal = of_raftcheck == of_tlc && difference.is_none();
                     let (verdict, exit) =

@@ -28,7 +28,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
     };
     let search = |control: &_| witness_run(&config, witness, options, control);
     let (name, sought) = (&config.name, witness.name());
-    let exit = match Watch::new(&args.search).run(name, None, search).0 {
+    let exit = match Watch::new(&args.search).run(name, search).0 {
         Ok(Some(trace)) => {
             let path = PathBuf::from(name);
             let replay = Replay::run(&trace.settings, &trace.actions)

@@ -12,6 +12,7 @@ use raft_checker::control::{Control, StopReason};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::quantity::{bytes, count};
+use raft_support::watchdog::watched;
 
 use crate::args::SearchArgs;
 use crate::measurement::Sample;
@@ -59,24 +60,20 @@ impl<'a> Watch<'a> {
 
     /// Runs a search and watches it. Returns its result and the peak of the process' memory, in
     /// bytes.
-    pub(crate) fn run<T: Send>(
-        &mut self,
-        name: &str,
-        share: Option<Share>,
-        search: impl FnOnce(&Control) -> T + Send,
-    ) -> (T, u64) {
-        let control = Control::default();
-        let (done, finished) = mpsc::channel();
-        let result = std::thread::scope(|scope| {
-            let (control, watch) = (&control, &mut *self);
-            let watcher = scope.spawn(move || watch.observe(name, share, control, &finished));
-            let result = search(control);
-            // The watcher ends when the sender is gone, also if the search panics.
-            drop(done);
-            (result, watcher.join().unwrap_or(0))
-        });
+    pub(crate) fn run<T>(&mut self, name: &str, search: impl FnOnce(&Control) -> T) -> (T, u64) {
+        let (control, started) = (&Control::default(), Instant::now());
+        let (mut peak, mut sampling) = (self.memory.in_use(), Sampling::default());
+        let look = || {
+            let (memory, elapsed) = (self.memory.in_use(), started.elapsed());
+            peak = peak.max(memory);
+            self.enforce_limits(control, elapsed, memory);
+            sampling.look(elapsed, control);
+            self.progress.show(Line { name, control, elapsed, memory }, None);
+        };
+        let result = watched(INTERVAL, look, || search(control));
+        self.samples = sampling.samples;
         self.progress.clear();
-        result
+        (result, peak.max(self.memory.in_use()))
     }
 
     /// Runs a search for each item, as many side by side as there are threads, and watches them. `search`
@@ -169,28 +166,6 @@ impl<'a> Watch<'a> {
         if self.limits.memory_limit.is_some_and(|limit| memory >= limit.as_u64()) {
             control.stop(StopReason::MemoryLimit);
         }
-    }
-
-    fn observe(
-        &mut self,
-        name: &str,
-        share: Option<Share>,
-        control: &Control,
-        finished: &mpsc::Receiver<()>,
-    ) -> u64 {
-        let started = Instant::now();
-        let mut peak = self.memory.in_use();
-        let mut sampling = Sampling::default();
-        while finished.recv_timeout(INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
-            let memory = self.memory.in_use();
-            peak = peak.max(memory);
-            self.enforce_limits(control, started.elapsed(), memory);
-            sampling.look(started.elapsed(), control);
-            let line = Line { name, control, elapsed: started.elapsed(), memory };
-            self.progress.show(line, share);
-        }
-        self.samples = sampling.samples;
-        peak.max(self.memory.in_use())
     }
 }
 

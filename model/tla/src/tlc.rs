@@ -3,9 +3,9 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use raft_checker::control::{Control, StopReason};
+use raft_support::process::{self, ProcessGroup};
 use sha2::{Digest, Sha256};
 
 use crate::error::Error;
@@ -84,44 +84,25 @@ impl Tlc {
         }
         let printed = folder.join("printed.txt");
         let output = File::create(&printed).map_err(&failed)?;
-        let mut java = Command::new("java")
-            // TLC unpacks its standard modules into the temporary folder.
-            .args([
-                "-XX:+UseParallelGC",
-                "-Xms1g",
-                "-Xmx3g",
-                "-Xss16m",
-                "-Djava.io.tmpdir=.",
-                "-cp",
-            ])
-            .arg(&self.jar)
-            // `-deadlock` turns the check for deadlocks off.
-            .args([
-                "tlc2.TLC",
-                "-deadlock",
-                "-fpmem",
-                "0.02",
-                "-workers",
-                &self.workers.to_string(),
-            ])
-            .arg(module)
-            .current_dir(folder)
-            .stdin(Stdio::null())
-            .stdout(output.try_clone().map_err(&failed)?)
-            .stderr(output.try_clone().map_err(&failed)?)
-            .spawn()
-            .map_err(|error| Error::NoJava(error.to_string()))?;
+        let mut java = Command::new("java");
+        // TLC unpacks its standard modules into the temporary folder.
+        java.args(["-XX:+UseParallelGC", "-Xms1g", "-Xmx3g", "-Xss16m", "-Djava.io.tmpdir=."]);
+        java.arg("-cp").arg(&self.jar).arg("tlc2.TLC");
+        // `-deadlock` turns the check for deadlocks off.
+        java.args(["-deadlock", "-fpmem", "0.02", "-workers", &self.workers.to_string(), module]);
+        java.current_dir(folder).stdin(Stdio::null());
+        java.stdout(output.try_clone().map_err(&failed)?);
+        java.stderr(output.try_clone().map_err(&failed)?);
+        let mut java =
+            ProcessGroup::spawn(&mut java).map_err(|it| Error::NoJava(it.to_string()))?;
         control.progress.wait_for("TLC".to_owned());
-        while java.try_wait().map_err(&failed)?.is_none() {
+        let goes_on = |_| {
             if output.metadata().is_ok_and(|file| file.len() > MOST_OUTPUT) {
                 control.stop(StopReason::MemoryLimit);
             }
-            if control.stopped().is_some() {
-                // It may have ended by itself just now.
-                let _ = java.kill();
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            control.stopped().is_none()
+        };
+        java.wait_while(goes_on).map_err(&failed)?;
         not_stopped(control)?;
         fs::read_to_string(&printed).map_err(&failed)
     }
@@ -146,10 +127,8 @@ fn cached(folder: &Path) -> Result<PathBuf, Error> {
     if format!("{checksum:x}") == JAR_SHA256 { Ok(jar) } else { Err(Error::Checksum(jar)) }
 }
 
-/// Runs a program. Returns its complaint if it fails.
+/// Runs a program. An error has its name and what it has written to standard error.
 fn succeed(command: &mut Command) -> Result<(), String> {
     let program = command.get_program().display().to_string();
-    let output = command.output().map_err(|error| format!("cannot start {program}: {error}"))?;
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    output.status.success().then_some(()).ok_or_else(|| format!("{program}: {}", complaint.trim()))
+    process::output(command).map(drop).map_err(|reason| format!("{program}: {reason}"))
 }

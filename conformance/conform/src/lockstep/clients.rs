@@ -66,7 +66,7 @@ impl Lockstep<'_> {
         if proposed.is_some_and(|proposed| entries.iter().any(|entry| proposed.is_in(entry))) {
             let (model, node) = ("is in the log", "was not done");
             self.complaint =
-                Some(Divergence::of("what a client is told about its command", model, node));
+                Some(Divergence::in_words("what a client is told about its command", model, node));
         }
     }
 }

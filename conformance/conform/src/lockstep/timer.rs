@@ -26,15 +26,16 @@ impl Lockstep<'_> {
         let anew = after >= self.now.saturating_sub(HOUSEKEEPING * 2) + TIMING.election_min;
         let right = if watcher.reset { anew } else { fires || after == before };
         let say = |anew| if anew { "starts anew" } else { "goes on" };
-        self.timer_set = (!right)
-            .then(|| Divergence::of("the election timer", say(watcher.reset), say(!watcher.reset)));
+        self.timer_set = (!right).then(|| {
+            Divergence::in_words("the election timer", say(watcher.reset), say(!watcher.reset))
+        });
         if watcher.reset || fires {
             // Since the reset, time has passed in multiples of `APPLY_DELAY`. So the remainder
             // comes from the random timeout.
             let drawn = after.saturating_sub(self.now).as_nanos() % APPLY_DELAY.as_nanos();
             if self.drawn.replace(drawn) == Some(drawn) {
                 let (model, node) = ("is drawn anew", "is the one before");
-                self.timer_set = Some(Divergence::of("the election timeout", model, node));
+                self.timer_set = Some(Divergence::in_words("the election timeout", model, node));
             }
         }
     }

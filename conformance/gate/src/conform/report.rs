@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use comfy_table::{CellAlignment, Table, presets};
 use raft_checker::control::StopReason;
 use raft_checker::coverage::ACTIONS;
 use raft_checker::exit_code::Exit;
@@ -17,7 +16,9 @@ use raft_conform::log_store::LogStores;
 use raft_conform::snapshot_transfer::Scenario;
 use raft_conform::trace::Held;
 use raft_conform::{Conformed, Found, Transfers, show};
+use raft_support::columns::Columns;
 use raft_trace::ClusterTrace;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 /// The aspects that the check does not cover.
@@ -109,9 +110,8 @@ impl Run {
             "walks",
             "time",
         ];
-        let mut table = new(&header);
-        for (config, time) in &self.configs {
-            table.add_row(vec![
+        let rows = self.configs.iter().map(|(config, time)| {
+            vec![
                 config.config.clone(),
                 count(config.states),
                 share(config.covered(), config.known()),
@@ -123,9 +123,9 @@ impl Run {
                 count(config.second_ways),
                 count(config.walks.steps),
                 format!("{:.1} s", time.as_secs_f64()),
-            ]);
-        }
-        lines(&table)
+            ]
+        });
+        narrow_table(&header, rows)
     }
 
     /// Returns a table of the transitions that were tried, out of those that are known, by kind of
@@ -136,16 +136,15 @@ impl Run {
                 self.sum(|config| of(config).get(&(action, role)).copied().unwrap_or(0))
             };
         let header: Vec<&str> = std::iter::once("action").chain(ROLES).collect();
-        let mut table = new(&header);
-        for (action, _) in ACTIONS {
+        let rows = ACTIONS.iter().map(|(action, _)| {
             let cells = ROLES.iter().map(|role| {
                 let known = sum(|config| &config.known, *action, *role);
                 let covered = sum(|config| &config.covered, *action, *role);
                 if known == 0 { "-".to_owned() } else { share(covered, known) }
             });
-            table.add_row(std::iter::once((*action).to_owned()).chain(cells).collect::<Vec<_>>());
-        }
-        lines(&table)
+            std::iter::once((*action).to_owned()).chain(cells).collect()
+        });
+        narrow_table(&header, rows)
     }
 
     /// Returns the numbers of all other tests.
@@ -274,26 +273,6 @@ impl Run {
     /// Returns the whole report as JSON.
     pub(crate) fn to_json(&self, exit: Exit) -> Value {
         let configs = self.configs.iter().map(|(config, time)| config_json(config, *time));
-        let start = match &self.start {
-            Some(Ok(start)) => json!({
-                "crash_points": start.crash_points,
-                "disks": start.disks,
-                "again": start.again,
-                "faults": start.faults,
-            }),
-            Some(Err(divergence)) => json!({ "divergence": divergence_json(divergence) }),
-            None => Value::Null,
-        };
-        let log_stores = match &self.log_stores {
-            Some(Ok(log)) => json!({
-                "operations": log.operations,
-                "disks": log.disks,
-                "failed_starts": log.failed_starts,
-                "runs": log.runs,
-            }),
-            Some(Err(divergence)) => json!({ "divergence": divergence_json(divergence) }),
-            None => Value::Null,
-        };
         json!({
             "verdict": verdict(exit),
             "exit_code": exit.code(),
@@ -304,8 +283,8 @@ impl Run {
             "hidden_state_collisions": self.sum(Conformed::collisions),
             "stopped": self.stopped,
             "configs_not_begun": self.left_out,
-            "first_start": start,
-            "log_store": log_stores,
+            "first_start": self.start.as_ref().map(counts_json),
+            "log_store": self.log_stores.as_ref().map(counts_json),
             "transfers": transfers_json(&self.transfers, self.scenario.as_ref()),
             "configs": configs.collect::<Vec<_>>(),
         })
@@ -342,7 +321,7 @@ fn config_json(config: &Conformed, time: Duration) -> Value {
         "second_ways": config.second_ways,
         "steps_after_second_ways": config.followed,
         "hidden_state_collisions": config.collisions(),
-        "walks": { "runs": config.walks.runs, "steps": config.walks.steps },
+        "walks": config.walks,
         "transfers": transfers_json(&config.transfers, config.bad_transfer.as_ref()),
         "actions": actions.collect::<Vec<_>>(),
         "divergence": config.divergence.as_ref().map(found_json),
@@ -350,20 +329,18 @@ fn config_json(config: &Conformed, time: Duration) -> Value {
     })
 }
 
+fn counts_json(result: &Result<impl Serialize, Divergence>) -> Value {
+    result.as_ref().map_or_else(|found| json!({ "divergence": found }), |counts| json!(counts))
+}
+
 fn transfers_json(transfers: &Transfers, scenario: Option<&Scenario>) -> Value {
-    json!({
-        "snapshots": transfers.snapshots,
-        "disturbed": transfers.disturbed,
-        "connections": transfers.connections,
-        "refused": transfers.refused,
-        "crash_points": transfers.crash_points,
-        "faults": transfers.faults,
-        "divergence": scenario.map(|scenario| json!({
-            "snapshot": scenario.name,
-            "disturbance": scenario.disturbance,
-            "differs": divergence_json(&scenario.divergence),
-        })),
-    })
+    let mut json = json!(transfers);
+    json["divergence"] = json!(scenario.map(|scenario| json!({
+        "snapshot": scenario.name,
+        "disturbance": scenario.disturbance,
+        "differs": scenario.divergence,
+    })));
+    json
 }
 
 fn found_json(found: &Found) -> Value {
@@ -371,13 +348,9 @@ fn found_json(found: &Found) -> Value {
     json!({
         "server": found.server.0,
         "circumstance": found.variant.to_string(),
-        "differs": divergence_json(&found.divergence),
+        "differs": found.divergence,
         "steps": steps.collect::<Vec<_>>(),
     })
-}
-
-fn divergence_json(divergence: &Divergence) -> Value {
-    json!({ "field": divergence.field, "model": divergence.model, "node": divergence.node })
 }
 
 /// Returns the report of a trace as text.
@@ -416,32 +389,22 @@ pub(crate) fn trace(
 
 /// Returns the report of a trace as JSON.
 pub(crate) fn trace_json(held: Held, found: Option<&Found>, exit: Exit) -> Value {
-    json!({
-        "verdict": verdict(exit),
-        "exit_code": exit.code(),
-        "steps": held.steps,
-        "crash_points": held.crash_points,
-        "disks": held.disks,
-        "faults": held.faults,
-        "batches": held.batches,
-        "asked": held.asked,
-        "divergence": found.map(found_json),
-    })
+    let mut json = json!(held);
+    json["verdict"] = verdict(exit).into();
+    json["exit_code"] = exit.code().into();
+    json["divergence"] = found.map(found_json).into();
+    json
 }
 
-fn new(header: &[&str]) -> Table {
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(header.to_vec());
-    for (place, column) in table.column_iter_mut().enumerate() {
-        let side = if place == 0 { CellAlignment::Left } else { CellAlignment::Right };
-        column.set_cell_alignment(side);
-        column.set_padding((u16::from(place > 0), u16::from(place == 0)));
+/// Returns a table of numbers with one blank between them, so that eleven columns fit into a line.
+fn narrow_table(header: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
+    let header = header.iter().map(ToString::to_string).collect();
+    let mut rows: Vec<Vec<String>> = std::iter::once(header).chain(rows).collect();
+    for row in &mut rows {
+        row[0].push(' ');
     }
-    table
-}
-
-fn lines(table: &Table) -> String {
-    table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
+    let columns = Columns::of_rows(&rows, " ").right_aligned(1..);
+    rows.iter().map(|row| columns.row("", row)).collect()
 }
 
 /// Returns a single number if everything was covered, or else both numbers.

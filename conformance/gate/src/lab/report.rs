@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::ops::Range;
 use std::time::Duration;
 
-use comfy_table::{CellAlignment, Table, presets};
 use raft_checker::exit_code::Exit;
 use raft_checker::text_width::wrap;
 use raft_lab::{Level, Outcome};
+use raft_support::columns;
 use serde_json::{Value, json};
 
 use super::Tally;
@@ -47,24 +47,16 @@ pub(super) fn show(tallies: &[Tally], wall: Duration) -> String {
 }
 
 fn table(tallies: &[Tally]) -> String {
-    let mut table = Table::new();
-    let header = ["test", "seeds", "passed", "simulated", "wall"];
-    table.load_style(presets::NOTHING).set_header(header);
-    for place in 1..5 {
-        if let Some(column) = table.column_mut(place) {
-            column.set_cell_alignment(CellAlignment::Right);
-        }
-    }
-    for tally in tallies {
-        table.add_row(vec![
+    let rows = tallies.iter().map(|tally| {
+        [
             tally.test.name.to_owned(),
             tally.runs.to_string(),
             (tally.runs - tally.failed.len() as u64).to_string(),
             format!("{:.1} s", tally.simulated.as_secs_f64()),
             format!("{:.2} s", tally.wall.as_secs_f64()),
-        ]);
-    }
-    table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
+        ]
+    });
+    columns::table(&["test", "seeds", "passed", "simulated", "wall"], rows, 1..)
 }
 
 /// Returns the report of a failure: the demand, the observation, the last lines of the story, and

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use raft_cli::cargo::cargo;
 use raft_cli::output::complain;
+use raft_support::process::output;
 
 use super::mutation::{Mutation, Outcome};
 use crate::failure::Failure;
@@ -58,14 +59,13 @@ impl<'a> CargoMutants<'a> {
     /// Returns the changes that it can make.
     pub(super) fn list(&self) -> Result<Vec<Mutation>, Failure> {
         let mut list = self.command();
-        let listed = list.args(["--list", "--colors=never"]).stderr(Stdio::inherit()).output();
-        let listed = listed.ok().filter(|listed| listed.status.success());
-        let listed = listed.ok_or_else(|| failed("cannot list the changes"))?;
+        let listed = output(list.args(["--list", "--colors=never"]).stderr(Stdio::inherit()));
+        let listed = listed.map_err(|_| failed("cannot list the changes"))?;
         let named = |name| {
             let unknown = || failed(&format!("names no line of raft-core with {name:?}"));
             Mutation::named(self.root, name).ok_or_else(unknown)
         };
-        String::from_utf8_lossy(&listed.stdout).lines().map(named).collect()
+        listed.lines().map(named).collect()
     }
 
     /// Tries the changes that are not noticed so far. Notes their outcomes, also if it returns the reason why
@@ -129,8 +129,8 @@ impl<'a> CargoMutants<'a> {
 }
 
 fn has_version(program: &Path) -> bool {
-    let said = Command::new(program).args(["mutants", "--version"]).output();
-    said.is_ok_and(|said| String::from_utf8_lossy(&said.stdout).trim_end().ends_with(VERSION))
+    let said = output(Command::new(program).args(["mutants", "--version"]));
+    said.is_ok_and(|said| said.trim_end().ends_with(VERSION))
 }
 
 /// Returns a regular expression that matches a text.

@@ -12,14 +12,14 @@ use sha2::{Digest, Sha256};
 /// A hash of contents, as 64 hexadecimal digits.
 pub(crate) type ContentKey = String;
 
-/// Returns the key of a text.
-pub(crate) fn of_texts<'t>(texts: impl IntoIterator<Item = &'t str>) -> ContentKey {
+/// Returns the key of a list of texts.
+pub(crate) fn of_texts(texts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> ContentKey {
     let mut hasher = Sha256::new();
     for text in texts {
-        hasher.update((text.len() as u64).to_le_bytes());
-        hasher.update(text.as_bytes());
+        hasher.update((text.as_ref().len() as u64).to_le_bytes());
+        hasher.update(text);
     }
-    hex(&hasher.finalize())
+    format!("{:x}", hasher.finalize())
 }
 
 /// Returns the key of files and folders with everything in them.
@@ -32,22 +32,9 @@ pub(crate) fn of_files(root: &Path, paths: &[PathBuf]) -> io::Result<ContentKey>
     for path in paths {
         collect(root, path, &mut files)?;
     }
-    let mut hasher = Sha256::new();
-    for (path, content) in files {
-        for part in [path.to_string_lossy().as_bytes(), &content] {
-            hasher.update((part.len() as u64).to_le_bytes());
-            hasher.update(part);
-        }
-    }
-    Ok(hex(&hasher.finalize()))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]).map(digit).collect()
-}
-
-fn digit(four_bits: u8) -> char {
-    char::from_digit(u32::from(four_bits), 16).unwrap_or('?')
+    let named =
+        |(path, content): (PathBuf, _)| [path.into_os_string().into_encoded_bytes(), content];
+    Ok(of_texts(files.into_iter().flat_map(named)))
 }
 
 /// Adds the meaning of every file at a path.

@@ -1,73 +1,40 @@
 //! The results as `JUnit` XML, which CI systems show.
 
-use std::fmt::Write as _;
+use std::time::Duration;
+
+use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 
 use super::results::{CheckResult, Results, Status};
 
 /// Returns the results as a test suite.
 pub(crate) fn xml(results: &Results) -> String {
-    let count = |of: fn(&CheckResult) -> bool| results.checks.iter().filter(|c| of(c)).count();
-    let failures = count(|check| is_failure(check.status));
-    let errors = count(|check| check.status != Status::Passed) - failures;
-    let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
-    let _ = writeln!(
-        out,
-        "<testsuite name=\"raftgate {}\" tests=\"{}\" failures=\"{failures}\" errors=\"{errors}\" \
-         skipped=\"0\" time=\"{:.3}\">",
-        results.tier.name(),
-        results.checks.len(),
-        results.seconds,
-    );
-    for check in &results.checks {
-        let name = escape(&check.name);
-        let _ = write!(
-            out,
-            "  <testcase classname=\"raftgate\" name=\"{name}\" time=\"{:.3}\"",
-            check.seconds
-        );
-        let element = match check.status {
-            Status::Passed => {
-                out.push_str("/>\n");
-                continue;
-            }
-            status if is_failure(status) => "failure",
-            _ => "error",
-        };
-        let because = check.because.as_deref().unwrap_or(&check.about);
-        let _ = writeln!(
-            out,
-            ">\n    <{element} type=\"{}\" message=\"{}\">{}</{element}>\n  </testcase>",
-            check.status.name(),
-            escape(because),
-            escape(&check.output),
-        );
-    }
-    out.push_str("</testsuite>\n");
-    out
+    let mut suite = TestSuite::new(format!("raftgate {}", results.tier.name()));
+    suite.set_time(time(results.seconds)).add_test_cases(results.checks.iter().map(test_case));
+    let mut report = quick_junit::Report::new("raftgate");
+    report.add_test_suite(suite).to_string().expect("a string takes everything")
 }
 
-/// Returns whether a status is a result of the check, and not a hindrance.
-fn is_failure(status: Status) -> bool {
-    matches!(status, Status::Failed | Status::Diverged | Status::Changed | Status::Vacuous)
-}
-
-/// Escapes a text for XML, which has no way to write most control characters.
-fn escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '&' => out.push_str("&amp;"),
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '"' => out.push_str("&quot;"),
-            '\n' | '\t' => out.push(letter),
-            letter if letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}') => {
-                out.push('?');
-            }
-            letter => out.push(letter),
+fn test_case(check: &CheckResult) -> TestCase {
+    let mut status = match check.status {
+        Status::Passed => TestCaseStatus::success(),
+        Status::Failed | Status::Diverged | Status::Changed | Status::Vacuous => {
+            TestCaseStatus::non_success(NonSuccessKind::Failure)
         }
-    }
-    out
+        // These are no results of the check: something has hindered it.
+        Status::Incomplete | Status::Unusable | Status::Broken => {
+            TestCaseStatus::non_success(NonSuccessKind::Error)
+        }
+    };
+    status.set_type(check.status.name()).set_description(&check.output);
+    status.set_message(check.because.as_ref().unwrap_or(&check.about));
+    let mut case = TestCase::new(&check.name, status);
+    case.set_classname("raftgate").set_time(time(check.seconds));
+    case
+}
+
+/// The results may come from a file, with any number in it.
+fn time(seconds: f64) -> Duration {
+    Duration::try_from_secs_f64(seconds).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -75,7 +42,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_escaped() {
-        assert_eq!(escape("a<b> & \"c\"\u{1b}[0m"), "a&lt;b&gt; &amp; &quot;c&quot;?[0m");
+    fn an_output_is_escaped_and_has_no_control_characters() {
+        let results = include_str!("../../../browser/results.json");
+        let mut results: Results = serde_json::from_str(results).unwrap();
+        results.checks[0].status = Status::Failed;
+        results.checks[0].output = "a<b & c\u{1b}[0m\u{1}]]>".to_owned();
+        let xml = xml(&results);
+        assert!(xml.contains(">a&lt;b &amp; c]]&gt;</failure>"), "{xml}");
     }
 }

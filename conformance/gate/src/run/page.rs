@@ -1,8 +1,11 @@
 //! The results as one HTML page, which needs no network.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use std::ops::Range;
+
+use maud::{Markup, PreEscaped, html};
 use raft_checker::log_figure;
 use raft_cli::quantity::count;
+use raft_support::html as frame;
 use serde_json::{Value, json};
 
 use super::counterexample::{AskedRule, Counterexample};
@@ -15,42 +18,46 @@ const SCRIPT: &str = include_str!("page.js");
 pub(crate) fn page(results: &Results) -> String {
     let title = format!("{}: raftgate {}", results.verdict.name(), results.tier.name());
     let not_passed = || results.checks.iter().filter(|check| check.status != Status::Passed);
-    let page = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (title) }
-                link rel="icon" href="data:,";
-                style { (PreEscaped(STYLE)) (PreEscaped(log_figure::style())) }
+    let body = html! {
+        header {
+            h1 class=(colour(results.verdict)) { (results.headline()) }
+            (facts(results))
+            (navigation(results))
+        }
+        main {
+            @if let Some(change) = &results.change { (changed(change)) }
+            @if not_passed().next().is_some() {
+                section id="failed" {
+                    h2 { "What did not pass" }
+                    @for check in not_passed() { (failed(check)) }
+                }
             }
-            body {
-                header {
-                    h1 class=(colour(results.verdict)) { (results.headline()) }
-                    (facts(results))
-                    (navigation(results))
-                }
-                main {
-                    @if let Some(change) = &results.change { (changed(change)) }
-                    @if not_passed().next().is_some() {
-                        section id="failed" {
-                            h2 { "What did not pass" }
-                            @for check in not_passed() { (failed(check)) }
-                        }
-                    }
-                    (proved(results))
-                    (checks(results))
-                    (ledgers(results))
-                }
-                footer {
-                    p { "Made from " code { "results.json" } " beside this page, which has the same data." }
-                }
-                script { (PreEscaped(log_figure::SCRIPT)) (PreEscaped(SCRIPT)) }
-            }
+            (proved(results))
+            (checks(results))
+            (ledgers(results))
+        }
+        footer {
+            p { "Made from " code { "results.json" } " beside this page, which has the same data." }
         }
     };
-    page.into_string()
+    let (style, script) = ([STYLE, &log_figure::style()], [log_figure::SCRIPT, SCRIPT]);
+    frame::page(&title, &style.concat(), &body.into_string(), &script.concat())
+}
+
+/// Returns a table that scrolls if it is too wide. The columns in `numbers` are aligned to the right.
+fn table(header: &[&str], numbers: Range<usize>, rows: &Markup) -> Markup {
+    html! {
+        div.wide tabindex="0" {
+            table {
+                thead { tr {
+                    @for (column, name) in header.iter().enumerate() {
+                        th.number[numbers.contains(&column)] scope="col" { (name) }
+                    }
+                } }
+                tbody { (rows) }
+            }
+        }
+    }
 }
 
 fn colour(status: Status) -> &'static str {
@@ -138,12 +145,10 @@ fn failed(check: &CheckResult) -> Markup {
 fn counterexample(run: &Counterexample) -> Markup {
     let actions = std::iter::once("").chain(run.steps.iter().map(|step| step.action.as_str()));
     let data = json!({ "actions": actions.collect::<Vec<_>>(), "states": run.states });
-    // A script ends at the first `</`, wherever it is.
-    let data = data.to_string().replace('<', "\\u003c");
     let violation = &run.steps[run.violation - 1];
     html! {
         div.run data-violation=(run.violation) {
-            script type="application/json" { (PreEscaped(data)) }
+            script type="application/json" { (PreEscaped(frame::script_data(&data))) }
             h4 { (run.configuration) ": " (run.steps.len()) " steps" }
             @for (property, sentence) in &run.violates {
                 p.broken {
@@ -215,28 +220,15 @@ fn steps(run: &Counterexample) -> Markup {
 }
 
 fn rules(rules: &[AskedRule]) -> Markup {
-    html! {
-        div.wide tabindex="0" {
-            table {
-                thead {
-                    tr {
-                        th scope="col" { "rule" } th scope="col" { "answer" }
-                        th scope="col" { "sentence" } th scope="col" { "source" }
-                        th scope="col" { "code" }
-                    }
-                }
-                tbody {
-                    @for rule in rules {
-                        tr {
-                            td { (rule.name) } td { (rule.answer) } td { (rule.sentence) }
-                            td { (rule.source) }
-                            td { @for place in &rule.places { (place.replace('`', "")) br; } }
-                        }
-                    }
-                }
+    let rows = html! {
+        @for rule in rules {
+            tr {
+                td { (rule.name) } td { (rule.answer) } td { (rule.sentence) } td { (rule.source) }
+                td { @for place in &rule.places { (place.replace('`', "")) br; } }
             }
         }
-    }
+    };
+    table(&["rule", "answer", "sentence", "source", "code"], 0..0, &rows)
 }
 
 /// Shows what differs from the baseline, from the report of `raftcheck check`.
@@ -273,27 +265,20 @@ fn baseline_change(change: &Value) -> Markup {
 fn numbers(title: &str, changes: &Value) -> Markup {
     let number = |value: &Value| value.as_u64().map_or_else(|| "none".to_owned(), count);
     let changes = changes.as_array().map(Vec::as_slice).unwrap_or_default();
+    let rows = html! {
+        @for change in changes {
+            tr {
+                td { (change["name"].as_str().unwrap_or_default()) }
+                td.number { (number(&change["before"])) }
+                td.number { (number(&change["now"])) }
+            }
+        }
+    };
     html! {
         @if !changes.is_empty() {
             details {
                 summary { (title) " (" (changes.len()) ")" }
-                div.wide tabindex="0" {
-                    table {
-                        thead { tr {
-                            th scope="col" { "" } th.number scope="col" { "before" }
-                            th.number scope="col" { "now" }
-                        } }
-                        tbody {
-                            @for change in changes {
-                                tr {
-                                    td { (change["name"].as_str().unwrap_or_default()) }
-                                    td.number { (number(&change["before"])) }
-                                    td.number { (number(&change["now"])) }
-                                }
-                            }
-                        }
-                    }
-                }
+                (table(&["", "before", "now"], 1..3, &rows))
             }
         }
     }
@@ -309,6 +294,18 @@ fn proved(results: &Results) -> Markup {
         .collect();
     let any = configs.iter().filter(|config| config["network"] == "any").count();
     let number = |value: &Value| value.as_u64().map(count).unwrap_or_default();
+    let header = ["configuration", "network", "states", "transitions", "properties tested"];
+    let rows = html! {
+        @for config in &configs {
+            tr {
+                td { (config["name"].as_str().unwrap_or_default()) }
+                td { (config["network"].as_str().unwrap_or_default()) }
+                td.number { (number(&config["distinct_states"])) }
+                td.number { (number(&config["transitions"])) }
+                td.number { (config["properties_tested"].as_array().map_or(0, Vec::len)) }
+            }
+        }
+    };
     html! {
         section id="proved" {
             h2 { "What was proved" }
@@ -322,63 +319,28 @@ fn proved(results: &Results) -> Markup {
                     "reordered without bounds. Nothing is proved beyond the bounds; "
                     code { "raftcheck list" } " says what they leave out."
                 }
-                div.wide tabindex="0" {
-                    table {
-                        thead { tr {
-                            th scope="col" { "configuration" } th scope="col" { "network" }
-                            th.number scope="col" { "states" } th.number scope="col" { "transitions" }
-                            th.number scope="col" { "properties tested" }
-                        } }
-                        tbody {
-                            @for config in configs {
-                                tr {
-                                    td { (config["name"].as_str().unwrap_or_default()) }
-                                    td { (config["network"].as_str().unwrap_or_default()) }
-                                    td.number { (number(&config["distinct_states"])) }
-                                    td.number { (number(&config["transitions"])) }
-                                    td.number {
-                                        (config["properties_tested"].as_array().map_or(0, Vec::len))
-                                    }
-                                }
-                            }
-                        }
-                    }
-                }
+                (table(&header, 2..5, &rows))
             }
         }
     }
 }
 
 fn checks(results: &Results) -> Markup {
-    html! {
-        section id="checks" {
-            h2 { "All checks" }
-            div.wide tabindex="0" {
-                table {
-                    thead { tr {
-                        th scope="col" { "check" } th scope="col" { "status" }
-                        th.number scope="col" { "time" } th.number scope="col" { "budget" }
-                        th scope="col" { "what it says, and the command" }
-                    } }
-                    tbody {
-                        @for check in &results.checks {
-                            tr {
-                                td { (check.name) }
-                                td { span.status.(colour(check.status)) { (check.status.name()) } }
-                                td.number {
-                                    @if check.unchanged { "before" } @else {
-                                        (format!("{:.1} s", check.seconds))
-                                    }
-                                }
-                                td.number { (format!("{:.0} s", check.budget_seconds)) }
-                                td { (check.about) br; code { (check.command) } }
-                            }
-                        }
-                    }
+    let rows = html! {
+        @for check in &results.checks {
+            tr {
+                td { (check.name) }
+                td { span.status.(colour(check.status)) { (check.status.name()) } }
+                td.number {
+                    @if check.unchanged { "before" } @else { (format!("{:.1} s", check.seconds)) }
                 }
+                td.number { (format!("{:.0} s", check.budget_seconds)) }
+                td { (check.about) br; code { (check.command) } }
             }
         }
-    }
+    };
+    let header = ["check", "status", "time", "budget", "what it says, and the command"];
+    html! { section id="checks" { h2 { "All checks" } (table(&header, 2..4, &rows)) } }
 }
 
 /// Shows the reports of the checks as they are: coverage, mutants, conformance, seeds.

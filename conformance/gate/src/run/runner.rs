@@ -2,16 +2,11 @@
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process_group};
-
-/// The interval at which the budget and interrupts are looked at.
-const LOOK: Duration = Duration::from_millis(50);
+use raft_support::process::ProcessGroup;
 
 /// The time that a program has to end by itself once it was told to.
 const GRACE: Duration = Duration::from_secs(10);
@@ -59,42 +54,25 @@ impl Job<'_> {
     pub(crate) fn run(&self, mut watch: impl FnMut(Duration) -> bool) -> std::io::Result<Finished> {
         let log = File::create(&self.log)?;
         let mut command = Command::new(self.program);
-        command.args(self.arguments).current_dir(self.folder).process_group(0);
-        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
-        let started = Instant::now();
-        let mut child = command.spawn()?;
-        let group = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
-        let signal = |signal: Signal| {
-            // A group that has ended gets no signal.
-            let _ = group.map(|group| kill_process_group(group, signal));
+        command.args(self.arguments).current_dir(self.folder);
+        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        let (started, mut is_interrupted) = (Instant::now(), false);
+        let mut group = ProcessGroup::spawn(&mut command)?;
+        let status = group.wait_while(|elapsed| {
+            is_interrupted = watch(elapsed);
+            !is_interrupted && elapsed < self.budget
+        })?;
+        let ended = match status {
+            Some(status) => Ended::ByItself(status.code()),
+            None if is_interrupted => Ended::Interrupted,
+            None => Ended::OutOfBudget,
         };
-        let (done, ended) = channel();
-        std::thread::scope(|scope| {
-            scope.spawn(move || done.send(child.wait()));
-            let mut told: Option<(Ended, Instant)> = None;
-            let status = loop {
-                match ended.recv_timeout(LOOK) {
-                    Ok(status) => break status,
-                    Err(RecvTimeoutError::Disconnected) => unreachable!("the thread sends first"),
-                    Err(RecvTimeoutError::Timeout) => {}
-                }
-                let elapsed = started.elapsed();
-                let wants_end = watch(elapsed);
-                match told {
-                    None if wants_end || elapsed >= self.budget => {
-                        let why = if wants_end { Ended::Interrupted } else { Ended::OutOfBudget };
-                        told = Some((why, Instant::now()));
-                        signal(Signal::TERM);
-                    }
-                    Some((_, when)) if when.elapsed() >= GRACE => signal(Signal::KILL),
-                    _ => {}
-                }
-            };
-            let by_itself = Ended::ByItself(status?.code());
-            let output = tail(&self.log)?;
-            let ended = told.map_or(by_itself, |(why, _)| why);
-            Ok(Finished { ended, took: started.elapsed(), output })
-        })
+        if status.is_none() {
+            group.terminate();
+            group.wait_while(|waited| waited < GRACE)?;
+        }
+        group.kill();
+        Ok(Finished { ended, took: started.elapsed(), output: tail(&self.log)? })
     }
 }
 

@@ -12,15 +12,14 @@
 //! narrow to be read, all servers share one column, and every line names its server. The margin
 //! shows the [`Flag`](super::event::Flag) of an event, or `>` at a step that the user asked for.
 
-use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use anstyle::{Effects, Style};
-use raft_checker::text_width::{WIDTH, wrapped};
+use anstyle::Style;
 use raft_core::NodeId;
+use raft_support::columns::{self, equal_width};
+use raft_support::text_width::{WIDTH, cut, wrapped};
 
 use super::event::Event;
-use super::event_topic::Topic;
 
 /// The smallest width of a column. If columns were narrower, all servers would share one.
 pub const NARROWEST: usize = 12;
@@ -83,41 +82,33 @@ impl Columns {
             Some(place) => place,
             None => self.add(event.server),
         };
+        let (count, width) = self.columns();
+        let is_shared = count < self.servers.len();
+        let widths = std::iter::once(LEFT).chain(std::iter::repeat_n(width, count));
+        let columns = columns::Columns::new(widths, BAR);
+        let style = |style| if self.layout.coloured { style } else { Style::new() };
         if !std::mem::replace(&mut self.headed, true) {
-            self.write_names(&mut out)?;
+            let mut names = vec![format!("{:>8} topic", "step")];
+            let name = |id: &NodeId| if is_shared { "server".to_owned() } else { id.to_string() };
+            names.extend(self.servers.iter().map(name));
+            let bold = style(Style::new().bold());
+            writeln!(out, "{bold}{}{bold:#}", columns.row("", &names).trim_end())?;
         }
-        let (columns, width) = self.columns();
-        let (place, name) = if columns == self.servers.len() {
-            (place, String::new())
-        } else {
-            (0, format!("{} ", event.server))
-        };
+        let (place, name) =
+            if is_shared { (0, format!("{} ", event.server)) } else { (place, String::new()) };
         let mark = match event.flag.mark() {
             ' ' if self.layout.around == Some(event.step) => '>',
             mark => mark,
         };
-        let room = width.saturating_sub(name.len());
+        let (style, room) = (style(event.topic.style()), width.saturating_sub(name.len()));
         let texts =
             if self.layout.cut { vec![cut(&event.text, room)] } else { wrapped(&event.text, room) };
-        for text in texts {
-            let text = format!("{name}{text}");
-            write!(out, "{mark}{:>7} ", event.step)?;
-            self.styled(event.topic, format_args!("{:<5}", event.topic.name()), &mut out)?;
-            for _ in 0..place {
-                write!(out, "{BAR}{:width$}", "")?;
-            }
-            out.write_all(BAR.as_bytes())?;
-            self.styled(event.topic, format_args!("{text}"), &mut out)?;
-            if place + 1 < columns {
-                write!(out, "{:pad$}", "", pad = width.saturating_sub(text.chars().count()))?;
-                for _ in place + 2..columns {
-                    write!(out, "{BAR}{:width$}", "")?;
-                }
-                out.write_all(BAR.trim_end().as_bytes())?;
-            }
-            out.write_all(b"\n")?;
-        }
-        Ok(())
+        let mut cells = vec![String::new(); 1 + count];
+        cells[0] = format!("{mark}{:>7} {style}{:<5}{style:#}", event.step, event.topic.name());
+        texts.iter().try_for_each(|text| {
+            cells[1 + place] = format!("{style}{name}{text}{style:#}");
+            out.write_all(columns.row("", &cells).as_bytes())
+        })
     }
 
     fn add(&mut self, server: NodeId) -> usize {
@@ -127,52 +118,12 @@ impl Columns {
         self.servers.iter().position(|other| *other == server).unwrap_or(0)
     }
 
-    fn write_names(&self, mut out: impl Write) -> io::Result<()> {
-        let (columns, width) = self.columns();
-        let names: Vec<String> = if columns == self.servers.len() {
-            self.servers.iter().map(NodeId::to_string).collect()
-        } else {
-            vec!["server".to_owned()]
-        };
-        let bold =
-            if self.layout.coloured { Style::new().effects(Effects::BOLD) } else { Style::new() };
-        let mut line = format!("{:>8} {:<5}", "step", "topic");
-        for name in names {
-            let _ = write!(line, "{BAR}{name:width$}");
-        }
-        writeln!(out, "{bold}{}{bold:#}", line.trim_end())
-    }
-
-    fn styled(
-        &self,
-        topic: Topic,
-        text: std::fmt::Arguments,
-        mut out: impl Write,
-    ) -> io::Result<()> {
-        if self.layout.coloured {
-            let style = topic.style();
-            write!(out, "{style}{text}{style:#}")
-        } else {
-            out.write_fmt(text)
-        }
-    }
-
     /// Returns the number of columns, one for each server or one for all, and the width of each.
     fn columns(&self) -> (usize, usize) {
-        let room = self.layout.width.saturating_sub(LEFT);
-        let width = |columns: usize| (room / columns).saturating_sub(BAR.len());
+        let width = |count| equal_width(self.layout.width.saturating_sub(LEFT), count, BAR);
         match self.servers.len() {
             servers if servers > 0 && width(servers) >= NARROWEST => (servers, width(servers)),
             _ => (1, width(1).max(NARROWEST)),
         }
     }
-}
-
-/// Shortens a text to a width. A text that was cut ends with `..`.
-fn cut(text: &str, width: usize) -> String {
-    if text.chars().count() <= width {
-        return text.to_owned();
-    }
-    let kept: String = text.chars().take(width.saturating_sub(2)).collect();
-    format!("{kept}..")
 }

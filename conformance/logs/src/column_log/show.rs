@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead, Cursor, Read as _, Write};
 use std::path::{Path, PathBuf};
 
-use raft_checker::text_width::wrap_to;
 use raft_cli::kind::{self, mistaken};
 use raft_cli::text;
 use raft_core::NodeId;
+use raft_support::quantity::counted;
+use raft_support::text_width::wrap_to;
 use raft_trace::{ClusterTrace, NODE_LOG_SCHEMA, SCHEMA, TraceError, is_blank};
 use serde::{Deserialize, Serialize};
 
@@ -359,12 +360,12 @@ impl Printer<'_> {
             0 => String::new(),
             _ => format!("; the filters hide {hidden} more"),
         };
-        writeln!(out, "\n{} shown{hidden}.", count(shown, "event"))?;
+        writeln!(out, "\n{} shown{hidden}.", counted(shown, "event"))?;
         if repeated > 0 {
-            writeln!(out, "{}, marked =, came a second time.", count(repeated, "message"))?;
+            writeln!(out, "{}, marked =, came a second time.", counted(repeated, "message"))?;
         }
         if unsent > 0 {
-            let messages = count(unsent, "message");
+            let messages = counted(unsent, "message");
             writeln!(out, "{messages}, marked ?, are not known to be sent by these logs.")?;
         }
         if self.titled {
@@ -372,10 +373,6 @@ impl Printer<'_> {
         }
         Ok(())
     }
-}
-
-fn count(number: u64, thing: &str) -> String {
-    format!("{number} {thing}{}", if number == 1 { "" } else { "s" })
 }
 
 fn write_json(value: &impl Serialize, mut out: impl Write) -> io::Result<()> {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use comfy_table::{CellAlignment, Table, presets};
 use raft_core::{Index, NodeId, Term};
+use raft_support::columns::table;
 use serde::Serialize;
 
 use super::event::{Event, State};
@@ -71,28 +71,17 @@ const NUMBERS: [(&str, Number); 5] = [
 
 impl fmt::Display for Stats {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut table = Table::new();
-        table.load_style(presets::NOTHING);
-        let names = self.servers.keys().map(NodeId::to_string);
-        table.set_header(std::iter::once("events".to_owned()).chain(names));
-        let topics = Topic::ALL.into_iter();
-        let seen =
-            topics.filter(|topic| self.servers.values().any(|s| s.events.contains_key(topic)));
-        for topic in seen {
-            let counts = self.servers.values().map(|server| server.events.get(&topic));
-            let counts = counts.map(|count| count.copied().unwrap_or(0).to_string());
-            table.add_row(std::iter::once(topic.name().to_owned()).chain(counts));
-        }
-        for (name, number) in NUMBERS {
+        let row = |name: &str, number: &dyn Fn(&ServerStats) -> u64| {
             let numbers = self.servers.values().map(|server| number(server).to_string());
-            table.add_row(std::iter::once(name.to_owned()).chain(numbers));
-        }
-        for column in table.column_iter_mut().skip(1) {
-            column.set_cell_alignment(CellAlignment::Right);
-        }
-        for line in table.lines() {
-            writeln!(f, "{}", line.trim_end())?;
-        }
-        Ok(())
+            [name.to_owned()].into_iter().chain(numbers).collect::<Vec<_>>()
+        };
+        let occurs = |topic: &Topic| self.servers.values().any(|it| it.events.contains_key(topic));
+        let topics = Topic::ALL.into_iter().filter(occurs).map(|topic| {
+            row(topic.name(), &|server| server.events.get(&topic).copied().unwrap_or(0))
+        });
+        let rows = topics.chain(NUMBERS.map(|(name, number)| row(name, &number)));
+        let mut header = vec!["events".to_owned()];
+        header.extend(self.servers.keys().map(NodeId::to_string));
+        f.write_str(&table(&header, rows, 1..))
     }
 }

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 
 use raft_core::{Effect, Index, Input, Mark, PersistentState, Write};
 
-use super::difference::first_difference;
+use super::mismatch::first_difference;
 
 /// A rule of the environment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

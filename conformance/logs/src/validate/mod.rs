@@ -32,12 +32,12 @@
 //! numbered accordingly. A message has been replaced by an equal one.
 
 mod diagnosis;
-mod difference;
 mod environment;
 mod explained_prefix;
 mod global_order;
 mod history;
 mod log_reader;
+mod mismatch;
 mod network;
 mod refusal;
 mod replica;
@@ -45,9 +45,9 @@ mod report;
 
 use std::path::PathBuf;
 
-pub use difference::Difference;
 pub use environment::EnvironmentRule;
 pub use log_reader::ReadError;
+pub use mismatch::Difference;
 pub use network::MessageCounts;
 pub use refusal::{Dependence, Refusal};
 pub use report::{Incomplete, Report, ServerReport};

@@ -4,8 +4,8 @@ use raft_checker::properties::Property;
 use raft_checker::replay::Answer;
 use raft_core::{NodeId, Rule};
 
-use super::difference::Difference;
 use super::environment::EnvironmentRule;
+use super::mismatch::Difference;
 
 /// The reason why a record of a log is not explained.
 #[derive(Clone, Debug)]

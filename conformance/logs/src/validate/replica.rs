@@ -10,8 +10,8 @@ use raft_core::{
 };
 use raft_trace::NodeDigest;
 
-use super::difference::first_difference;
 use super::environment::{BrokenRule, Environment, EnvironmentRule};
+use super::mismatch::first_difference;
 use super::network::Outgoing;
 use super::refusal::Refusal;
 

@@ -7,6 +7,7 @@ use raft_checker::notation::describe_message;
 use raft_checker::replay::Answer;
 use raft_checker::text_width::wrap;
 use raft_core::{Input, NodeId};
+use raft_support::text_width::cut;
 use raft_trace::NodeRecord;
 use serde_json::{Value, json};
 
@@ -208,18 +209,11 @@ fn describe(id: NodeId, record: &NodeRecord) -> String {
         Input::Applied { index } => format!("index {index} is applied"),
         Input::SnapshotTaken { index, .. } => format!("a snapshot up to {index} is stored"),
     };
-    clip(format!("{id} step {seq}: {what}"))
+    cut(&format!("{id} step {seq}: {what}"), SHOWN)
 }
 
-/// The number of characters of a description that are shown.
-const SHOWN: usize = 70;
-
-fn clip(text: String) -> String {
-    match text.char_indices().nth(SHOWN) {
-        Some((end, _)) => format!("{}..", &text[..end]),
-        None => text,
-    }
-}
+/// The most characters of a description.
+const SHOWN: usize = 72;
 
 fn server_json(server: &ServerReport) -> Value {
     json!({

@@ -1,10 +1,12 @@
-//! Finds a smaller run that fails like a given one: first with fewer faults, servers, clients and
-//! keys, then in less time.
+//! Shrinks a simulated run by its parameters: finds one that fails in the same way with fewer kinds of faults,
+//! servers, clients and keys, and then in less time.
 //!
 //! A smaller run is a different run, because its random choices are different. So each smaller
 //! set-up gets a few attempts to fail, and the smallest set-up gets many.
 
 use std::time::Duration;
+
+use raft_support::shrink::shrink_once;
 
 use super::{Length, Outcome, Variant, run_variant};
 
@@ -22,11 +24,13 @@ const LAST_CHANCES: u64 = 150;
 pub fn shrink(failed: &Outcome, length: Length) -> Outcome {
     let whole = run_variant(&failed.variant, length, true);
     let mut shrinking = Shrinking { best: whole, length, steps: 0 };
-    for fault in failed.faults.clone() {
-        let mut variant = shrinking.best.variant.clone();
-        variant.without.push(fault);
-        shrinking.try_few(&variant);
-    }
+    // The last item is tried first, and that is the first kind of fault.
+    shrink_once(failed.faults.iter().rev().collect(), |kept| {
+        let mut variant =
+            Variant { without: failed.variant.without.clone(), ..shrinking.best.variant.clone() };
+        variant.without.extend(failed.faults.iter().filter(|fault| !kept.contains(fault)));
+        shrinking.try_few(&variant)
+    });
     for servers in [1, 2, 3].into_iter().filter(|servers| *servers < failed.variant.servers) {
         let variant = Variant { servers, ..shrinking.best.variant.clone() };
         if shrinking.try_few(&variant) {

@@ -1,14 +1,15 @@
-//! A process that takes and gives lines, and that does not outlive this one.
+//! The process of a driver, to which lines are written and from which lines are read, each within a timeout.
 //!
 //! Its standard input and output are socket pairs, because sockets have timeouts. So a request costs one write
 //! and one read in the calling thread, and no other thread has to watch the time.
 
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
 use std::net::Shutdown;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use raft_explore::control::Control;
+use raft_support::process::{ProcessGroup, shell};
 
 use super::last_words::{LastWords, Listener};
 use super::os;
@@ -35,40 +36,9 @@ pub(super) enum Silence {
     Stopped,
 }
 
-/// The leader of a process group. It kills the group when its standard input ends, and the system ends that
-/// input however this process ends.
-struct Guard(Child);
-
-impl Guard {
-    fn start() -> io::Result<Guard> {
-        let mut command = shell("trap '' HUP INT TERM; read _; kill -9 0", 0);
-        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        command.spawn().map(Guard)
-    }
-
-    fn kill_group(&mut self) {
-        drop(self.0.stdin.take());
-        let _ = self.0.wait();
-    }
-}
-
-impl Drop for Guard {
-    fn drop(&mut self) {
-        self.kill_group();
-    }
-}
-
-fn shell(script: &str, group: u32) -> Command {
-    let mut command = Command::new("/bin/sh");
-    command.arg("-c").arg(script);
-    os::join_group(&mut command, group);
-    command
-}
-
 /// A command of the shell that runs.
 pub(super) struct Process<'c> {
-    guard: Guard,
-    child: Child,
+    group: ProcessGroup,
     has_ended: bool,
     input: os::Socket,
     output: BufReader<os::Socket>,
@@ -84,20 +54,10 @@ impl<'c> Process<'c> {
         input.set_write_timeout(Some(TICK))?;
         output.set_read_timeout(Some(TICK))?;
         let (errors, stderr) = io::pipe()?;
-        let (errors, guard) = (Listener::start(errors)?, Guard::start()?);
-        let child =
-            shell(command, guard.0.id()).stdin(stdin).stdout(stdout).stderr(stderr).spawn()?;
-        let output = BufReader::new(output);
-        Ok(Process {
-            guard,
-            child,
-            has_ended: false,
-            input,
-            output,
-            errors,
-            control,
-            line: Vec::new(),
-        })
+        let errors = Listener::start(errors)?;
+        let group = ProcessGroup::spawn(shell(command).stdin(stdin).stdout(stdout).stderr(stderr))?;
+        let (output, line) = (BufReader::new(output), Vec::new());
+        Ok(Process { group, has_ended: false, input, output, errors, control, line })
     }
 
     pub(super) fn write(&mut self, mut bytes: &[u8], patience: Duration) -> Result<(), Silence> {
@@ -158,12 +118,8 @@ impl<'c> Process<'c> {
         let is_slow = matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
         // It may have written just before its end, so the call is tried once more.
         let had_ended = self.has_ended;
-        self.has_ended = !self.runs();
+        self.has_ended = !matches!(self.group.child.try_wait(), Ok(None));
         if is_slow && !had_ended { Ok(()) } else { Err(Silence::Ended) }
-    }
-
-    fn runs(&mut self) -> bool {
-        matches!(self.child.try_wait(), Ok(None))
     }
 
     fn may_wait(&self, began: Instant, patience: Duration) -> Result<(), Silence> {
@@ -183,18 +139,12 @@ impl<'c> Process<'c> {
     /// Lets the process end by itself, so that it can clean up. Returns its status if it does.
     pub(super) fn wait(&mut self) -> Option<ExitStatus> {
         self.close_input();
-        let began = Instant::now();
-        while self.runs() && began.elapsed() < GRACE {
-            std::thread::sleep(Duration::from_millis(1));
-        }
-        self.child.try_wait().ok().flatten()
+        self.group.wait_while(|waited| waited < GRACE).ok().flatten()
     }
 
     /// Kills the process with all that it has started.
     pub(super) fn kill(&mut self) -> LastWords {
-        self.guard.kill_group();
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.group.kill();
         self.errors.finish()
     }
 }

@@ -18,7 +18,7 @@
 
 use std::net::IpAddr;
 use std::num::NonZero;
-use std::sync::{Mutex, TryLockError, mpsc};
+use std::sync::{Mutex, TryLockError};
 use std::time::Duration;
 
 use raft_checker::check::{Options, Strategy, witness_run};
@@ -31,6 +31,7 @@ use raft_checker::scenario::file::Scenario;
 use raft_checker::scenario::question::Answer as AnswerToQuestion;
 use raft_checker::trace_file;
 use raft_cli::options::{did_you_mean, similar};
+use raft_support::watchdog::watched;
 use raft_trace::{Action, ClusterTrace, Settings};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -348,19 +349,7 @@ fn trace(request: &TraceRequest) -> Result<Value, Refused> {
 /// Runs a search, and stops it when the time is up.
 fn within<T>(limit: Duration, search: impl FnOnce(&Control) -> T) -> T {
     let control = Control::default();
-    let (done, finished) = mpsc::channel::<()>();
-    std::thread::scope(|scope| {
-        let control = &control;
-        scope.spawn(move || {
-            if finished.recv_timeout(limit) == Err(mpsc::RecvTimeoutError::Timeout) {
-                control.stop(StopReason::TimeLimit);
-            }
-        });
-        let result = search(control);
-        // The timer ends when the sender is gone, also if the search panics.
-        drop(done);
-        result
-    })
+    watched(limit, || control.stop(StopReason::TimeLimit), || search(&control))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use raft_checker::diagram::svg::{Theme, style_sheet};
 use raft_checker::log_figure;
+use raft_support::html;
 use sha2::{Digest as _, Sha256};
 
 static STYLE: LazyLock<String> =
@@ -14,15 +15,14 @@ static SCRIPT: LazyLock<String> =
     LazyLock::new(|| format!("{}{}", log_figure::SCRIPT, include_str!("page.js")));
 
 /// The page with its style and its script.
-pub(crate) static PAGE: LazyLock<String> = LazyLock::new(|| {
-    let page = include_str!("page.html").replace("/* page.css */", &STYLE);
-    page.replace("/* page.js */", &SCRIPT)
-});
+pub(crate) static PAGE: LazyLock<String> =
+    LazyLock::new(|| html::page("raftcheck explore", &STYLE, include_str!("page.html"), &SCRIPT));
 
 /// What the page may do: run its own script, use its own style and that of its picture, and ask this
 /// server.
 pub(crate) static POLICY: LazyLock<String> = LazyLock::new(|| {
-    let (style, script, picture) = (hash(&STYLE), hash(&SCRIPT), hash(&style_sheet(Theme::Auto)));
+    let (style, picture) = (hash(&html::style_sheet(&STYLE)), hash(&style_sheet(Theme::Auto)));
+    let script = hash(&SCRIPT);
     format!(
         "default-src 'none'; style-src {style} {picture}; script-src {script}; img-src data:; \
          connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -36,12 +36,12 @@ fn hash(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{PAGE, POLICY, SCRIPT, STYLE, hash};
+    use super::{PAGE, POLICY, hash};
 
     #[test]
     fn the_page_is_one_file_and_needs_no_other_site() {
         assert!(PAGE.contains("--paper: #ffffff") && PAGE.contains("\"use strict\""));
-        for part in ["http://", "https://", "src=", "@import", "url(", "/* page."] {
+        for part in ["http://", "https://", "src=", "@import", "url("] {
             assert!(!PAGE.contains(part), "{part}");
         }
     }
@@ -53,10 +53,9 @@ mod tests {
             let [_, after] = parts[..] else { panic!("{} times {start}", parts.len() - 1) };
             hash(after.split(end).next().unwrap_or_default())
         };
-        assert_eq!(between("<style>", "</style>"), hash(&STYLE));
-        assert_eq!(between("<script>", "</script>"), hash(&SCRIPT));
-        assert!(POLICY.contains(&format!("script-src {}; ", hash(&SCRIPT))), "{}", *POLICY);
-        assert!(POLICY.contains(&format!("style-src {} ", hash(&STYLE))), "{}", *POLICY);
+        let (style, script) = (between("<style>", "</style>"), between("<script>", "</script>"));
+        assert!(POLICY.contains(&format!("script-src {script}; ")), "{}", *POLICY);
+        assert!(POLICY.contains(&format!("style-src {style} ")), "{}", *POLICY);
         assert_eq!(POLICY.matches("'sha256-").count(), 3);
     }
 
