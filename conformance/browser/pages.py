@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the page of the gate and the page of `raftcheck explore` in Chromium.
+"""Tests the page of the gate and the page of `raftcheck step-through` in Chromium.
 
     conformance/browser/pages.py [--programs DIR] [--screenshots DIR] [WORD...]
 
@@ -123,11 +123,11 @@ def contains(text, part):
     check(part in text, f"{part!r} is not in {text!r}")
 
 
-class Explorer:
-    """`raftcheck explore`, on a free port."""
+class Stepper:
+    """`raftcheck step-through`, on a free port."""
 
     def __init__(self, programs, *arguments):
-        command = [programs / "raftcheck", "explore", "--address", "127.0.0.1:0", *arguments]
+        command = [programs / "raftcheck", "step-through", "--address", "127.0.0.1:0", *arguments]
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         line = self.process.stdout.readline()
         self.url = re.match(r"http://[\d.:]+/", line).group(0)
@@ -174,8 +174,8 @@ class Browser:
         page.goto(address)
         return page
 
-    def explore(self, explorer, link="", **how):
-        page = self.open(explorer.url + link, **how)
+    def open_stepper(self, stepper, link="", **how):
+        page = self.open(stepper.url + link, **how)
         wait(lambda: now(page), lambda text: text != "Loading", "shows a run")
         return page
 
@@ -312,7 +312,7 @@ def gate_page_is_reached_by_keyboard(browser):
     reaches_every_control(browser.open(browser.report))
 
 
-# The page of raftcheck explore.
+# The page of raftcheck step-through.
 
 
 def now(page):
@@ -361,11 +361,11 @@ def corpus(name):
 
 
 @test
-def explore_in_every_width_and_scheme(browser):
-    with Explorer(browser.programs, "commit-3") as explorer:
+def stepper_in_every_width_and_scheme(browser):
+    with Stepper(browser.programs, "commit-3") as stepper:
         for width, scheme in LOOKS:
-            name = f"explore-{scheme}-{width}"
-            page = browser.explore(explorer, width=width, scheme=scheme)
+            name = f"stepper-{scheme}-{width}"
+            page = browser.open_stepper(stepper, width=width, scheme=scheme)
             browser.look(page, name)
             witness_of(page, "own-term-commit")
             status(page, "A shortest run that reaches older-term-held-back.")
@@ -389,7 +389,7 @@ def browser_errors(page):
 
 
 @test
-def explore_shows_a_violation_in_every_scheme(browser):
+def stepper_shows_a_violation_in_every_scheme(browser):
     # The rules of the paper break nothing, so the answer of the server is changed.
     def breaks(route):
         view = route.fetch().json()
@@ -398,19 +398,19 @@ def explore_shows_a_violation_in_every_scheme(browser):
             view["properties"][0]["broken_at"] = len(view["steps"])
         route.fulfill(json=view)
 
-    with Explorer(browser.programs, "election-2") as explorer:
+    with Stepper(browser.programs, "election-2") as stepper:
         for scheme in SCHEMES:
-            page = browser.explore(explorer, scheme=scheme, route=("**/api/view", breaks))
+            page = browser.open_stepper(stepper, scheme=scheme, route=("**/api/view", breaks))
             choose(page, "n1 election timeout")
             page.get_by_role("button", name="broken at step 1", exact=True).wait_for()
             equal(page.locator("#run tr.violation").count(), 1)
-            browser.look(page, f"explore-{scheme}-violation")
+            browser.look(page, f"stepper-{scheme}-violation")
 
 
 @test
-def explore_makes_a_run_with_actions(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+def stepper_makes_a_run_with_actions(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         shows(page, "Start, before the first step")
         elect(page)
         contains(server(page, "n1"), "leader term 1 voted for n1")
@@ -422,10 +422,10 @@ def explore_makes_a_run_with_actions(browser):
 
 
 @test
-def explore_draws_figure_7_under_one_row_of_indexes(browser):
-    with Explorer(browser.programs, "--scenario", "figure-7") as explorer:
+def stepper_draws_figure_7_under_one_row_of_indexes(browser):
+    with Stepper(browser.programs, "--scenario", "figure-7") as stepper:
         for width, scheme in LOOKS:
-            page = browser.explore(explorer, width=width, scheme=scheme)
+            page = browser.open_stepper(stepper, width=width, scheme=scheme)
             equal(server(page, "n1"), "n1 follower term 7 voted for n5")
             equal(boxes(page, "n3"), ["1 a", "1 b", "1 c", "4 d"])
             equal(" ".join(box[0] for box in boxes(page, "n7")), "1 1 1 2 2 2 3 3 3 3 3")
@@ -433,13 +433,13 @@ def explore_draws_figure_7_under_one_row_of_indexes(browser):
             equal(len(set(left)), 1)
             hidden = page.evaluate("(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)(document.querySelector('.boxes'))")
             check(hidden <= 0, f"{hidden} pixels of the logs are hidden at {width} pixels")
-            browser.look(page, f"explore-{scheme}-{width}-figure-7")
+            browser.look(page, f"stepper-{scheme}-{width}-figure-7")
 
 
 @test
-def explore_draws_servers_that_are_down_snapshots_and_members(browser):
-    with Explorer(browser.programs, "--scenario", "figure-8-d") as explorer:
-        page = browser.explore(explorer)
+def stepper_draws_servers_that_are_down_snapshots_and_members(browser):
+    with Stepper(browser.programs, "--scenario", "figure-8-d") as stepper:
+        page = browser.open_stepper(stepper)
         equal(server(page, "n1"), "n1 down term 4 voted for n1")
         equal(boxes(page, "n1"), ["1 a", "2 x", "4 no-op"])
         page.locator("#start").select_option("scenario figure-10")
@@ -451,11 +451,11 @@ def explore_draws_servers_that_are_down_snapshots_and_members(browser):
         witness_of(page, "snapshot-is-prefix")
         status(page, "A shortest run that reaches snapshot-installed.")
         equal(boxes(page, "n3", ".new"), ["snapshot to 1, term 1"])
-        browser.look(page, "explore-snapshot")
+        browser.look(page, "stepper-snapshot")
 
 
 @test
-def explore_shows_what_changes_in_a_long_log(browser):
+def stepper_shows_what_changes_in_a_long_log(browser):
     # A server alone, which elects itself and gets 99 commands.
     settings = {"servers": 1, "limits": {"batch": 1, "window": 1, "reads": 1}, "disk": "atomic", "apply": "at-once"}
     actions = [{"election_timeout": {"server": 1}}]
@@ -463,9 +463,9 @@ def explore_shows_what_changes_in_a_long_log(browser):
     lines = [{"schema": "raft-cluster-trace", "version": 2, "about": "", "settings": settings}]
     lines += [{"step": step, "action": action} for step, action in enumerate(actions, 1)]
     lines += [{"end": {"steps": len(actions)}}]
-    with Explorer(browser.programs, "election-2") as explorer:
+    with Stepper(browser.programs, "election-2") as stepper:
         for width in WIDTHS:
-            page = browser.explore(explorer, width=width)
+            page = browser.open_stepper(stepper, width=width)
             paste(page, "\n".join(map(json.dumps, lines)))
             shows(page, "Step 100 of 100")
             equal((len(boxes(page, "n1")), boxes(page, "n1", ".new")), (100, ["1 c100"]))
@@ -475,9 +475,9 @@ def explore_shows_what_changes_in_a_long_log(browser):
 
 
 @test
-def explore_undoes_redoes_and_starts_over(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+def stepper_undoes_redoes_and_starts_over(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         elect(page)
         page.keyboard.press("u")
         shows(page, "Step 2 of 2")
@@ -502,9 +502,9 @@ def explore_undoes_redoes_and_starts_over(browser):
 
 
 @test
-def explore_moves_along_the_run(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+def stepper_moves_along_the_run(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         elect(page)
         page.keyboard.press("k")
         shows(page, "Step 2 of 3")
@@ -526,9 +526,9 @@ def explore_moves_along_the_run(browser):
 
 
 @test
-def explore_needs_only_the_keyboard(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+def stepper_needs_only_the_keyboard(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         def press(action):
             page.get_by_role("button", name=action, exact=True).focus()
             page.keyboard.press("Enter")
@@ -555,9 +555,9 @@ def explore_needs_only_the_keyboard(browser):
 
 
 @test
-def explore_restores_a_link(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+def stepper_restores_a_link(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         elect(page)
         page.keyboard.press("k")
         shows(page, "Step 2 of 3")
@@ -582,8 +582,8 @@ def explore_restores_a_link(browser):
 
 
 @test
-def explore_says_what_is_wrong_with_a_link(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
+def stepper_says_what_is_wrong_with_a_link(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
         impossible = "W3siaGVhcnRiZWF0Ijp7InNlcnZlciI6OX19XQ"
         for link, reason in (
             ("#configuration=election-2&actions=%%%", "The link is damaged."),
@@ -591,7 +591,7 @@ def explore_says_what_is_wrong_with_a_link(browser):
             ("#configuration=nothing", "there is no configuration \"nothing\""),
             (f"#configuration=election-2&actions={impossible}", "step 1 is not possible"),
         ):
-            page = browser.explore(explorer, link)
+            page = browser.open_stepper(stepper, link)
             contains(page.locator("#problem").inner_text(), reason)
             equal(now(page), "Start, before the first step")
             browser_errors(page)
@@ -599,9 +599,9 @@ def explore_says_what_is_wrong_with_a_link(browser):
 
 
 @test
-def explore_opens_a_trace_that_is_pasted(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+def stepper_opens_a_trace_that_is_pasted(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         text = corpus("vote-survives-a-crash")
         paste(page, text)
         length = len(text.strip().splitlines()) - 2
@@ -617,10 +617,10 @@ def explore_opens_a_trace_that_is_pasted(browser):
 
 
 @test
-def explore_refuses_garbage(browser):
+def stepper_refuses_garbage(browser):
     whole = corpus("vote-survives-a-crash")
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         for text, reason in (
             ("", "not a cluster trace"), ("garbage", "not a cluster trace"),
             (whole[: len(whole) // 2], "truncated"), (whole.replace('"step":2', '"step":9'), "line 3"),
@@ -637,7 +637,7 @@ def explore_refuses_garbage(browser):
 
 
 @test
-def explore_shows_texts_as_texts(browser):
+def stepper_shows_texts_as_texts(browser):
     command = "<img src=x onerror=alert(1)></text><script>alert(2)</script>"
     lines = [
         {"schema": "raft-cluster-trace", "version": 2, "about": command, "settings": {
@@ -646,8 +646,8 @@ def explore_shows_texts_as_texts(browser):
         {"step": 2, "action": {"propose": {"server": 1, "command": command}}},
         {"end": {"steps": 2}},
     ]
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         paste(page, "\n".join(json.dumps(line) for line in lines))
         shows(page, f"Step 2 of 2: n1 <- client: {command}")
         contains(page.locator("#diagram svg").text_content(), "onerror=alert(1)")
@@ -656,9 +656,9 @@ def explore_shows_texts_as_texts(browser):
 
 
 @test
-def explore_jumps_to_a_witness(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
+def stepper_jumps_to_a_witness(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
         witness_of(page, "vote-once")
         status(page, "A shortest run that reaches second-vote-refused.")
         length = steps(page)
@@ -673,9 +673,9 @@ def explore_jumps_to_a_witness(browser):
 
 
 @test
-def explore_chooses_a_configuration(browser):
-    with Explorer(browser.programs) as explorer:
-        page = browser.explore(explorer)
+def stepper_chooses_a_configuration(browser):
+    with Stepper(browser.programs) as stepper:
+        page = browser.open_stepper(stepper)
         equal(page.locator("#start").input_value(), "configuration election-3")
         page.locator("#start").select_option("configuration figure-8-end-3")
         note = page.locator("#run-note").inner_text
@@ -688,9 +688,9 @@ def explore_chooses_a_configuration(browser):
 
 
 @test
-def explore_starts_from_a_scenario_and_answers_its_questions(browser):
-    with Explorer(browser.programs, "--scenario", "figure-8-c") as explorer:
-        page = browser.explore(explorer)
+def stepper_starts_from_a_scenario_and_answers_its_questions(browser):
+    with Stepper(browser.programs, "--scenario", "figure-8-c") as stepper:
+        page = browser.open_stepper(stepper)
         equal(page.locator("#start").input_value(), "scenario figure-8-c")
         check(page.locator("#questions li").count() == 7, "every question is listed")
         question = "can n1 leads in 4"
@@ -699,8 +699,8 @@ def explore_starts_from_a_scenario_and_answers_its_questions(browser):
         show.click()
         wait(lambda: steps(page), lambda count: count > 0, "shows the run")
         contains(server(page, "n1"), "leader term 4")
-        browser.look(page, "explore-scenario")
-        again = browser.explore(explorer, page.url[page.url.index("#"):])
+        browser.look(page, "stepper-scenario")
+        again = browser.open_stepper(stepper, page.url[page.url.index("#"):])
         equal(steps(again), steps(page))
         page.locator("#start").select_option("configuration election-2")
         wait(lambda: page.locator("#questions").is_visible(), lambda seen: not seen, "no questions")
@@ -708,14 +708,14 @@ def explore_starts_from_a_scenario_and_answers_its_questions(browser):
 
 
 @test
-def explore_says_that_the_server_is_gone(browser):
-    with Explorer(browser.programs, "election-2") as explorer:
-        page = browser.explore(explorer)
-        explorer.process.kill()
-        explorer.process.wait()
+def stepper_says_that_the_server_is_gone(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        stepper.process.kill()
+        stepper.process.wait()
         choose(page, "n1 election timeout")
         page.locator("#problem").wait_for()
-        contains(page.locator("#problem").inner_text(), "Is raftcheck explore still running?")
+        contains(page.locator("#problem").inner_text(), "Is raftcheck step-through still running?")
 
 
 def give_up(code, *lines):

@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::hash::Hash;
 use std::sync::{Mutex, PoisonError};
 
-use super::fault_variant::dice;
+use super::fault_variant::stable_hash;
 
 /// The tests that have been made, by a hash of their contents.
 #[derive(Debug, Default)]
@@ -18,6 +18,6 @@ pub struct CompletedTests {
 impl CompletedTests {
     /// Adds a test. Returns whether it is new.
     pub(super) fn add(&self, test: impl Hash) -> bool {
-        self.tests.lock().unwrap_or_else(PoisonError::into_inner).insert(dice(test))
+        self.tests.lock().unwrap_or_else(PoisonError::into_inner).insert(stable_hash(test))
     }
 }

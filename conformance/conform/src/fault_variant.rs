@@ -6,7 +6,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use raft_core::{Message, NodeId};
 use raft_trace::{Action, Settings};
 
-use super::crash::{self, Allowed, Tried};
+use super::crash_states::{self, Allowed, Tried};
 use crate::lockstep::{Divergence, Lockstep};
 use crate::refinement_mapping::Refinement;
 use raft_simulation::disk::Fault;
@@ -91,20 +91,20 @@ impl fmt::Display for FaultVariant {
 }
 
 /// A difference, and the way in which the step was tried.
-pub(super) type Difference = (Divergence, FaultVariant);
+pub(super) type DivergedIn = (Divergence, FaultVariant);
 
-pub(super) fn plainly(divergence: Divergence) -> Difference {
+pub(super) fn plainly(divergence: Divergence) -> DivergedIn {
     (divergence, FaultVariant::Plainly)
 }
 
 /// Returns a hash for random choices. Equal values have the same hash in each run.
-pub(super) fn dice(of: impl Hash) -> u64 {
+pub(super) fn stable_hash(of: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(of)
 }
 
-/// One server, with everything that is needed to lead it through actions.
+/// One server, with everything that is needed to perform actions on it and on its model.
 #[derive(Clone, Copy)]
-pub(super) struct Course<'a> {
+pub(super) struct ServerUnderTest<'a> {
     pub(super) settings: &'a Settings,
     pub(super) refinement: &'a Refinement,
     pub(super) id: NodeId,
@@ -117,10 +117,10 @@ pub(super) struct Crashed {
     pub(super) tried: Tried,
 }
 
-impl<'a> Course<'a> {
+impl<'a> ServerUnderTest<'a> {
     /// Starts both servers and performs some actions on them. `next` are the actions that will
     /// follow.
-    pub(super) fn lead(
+    pub(super) fn after(
         &self,
         actions: &[Action],
         next: &[&Action],
@@ -133,19 +133,19 @@ impl<'a> Course<'a> {
         Ok(lockstep)
     }
 
-    /// Returns both servers after some actions once more: a copy of `led`, or if a copy cannot be
+    /// Returns both servers after some actions once more: a copy of `at_state`, or if a copy cannot be
     /// used, new servers that perform the actions again.
     pub(super) fn again(
         &self,
-        led: Option<&Lockstep<'a>>,
+        at_state: Option<&Lockstep<'a>>,
         actions: &[Action],
         next: &[&Action],
     ) -> Result<Lockstep<'a>, Divergence> {
-        match led {
-            Some(led) if !next.iter().any(|action| needs_store(action)) => {
-                led.copied()?.map_or_else(|| self.lead(actions, next), Ok)
+        match at_state {
+            Some(at_state) if !next.iter().any(|action| needs_store(action)) => {
+                at_state.copied()?.map_or_else(|| self.after(actions, next), Ok)
             }
-            _ => self.lead(actions, next),
+            _ => self.after(actions, next),
         }
     }
 
@@ -155,7 +155,7 @@ impl<'a> Course<'a> {
         &self,
         lockstep: &mut Lockstep<'a>,
         actions: &[&Action],
-    ) -> Result<Crashed, Difference> {
+    ) -> Result<Crashed, DivergedIn> {
         let batch = FaultVariant::Batch { steps: actions.len() };
         let variant = if actions.len() > 1 { batch } else { FaultVariant::Plainly };
         let differs = |divergence| (divergence, variant);
@@ -173,8 +173,8 @@ impl<'a> Course<'a> {
         }
         moments.push(disk.moment());
         let allowed = Allowed::during(self.settings, self.refinement, &before, actions);
-        let seed = dice((&before, actions));
-        let tried = crash::try_all(&allowed, &lockstep.setup, &earlier, &moments, seed);
+        let seed = stable_hash((&before, actions));
+        let tried = crash_states::try_all(&allowed, &lockstep.setup, &earlier, &moments, seed);
         let tried = tried.map_err(|(place, divergence)| {
             let (before, steps) = (place + 1, actions.len());
             let crash = FaultVariant::Crash { before, of };
@@ -192,7 +192,7 @@ impl<'a> Course<'a> {
         mut lockstep: Lockstep<'a>,
         action: &Action,
         operation: u64,
-    ) -> Result<(), Difference> {
+    ) -> Result<(), DivergedIn> {
         let fault = FaultVariant::Fault { operation: operation + 1 };
         let before = lockstep.model.clone();
         let disk = lockstep.disk.clone();
@@ -204,8 +204,9 @@ impl<'a> Course<'a> {
             return lockstep.compare().map_err(|divergence| (divergence, fault));
         }
         let allowed = Allowed::during(self.settings, self.refinement, &before, &[action]);
-        let seed = dice((&before, action, operation));
-        let tried = crash::try_all(&allowed, &lockstep.setup, &earlier, &[disk.moment()], seed);
+        let seed = stable_hash((&before, action, operation));
+        let tried =
+            crash_states::try_all(&allowed, &lockstep.setup, &earlier, &[disk.moment()], seed);
         tried.map(drop).map_err(|(_, divergence)| (divergence, fault))
     }
 

@@ -10,7 +10,7 @@ use raft_node::wire::BATCH_BYTES;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
-use crate::crash::left;
+use crate::crash_states::left;
 use crate::lockstep::{BOUNDS, Divergence, TIMING};
 use raft_simulation::disk::{Disk, Fault, Moment};
 use raft_simulation::server::{Running, SMALL_FILES, Setup};

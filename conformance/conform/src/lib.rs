@@ -1,5 +1,5 @@
-//! Checks the production server against the model. Every local transition that the model checker
-//! found is performed on a production server, and the results are compared.
+//! Model-based testing: checks that the production server refines the model. Every local transition that the model
+//! checker found is performed on a production server, and the two are compared under a [`refinement_mapping`].
 //!
 //! The behaviour of a server depends only on its own state and its own inputs. The checker has
 //! enumerated both, over a bounded network and over any network, up to a renaming of the servers: some
@@ -35,20 +35,20 @@
 //! Random choices are made by a hash of the data that they concern, so each run makes the same
 //! choices.
 
-mod cold_start;
 mod completed_tests;
-mod crash;
+mod crash_states;
 mod fault_variant;
 pub mod first_start;
+mod former_paths;
+mod inspected_start;
 mod local_transitions;
 pub mod lockstep;
 pub mod log_store;
-mod minimise;
-mod minimise_entries;
 pub mod random_walks;
 pub mod refinement_mapping;
 mod server_projection;
 pub mod show;
+mod shrink_trace;
 pub mod simulated_run;
 pub mod snapshot_transfer;
 pub mod trace;
@@ -71,15 +71,13 @@ use crate::lockstep::Divergence;
 use crate::refinement_mapping::Refinement;
 pub use completed_tests::CompletedTests;
 pub use fault_variant::FaultVariant;
+#[doc(hidden)]
+pub use former_paths::*;
 use local_transitions::Trial;
 use random_walks::Walks;
 pub use snapshot_transfer::Transfers;
 use transition_paths::PathsBuilder;
-pub use transition_paths::{Paths, Step};
-
-/// The former name of [`CompletedTests`].
-#[deprecated(note = "its name is `CompletedTests`")]
-pub type Tried = CompletedTests;
+pub use transition_paths::{LocalTransition, Paths};
 
 /// The results of checking production against one configuration.
 #[derive(Clone, Debug, Default)]

@@ -10,8 +10,10 @@ use raft_core::NodeId;
 use raft_trace::{Action, ClusterTrace, Settings};
 
 use super::completed_tests::CompletedTests;
-use super::fault_variant::{Course, Difference, FaultVariant, dice, is_batch, plainly};
-use super::transition_paths::{Paths, Step};
+use super::fault_variant::{
+    DivergedIn, FaultVariant, ServerUnderTest, is_batch, plainly, stable_hash,
+};
+use super::transition_paths::{LocalTransition, Paths};
 use super::{Conformed, Found, Progress};
 use crate::lockstep::{Divergence, Lockstep};
 use crate::refinement_mapping::Refinement;
@@ -23,9 +25,9 @@ const BATCHES: u64 = 16;
 const LONGEST: u64 = 5;
 
 /// A difference, and the actions after the step that led to it.
-type Later = Box<(Difference, Vec<Action>)>;
+type Later = Box<(DivergedIn, Vec<Action>)>;
 
-/// Both servers in the state in which some transitions begin. They are led there once.
+/// Both servers in the state in which some transitions begin. They are brought there once.
 #[derive(Default)]
 enum Before<'a> {
     #[default]
@@ -101,37 +103,38 @@ impl<'a> Trial<'a> {
     }
 
     /// Returns a hash of a step under each renaming of the servers.
-    fn hashes(&self, step: &Step) -> Vec<u64> {
+    fn hashes(&self, step: &LocalTransition) -> Vec<u64> {
         let server = self.paths.server(step);
-        let hash =
-            |by: &Renaming| dice((self.settings, by.server(server), by.action(&step.action)));
+        let hash = |by: &Renaming| {
+            stable_hash((self.settings, by.server(server), by.action(&step.action)))
+        };
         self.paths.renamings().iter().map(hash).collect()
     }
 
     /// Returns whether no earlier configuration has tried a step with the one that follows it.
     fn is_new_pair(&self, step: &[u64], next: &Action) -> bool {
         let renamed = self.paths.renamings().iter().map(|by| by.action(next));
-        self.tried.add(step.iter().zip(renamed).map(dice).min())
+        self.tried.add(step.iter().zip(renamed).map(stable_hash).min())
     }
 
     /// Tries one transition in every way in which no earlier configuration has tried it.
     fn step(
         &self,
         number: usize,
-        step: &Step,
+        step: &LocalTransition,
         id: NodeId,
         path: &[Action],
         reached: &mut Before<'a>,
         own: &mut Conformed,
     ) -> Result<(), Later> {
-        let course = Course { settings: self.settings, refinement: self.refinement, id };
+        let server = ServerUnderTest { settings: self.settings, refinement: self.refinement, id };
         let Some((action, before)) = path.split_last() else { return Ok(()) };
         let at_once = |difference| Box::new((difference, Vec::new()));
         let hashes = self.hashes(step);
         let is_new = self.tried.add(hashes.iter().min());
         if is_new {
-            let led = reached.copy(course, before).map_err(at_once)?;
-            self.alone(course, number, action, (before, led), own).map_err(at_once)?;
+            let at_state = reached.copy(server, before).map_err(at_once)?;
+            self.alone(server, number, action, (before, at_state), own).map_err(at_once)?;
         }
         let first_way = self.paths.is_first_way(number);
         own.second_ways += u64::from(!first_way);
@@ -142,12 +145,12 @@ impl<'a> Trial<'a> {
                 continue;
             }
             has_new_pairs = true;
-            let led = reached.copy(course, before).map_err(at_once)?;
+            let at_state = reached.copy(server, before).map_err(at_once)?;
             let outcome = if batch {
-                together(course, led, before, &[action, &next], own)
+                together(server, at_state, before, &[action, &next], own)
             } else {
                 own.followed += 1;
-                after(course, led, path, &next)
+                after(server, at_state, path, &next)
                     .map_err(|divergence| (divergence, FaultVariant::SecondWay))
             };
             outcome.map_err(|difference| Box::new((difference, vec![next])))?;
@@ -156,44 +159,45 @@ impl<'a> Trial<'a> {
             own.tried_before += u64::from(!has_new_pairs);
             return Ok(());
         }
-        let longest = 2 + dice((action, number)) % (LONGEST - 1);
+        let longest = 2 + stable_hash((action, number)) % (LONGEST - 1);
         let run = self.paths.run(self.settings, step, usize::try_from(longest).unwrap_or(2));
         if run.len() > 1 {
-            let led = reached.copy(course, before).map_err(at_once)?;
+            let at_state = reached.copy(server, before).map_err(at_once)?;
             let actions: Vec<&Action> = std::iter::once(action).chain(&run).collect();
-            let outcome = together(course, led, before, &actions, own);
+            let outcome = together(server, at_state, before, &actions, own);
             own.longer += 1;
             outcome.map_err(|difference| Box::new((difference, run.clone())))?;
         }
         Ok(())
     }
 
-    /// Performs the step alone: with crashes inside it, and with failing disk operations. `led` is a copy
+    /// Performs the step alone: with crashes inside it, and with failing disk operations. `at_state` is a copy
     /// of both servers after the actions before it, if they can be copied.
     fn alone(
         &self,
-        course: Course<'a>,
+        server: ServerUnderTest<'a>,
         number: usize,
         action: &Action,
-        (before, led): (&[Action], Option<&Lockstep<'a>>),
+        (before, at_state): (&[Action], Option<&Lockstep<'a>>),
         own: &mut Conformed,
-    ) -> Result<(), Difference> {
+    ) -> Result<(), DivergedIn> {
         // A copy has the files of the key-value store, but not the open store. So it takes the place of the
         // servers unless the step changes the store.
-        let copy = led.filter(|_| !self.paths.changes_state_machine(number));
-        let mut lockstep = course.again(copy, before, &[action]).map_err(plainly)?;
+        let copy = at_state.filter(|_| !self.paths.changes_state_machine(number));
+        let mut lockstep = server.again(copy, before, &[action]).map_err(plainly)?;
         if self.paths.is_first_of_its_state(number) {
             let asked = lockstep.accepts();
             own.asked += asked.map_err(|divergence| (divergence, FaultVariant::Asked))?;
         }
-        let crashed = course.with_crashes(&mut lockstep, &[action])?;
+        let crashed = server.with_crashes(&mut lockstep, &[action])?;
         own.crash_points += crashed.tried.moments;
         own.disks += crashed.tried.disks;
-        let alike = copy.is_some() || Course::operations(led, action) == Some(crashed.operations);
+        let alike = copy.is_some()
+            || ServerUnderTest::operations(at_state, action) == Some(crashed.operations);
         for operation in 0..crashed.operations {
-            let lockstep = course.again(led.filter(|_| alike), before, &[action]);
+            let lockstep = server.again(at_state.filter(|_| alike), before, &[action]);
             own.faults += 1;
-            course.with_fault(lockstep.map_err(plainly)?, action, operation)?;
+            server.with_fault(lockstep.map_err(plainly)?, action, operation)?;
         }
         Ok(())
     }
@@ -203,11 +207,14 @@ impl<'a> Before<'a> {
     /// Returns a copy of both servers after some actions, if they can be copied.
     fn copy(
         &mut self,
-        course: Course<'a>,
+        server: ServerUnderTest<'a>,
         actions: &[Action],
-    ) -> Result<Option<&Lockstep<'a>>, Difference> {
+    ) -> Result<Option<&Lockstep<'a>>, DivergedIn> {
         if matches!(self, Before::Unknown) {
-            let copy = course.lead(actions, &[]).and_then(|led| led.copied()).map_err(plainly)?;
+            let copy = server
+                .after(actions, &[])
+                .and_then(|at_state| at_state.copied())
+                .map_err(plainly)?;
             *self = Before::Reached(copy.map(Box::new));
         }
         Ok(match self {
@@ -219,13 +226,13 @@ impl<'a> Before<'a> {
 
 /// Performs the last step of a path and then the next one, and compares.
 fn after<'a>(
-    course: Course<'a>,
-    led: Option<&Lockstep<'a>>,
+    server: ServerUnderTest<'a>,
+    at_state: Option<&Lockstep<'a>>,
     path: &[Action],
     next: &Action,
 ) -> Result<(), Divergence> {
     let Some((last, before)) = path.split_last() else { return Ok(()) };
-    let mut lockstep = course.again(led, before, &[last, next])?;
+    let mut lockstep = server.again(at_state, before, &[last, next])?;
     lockstep.act(last)?;
     lockstep.act(next)?;
     lockstep.compare()
@@ -233,18 +240,18 @@ fn after<'a>(
 
 /// Performs several steps as one batch, and compares. Tries crashes inside some batches.
 fn together<'a>(
-    course: Course<'a>,
-    led: Option<&Lockstep<'a>>,
+    server: ServerUnderTest<'a>,
+    at_state: Option<&Lockstep<'a>>,
     before: &[Action],
     actions: &[&Action],
     own: &mut Conformed,
-) -> Result<(), Difference> {
+) -> Result<(), DivergedIn> {
     own.batches += 1;
     let batch = FaultVariant::Batch { steps: actions.len() };
     let differs = |divergence| (divergence, batch);
-    let mut lockstep = course.again(led, before, actions).map_err(differs)?;
-    if dice((&lockstep.model, actions)).is_multiple_of(BATCHES) {
-        let crashed = course.with_crashes(&mut lockstep, actions)?;
+    let mut lockstep = server.again(at_state, before, actions).map_err(differs)?;
+    if stable_hash((&lockstep.model, actions)).is_multiple_of(BATCHES) {
+        let crashed = server.with_crashes(&mut lockstep, actions)?;
         own.crash_points += crashed.tried.moments;
         own.disks += crashed.tried.disks;
         return Ok(());

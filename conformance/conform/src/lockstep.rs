@@ -145,7 +145,7 @@ pub struct Lockstep<'w> {
     /// The rejections of the model in the last step.
     refused: Vec<Rejection>,
     /// The latest wrong answer, either of the state machine or to a client.
-    complaint: Option<Divergence>,
+    wrong_answer: Option<Divergence>,
     clients: Waiting,
     /// The reads that were served in the last step: by the model, and by production.
     served: [BTreeSet<ReadId>; 2],
@@ -201,7 +201,7 @@ impl<'w> Lockstep<'w> {
             wanted: wanted.collect(),
             sent: Default::default(),
             refused: Vec::new(),
-            complaint: None,
+            wrong_answer: None,
             clients: Waiting::default(),
             served: Default::default(),
             applied: Vec::new(),
@@ -245,7 +245,7 @@ impl<'w> Lockstep<'w> {
             wanted: self.wanted.clone(),
             sent: Default::default(),
             refused: Vec::new(),
-            complaint: None,
+            wrong_answer: None,
             clients: self.clients.clone(),
             served: Default::default(),
             applied: Vec::new(),
@@ -439,7 +439,7 @@ impl<'w> Lockstep<'w> {
             let expected: Vec<_> = entries.iter().map(|entry| reference.apply(entry)).collect();
             self.applied.extend(entries.into_iter().zip(answers.iter().cloned()));
             if first != before.next() || answers != expected {
-                self.complaint = Some(Divergence::of("the answers", expected, answers));
+                self.wrong_answer = Some(Divergence::of("the answers", expected, answers));
             }
         }
         self.save_state_machine()

@@ -11,9 +11,9 @@ use rand::{RngExt, SeedableRng};
 use stateright::Model;
 
 use super::Found;
-use super::fault_variant::dice;
-use super::minimise::minimise;
+use super::fault_variant::stable_hash;
 use super::server_projection::Projected;
+use super::shrink_trace::shrink;
 use super::trace::Effort;
 use crate::refinement_mapping::Refinement;
 
@@ -46,7 +46,8 @@ pub fn walk(
         if control.stopped().is_some() {
             break;
         }
-        let actions = prefix.iter().cloned().chain(random(&model, dice((&config.name, number))));
+        let actions =
+            prefix.iter().cloned().chain(random(&model, stable_hash((&config.name, number))));
         let actions = actions.collect();
         let about = format!("random run {number} of {}", config.name);
         let trace = ClusterTrace { settings: config.settings.clone(), about, actions };
@@ -57,7 +58,7 @@ pub fn walk(
                 projected.hold(refinement, Effort::default(), control).1
             };
             if let Some(found) = tried(&projected) {
-                return (walks, Some(minimise(&projected, found, 1, tried)));
+                return (walks, Some(shrink(&projected, found, 1, tried)));
             }
         }
     }

@@ -15,7 +15,7 @@ use raft_node::wire::{Chunk, Frame};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::crash::left;
+use crate::crash_states::left;
 use crate::lockstep::Divergence;
 use crate::refinement_mapping::{Refinement, SnapshotFile};
 use raft_simulation::disk::{Disk, Fault};

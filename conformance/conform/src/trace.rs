@@ -15,9 +15,9 @@ use raft_core::{Bytes, Entry, Index, Message, NodeId, Paper, Payload, Snapshot, 
 use raft_kv::command::Command;
 use raft_trace::{Action, ClusterTrace, Settings};
 
-use super::fault_variant::{Course, Difference, FaultVariant, is_batch, plainly};
-use super::minimise::minimise;
+use super::fault_variant::{DivergedIn, FaultVariant, ServerUnderTest, is_batch, plainly};
 use super::server_projection::Projected;
+use super::shrink_trace::shrink;
 use super::{Found, Progress};
 use crate::lockstep::{Lockstep, timer_runs};
 use crate::refinement_mapping::Refinement;
@@ -108,7 +108,7 @@ pub fn hold(
                 _ => (effort, COST),
             };
             let again = |projected: &Projected<'_>| projected.hold(&refinement, effort, control).1;
-            return Ok((all, Some(minimise(&projected, found, cost, again))));
+            return Ok((all, Some(shrink(&projected, found, cost, again))));
         }
     }
     Ok((all, None))
@@ -146,13 +146,13 @@ impl<'a> Projected<'a> {
         control: &Control,
     ) -> (Held, Option<Found>) {
         let mut held = Held::default();
-        let course = Course { settings: self.settings, refinement, id: self.id };
+        let server = ServerUnderTest { settings: self.settings, refinement, id: self.id };
         let plan: Vec<&Action> = self.actions.iter().collect();
-        let booted = course.lead(&[], &plan);
+        let booted = server.after(&[], &plan);
         let mut done = 0;
         let outcome = booted.map_err(plainly).and_then(|mut lockstep| {
             while done < self.actions.len() && control.stopped().is_none() {
-                self.step(course, &mut lockstep, done, effort, &mut held)?;
+                self.step(server, &mut lockstep, done, effort, &mut held)?;
                 held.steps += 1;
                 done += 1;
             }
@@ -170,12 +170,12 @@ impl<'a> Projected<'a> {
 
     fn step<'w>(
         &self,
-        course: Course<'w>,
+        server: ServerUnderTest<'w>,
         lockstep: &mut Lockstep<'w>,
         place: usize,
         effort: Effort,
         held: &mut Held,
-    ) -> Result<(), Difference> {
+    ) -> Result<(), DivergedIn> {
         let (before, action) = (&self.actions[..place], &self.actions[place]);
         if !effort.crashes {
             lockstep.act(action).map_err(plainly)?;
@@ -187,7 +187,7 @@ impl<'a> Projected<'a> {
             held.asked += asked.map_err(|divergence| (divergence, FaultVariant::Asked))?;
             copy = lockstep.copied().map_err(plainly)?;
         }
-        let crashed = course.with_crashes(lockstep, &[action])?;
+        let crashed = server.with_crashes(lockstep, &[action])?;
         held.crash_points += crashed.tried.moments;
         held.disks += crashed.tried.disks;
         if !effort.rest {
@@ -196,11 +196,12 @@ impl<'a> Projected<'a> {
         let copy = copy.as_ref();
         let every = (self.actions.len() * self.actions.len() / AGAIN).max(1);
         let sampled = place.is_multiple_of(every);
-        let alike = copy.filter(|_| Course::operations(copy, action) == Some(crashed.operations));
+        let alike =
+            copy.filter(|_| ServerUnderTest::operations(copy, action) == Some(crashed.operations));
         for operation in (0..crashed.operations).filter(|_| sampled || alike.is_some()) {
             held.faults += 1;
-            let lockstep = course.again(alike, before, &[action]).map_err(plainly)?;
-            course.with_fault(lockstep, action, operation)?;
+            let lockstep = server.again(alike, before, &[action]).map_err(plainly)?;
+            server.with_fault(lockstep, action, operation)?;
         }
         let next = self.actions.get(place + 1);
         let next = next.filter(|next| is_batch(action, next) && (sampled || copy.is_some()));
@@ -208,8 +209,8 @@ impl<'a> Projected<'a> {
             held.batches += 1;
             let pair = [action, next];
             let in_batch = |divergence| (divergence, FaultVariant::Batch { steps: 2 });
-            let mut lockstep = course.again(copy, before, &pair).map_err(in_batch)?;
-            course.with_crashes(&mut lockstep, &pair)?;
+            let mut lockstep = server.again(copy, before, &pair).map_err(in_batch)?;
+            server.with_crashes(&mut lockstep, &pair)?;
         }
         Ok(())
     }

@@ -16,14 +16,14 @@ use raft_checker::control::Control;
 use raft_core::{NodeId, Paper};
 use raft_trace::{Action, Settings};
 
-use super::fault_variant::{dice, is_batch};
+use super::fault_variant::{is_batch, stable_hash};
 use crate::lockstep::{one_by_one, timer_runs};
 
 /// All local transitions that the checker found in a configuration.
 #[derive(Debug)]
 pub struct Paths {
     states: Vec<State>,
-    steps: Vec<Step>,
+    steps: Vec<LocalTransition>,
     /// The number of the checker's transitions that begin in a state to which no path leads.
     pub unreached: usize,
     renamings: Vec<Renaming>,
@@ -43,7 +43,7 @@ struct State {
 
 /// An action of a server in one of its states.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct LocalTransition {
     /// The state before the action.
     state: usize,
     /// The action.
@@ -56,7 +56,7 @@ pub struct Step {
 /// One of this many idle steps is tried after another step.
 const IDLE_STEPS: u64 = 8;
 
-impl Step {
+impl LocalTransition {
     /// Returns whether the step leaves the server as it is.
     fn is_idle(&self) -> bool {
         self.to.as_ref().is_some_and(|(state, _)| *state == self.state)
@@ -74,7 +74,7 @@ impl Classes {
     fn canonical(&self, server: &Server) -> (Server, usize) {
         let renamed = self.renamings.iter().map(|renaming| renaming.server(server));
         // Any order will do, as long as it does not depend on the current ids of the servers.
-        let least = renamed.enumerate().min_by_key(|(_, server)| dice(server));
+        let least = renamed.enumerate().min_by_key(|(_, server)| stable_hash(server));
         least.map_or_else(|| (server.clone(), 0), |(place, server)| (server, place))
     }
 
@@ -83,11 +83,12 @@ impl Classes {
     /// not.
     fn canonical_step(&self, server: &Server, action: &Action) -> (Server, Action) {
         let renamed = self.renamings.iter().map(|renaming| (renaming, renaming.server(server)));
-        let renamed: Vec<_> = renamed.map(|(by, server)| (by, dice(&server), server)).collect();
-        let least = renamed.iter().map(|(_, dice, _)| *dice).min();
-        let least = renamed.iter().filter(|(_, dice, _)| Some(*dice) == least);
+        let renamed: Vec<_> =
+            renamed.map(|(by, server)| (by, stable_hash(&server), server)).collect();
+        let least = renamed.iter().map(|(_, stable_hash, _)| *stable_hash).min();
+        let least = renamed.iter().filter(|(_, stable_hash, _)| Some(*stable_hash) == least);
         let steps = least.map(|(by, _, server)| (by.action(action), server));
-        let chosen = steps.min_by_key(|(action, _)| dice(action));
+        let chosen = steps.min_by_key(|(action, _)| stable_hash(action));
         chosen.map_or_else(
             || (server.clone(), action.clone()),
             |(action, server)| (server.clone(), action),
@@ -156,7 +157,7 @@ impl<'a> PathsBuilder<'a> {
             let (canonical, representative) = classes.canonical(&paths.states[state].server);
             let back = classes.renamings[representative].inverse();
             let mut here: Vec<Action> = samples.remove(&canonical).into_iter().flatten().collect();
-            here.sort_by_cached_key(|action| dice(action));
+            here.sort_by_cached_key(|action| stable_hash(action));
             for action in here {
                 queue.extend(paths.add_step(&mut classes, config, state, back.action(&action)));
             }
@@ -204,7 +205,7 @@ impl Paths {
         let to = possible.then(|| self.add_state(classes, server, Some(number), Vec::new()));
         let new = to.as_ref().and_then(|(state, new, _)| new.then_some(*state));
         let to = to.map(|(state, _, renaming)| (state, renaming));
-        self.steps.push(Step { state, action, to });
+        self.steps.push(LocalTransition { state, action, to });
         new
     }
 
@@ -227,7 +228,7 @@ impl Paths {
 
     /// Returns whether a step changes the state of the state machine.
     pub fn changes_state_machine(&self, number: usize) -> bool {
-        let Some(Step { state, to: Some((to, _)), .. }) = self.steps.get(number) else {
+        let Some(LocalTransition { state, to: Some((to, _)), .. }) = self.steps.get(number) else {
             return false;
         };
         // The server after the step may have another name there, and so may the members in its entries. So
@@ -247,18 +248,18 @@ impl Paths {
     }
 
     /// Returns all steps.
-    pub fn steps(&self) -> &[Step] {
+    pub fn steps(&self) -> &[LocalTransition] {
         &self.steps
     }
 
     /// Returns the server before a step.
-    pub fn server(&self, step: &Step) -> &Server {
+    pub fn server(&self, step: &LocalTransition) -> &Server {
         &self.states[step.state].server
     }
 
     /// Returns the id of a step's server, and the actions of this server from its first start up to
     /// and including the step.
-    pub fn path(&self, step: &Step) -> (NodeId, Vec<Action>) {
+    pub fn path(&self, step: &LocalTransition) -> (NodeId, Vec<Action>) {
         let (mut actions, mut state) = (vec![step.action.clone()], step.state);
         while let Some(from) = self.states[state].from {
             actions.push(self.steps[from].action.clone());
@@ -271,10 +272,10 @@ impl Paths {
 
     /// Returns the actions to try after a step: those that can follow it. Most of them are messages that the
     /// server only answers. Some of these represent all.
-    pub fn next(&self, step: &Step) -> impl Iterator<Item = Action> + '_ {
+    pub fn next(&self, step: &LocalTransition) -> impl Iterator<Item = Action> + '_ {
         let action = step.action.clone();
-        let is_tried = move |next: &&Step| {
-            !next.is_idle() || dice((&action, &next.action)).is_multiple_of(IDLE_STEPS)
+        let is_tried = move |next: &&LocalTransition| {
+            !next.is_idle() || stable_hash((&action, &next.action)).is_multiple_of(IDLE_STEPS)
         };
         step.to.clone().into_iter().flat_map(move |(state, renaming)| {
             // From the server that represents the state to the server after the step.
@@ -289,7 +290,7 @@ impl Paths {
     ///
     /// No write ends within a batch. So a server that becomes a candidate in it has no vote of its own yet,
     /// and sends no heartbeats as a leader.
-    pub fn run(&self, settings: &Settings, step: &Step, longest: usize) -> Vec<Action> {
+    pub fn run(&self, settings: &Settings, step: &LocalTransition, longest: usize) -> Vec<Action> {
         let settings = one_by_one(settings);
         let mut server = self.server(step).clone();
         let mut act = |action: &Action| {
@@ -307,7 +308,8 @@ impl Paths {
             let steps = self.states[state].steps.iter().map(|number| &self.steps[*number]);
             let named = steps.map(|step| (step, renaming.action(&step.action)));
             let fitting = named.filter(|(_, action)| is_batch(&last, action));
-            let picked = fitting.min_by_key(|(_, action)| dice((&step.action, &run, action)));
+            let picked =
+                fitting.min_by_key(|(_, action)| stable_hash((&step.action, &run, action)));
             let Some((next, action)) = picked.filter(|(_, action)| act(action)) else { break };
             last = action.clone();
             run.push(action);

@@ -1,4 +1,4 @@
-//! `raftgate conform`.
+//! `raftgate conform`: performs the transitions of the model on production servers, and compares.
 
 mod report;
 

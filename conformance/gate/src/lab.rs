@@ -1,4 +1,4 @@
-//! `raftgate lab`: the lab suite of MIT 6.5840 in virtual time, over many seeds.
+//! `raftgate lab`: runs the test suite of the course MIT 6.5840 on our server, in virtual time and over many seeds.
 
 mod failure_logs;
 mod report;

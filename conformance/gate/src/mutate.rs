@@ -1,4 +1,5 @@
-//! `raftgate mutate`: changes lines of raft-core, one at a time, and names the changes that no test notices.
+//! `raftgate mutate`: mutation testing. Changes lines of raft-core, one at a time, and names the changes that no test
+//! notices.
 
 mod cargo_mutants;
 mod explanations;

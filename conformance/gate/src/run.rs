@@ -4,6 +4,7 @@ mod cache;
 mod changed;
 mod content_key;
 mod counterexample;
+mod job;
 mod junit;
 mod markdown;
 mod merge;
@@ -12,7 +13,6 @@ mod plan;
 mod programs;
 mod report;
 mod results;
-mod runner;
 #[cfg(test)]
 mod schema;
 
@@ -31,10 +31,10 @@ use raft_cli::progress::{Progress, Share};
 use raft_support::process::output;
 
 use self::cache::{Cache, file_name};
+use self::job::{Ended, Job};
 use self::plan::{Check, Plan, Tier};
 use self::programs::{PROGRAMS, Programs};
 use self::results::{Change, CheckResult, Results, SCHEMA, Shard, Status};
-use self::runner::{Ended, Job};
 use crate::failure::Failure;
 use crate::repository::{CORE, PLAN, root, target};
 pub(crate) use merge::{Args as MergeArgs, run as merge};

@@ -1,4 +1,4 @@
-//! `raftgate simulate`: clusters of production servers under faults, seed after seed.
+//! `raftgate simulate`: deterministic simulation of clusters of production servers under faults, seed after seed.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! `raftgate validate`.
+//! `raftgate validate`: trace validation of the logs of a real cluster.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use raft_checker::text_width::wrap;
 use raft_cli::json::JsonArgs;
 use raft_cli::progress::Share;
 use raft_cli::quantity::count;
-use raft_logs::validate::{Options, Progress, Report, ServerReport, validate};
+use raft_logs::validate::{Options, Progress, ServerReport, ValidationReport, validate};
 use raft_support::columns::table;
 
 use crate::failure::Failure;
@@ -51,7 +51,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     Ok(if report.is_explained() { Exit::Fine } else { Exit::Diverged })
 }
 
-fn show(report: &Report) -> String {
+fn show(report: &ValidationReport) -> String {
     let mut out = servers(report);
     out.push('\n');
     if report.is_explained() {
@@ -69,7 +69,7 @@ fn show(report: &Report) -> String {
 }
 
 /// Returns a table of the explained part of each log.
-fn servers(report: &Report) -> String {
+fn servers(report: &ValidationReport) -> String {
     let rows = report.servers.iter().map(|server| {
         let explained = match &server.incomplete {
             None => "all".to_owned(),
@@ -87,7 +87,7 @@ fn servers(report: &Report) -> String {
     table(&["server", "log", "explained", "steps", "starts", "cut lines"], rows, 3..)
 }
 
-fn summary(report: &Report) -> String {
+fn summary(report: &ValidationReport) -> String {
     let messages = report.messages;
     let sum = |of: fn(&ServerReport) -> u64| count(report.servers.iter().map(of).sum());
     let lines = [

@@ -1,4 +1,4 @@
-//! The lab suite of the course MIT 6.5840, run against the production node.
+//! The test suite of the course MIT 6.5840, run against the production node.
 //!
 //! MIT 6.5840 (formerly 6.824) teaches Raft with a tester that has found bugs in thousands of
 //! implementations. Its scenarios run here in virtual time, over any number of seeds, on clusters

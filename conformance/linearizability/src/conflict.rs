@@ -10,7 +10,7 @@ use raft_support::shrink::shrink;
 
 use super::explain::{Line, write_table};
 use super::history::until;
-use super::report::{Report, Verdict};
+use super::report::{HistoryReport, Verdict};
 use super::search::{Budget, Found, search};
 use super::search_limit::Limit;
 use super::{Bytes, Call, Effect, History, Model, Outcome};
@@ -32,7 +32,7 @@ pub struct Conflict<O, A> {
 /// Returns the conflicting answers about the first key of a report that is not linearizable.
 pub fn conflict<M: Model>(
     history: &History<M::Operation, M::Answer>,
-    report: &Report,
+    report: &HistoryReport,
 ) -> Option<Conflict<M::Operation, M::Answer>> {
     let found = report.keys.iter().find_map(|key| match &key.verdict {
         Verdict::NotLinearizable(explanation) => Some((key, explanation)),

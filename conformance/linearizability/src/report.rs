@@ -43,7 +43,7 @@ pub struct KeyReport {
 
 /// The verdict on a history.
 #[derive(Clone, Debug, Serialize)]
-pub struct Report {
+pub struct HistoryReport {
     /// The verdict on each key, in the order of the keys.
     pub keys: Vec<KeyReport>,
 }
@@ -51,7 +51,7 @@ pub struct Report {
 /// Decides whether a history is linearizable.
 ///
 /// If the limit is reached at one key, the search gives up on the keys after it, too.
-pub fn check<M: Model>(history: &History<M::Operation, M::Answer>, limit: Limit) -> Report {
+pub fn check<M: Model>(history: &History<M::Operation, M::Answer>, limit: Limit) -> HistoryReport {
     let mut by_key: BTreeMap<&Bytes, Vec<usize>> = BTreeMap::new();
     for (place, call) in history.calls().iter().enumerate() {
         by_key.entry(&call.key).or_default().push(place);
@@ -65,7 +65,7 @@ pub fn check<M: Model>(history: &History<M::Operation, M::Answer>, limit: Limit)
         let steps = budget.steps - before;
         KeyReport { key: key.clone(), calls: calls.len(), unknown, steps, verdict }
     });
-    Report { keys: keys.collect() }
+    HistoryReport { keys: keys.collect() }
 }
 
 fn check_key<M: Model>(
@@ -88,7 +88,7 @@ fn check_key<M: Model>(
     }
 }
 
-impl Report {
+impl HistoryReport {
     /// Returns whether every key is linearizable. A key for which the search gave up does not count
     /// as linearizable.
     pub fn is_linearizable(&self) -> bool {
@@ -101,7 +101,7 @@ impl Report {
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for HistoryReport {
     /// Writes the violations and the verdict. Each line has at most 100 columns, without colour.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let calls: usize = self.keys.iter().map(|key| key.calls).sum();

@@ -1,4 +1,6 @@
-//! Reads the logs of real servers: checks them against the rules of Raft, and shows them to people.
+//! Reads the logs of real servers. [`validate`] checks them against the model (trace validation), and [`column_log`]
+//! shows them to people.
 
 pub mod column_log;
+mod former_paths;
 pub mod validate;

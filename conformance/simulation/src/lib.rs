@@ -1,4 +1,5 @@
-//! Production servers on simulated disks, networks and clocks, with clients and faults.
+//! Deterministic simulation: production servers on simulated disks, networks and clocks, with clients and injected
+//! faults. A seed decides everything in a run, so each run can be repeated.
 
 pub mod clients;
 pub mod cluster;

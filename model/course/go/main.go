@@ -23,14 +23,14 @@ const mostStarts = 1500
 
 // job is a line of the checker.
 type job struct {
-	Do         string    `json:"do"` // "probe", "play" or "race"
-	Profile    profile   `json:"profile"`
-	Servers    int       `json:"servers"`
-	Seed       int64     `json:"seed"`
-	Steps      []Step    `json:"steps"`
-	Walk       *features `json:"walk"` // random steps after the given ones
-	TellSteps  bool      `json:"tell_steps"`
-	TellScenes bool      `json:"tell_scenes"`
+	Do          string    `json:"do"` // "probe", "play" or "race"
+	Profile     profile   `json:"profile"`
+	Servers     int       `json:"servers"`
+	Seed        int64     `json:"seed"`
+	Steps       []Step    `json:"steps"`
+	Walk        *features `json:"walk"` // random steps after the given ones
+	WithSteps   bool      `json:"with_steps"`
+	WithRecords bool      `json:"with_records"`
 }
 
 var (
@@ -75,9 +75,9 @@ func serve(t *testing.T, makeRaft any) {
 
 func (j job) run(t *testing.T) *failure {
 	stepsBegun.Add(1)
-	locks.Tracing.Store(j.TellScenes)
+	locks.Tracing.Store(j.WithRecords)
 	locks.Contended.Store(0)
-	n := &narrator{job: j, places: map[*call]string{}}
+	n := &recorder{job: j, places: map[*call]string{}}
 	fresh := func(solution Solution) *cluster { return newCluster(t, solution, j.Servers, j.Seed, n) }
 	switch j.Do {
 	case "probe":
@@ -97,7 +97,7 @@ func (j job) run(t *testing.T) *failure {
 	if j.Walk != nil {
 		walk(c, *j.Walk)
 	}
-	if j.TellScenes && c.failure != nil && c.failure.Property == "comes-to-rest" {
+	if j.WithRecords && c.failure != nil && c.failure.Property == "comes-to-rest" {
 		if place := placeOf(stack{locks.Contended.Load()}); place != "" {
 			c.failure.Text += "\nThe lock was taken in " + place + "."
 		}

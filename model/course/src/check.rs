@@ -5,26 +5,26 @@ use std::time::{Duration, Instant};
 use raft_cli::interrupt::Interrupt;
 use raft_driver::{Obstacle, Property, Run};
 
+use crate::build_folder::{BuildFolder, Built};
+use crate::counterexample::Counterexample;
+use crate::damage::{Damage, Failure};
 use crate::deadline::Deadline;
 use crate::error::Error;
-use crate::finding::Finding;
-use crate::folder::Solution;
 use crate::go::Go;
 use crate::harness::Harness;
-use crate::lead;
-use crate::report::{Races, Report, Searched};
-use crate::scene::{Damage, Failure};
+use crate::random_runs::walk;
+use crate::report::{Races, Searched, SolutionReport};
 use crate::script::Script;
+use crate::script_of_run;
 use crate::search::{LeftOut, Plan, explore};
-use crate::shorten::shorten;
+use crate::shrink_script::shrink;
+use crate::solution::Solution;
 use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
 use crate::stage::{Profile, Unfit};
-use crate::walks::walk;
-use crate::workshop::{Built, Workshop};
 
 const TIME_TO_PROBE: Duration = Duration::from_secs(20);
-const TIME_TO_FOLLOW_A_LEAD: Duration = Duration::from_secs(2);
-const TIME_TO_SHORTEN: Duration = Duration::from_secs(6);
+const TIME_TO_REPRODUCE: Duration = Duration::from_secs(2);
+const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
 const TIME_FOR_RACES: Duration = Duration::from_secs(3);
 
 /// The time in which further runs with the same damage are looked for. The shortest one is shown.
@@ -102,25 +102,25 @@ const TASKS: [(Task, u32); 24] = [
 /// # Errors
 ///
 /// If the solution has no labrpc, or cannot be built or started.
-pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Report, Error> {
+pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<SolutionReport, Error> {
     let (began, deadline) = (Instant::now(), Deadline::new(options.time_limit, options.interrupt));
     (options.progress)("building");
     solution.require_labrpc()?;
-    let workshop = Workshop::new(go, solution, options.memory_limit, deadline)?;
-    let (command, note) = match workshop.explorer(deadline)? {
+    let folder = BuildFolder::new(go, solution, options.memory_limit, deadline)?;
+    let (command, note) = match folder.explorer(deadline)? {
         Built::Program(command, note) => (command, note),
         Built::Nothing(cause) => {
             let mut report =
-                Report::new(&solution.package, &Profile::default(), options.stages, false);
+                SolutionReport::new(&solution.package, &Profile::default(), options.stages, false);
             report.give_up(Elections, &cause);
             return Ok(report.conclude(began.elapsed(), false));
         }
     };
-    let (harness, mut report) = begin(&workshop, &command, options.stages, deadline)?;
+    let (harness, mut report) = begin(&folder, &command, options.stages, deadline)?;
     report.notes.extend(note.map(str::to_owned));
     if options.race && harness.profile.obstacle.as_ref().is_none_or(|it| it.stage > Elections) {
         (options.progress)("data races");
-        let detector = Harness::new(&workshop.race_detector(deadline)?, &harness.profile);
+        let detector = Harness::new(&folder.race_detector(deadline)?, &harness.profile);
         report.races = Some(races(detector, deadline.renewed(TIME_FOR_RACES))?);
     }
     let deadline = deadline.renewed(options.time_limit);
@@ -138,7 +138,7 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Repo
         (options.progress)("shortening a run");
         let script = check.shortest(&script, damage)?;
         (options.progress)("testing the run");
-        match Finding::of(&workshop, &check.harness, &script, damage, deadline)? {
+        match Counterexample::of(&folder, &check.harness, &script, damage, deadline)? {
             Some(finding) if finding.confirmed => {
                 check.report.finding = Some(finding);
                 break;
@@ -154,23 +154,24 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Repo
 
 /// Finds out what is written of a solution, and what cannot be checked.
 fn begin(
-    workshop: &Workshop<'_>,
+    folder: &BuildFolder<'_>,
     command: &str,
     stages: &[Stage],
     deadline: Deadline<'_>,
-) -> Result<(Harness, Report), Error> {
-    let (harness, failure) = if workshop.sources.has_timers() {
+) -> Result<(Harness, SolutionReport), Error> {
+    let (harness, failure) = if folder.sources.has_timers() {
         Harness::probe(command, deadline.renewed(TIME_TO_PROBE))?
     } else {
         (Harness::new(command, &Profile::default()), None)
     };
     let profile = &harness.profile;
-    let mut report = Report::new(&workshop.solution.package, profile, stages, failure.is_none());
+    let mut report =
+        SolutionReport::new(&folder.solution.package, profile, stages, failure.is_none());
     if let Some(Unfit { stage, text }) = &profile.obstacle {
         report.give_up(*stage, text);
     } else if let Some(shared) = shared_goroutine(profile).filter(|_| !profile.has(Elections)) {
         report.give_up(Elections, &format!("A server calls nobody within five seconds. {shared}"));
-    } else if let Some(Failure { property: Damage::Harness, text }) = &failure {
+    } else if let Some(Failure { damage: Damage::HarnessFailed, text }) = &failure {
         report.give_up(
             Stage::ALL.into_iter().rfind(|it| profile.has(*it)).unwrap_or(Elections),
             text,
@@ -194,7 +195,7 @@ fn races(mut detector: Harness, deadline: Deadline<'_>) -> Result<Races, Error> 
     let mut runs = 0;
     while let Some(played) = detector.race(deadline)? {
         match played.failure {
-            Some(it) if it.property != Damage::Harness && it.text.contains("DATA RACE") => {
+            Some(it) if it.damage != Damage::HarnessFailed && it.text.contains("DATA RACE") => {
                 return Ok(Races { runs, found: Some(it.text) });
             }
             Some(_) => {} // the stages explain other failures
@@ -210,7 +211,7 @@ struct Check<'c> {
     options: &'c Options<'c>,
     harness: Harness,
     deadline: Deadline<'c>,
-    report: Report,
+    report: SolutionReport,
     left_out: LeftOut,
     /// The first seed that no random run has had.
     seed: u64,
@@ -264,7 +265,7 @@ impl Check<'_> {
         )?;
         self.seed += walked.runs;
         self.report.stage(stage).random_runs += walked.runs;
-        if let Some(text) = walked.elusive {
+        if let Some(text) = walked.not_repeated {
             self.report.doubt(
                 stage,
                 &format!(
@@ -272,13 +273,13 @@ impl Check<'_> {
                 ),
             );
         }
-        let Some((script, Failure { property, text })) = walked.found else { return Ok(None) };
-        match (property, shared_goroutine(&self.harness.profile)) {
-            (Damage::Harness, _) => self.report.give_up(stage, &text),
-            (Damage::CanRecover, Some(shared)) => {
+        let Some((script, Failure { damage, text })) = walked.found else { return Ok(None) };
+        match (damage, shared_goroutine(&self.harness.profile)) {
+            (Damage::HarnessFailed, _) => self.report.give_up(stage, &text),
+            (Damage::NoRecovery, Some(shared)) => {
                 self.report.give_up(stage, &format!("{text} {shared}"));
             }
-            _ => return Ok(Some((script, property))),
+            _ => return Ok(Some((script, damage))),
         }
         Ok(None)
     }
@@ -292,7 +293,7 @@ impl Check<'_> {
             let mut again = false;
             if let Some(run) = &report.run {
                 if let Some(found) =
-                    self.walk(plan.stage(), &lead::script(run), TIME_TO_FOLLOW_A_LEAD)?
+                    self.walk(plan.stage(), &script_of_run::script(run), TIME_TO_REPRODUCE)?
                 {
                     return Ok(Some(found));
                 }
@@ -343,16 +344,16 @@ impl Check<'_> {
         true
     }
 
-    /// Shortens a run, and some others with the same damage. Returns the shortest.
+    /// Shrinks a run, and some others with the same damage. Returns the shortest.
     fn shortest(&mut self, script: &Script, damage: Damage) -> Result<Script, Error> {
         let rivalry = self.deadline.renewed(TIME_FOR_RIVALS);
         let mut best =
-            shorten(&mut self.harness, script, damage, self.deadline.renewed(TIME_TO_SHORTEN))?;
+            shrink(&mut self.harness, script, damage, self.deadline.renewed(TIME_TO_SHRINK))?;
         while let Some((rival, other)) =
             self.walk(best.stage(), &Script::empty(3, 0), rivalry.left())?
         {
             if other == damage {
-                let rival = shorten(&mut self.harness, &rival, damage, rivalry)?;
+                let rival = shrink(&mut self.harness, &rival, damage, rivalry)?;
                 best = std::cmp::min_by_key(best, rival, |it| {
                     (it.late_request().is_some(), it.steps.len())
                 });

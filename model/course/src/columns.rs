@@ -1,7 +1,7 @@
-//! The column log of the course's lecture on debugging, for the output of `DPrintf`.
+//! Shows the output of `DPrintf` with a column for each server, as the course's lecture on debugging recommends.
 
-mod line;
-mod lines;
+mod parse;
+mod read;
 
 use std::collections::BTreeSet;
 use std::iter::once;
@@ -11,8 +11,8 @@ use raft_support::columns::{self, equal_width};
 use raft_support::printable::printable_line;
 use raft_support::text_width::wrapped;
 
-use line::Line;
-pub use lines::Lines;
+use parse::Line;
+pub use read::Lines;
 
 const COLOURS: [AnsiColor; 6] = [
     AnsiColor::Yellow,

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use raft_cli::interrupt::Interrupt;
 
 /// How often a wait looks at its deadline.
-pub(crate) const GLANCE: Duration = Duration::from_millis(20);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The time that a piece of work has. An interrupt ends it early.
 #[derive(Clone, Copy)]

@@ -2,7 +2,7 @@
 //!
 //! This only explains a run that does damage. Many deviations are harmless by themselves.
 
-mod sentence;
+mod rule;
 mod shadow;
 
 use std::fmt;
@@ -11,9 +11,10 @@ use itertools::Itertools as _;
 use raft_core::{Entry, Index, Message, Node, NodeId, Payload, Role, TermAt};
 use serde::Serialize;
 
-use crate::scene::{self, Damage, Played, Scene};
-use crate::script::{Do, Step};
-use sentence::Sentence;
+use crate::damage::Damage;
+use crate::record::{self, RunRecord, StepRecord};
+use crate::script::{ScriptStep, StepKind};
+use rule::Rule;
 use shadow::natural;
 
 /// The most steps of a healing that are compared.
@@ -24,7 +25,7 @@ const MOST_HEALING: usize = 40;
 pub(crate) struct Deviation {
     /// The step, from 1 on.
     pub(crate) step: usize,
-    rule: Sentence,
+    rule: Rule,
     /// What the server does, and what it should do.
     text: String,
     /// The function that takes the step, if it is known.
@@ -43,22 +44,23 @@ impl fmt::Display for Deviation {
 }
 
 /// Returns the first deviation; none if there is none as far as the solution's names can be understood.
-pub(crate) fn first_deviation(played: &Played, damage: Damage) -> Option<Deviation> {
+pub(crate) fn first_deviation(played: &RunRecord, damage: Damage) -> Option<Deviation> {
     let servers = played.start.len();
     let mut nodes: Vec<Node> = played
         .start
         .iter()
         .enumerate()
-        .map(|(server, scene)| shadow::boot(server, servers, scene))
+        .map(|(server, record)| shadow::boot(server, servers, record))
         .collect::<Option<_>>()?;
     let mut history: Vec<Comparison<'_>> = Vec::new();
-    for (number, (step, scene)) in (1..=played.folded().count() + MOST_HEALING).zip(&played.steps) {
+    for (number, (step, record)) in (1..=played.folded().count() + MOST_HEALING).zip(&played.steps)
+    {
         // A server that is blocked does not say its term.
-        let is_blocked = damage == Damage::ComesToRest && number == played.steps.len();
-        let Some(scene) = scene.as_ref().filter(|_| !is_blocked) else { continue };
-        let (node, accepts) = shadow::after(&nodes[step.server], &nodes[step.peer], step, scene)?;
+        let is_blocked = damage == Damage::Deadlock && number == played.steps.len();
+        let Some(record) = record.as_ref().filter(|_| !is_blocked) else { continue };
+        let (node, accepts) = shadow::after(&nodes[step.server], &nodes[step.peer], step, record)?;
         let before = std::mem::replace(&mut nodes[step.server], node.clone());
-        let now = Comparison { number, step, scene, before, node, accepts, damage };
+        let now = Comparison { number, step, record, before, node, accepts, damage };
         if let Some(deviation) = now.lost(&history).or_else(|| now.deviation()) {
             return Some(deviation);
         }
@@ -70,8 +72,8 @@ pub(crate) fn first_deviation(played: &Played, damage: Damage) -> Option<Deviati
 /// A step of a solution's server, and of its shadow.
 struct Comparison<'c> {
     number: usize,
-    step: &'c Step,
-    scene: &'c Scene,
+    step: &'c ScriptStep,
+    record: &'c StepRecord,
     before: Node,
     node: Node,
     /// Whether the shadow grants or accepts the request.
@@ -80,23 +82,23 @@ struct Comparison<'c> {
 }
 
 /// A rule, and what the server does against it.
-type Difference = Option<(Sentence, String)>;
+type Difference = Option<(Rule, String)>;
 
 impl Comparison<'_> {
     /// Returns the step whose change a crash has undone.
     fn lost(&self, history: &[Comparison<'_>]) -> Option<Deviation> {
-        let (rule, text, changes): (_, _, fn(&Node, &Node) -> bool) = if self.step.what != Do::Crash
-        {
-            return None;
-        } else if let Some((_, text)) = self.term() {
-            (Sentence::PersistTerm, text, |a, b| a.current_term != b.current_term)
-        } else if let Some((_, text)) = self.vote() {
-            (Sentence::PersistVote, text, |a, b| {
-                (a.current_term, a.voted_for) != (b.current_term, b.voted_for)
-            })
-        } else {
-            (Sentence::PersistLog, self.log()?.1, |a, b| a.log != b.log)
-        };
+        let (rule, text, changes): (_, _, fn(&Node, &Node) -> bool) =
+            if self.step.what != StepKind::Crash {
+                return None;
+            } else if let Some((_, text)) = self.term() {
+                (Rule::PersistTerm, text, |a, b| a.current_term != b.current_term)
+            } else if let Some((_, text)) = self.vote() {
+                (Rule::PersistVote, text, |a, b| {
+                    (a.current_term, a.voted_for) != (b.current_term, b.voted_for)
+                })
+            } else {
+                (Rule::PersistLog, self.log()?.1, |a, b| a.log != b.log)
+            };
         let cause = history
             .iter()
             .rfind(|it| it.step.server == self.step.server && changes(&it.before, &it.node))?;
@@ -118,46 +120,48 @@ impl Comparison<'_> {
             Self::commit,
         ];
         // Logs have no part in two leaders of one term.
-        let checks = if self.damage == Damage::ElectionSafety { &checks[..4] } else { &checks[..] };
+        let checks = if self.damage == Damage::TwoLeaders { &checks[..4] } else { &checks[..] };
         let own =
             checks.iter().find_map(|check| check(self)).map(|(rule, text)| self.at(rule, &text));
         own.or_else(|| {
-            self.scene.sent.iter().find_map(|sent| {
+            self.record.sent.iter().find_map(|sent| {
                 let (rule, text) = self.request(sent)?;
                 Some(Deviation { place: sent.place.clone(), ..self.at(rule, &text) })
             })
         })
     }
 
-    fn at(&self, rule: Sentence, text: &str) -> Deviation {
-        let place = match (self.step.what, self.scene.sent.first()) {
-            (Do::Start, _) => "Start".to_owned(),
-            (Do::Crash, _) => "Make".to_owned(),
-            (Do::Reply, _) => format!("what follows the call in {}", self.scene.place),
-            (Do::Timeout, Some(sent)) => format!("what comes before the call in {}", sent.place),
-            _ => self.scene.place.clone(),
+    fn at(&self, rule: Rule, text: &str) -> Deviation {
+        let place = match (self.step.what, self.record.sent.first()) {
+            (StepKind::Start, _) => "Start".to_owned(),
+            (StepKind::Crash, _) => "Make".to_owned(),
+            (StepKind::Reply, _) => format!("what follows the call in {}", self.record.place),
+            (StepKind::Timeout, Some(sent)) => {
+                format!("what comes before the call in {}", sent.place)
+            }
+            _ => self.record.place.clone(),
         };
         Deviation { step: self.number, rule, text: format!("S{} {text}", self.step.server), place }
     }
 
     /// Doing less than the figure is safe. It explains only why a cluster does not get on.
     fn is_stuck(&self) -> bool {
-        self.damage == Damage::CanRecover
+        self.damage == Damage::NoRecovery
     }
 
     fn is_stale(&self) -> bool {
-        self.scene
+        self.record
             .request
             .as_ref()
             .is_some_and(|it| natural(it.term) < Some(self.before.current_term.0))
     }
 
     fn term(&self) -> Difference {
-        let (has, wanted) = (self.scene.term, self.node.current_term.0);
+        let (has, wanted) = (self.record.term, self.node.current_term.0);
         let rule = match self.step.what {
-            Do::Timeout => Sentence::StartElection,
-            _ if self.node.current_term > self.before.current_term => Sentence::HigherTerm,
-            _ => Sentence::TermOnlyRises,
+            StepKind::Timeout => Rule::StartElection,
+            _ if self.node.current_term > self.before.current_term => Rule::HigherTerm,
+            _ => Rule::TermOnlyRises,
         };
         (natural(Some(has)) != Some(wanted))
             .then(|| (rule, format!("is in term {has}, and should be in term {wanted}")))
@@ -165,63 +169,60 @@ impl Comparison<'_> {
 
     fn answer(&self) -> Difference {
         let (request, says) =
-            (self.scene.request.as_ref()?, self.scene.reply.as_ref()?.success? == 1);
+            (self.record.request.as_ref()?, self.record.reply.as_ref()?.success? == 1);
         if says == self.accepts? || shadow::is_snapshot(request) || !(says || self.is_stuck()) {
             return None;
         }
         let (term, log) = (self.before.current_term.0, show(self.before.log.entries()));
         let other = self.node.voted_for.filter(|it| *it != shadow::id(self.step.peer));
         Some(match (shadow::is_vote(request), says, other) {
-            (true, false, _) => (
-                Sentence::GrantVote,
-                format!("refuses a vote that it should grant; its log is {log}"),
-            ),
-            (true, ..) if self.is_stale() => (
-                Sentence::StaleCandidate,
-                format!("grants a vote for an older term in term {term}"),
-            ),
+            (true, false, _) => {
+                (Rule::GrantVote, format!("refuses a vote that it should grant; its log is {log}"))
+            }
+            (true, ..) if self.is_stale() => {
+                (Rule::StaleCandidate, format!("grants a vote for an older term in term {term}"))
+            }
             (true, _, Some(other)) => (
-                Sentence::OneVote,
+                Rule::OneVote,
                 format!("grants its vote, but has voted for {} in this term", server(other)),
             ),
             (true, ..) => (
-                Sentence::UpToDate,
+                Rule::UpToDate,
                 format!("grants its vote, but its own log {log} is more up-to-date"),
             ),
             (false, false, _) => {
-                (Sentence::PrevLog, format!("refuses a request that fits its log {log}"))
+                (Rule::PrevLog, format!("refuses a request that fits its log {log}"))
             }
-            _ if self.is_stale() => (
-                Sentence::StaleLeader,
-                format!("accepts a request of an older term in term {term}"),
-            ),
-            _ => (Sentence::PrevLog, format!("accepts a request that does not fit its log {log}")),
+            _ if self.is_stale() => {
+                (Rule::StaleLeader, format!("accepts a request of an older term in term {term}"))
+            }
+            _ => (Rule::PrevLog, format!("accepts a request that does not fit its log {log}")),
         })
     }
 
     fn role(&self) -> Difference {
         let term = self.node.current_term.0;
 
-        let (rule, text) = match (self.scene.leads, &self.node.role) {
-            (false, _) if self.scene.started.is_some() => {
-                (Sentence::OnlyLeaders, "accepts a command, but does not lead")
+        let (rule, text) = match (self.record.leads, &self.node.role) {
+            (false, _) if self.record.started.is_some() => {
+                (Rule::OnlyLeaders, "accepts a command, but does not lead")
             }
             (true, Role::Leader(_)) => return None,
-            (true, _) if self.step.what == Do::Crash => {
-                (Sentence::VolatileState, "leads directly after its start")
+            (true, _) if self.step.what == StepKind::Crash => {
+                (Rule::VolatileState, "leads directly after its start")
             }
-            (true, _) if self.before.is_leader() => (Sentence::HigherTerm, "stays leader"),
+            (true, _) if self.before.is_leader() => (Rule::HigherTerm, "stays leader"),
             (true, _) if self.is_stale() => (
-                Sentence::Majority,
+                Rule::Majority,
                 "counts the reply to a request of an older term, and becomes leader",
             ),
             (true, Role::Candidate { .. }) => {
-                (Sentence::Majority, "becomes leader without the votes of a majority")
+                (Rule::Majority, "becomes leader without the votes of a majority")
             }
-            (true, _) => (Sentence::Majority, "becomes leader, but is no candidate"),
+            (true, _) => (Rule::Majority, "becomes leader, but is no candidate"),
 
             (_, Role::Leader(_)) if self.is_stuck() && !self.before.is_leader() => {
-                (Sentence::Majority, "has the votes of a majority, but does not become leader")
+                (Rule::Majority, "has the votes of a majority, but does not become leader")
             }
             _ => return None,
         };
@@ -229,29 +230,26 @@ impl Comparison<'_> {
     }
 
     fn vote(&self) -> Difference {
-        let (has, wanted) = (self.scene.voted_for?, self.node.voted_for?);
-        let rule = if self.step.what == Do::Timeout {
-            Sentence::StartElection
-        } else {
-            Sentence::KeepVote
-        };
+        let (has, wanted) = (self.record.voted_for?, self.node.voted_for?);
+        let rule =
+            if self.step.what == StepKind::Timeout { Rule::StartElection } else { Rule::KeepVote };
         let text = format!(
             "has the vote {has}, but has voted for {} in term {}",
             server(wanted),
             self.node.current_term.0
         );
         // A vote that is forgotten does no other damage.
-        (self.damage == Damage::ElectionSafety && natural(Some(has + 1)) != Some(wanted.0))
+        (self.damage == Damage::TwoLeaders && natural(Some(has + 1)) != Some(wanted.0))
             .then_some((rule, text))
     }
 
     fn log(&self) -> Difference {
-        let (has, wanted) = (shadow::entries(self.scene.log.as_ref()?), self.node.log.entries());
+        let (has, wanted) = (shadow::entries(self.record.log.as_ref()?), self.node.log.entries());
         let old = self.before.log.entries();
         let rule = match self.step.what {
-            Do::Request if self.is_stale() => Sentence::StaleLeader,
-            Do::Request if has.starts_with(old) && wanted.starts_with(old) => Sentence::Append,
-            Do::Request | Do::Crash => Sentence::Conflict,
+            StepKind::Request if self.is_stale() => Rule::StaleLeader,
+            StepKind::Request if has.starts_with(old) && wanted.starts_with(old) => Rule::Append,
+            StepKind::Request | StepKind::Crash => Rule::Conflict,
             _ => return None,
         };
         (has != wanted).then(|| {
@@ -261,9 +259,8 @@ impl Comparison<'_> {
 
     fn progress(&self) -> Difference {
         let Role::Leader(leadership) = &self.node.role else { return None };
-        let rule =
-            if self.before.is_leader() { Sentence::MatchIndex } else { Sentence::ResetMatchIndex };
-        self.scene.match_index.iter().enumerate().filter(|_| self.scene.leads).find_map(
+        let rule = if self.before.is_leader() { Rule::MatchIndex } else { Rule::ResetMatchIndex };
+        self.record.match_index.iter().enumerate().filter(|_| self.record.leads).find_map(
             |(peer, has)| {
                 let known = leadership.followers.get(&shadow::id(peer))?.match_index;
                 let text = format!(
@@ -276,19 +273,19 @@ impl Comparison<'_> {
     }
 
     fn commit(&self) -> Difference {
-        let (applied, wanted) = (self.scene.commands.len() as u64, self.node.commit_index.0);
-        let has = natural(self.scene.commit).unwrap_or(applied);
+        let (applied, wanted) = (self.record.commands.len() as u64, self.node.commit_index.0);
+        let has = natural(self.record.commit).unwrap_or(applied);
         let is_old = matches!(self.node.log.term_at(Index(has)), TermAt::Present(term) if term < self.node.current_term);
         let rule = match self.step.what {
             _ if has <= wanted => {
                 return (applied > wanted).then(|| {
-                    (Sentence::Apply, format!("applies index {applied}, which is not committed"))
+                    (Rule::Apply, format!("applies index {applied}, which is not committed"))
                 });
             }
-            Do::Crash => Sentence::VolatileState,
-            _ if !self.scene.leads => Sentence::FollowerCommit,
-            _ if is_old => Sentence::CommitOwnTerm,
-            _ => Sentence::CommitMajority,
+            StepKind::Crash => Rule::VolatileState,
+            _ if !self.record.leads => Rule::FollowerCommit,
+            _ if is_old => Rule::CommitOwnTerm,
+            _ => Rule::CommitMajority,
         };
         let (term, log) = (self.node.current_term.0, show(self.node.log.entries()));
         Some((
@@ -299,24 +296,24 @@ impl Comparison<'_> {
         ))
     }
 
-    fn request(&self, sent: &scene::Message) -> Difference {
+    fn request(&self, sent: &record::Message) -> Difference {
         let (node, log) = (&self.node, &self.node.log);
         let request = shadow::request(sent, node).filter(|it| it.term() == node.current_term)?;
         let (rule, but) = match request {
             Message::RequestVote(it)
                 if matches!(node.role, Role::Candidate { .. }) && it.last_log != log.last() =>
             {
-                (Sentence::LastLog, None)
+                (Rule::LastLog, None)
             }
             Message::AppendEntries(_) if !node.is_leader() => {
-                (Sentence::OnlyLeaders, Some("it does not lead that term".to_owned()))
+                (Rule::OnlyLeaders, Some("it does not lead that term".to_owned()))
             }
             Message::AppendEntries(it)
                 if log.term_at(it.prev_log.index) != TermAt::Present(it.prev_log.term)
                     || log.entries_from(it.prev_log.index.next(), it.entries.len())
                         != it.entries =>
             {
-                (Sentence::SendFromLog, None)
+                (Rule::SendFromLog, None)
             }
             _ => return None,
         };

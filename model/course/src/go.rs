@@ -10,9 +10,9 @@ use raft_cli::options::shell_word;
 use raft_support::process::ProcessGroup;
 
 use crate::deadline::Deadline;
-use crate::death::LAST_WORDS;
 use crate::error::Error;
-use crate::layout::Layout;
+use crate::exit_cause::RUNTIME_REPORTS;
+use crate::package_layout::Layout;
 
 /// The first version with `testing/synctest` is 1.25.
 pub(crate) const LEAST_MINOR: u32 = 25;
@@ -179,7 +179,7 @@ fn stderr_excerpt(from: impl Read) -> String {
         .read_until(b'\n', &mut line)
         .is_ok_and(|read| read > 0)
     {
-        if !is_report && LAST_WORDS.iter().any(|it| line.starts_with(it.as_bytes())) {
+        if !is_report && RUNTIME_REPORTS.iter().any(|it| line.starts_with(it.as_bytes())) {
             (kept, is_report) = (Vec::new(), true);
         }
         if !is_report && kept.len() >= MOST_KEPT {

@@ -1,5 +1,8 @@
 //! The process that runs clusters of a solution; see `main.go`. It is started again whenever a solution ends it.
 
+#[cfg(test)]
+mod tests;
+
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::Stdio;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -9,12 +12,13 @@ use raft_support::process::shell;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::deadline::{Deadline, GLANCE};
-use crate::death::cause_of_death;
+use crate::damage::{Damage, Failure};
+use crate::deadline::{Deadline, POLL_INTERVAL};
 use crate::error::Error;
+use crate::exit_cause::cause_of_exit;
 use crate::go::Running;
-use crate::scene::{Damage, Failure, Played, Scene};
-use crate::script::{Script, Step};
+use crate::record::{RunRecord, StepRecord};
+use crate::script::{Script, ScriptStep};
 use crate::stage::{Features, Profile, Stage};
 
 /// The servers of old runs stay in memory, so a process is replaced after so many.
@@ -28,20 +32,21 @@ const MOST_WAITING: usize = 256;
 const NO_ANSWER: &str =
     "The process was killed, perhaps for lack of memory, or it has written to descriptor 3.";
 
-/// How much the harness tells of a run.
+/// How much the harness reports of a run.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
-pub(crate) enum Tell {
-    End,
+pub(crate) enum Detail {
+    Verdict,
     Steps,
-    Scenes,
+    /// The steps, each with its server afterwards.
+    Records,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Line {
     Profile(Profile),
-    Step(Step),
-    Scene(Box<Scene>),
+    Step(ScriptStep),
+    Record(Box<StepRecord>),
     End(Option<Failure>),
 }
 
@@ -69,7 +74,7 @@ impl Harness {
         deadline: Deadline<'_>,
     ) -> Result<(Harness, Option<Failure>), Error> {
         let is_ours =
-            |it: &Option<Failure>| it.as_ref().is_some_and(|it| it.property == Damage::Harness);
+            |it: &Option<Failure>| it.as_ref().is_some_and(|it| it.damage == Damage::HarnessFailed);
         let first = Harness::probe_once(command, deadline)?;
         if is_ours(&first.1) {
             // See `locks/once.go`. This changes what a solution does, so it is only for those that need it.
@@ -108,19 +113,19 @@ impl Harness {
         &mut self,
         script: &Script,
         walk: Option<Features>,
-        tell: Tell,
+        detail: Detail,
         deadline: Deadline<'_>,
-    ) -> Result<Option<Played>, Error> {
+    ) -> Result<Option<RunRecord>, Error> {
         let Script { servers, seed, steps } = script;
         let job = json!({
             "do": "play", "servers": servers, "seed": seed, "steps": steps, "walk": walk,
-            "tell_steps": tell >= Tell::Steps, "tell_scenes": tell == Tell::Scenes,
+            "with_steps": detail >= Detail::Steps, "with_records": detail == Detail::Records,
         });
         self.ask(job, deadline)
     }
 
     /// Lets a cluster run freely. A race ends the process. Returns none at the deadline.
-    pub(crate) fn race(&mut self, deadline: Deadline<'_>) -> Result<Option<Played>, Error> {
+    pub(crate) fn race(&mut self, deadline: Deadline<'_>) -> Result<Option<RunRecord>, Error> {
         self.ask(json!({"do": "race"}), deadline)
     }
 
@@ -128,7 +133,7 @@ impl Harness {
         &mut self,
         mut job: serde_json::Value,
         deadline: Deadline<'_>,
-    ) -> Result<Option<Played>, Error> {
+    ) -> Result<Option<RunRecord>, Error> {
         if deadline.is_over() {
             return Ok(None);
         }
@@ -136,26 +141,26 @@ impl Harness {
         let mut process = usable.map_or_else(|| Process::start(&self.command), Ok)?;
         job["profile"] = json!(self.profile);
         process.give(&job);
-        let mut played = Played::default();
+        let mut played = RunRecord::default();
         while !deadline.is_over() {
-            match process.lines.recv_timeout(GLANCE) {
+            match process.lines.recv_timeout(POLL_INTERVAL) {
                 Ok(Line::Profile(profile)) => self.profile = profile,
                 Ok(Line::Step(step)) => played.steps.push((step, None)),
-                Ok(Line::Scene(scene)) => match played.steps.last_mut() {
-                    Some((_, after)) => *after = Some(*scene),
-                    None => played.start.push(*scene),
+                Ok(Line::Record(record)) => match played.steps.last_mut() {
+                    Some((_, after)) => *after = Some(*record),
+                    None => played.start.push(*record),
                 },
                 Ok(Line::End(failure)) => {
                     played.failure = failure;
                     let has_ended =
-                        matches!(played.damage(), Some(Damage::NoBusyLoop | Damage::Harness));
+                        matches!(played.damage(), Some(Damage::BusyLoop | Damage::HarnessFailed));
                     self.process = (!has_ended).then_some(process);
                     return Ok(Some(played));
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
                     played.failure = Some(match process.running.errors_at_exit() {
-                        Some(errors) => cause_of_death(&errors),
+                        Some(errors) => cause_of_exit(&errors),
                         None => Failure::of_harness(NO_ANSWER.to_owned()),
                     });
                     return Ok(Some(played));

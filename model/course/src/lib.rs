@@ -1,42 +1,55 @@
-//! Checks a solution of the Raft lab of MIT's 6.5840 (formerly 6.824), and explains the run that breaks it.
+//! Checks a student's solution of the Raft lab of MIT's 6.5840 (formerly 6.824), and explains the run that breaks it.
 //!
-//! A copy of the solution is built with the harness in `go/`, which runs it in virtual time. Exhaustive searches by
-//! [`raft_driver`] and random runs look for a violation. One rule decides what is reported: real servers, under
-//! labrpc's rules, must do damage that a service can see. A search over any network only gives leads to that.
+//! A copy of the solution is built with the harness in `go/`, which runs it as a deterministic simulation in virtual
+//! time. Exhaustive searches by [`raft_driver`] and random runs look for a violation. It is reported only if real
+//! servers, under the rules of the course's network labrpc, do *damage*: break a property that a service can see. A
+//! search also lets the network repeat messages, so its counterexample first has to be reproduced under those rules.
+//!
+//! | job | files |
+//! | --- | --- |
+//! | find and build a solution | `solution`, `sources`, `package_layout`, `go*`, `build_folder` |
+//! | run it | `harness`, `script`, `record`, `damage`, `exit_cause` |
+//! | look for damage | `check`, `stage`, `search`, `script_of_run`, `random_runs` |
+//! | explain a run | `shrink_script`, `counterexample`, `run_table`, `figure_2`, `test_file` |
+//! | show results | `report`, `results_page`, [`columns`] |
 
+mod build_folder;
 mod check;
 pub mod columns;
+mod counterexample;
+mod damage;
 mod deadline;
-mod death;
 mod error;
+mod exit_cause;
 mod figure_2;
-mod finding;
-mod folder;
+mod former_paths;
 mod go;
+mod go_imports;
+mod go_list;
 mod harness;
-mod head;
-mod layout;
-mod lead;
-mod listing;
-mod page;
+mod package_layout;
+mod random_runs;
+mod record;
 mod report;
-mod scene;
+mod results_page;
+mod run_table;
 mod script;
+mod script_of_run;
 mod search;
-mod shorten;
+mod shrink_script;
+mod solution;
 mod sources;
 mod stage;
-mod story;
 mod test_file;
-mod text;
-mod walks;
-mod workshop;
+mod wrap;
 
 pub use check::{Options, check};
+pub use counterexample::Counterexample;
 pub use error::Error;
-pub use finding::Finding;
-pub use folder::{Solution, find};
+#[doc(hidden)]
+pub use former_paths::*;
 pub use go::Go;
-pub use page::{Outcome, page};
-pub use report::{Report, StageReport, Verdict};
+pub use report::{SolutionReport, StageReport, Verdict};
+pub use results_page::{Outcome, page};
+pub use solution::{Solution, find};
 pub use stage::Stage;

@@ -11,10 +11,10 @@ use raft_cli::text::printable_line;
 use raft_driver::Obstacle;
 use serde::Serialize;
 
-use crate::finding::Finding;
+use crate::counterexample::Counterexample;
 use crate::search::Plan;
 use crate::stage::{Profile, Stage};
-use crate::text::wrap;
+use crate::wrap::wrap;
 
 const LIMITS: &str = "HOLDS: no run within the bounds of a line that says \"all\" breaks a property, and no random run \
     did. The network was healed at the end of each random run, but at most in a sample of the states of a search. \
@@ -64,12 +64,12 @@ impl Verdict {
 
 /// The result of a check.
 #[derive(Debug, Serialize)]
-pub struct Report {
+pub struct SolutionReport {
     package: String,
     /// All stages, in the order of the lab.
     pub stages: [StageReport; 4],
     /// The run that breaks a property.
-    pub finding: Option<Finding>,
+    pub finding: Option<Counterexample>,
     pub(crate) races: Option<Races>,
     pub(crate) notes: Vec<String>,
     interrupted: bool,
@@ -149,14 +149,14 @@ fn kind_of_input(description: &str) -> &str {
     }
 }
 
-impl Report {
+impl SolutionReport {
     /// `is_whole` says that the profile is from a run that has tried everything.
     pub(crate) fn new(
         package: &Path,
         profile: &Profile,
         wanted: &[Stage],
         is_whole: bool,
-    ) -> Report {
+    ) -> SolutionReport {
         let stages = Stage::ALL.map(|stage| {
             let verdict = match (wanted.contains(&stage), profile.has(stage)) {
                 (false, _) => Verdict::Skipped,
@@ -194,7 +194,7 @@ impl Report {
             .map(|it| it.1.to_owned())
             .collect();
         let package = package.display().to_string();
-        Report {
+        SolutionReport {
             package,
             stages,
             finding: None,
@@ -253,7 +253,7 @@ impl Report {
     }
 
     /// Gives each stage its verdict.
-    pub(crate) fn conclude(mut self, took: Duration, interrupted: bool) -> Report {
+    pub(crate) fn conclude(mut self, took: Duration, interrupted: bool) -> SolutionReport {
         let worst = self.finding.as_ref().map_or(Verdict::Holds, verdict_of);
         let violated = self.finding.as_ref().map(|it| it.stage);
         for it in &mut self.stages {
@@ -275,7 +275,7 @@ impl Report {
         if violated.is_some() {
             self.notes.clear();
         }
-        Report { interrupted, seconds: took.as_secs_f64(), ..self }
+        SolutionReport { interrupted, seconds: took.as_secs_f64(), ..self }
     }
 
     fn has(&self, verdict: Verdict) -> bool {
@@ -286,7 +286,7 @@ impl Report {
     pub fn broken(&self) -> Option<String> {
         let race =
             self.races.as_ref().and_then(|it| it.found.as_ref()).map(|_| "no-data-race".to_owned());
-        self.finding.as_ref().map(Finding::property).or(race)
+        self.finding.as_ref().map(Counterexample::property).or(race)
     }
 
     /// Returns the exit code of a program with this result.
@@ -342,7 +342,7 @@ impl Report {
     }
 }
 
-fn verdict_of(finding: &Finding) -> Verdict {
+fn verdict_of(finding: &Counterexample) -> Verdict {
     if finding.confirmed { Verdict::Violated } else { Verdict::Suspected }
 }
 
@@ -394,13 +394,13 @@ impl StageReport {
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, Path, Plan, Profile, Report, Searched, Stage, Verdict};
+    use super::{Duration, Path, Plan, Profile, Searched, SolutionReport, Stage, Verdict};
 
     /// Returns the verdict of 3C after one search that has ended.
     fn of_crashes(accepts_commands: bool, commands: u8) -> Verdict {
         let mut profile = Profile::default();
         (profile.features.crashes, profile.features.commands) = (true, accepts_commands);
-        let mut report = Report::new(Path::new(""), &profile, &Stage::ALL, true);
+        let mut report = SolutionReport::new(Path::new(""), &profile, &Stage::ALL, true);
         let plan = Plan::of(Stage::Crashes, 2, commands);
         let searched = Searched { plan, complete: true, states: 1, seconds: 0.0, obstacle: None };
         report.stage(Stage::Crashes).searches.push(searched);
@@ -416,7 +416,8 @@ mod tests {
 
     #[test]
     fn a_stage_that_was_not_tried_does_not_count_as_not_written() {
-        let report = Report::new(Path::new(""), &Profile::default(), &[Stage::Snapshots], false);
+        let report =
+            SolutionReport::new(Path::new(""), &Profile::default(), &[Stage::Snapshots], false);
         assert_eq!(report.conclude(Duration::ZERO, false).stages[3].verdict, Verdict::Incomplete);
     }
 }

@@ -14,7 +14,7 @@ use raft_support::watchdog::watched;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::deadline::{Deadline, GLANCE};
+use crate::deadline::{Deadline, POLL_INTERVAL};
 use crate::harness::Harness;
 use crate::stage::{Profile, Stage};
 
@@ -153,7 +153,7 @@ pub(crate) fn explore(
             control.stop(StopReason::TimeLimit);
         }
     };
-    let report = watched(GLANCE, look, || check_with(&driver, &bounds, &options, &control));
+    let report = watched(POLL_INTERVAL, look, || check_with(&driver, &bounds, &options, &control));
     let report = report.expect("the bounds are valid, and there are no checkpoints");
     Report { obstacle: report.obstacle.filter(|_| !driver.1.is_over()), ..report }
 }

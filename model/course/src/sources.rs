@@ -10,11 +10,11 @@ use itertools::Itertools as _;
 
 use crate::deadline::Deadline;
 use crate::error::Error;
-use crate::folder::{MAKE, Solution, go_files};
 use crate::go::{Go, LEAST_MINOR, output, version};
-use crate::head::Head;
-use crate::layout::Layout;
-use crate::listing::{LIST, Listed};
+use crate::go_imports::GoHeader;
+use crate::go_list::{LIST, Listed};
+use crate::package_layout::Layout;
+use crate::solution::{MAKE, Solution, go_files};
 
 /// The package of the tester since 2025. A solution needs only its `Persister`.
 const TESTER: &str = "tester1";
@@ -51,8 +51,9 @@ impl Sources {
         let own = go_files(&solution.package)?;
         // A file that is left out of the build may have another package.
         let own = own.iter().sorted_by_key(|(_, text)| !text.contains(MAKE));
-        let heads = own.map(|(_, text)| Head::of(text)).collect_vec();
-        let prefix = heads.iter().flat_map(Head::imports).find_map(|it| it.strip_suffix("labrpc"));
+        let heads = own.map(|(_, text)| GoHeader::of(text)).collect_vec();
+        let prefix =
+            heads.iter().flat_map(GoHeader::imports).find_map(|it| it.strip_suffix("labrpc"));
         let layout = Layout::new(solution, prefix.unwrap_or_default());
         let mut sources = Sources {
             files: Files::new(),
@@ -93,7 +94,7 @@ impl Sources {
             if is_tester {
                 continue;
             }
-            let text = Head::of(&text).with_imports(|path| {
+            let text = GoHeader::of(&text).with_imports(|path| {
                 let found =
                     self.layout.resolve(folder, path).filter(|_| !self.go.is_standard(path))?;
                 let name = self.layout.name(&found)?;
@@ -164,7 +165,7 @@ impl Sources {
         let is_own = |path: &str| !path.ends_with("/config.go") && !path.starts_with("labrpc/");
         let own = self.files.iter().filter(|(path, _)| is_own(path));
         !self.libraries.iter().all(|it| it.import().contains(PORCUPINE))
-            || own.flat_map(|(_, text)| Head::of(text).imports()).any(|it| it == "time")
+            || own.flat_map(|(_, text)| GoHeader::of(text).imports()).any(|it| it == "time")
     }
 
     /// Returns the files with a short way through labrpc, and if wanted with the harness's locks and sleeps.
@@ -181,7 +182,7 @@ impl Sources {
             } else if !with_locks || path.starts_with("labgob/") {
                 text.clone()
             } else {
-                Head::of(&without_ties(text))
+                GoHeader::of(&without_ties(text))
                     .with_imports(|path| (path == "sync").then(|| "harness/locks".to_owned()))
             };
             (path.clone(), text)

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 use raft_cli::text::printable_line;
 
-use crate::scene::name;
-use crate::script::{Script, Step};
-use crate::workshop::IN_TESTS;
+use crate::build_folder::IN_TESTS;
+use crate::damage::name;
+use crate::script::{Script, ScriptStep};
 
 /// What a test says beside the harness.
 pub(crate) struct TestFile<'t> {
@@ -73,7 +73,7 @@ fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
     (imports.iter().join("\n"), bodies)
 }
 
-fn literal(Step { n, server, what, peer, method, sent_at, nth }: &Step) -> String {
+fn literal(ScriptStep { n, server, what, peer, method, sent_at, nth }: &ScriptStep) -> String {
     let call = (!method.is_empty())
         .then(|| format!(", Peer: {peer}, Method: {method:?}, SentAt: {sent_at}"));
     let nth = (*nth > 0).then(|| format!(", Nth: {nth}"));

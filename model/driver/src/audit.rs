@@ -187,7 +187,7 @@ fn agrees(
     };
     let expected = without_text(automaton.step(state, event)?);
     let seen = automaton
-        .replayer(automaton.table.state(state).server)
+        .consistency(automaton.table.state(state).server)
         .observe(&path.then(event), false)?;
     Ok(automaton.recognise(state, &seen, None).map(without_text) == Some(expected))
 }
@@ -201,7 +201,7 @@ fn explain(
 ) -> Result<(), Problem> {
     let compare = |state: StateId, path: &Path, event: Event| {
         let state = automaton.table.state(state);
-        automaton.replayer(state.server).compare([&state.path, path], event)
+        automaton.consistency(state.server).compare([&state.path, path], event)
     };
     compare(state, path, event)?;
     let row = automaton.row(state, event)?;
@@ -211,8 +211,8 @@ fn explain(
     if (row.from, row.event) != (state, event) {
         return Err(Problem::NotSymmetric);
     }
-    let replayer = automaton.replayer(automaton.table.state(state).server);
-    Err(replayer.not_deterministic(&path.then(event), &[]).into())
+    let consistency = automaton.consistency(automaton.table.state(state).server);
+    Err(consistency.not_deterministic(&path.then(event), &[]).into())
 }
 
 #[cfg(test)]

@@ -6,13 +6,13 @@ use std::sync::{Arc, OnceLock};
 use itertools::Itertools as _;
 use raft_checker::properties::Property;
 
+use crate::consistency::ConsistencyCheck;
 use crate::driver::DriverError;
 use crate::event::{Event, MessageId, Path};
 use crate::input::Input;
 use crate::observation::Observation;
 use crate::output::{Broken, Output, Sent};
 use crate::pool::{Pool, Question};
-use crate::replayer::Replayer;
 use crate::report::Obstacle;
 use crate::symmetry::Renamings;
 use crate::table::{self, Identity, Message, Row, State, StateId, Table, Transition};
@@ -70,15 +70,15 @@ impl<'p, 'd> Automaton<'p, 'd> {
         Automaton::new(pool, Table::new(Renamings::new(pool.bounds, false), identity))
     }
 
-    pub(crate) fn replayer(&self, server: u64) -> Replayer<'_, 'd> {
-        Replayer { pool: self.pool, table: &self.table, server }
+    pub(crate) fn consistency(&self, server: u64) -> ConsistencyCheck<'_, 'd> {
+        ConsistencyCheck { pool: self.pool, table: &self.table, server }
     }
 
     /// Returns all servers after their first start.
     pub(crate) fn start(&self) -> Result<Vec<StateId>, Problem> {
         let start = |server| {
-            let (replayer, path) = (self.replayer(server), Path::default());
-            let seen = replayer.repeatedly(&path)?;
+            let (consistency, path) = (self.consistency(server), Path::default());
+            let seen = consistency.repeatedly(&path)?;
             let problem = match &seen {
                 Observation::Done { output, .. } if output.sent.is_empty() => {
                     return self.learn(server, None, seen);
@@ -88,7 +88,7 @@ impl<'p, 'd> Automaton<'p, 'd> {
                     format!("a server panics at its first start: {text}")
                 }
             };
-            Err(replayer.error(&path, problem, "let it start as a follower that waits").into())
+            Err(consistency.error(&path, problem, "let it start as a follower that waits").into())
         };
         (1..=self.pool.bounds.servers).map(start).collect()
     }
@@ -140,7 +140,7 @@ impl<'p, 'd> Automaton<'p, 'd> {
         }
         if !restart {
             // Whatever is new is asked again. That shows a clock in the view at once.
-            seen = self.replayer(*server).confirm(
+            seen = self.consistency(*server).confirm(
                 &seen,
                 [first, detour.as_ref().unwrap_or(first)],
                 event,
@@ -199,7 +199,7 @@ impl<'p, 'd> Automaton<'p, 'd> {
             if place == asked.len() {
                 asked.push((
                     (server, parent),
-                    self.replayer(server).observe(&self.table.path(parent), true)?,
+                    self.consistency(server).observe(&self.table.path(parent), true)?,
                 ));
             }
             let Observation::Done { output, view, restarted: Some(restarted) } =
@@ -262,7 +262,7 @@ impl<'p, 'd> Automaton<'p, 'd> {
             let arrival = Input::Receive { from: server, message: message.clone(), answers: None };
             self.table.find_message(*to, arrival).ok_or_else(|| {
                 let problem = format!("a view has a call to n{to} that was never sent: {message}");
-                self.replayer(server).error(
+                self.consistency(server).error(
                     &path,
                     problem,
                     "give a call the same `to` and `message` as in `sent`",

@@ -104,7 +104,7 @@ fn report(automaton: &Automaton<'_, '_>, state: StateId, field: &str) -> Growth 
         server: *server,
         field: field.to_owned(),
         values,
-        path: automaton.replayer(*server).words(path),
+        path: automaton.consistency(*server).words(path),
     }
 }
 

@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | what a driver says | `input`, `output`, `view`, `driver`, `in_process`, `pipe`, `serve`, `well_formed` |
 //! | one server, learned from the driver | `pool`, `table`, `automaton`, `symmetry` |
-//! | whether the table can be trusted | `audit`, `replayer`, `growth`, `relevance` |
+//! | whether the table can be trusted | `audit`, `consistency`, `growth`, `relevance` |
 //! | clusters on the table | `cluster`, `properties`, `history`, `membership`, `recovery`, `search`, `check` |
 //! | results | `replay`, `run`, `verdict`, `report`, `trace` |
 
@@ -17,6 +17,7 @@ mod bounds;
 mod check;
 mod checkpoint;
 mod cluster;
+mod consistency;
 mod driver;
 mod event;
 mod growth;
@@ -35,7 +36,6 @@ mod recovery;
 mod reference;
 mod relevance;
 mod replay;
-mod replayer;
 mod report;
 mod run;
 mod search;

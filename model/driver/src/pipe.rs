@@ -1,9 +1,9 @@
 //! A driver in another process, in any language. `docs/driver-protocol.md` describes what it reads and writes.
 
-mod complaint;
-mod last_words;
+mod line_io;
 mod os;
-mod process;
+mod protocol_error;
+mod stderr_tail;
 
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
@@ -17,9 +17,9 @@ use crate::driver::{About, Answer, Connection, Driver, DriverError, Request};
 use crate::report::{Obstacle, Report};
 use crate::search::Options;
 use crate::wire::{AnswerLine, Greeting, VERSION};
-use complaint::{Complaint, STOPPED, quote};
-use last_words::LastWords;
-use process::{GRACE, Process, Silence};
+use line_io::{GRACE, NoLine, Process};
+use protocol_error::{ProtocolError, STOPPED, quote};
+use stderr_tail::StderrTail;
 
 /// A command that builds its program first may take so many timeouts until it greets.
 const TIMEOUTS_OF_A_BUILD: u32 = 60;
@@ -92,34 +92,35 @@ impl Driver for Launcher<'_> {
 impl<'p> Launcher<'p> {
     fn launch(self) -> Result<Link<'p>, DriverError> {
         let process = self.start();
-        let mut process = process.map_err(|it| it.error(None, &LastWords::default()))?;
+        let mut process =
+            process.map_err(|it| it.into_driver_error(None, &StderrTail::default()))?;
         match self.await_greeting(&mut process).and_then(|()| greeting(process.line())) {
             Ok(greeting) => Ok(Link { launcher: self, process, greeting, starts: 0, runs: true }),
-            Err(complaint) => Err(complaint.error(None, &process.kill())),
+            Err(error) => Err(error.into_driver_error(None, &process.kill())),
         }
     }
 
-    fn start(self) -> Result<Process<'p>, Complaint> {
-        Process::start(&self.pipe.command, self.control).map_err(Complaint::NotStarted)
+    fn start(self) -> Result<Process<'p>, ProtocolError> {
+        Process::start(&self.pipe.command, self.control).map_err(ProtocolError::NotStarted)
     }
 
     /// Reads the first line. A command that is silent for long either builds its program or does not flush.
     /// Both greet once their input is closed, but only the first is quick when it is started again.
-    fn await_greeting(self, process: &mut Process<'p>) -> Result<(), Complaint> {
+    fn await_greeting(self, process: &mut Process<'p>) -> Result<(), ProtocolError> {
         let timeout = self.pipe.timeout;
         match process.read(timeout) {
-            Err(Silence::Late) if !process.is_in_line() => process.close_input(),
-            read => return read.map_err(|silence| explain(silence, process, timeout)),
+            Err(NoLine::Late) if !process.is_in_line() => process.close_input(),
+            read => return read.map_err(|no_line| explain(no_line, process, timeout)),
         }
         let (closed, build) = (Instant::now(), timeout.saturating_mul(TIMEOUTS_OF_A_BUILD));
         let progress = self.control.map(|control| &control.progress);
         progress.inspect(|progress| progress.wait_for("the driver's greeting".to_owned()));
         let read = process.read(build);
         progress.inspect(|progress| progress.begin());
-        read.map_err(|silence| explain(silence, process, build))?;
+        read.map_err(|no_line| explain(no_line, process, build))?;
         let patience = timeout + 2 * closed.elapsed() + GRACE;
         *process = self.start()?;
-        process.read(patience).map_err(|silence| explain(silence, process, patience))
+        process.read(patience).map_err(|no_line| explain(no_line, process, patience))
     }
 }
 
@@ -146,31 +147,31 @@ impl Connection for Link<'_> {
             }
             self.starts += 1;
         }
-        self.exchange(request).or_else(|complaint| {
+        self.exchange(request).or_else(|error| {
             let may_panic = std::mem::take(&mut self.runs) && self.greeting.exit_is_panic;
-            let words = self.process.kill();
-            match complaint {
-                Complaint::Ended(Some(status)) if may_panic && !was_killed(status) => {
-                    let ended = || format!("the process ended ({status}){}", words.end());
-                    Ok(Answer::Panicked(words.panic().unwrap_or_else(ended)))
+            let tail = self.process.kill();
+            match error {
+                ProtocolError::Ended(Some(status)) if may_panic && !was_killed(status) => {
+                    let ended = || format!("the process ended ({status}){}", tail.end());
+                    Ok(Answer::Panicked(tail.panic().unwrap_or_else(ended)))
                 }
-                complaint => Err(complaint.error(Some(request), &words)),
+                error => Err(error.into_driver_error(Some(request), &tail)),
             }
         })
     }
 }
 
 impl Link<'_> {
-    fn exchange(&mut self, request: &Request) -> Result<Answer, Complaint> {
+    fn exchange(&mut self, request: &Request) -> Result<Answer, ProtocolError> {
         let (process, timeout) = (&mut self.process, self.launcher.pipe.timeout);
         let mut line = serde_json::to_vec(request).expect("a request has only texts and numbers");
         line.push(b'\n');
         let read = process.write(&line, timeout).and_then(|()| process.read(timeout));
-        read.map_err(|silence| explain(silence, process, timeout))?;
+        read.map_err(|no_line| explain(no_line, process, timeout))?;
         let answer = parse::<AnswerLine>(process.line())?.answer();
         match process.surplus() {
-            [] => answer.ok_or_else(|| Complaint::lacks(process.line(), "`view` or `panic`")),
-            surplus => Err(Complaint::Surplus(quote(surplus, 0))),
+            [] => answer.ok_or_else(|| ProtocolError::lacks(process.line(), "`view` or `panic`")),
+            surplus => Err(ProtocolError::Surplus(quote(surplus, 0))),
         }
     }
 }
@@ -181,39 +182,39 @@ fn was_killed(status: ExitStatus) -> bool {
 }
 
 /// Finds out why a process is silent. The process is of no use afterwards.
-fn explain(silence: Silence, process: &mut Process<'_>, waited: Duration) -> Complaint {
-    match silence {
-        Silence::Stopped => Complaint::Stopped,
-        Silence::Endless => Complaint::Endless(quote(process.line(), 0)),
-        Silence::Ended => match process.wait() {
+fn explain(no_line: NoLine, process: &mut Process<'_>, waited: Duration) -> ProtocolError {
+    match no_line {
+        NoLine::Stopped => ProtocolError::Stopped,
+        NoLine::Endless => ProtocolError::Endless(quote(process.line(), 0)),
+        NoLine::Ended => match process.wait() {
             Some(status) if status.success() && process.is_in_line() => {
-                Complaint::NoLineEnd(quote(process.line(), 0))
+                ProtocolError::NoLineEnd(quote(process.line(), 0))
             }
-            status => Complaint::Ended(status),
+            status => ProtocolError::Ended(status),
         },
-        Silence::Late => {
+        NoLine::Late => {
             process.close_input();
             match process.read(GRACE) {
-                Ok(()) => Complaint::NotFlushed,
-                Err(_) if process.line().is_empty() => Complaint::Late(waited),
-                Err(_) => Complaint::NoLineEnd(quote(process.line(), 0)),
+                Ok(()) => ProtocolError::NotFlushed,
+                Err(_) if process.line().is_empty() => ProtocolError::Late(waited),
+                Err(_) => ProtocolError::NoLineEnd(quote(process.line(), 0)),
             }
         }
     }
 }
 
 /// Reads a greeting. The version comes first, because another version may have other fields.
-fn greeting(line: &[u8]) -> Result<Greeting, Complaint> {
+fn greeting(line: &[u8]) -> Result<Greeting, ProtocolError> {
     match parse::<serde_json::Value>(line)?.get("protocol") {
         Some(version) if *version == VERSION => parse(line),
-        Some(version) => Err(Complaint::Version(version.to_string())),
-        None => Err(Complaint::lacks(line, "`protocol`")),
+        Some(version) => Err(ProtocolError::Version(version.to_string())),
+        None => Err(ProtocolError::lacks(line, "`protocol`")),
     }
 }
 
-fn parse<T: DeserializeOwned>(line: &[u8]) -> Result<T, Complaint> {
+fn parse<T: DeserializeOwned>(line: &[u8]) -> Result<T, ProtocolError> {
     if !line.starts_with(b"{") {
-        return Err(Complaint::NotJson(quote(line, 0)));
+        return Err(ProtocolError::NotJson(quote(line, 0)));
     }
-    serde_json::from_slice(line).map_err(|error| Complaint::refused::<T>(line, &error))
+    serde_json::from_slice(line).map_err(|error| ProtocolError::refused::<T>(line, &error))
 }

@@ -11,8 +11,8 @@ use raft_cli::file::Destination;
 use raft_cli::output::Output;
 
 use crate::args::BlessArgs;
-use crate::changes;
-use crate::comparison::{Compared, explore};
+use crate::baseline_changes;
+use crate::baseline_comparison::{Compared, explore};
 use crate::failure::Failure;
 use crate::table;
 use crate::verdict::Total;
@@ -59,7 +59,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failu
             baseline.keep_only(|name| catalog.all().iter().any(|config| config.name == name));
         }
         file.write(baseline.to_toml().as_bytes())?;
-        out.print(&changes::accepted(&changed, configs.len(), &args.baseline));
+        out.print(&baseline_changes::accepted(&changed, configs.len(), &args.baseline));
     } else {
         writeln!(out, "\nNothing is accepted: not every configuration holds.");
     }

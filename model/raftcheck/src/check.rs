@@ -13,10 +13,10 @@ use raft_cli::output::Output;
 use raft_cli::text;
 
 use crate::args::{CheckArgs, StrategyArg};
-use crate::comparison::Comparison;
+use crate::baseline_comparison::Comparison;
+use crate::checkpoints_and_hosts::{ReachedLimit, scale};
 use crate::counterexample::{self, Traces};
 use crate::failure::{Failure, refuse_without_effect};
-use crate::scale::{ReachedLimit, scale};
 use crate::table;
 use crate::verdict::Total;
 use crate::watch::Watch;

@@ -13,9 +13,9 @@ use raft_driver::{
 use serde::Serialize;
 
 use crate::args::CheckArgs;
+use crate::checkpoints_and_hosts::{ReachedLimit, checkpoints};
 use crate::counterexample::Traces;
 use crate::failure::{Failure, refuse_without_effect};
-use crate::scale::{ReachedLimit, checkpoints};
 use crate::watch::Watch;
 
 pub(crate) fn run(
@@ -105,12 +105,12 @@ struct Json<'r> {
     requests: u64,
     notes: &'r [String],
     obstacle: Option<&'r Obstacle>,
-    run: Option<Vec<Step<'r>>>,
+    run: Option<Vec<StepJson<'r>>>,
     explanation: Option<String>,
 }
 
 #[derive(Serialize)]
-struct Step<'r> {
+struct StepJson<'r> {
     text: String,
     action: &'r Action,
     sent: &'r [Sent],
@@ -141,8 +141,8 @@ impl<'r> Json<'r> {
     }
 }
 
-fn steps(run: &Run) -> Vec<Step<'_>> {
-    let steps = run.steps.iter().map(|step| Step {
+fn steps(run: &Run) -> Vec<StepJson<'_>> {
+    let steps = run.steps.iter().map(|step| StepJson {
         text: step.text(),
         action: &step.action,
         sent: &step.sent,

@@ -177,7 +177,7 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> String
         writeln!(out, "\nGo on with");
         writeln!(out, "    raftcheck replay {trace}");
         writeln!(out, "    raftcheck replay {trace} --svg run.svg");
-        writeln!(out, "    raftcheck explore {}", by_name(&report.name));
+        writeln!(out, "    raftcheck step-through {}", by_name(&report.name));
     }
 }
 

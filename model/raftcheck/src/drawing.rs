@@ -117,7 +117,7 @@ impl<'t> Drawing<'t> {
             picture = diagram::svg(self.story.clone(), "", Theme::Auto),
             run = html::script_data(&run),
         );
-        let style = [include_str!("explore/page.css"), &log_figure::style()].concat();
+        let style = [include_str!("stepper/page.css"), &log_figure::style()].concat();
         let script = [log_figure::SCRIPT, include_str!("drawing/page.js")].concat();
         html::page("raftcheck replay", &style, &body, &script)
     }

@@ -13,7 +13,7 @@ use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::text::printable_line;
-use raft_course::{Error, Go, Options, Outcome, Report, Solution, Stage};
+use raft_course::{Error, Go, Options, Outcome, Solution, SolutionReport, Stage};
 
 use crate::args::LabArgs;
 use crate::failure::{Failure, refuse_without_effect};
@@ -88,7 +88,7 @@ struct Lab<'a> {
 /// What the check of a solution tells the thread that prints.
 enum News {
     Begins(String),
-    Ended(usize, Box<Result<Report, Error>>),
+    Ended(usize, Box<Result<SolutionReport, Error>>),
 }
 
 impl Lab<'_> {
@@ -155,7 +155,7 @@ impl Lab<'_> {
     }
 
     /// Checks as many solutions side by side as there are threads. `take` gets the results in their order.
-    fn check_all(&self, mut take: impl FnMut(usize, Result<Report, Error>)) {
+    fn check_all(&self, mut take: impl FnMut(usize, Result<SolutionReport, Error>)) {
         let (interrupt, next, all) =
             (Interrupt::listen(), AtomicUsize::new(0), self.solutions.len());
         let side_by_side = self.args.threads.number().min(all);

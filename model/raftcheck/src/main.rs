@@ -5,17 +5,17 @@
 
 mod args;
 mod ask;
+mod baseline_changes;
+mod baseline_comparison;
 mod bench;
 mod bless;
-mod changes;
 mod check;
 mod check_driver;
+mod checkpoints_and_hosts;
 mod columns;
-mod comparison;
 mod counterexample;
 mod coverage;
 mod drawing;
-mod explore;
 mod failure;
 mod graph;
 mod lab;
@@ -24,7 +24,7 @@ mod measurement;
 mod memory;
 mod mutants;
 mod replay;
-mod scale;
+mod stepper;
 mod table;
 mod tla;
 mod tla_args;
@@ -76,7 +76,7 @@ fn run(args: Args) -> Result<Exit, Failure> {
         Command::Bless(args) => bless::run(configs, &args),
         Command::List(args) => list::run(configs, &args),
         Command::Replay(args) => replay::run(configs, &args),
-        Command::StepThrough(args) => explore::run(configs, &args),
+        Command::StepThrough(args) => stepper::run(configs, &args),
         Command::Mutants(args) => mutants::run(configs, &args),
         Command::Coverage(args) => coverage::run(configs, &args),
         Command::Trace(args) => trace::run(configs, &args),

@@ -11,13 +11,13 @@ use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
 use raft_core::NodeId;
 
-use crate::difference::answer;
 use crate::encode;
 use crate::error::Error;
 use crate::export::not_covered;
 use crate::search::over_any_network;
+use crate::step_mismatch::answer;
 use crate::tlc::Tlc;
-use crate::transcript::Transcript;
+use crate::tlc_output::Transcript;
 use crate::value::{Value, record};
 
 /// The result for one configuration.

@@ -6,9 +6,9 @@ use raft_checker::scenario::file::MOST_SERVERS;
 use raft_core::{LeaderStability, Limits, Paper};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Settings};
 
-use crate::difference::answer;
 use crate::error::Error;
-use crate::transcript::Transcript;
+use crate::step_mismatch::answer;
+use crate::tlc_output::Transcript;
 use crate::value::Value;
 use crate::{decode, encode};
 

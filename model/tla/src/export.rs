@@ -21,9 +21,9 @@ use raft_checker::searches;
 use raft_core::{Paper, ReadId};
 use raft_trace::{Action, ApplyMode, DiskMode, Settings};
 
+use crate::core_step::{fits_its_record, step};
 use crate::error::Error;
 use crate::search::{not_stopped, over_any_network};
-use crate::step::{fits_its_record, step};
 use crate::value::Value;
 
 /// The most servers whose transitions one module has. It bounds the memory of TLC.

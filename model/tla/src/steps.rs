@@ -2,11 +2,11 @@
 
 use raft_checker::control::Control;
 
-use crate::difference::Difference;
 use crate::error::Error;
 use crate::export::Module;
+use crate::step_mismatch::StepMismatch;
 use crate::tlc::Tlc;
-use crate::transcript::Transcript;
+use crate::tlc_output::Transcript;
 
 /// The most differences that are shown. One cause can have a hundred kinds of effects.
 const MOST_EXAMPLES: usize = 10;
@@ -19,7 +19,7 @@ pub struct Comparison {
     /// Those to which the specification has another answer.
     pub different: u64,
     /// The first ones of different kinds: of role, type of input, and fields that differ.
-    pub examples: Vec<Difference>,
+    pub examples: Vec<StepMismatch>,
 }
 
 impl Comparison {
@@ -35,7 +35,7 @@ impl Comparison {
 
     fn read(&mut self, transcript: Transcript<'_>, exported: u64) -> Result<(), Error> {
         for value in transcript.printed("difference")? {
-            let example = Difference::read(&value)
+            let example = StepMismatch::read(&value)
                 .ok_or_else(|| Error::Unreadable(format!("{value} is no difference")))?;
             let is_new = self.examples.iter().all(|known| known.kind() != example.kind());
             if is_new && self.examples.len() < MOST_EXAMPLES {

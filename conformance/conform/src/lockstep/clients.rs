@@ -43,7 +43,7 @@ impl Lockstep<'_> {
                     });
                     if !right {
                         let what = "what a client is told about its command";
-                        self.complaint = Some(Divergence::of(what, &self.applied, &proposed));
+                        self.wrong_answer = Some(Divergence::of(what, &self.applied, &proposed));
                     }
                 }
             }
@@ -65,7 +65,7 @@ impl Lockstep<'_> {
         entries.extend(self.refinement.entries(log.entries()));
         if proposed.is_some_and(|proposed| entries.iter().any(|entry| proposed.is_in(entry))) {
             let (model, node) = ("is in the log", "was not done");
-            self.complaint =
+            self.wrong_answer =
                 Some(Divergence::in_words("what a client is told about its command", model, node));
         }
     }

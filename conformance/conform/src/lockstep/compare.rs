@@ -20,8 +20,8 @@ impl Lockstep<'_> {
     ///
     /// The first difference.
     pub fn compare(&self) -> Result<(), Divergence> {
-        if let Some(complaint) = self.complaint.as_ref().or(self.timer_set.as_ref()) {
-            return Err(complaint.clone());
+        if let Some(wrong_answer) = self.wrong_answer.as_ref().or(self.timer_set.as_ref()) {
+            return Err(wrong_answer.clone());
         }
         let mut sent = self.sent.clone();
         for sent in &mut sent {

@@ -1,4 +1,4 @@
-//! Decides whether the logs of a real cluster are a behaviour of the model.
+//! Trace validation: decides whether the logs of a real cluster are a behaviour of the model.
 //!
 //! A node log records each input of a server, the effects of the step, and the state after it
 //! ([`raft_trace::NodeRecord`]). The servers share no clock. Only two things are known: the order
@@ -41,16 +41,18 @@ mod mismatch;
 mod network;
 mod refusal;
 mod replica;
-mod report;
+pub(crate) mod report;
 
 use std::path::PathBuf;
 
+#[doc(hidden)]
+pub use crate::former_paths::validate::*;
 pub use environment::EnvironmentRule;
 pub use log_reader::ReadError;
 pub use mismatch::Difference;
 pub use network::MessageCounts;
 pub use refusal::{Dependence, Refusal};
-pub use report::{Incomplete, Report, ServerReport};
+pub use report::{Incomplete, ServerReport, ValidationReport};
 
 /// Options of the validation.
 #[derive(Clone, Copy, Debug, Default)]
@@ -81,8 +83,8 @@ pub fn validate(
     logs: &[PathBuf],
     options: Options,
     tell: &mut dyn FnMut(Progress),
-) -> Result<Report, ReadError> {
+) -> Result<ValidationReport, ReadError> {
     let mut merge = global_order::Merge::open(logs, options)?;
     merge.run(tell)?;
-    Ok(Report::of(&merge))
+    Ok(ValidationReport::of(&merge))
 }

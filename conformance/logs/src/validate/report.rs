@@ -19,7 +19,7 @@ use super::replica::Replica;
 
 /// The result for all logs.
 #[derive(Clone, Debug)]
-pub struct Report {
+pub struct ValidationReport {
     /// The servers, in the order of their ids.
     pub servers: Vec<ServerReport>,
     /// The counts of messages.
@@ -68,12 +68,12 @@ pub struct Incomplete {
     pub refusal: Refusal,
 }
 
-impl Report {
-    pub(super) fn of(merge: &Merge) -> Report {
+impl ValidationReport {
+    pub(super) fn of(merge: &Merge) -> ValidationReport {
         let servers = merge.readings.iter().zip(&merge.replicas);
         let servers: Vec<_> = servers.map(|(reading, replica)| server(reading, replica)).collect();
         let never_left = merge.replicas.iter().map(Replica::never_left).sum();
-        Report {
+        ValidationReport {
             servers,
             messages: MessageCounts { never_left, ..merge.network.counts() },
             elections: merge.history.elections() as u64,

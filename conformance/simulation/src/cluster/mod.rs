@@ -6,10 +6,10 @@
 //! of a cluster cuts connections, crashes and starts servers, and reads the answers to clients.
 
 pub mod checks;
-mod conditions;
 mod event_queue;
 mod events;
 mod faults;
+mod health;
 pub mod host;
 pub mod http;
 mod log_checks;

@@ -6,8 +6,8 @@ use raft_core::{
     ReadRound, RequestVote, RequestVoteReply, Rule, Rules, Term,
 };
 
-use crate::scene::{self, Scene};
-use crate::script::{Do, Step};
+use crate::record::{self, StepRecord};
+use crate::script::{ScriptStep, StepKind};
 
 /// The paper without the blank entry of section 8, which the course's tests do not allow.
 struct Figure2;
@@ -26,14 +26,14 @@ pub(super) fn id(server: usize) -> NodeId {
     NodeId(server as u64 + 1)
 }
 
-pub(super) fn boot(server: usize, servers: usize, scene: &Scene) -> Option<Node> {
+pub(super) fn boot(server: usize, servers: usize, record: &StepRecord) -> Option<Node> {
     let (voters, limits, stability) =
         ((0..servers).map(id).collect(), Limits::default(), LeaderStability::off());
     let mut node =
         Node::boot(&Figure2, Config { id: id(server), voters, limits, stability }).ok()?;
     // Some solutions begin in term 1, and some with an election.
-    let campaigns = scene.sent.iter().any(is_vote);
-    node.current_term = Term(natural(Some(scene.term - i64::from(campaigns)))?);
+    let campaigns = record.sent.iter().any(is_vote);
+    node.current_term = Term(natural(Some(record.term - i64::from(campaigns)))?);
     if campaigns {
         give(&mut node, Input::ElectionTimeout);
     }
@@ -45,22 +45,22 @@ pub(super) fn boot(server: usize, servers: usize, scene: &Scene) -> Option<Node>
 pub(super) fn after(
     before: &Node,
     peer: &Node,
-    step: &Step,
-    scene: &Scene,
+    step: &ScriptStep,
+    record: &StepRecord,
 ) -> Option<(Node, Option<bool>)> {
     let mut node = before.clone();
     let receive = |message| Some(Input::Receive { from: peer.id(), message });
     let input = match step.what {
-        Do::Start => scene.started.map(|(command, _)| Input::Propose {
+        StepKind::Start => record.started.map(|(command, _)| Input::Propose {
             commands: vec![command.to_string().into_bytes().into()],
         }),
-        Do::Request => receive(request(scene.request.as_ref()?, peer)?),
-        Do::Reply => {
-            receive(reply(&request(scene.request.as_ref()?, before)?, scene.reply.as_ref()?)?)
+        StepKind::Request => receive(request(record.request.as_ref()?, peer)?),
+        StepKind::Reply => {
+            receive(reply(&request(record.request.as_ref()?, before)?, record.reply.as_ref()?)?)
         }
-        Do::Crash => {
+        StepKind::Crash => {
             let Node { config, current_term, voted_for, log, .. } = node;
-            let applied = Index(scene.commands.len() as u64).min(before.commit_index);
+            let applied = Index(record.commands.len() as u64).min(before.commit_index);
             node = Node::restart(
                 &Figure2,
                 config,
@@ -74,15 +74,16 @@ pub(super) fn after(
     };
     let mut effects = input.map(|input| give(&mut node, input)).unwrap_or_default();
     // The timer can run out whenever time passes.
-    let campaigns = |it: &scene::Message| {
-        is_vote(it) && (step.what == Do::Timeout || natural(it.term) > Some(node.current_term.0))
+    let campaigns = |it: &record::Message| {
+        is_vote(it)
+            && (step.what == StepKind::Timeout || natural(it.term) > Some(node.current_term.0))
     };
-    if scene.sent.iter().any(campaigns) {
+    if record.sent.iter().any(campaigns) {
         effects.extend(give(&mut node, Input::ElectionTimeout));
     }
     // Some leaders begin with a blank entry all the same.
-    if let Some([blank]) = scene.log.as_ref().and_then(|log| log.get(node.log.entries().len()..))
-        && step.what != Do::Request
+    if let Some([blank]) = record.log.as_ref().and_then(|log| log.get(node.log.entries().len()..))
+        && step.what != StepKind::Request
     {
         let command = blank.command.clone().unwrap_or_default();
         give(&mut node, Input::Propose { commands: vec![command.into_bytes().into()] });
@@ -116,11 +117,11 @@ pub(super) fn natural(number: Option<i64>) -> Option<u64> {
     number.map(|it| it.max(0).unsigned_abs())
 }
 
-pub(super) fn is_vote(message: &scene::Message) -> bool {
+pub(super) fn is_vote(message: &record::Message) -> bool {
     message.method.to_lowercase().contains("vote")
 }
 
-pub(super) fn is_snapshot(message: &scene::Message) -> bool {
+pub(super) fn is_snapshot(message: &record::Message) -> bool {
     message.method.to_lowercase().contains("snap")
 }
 
@@ -133,7 +134,7 @@ pub(super) fn entries(entries: &[raft_driver::Entry]) -> Vec<Entry> {
 }
 
 /// Returns a request in the paper's words. A shadow keeps its whole log, so a snapshot is the entries that it replaces.
-pub(super) fn request(it: &scene::Message, sender: &Node) -> Option<Message> {
+pub(super) fn request(it: &record::Message, sender: &Node) -> Option<Message> {
     let (term, read_round) = (Term(natural(it.term)?), ReadRound(0));
     // A solution of 3A needs no fields for the log.
     let zero = Some(0).filter(|_| sender.log.entries().is_empty());
@@ -170,7 +171,7 @@ pub(super) fn request(it: &scene::Message, sender: &Node) -> Option<Message> {
 }
 
 /// Returns a reply as raft-core has it: with what the caller knows from its request.
-fn reply(request: &Message, it: &scene::Message) -> Option<Message> {
+fn reply(request: &Message, it: &record::Message) -> Option<Message> {
     // Some solutions reply with the term that they had before the request.
     let term = Term(natural(it.term)?).max(request.term());
     let success = term == request.term() && it.success.or(is_snapshot(it).then_some(1))? == 1;

@@ -1,0 +1,154 @@
+package harness
+
+import (
+	"fmt"
+	"path"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+
+	"raftdriver"
+)
+
+// mostRecorded limits the steps that are recorded. A healing that fails has thousands.
+const mostRecorded = 800
+
+// stepRecord describes a step, and its server afterwards. What is not found in the solution is nil.
+type stepRecord struct {
+	Fields   [][2]string        `json:"fields,omitempty"`
+	Term     int                `json:"term"`
+	Leads    bool               `json:"leads"`
+	Role     raftdriver.Role    `json:"role,omitempty"`
+	VotedFor *int               `json:"voted_for"`
+	Commit   *int               `json:"commit"`
+	Log      []raftdriver.Entry `json:"log"`
+	Match    []int64            `json:"match_index,omitempty"`
+	Commands []string           `json:"commands,omitempty"`
+	Started  *[2]int            `json:"started"` // the command and its index
+	Request  *message           `json:"request"`
+	Reply    *message           `json:"reply"`
+	Sent     []*message         `json:"sent,omitempty"`
+	Place    string             `json:"place"` // of the code that takes the step
+}
+
+// message is a request or a reply, in the solution's words and in the paper's.
+type message struct {
+	To      int                `json:"to"`
+	Method  string             `json:"method"`
+	Text    string             `json:"text"`
+	Place   string             `json:"place"` // of the call
+	Term    *int               `json:"term"`
+	Index   *int               `json:"index"` // lastLogIndex, prevLogIndex or lastIncludedIndex
+	LogTerm *int               `json:"log_term"`
+	Commit  *int               `json:"commit"`
+	Success *int               `json:"success"`
+	Entries []raftdriver.Entry `json:"entries"`
+}
+
+// recorder tells the checker about a run while it happens, because a panic may end the process at any step.
+type recorder struct {
+	job
+	cluster  *cluster
+	steps    int
+	promises int
+	made     []*call // in the present step
+	places   map[*call]string
+}
+
+func (n *recorder) begins(step Step) {
+	stepsBegun.Add(1)
+	if n.steps++; n.WithSteps && n.steps <= mostRecorded {
+		tell("step", step)
+	}
+}
+
+func (n *recorder) calls(it *call) {
+	if n.WithRecords {
+		n.made, n.places[it] = append(n.made, it), placeOf(callers())
+	}
+}
+
+func (n *recorder) ends(step Step, it *call) {
+	if !n.WithRecords || n.steps > mostRecorded {
+		return
+	}
+	s := n.cluster.servers[step.Server]
+	now := n.describe(s)
+	if promises := n.cluster.promises; len(promises) > n.promises {
+		now.Started = &[2]int{firstCommand + n.promises, promises[n.promises].index}
+		n.promises++
+	}
+	if it != nil {
+		now.Request, now.Reply, now.Place = n.message(it, it.args), n.message(it, it.reply), n.places[it]
+	}
+	if step.Do == "request" {
+		now.Place = placeOf(stack{s.handler(it.method).Func.Pointer() + 1})
+	}
+	tell("record", now)
+}
+
+func (n *recorder) describe(s *server) (now stepRecord) {
+	if s.raft == nil { // Make has not returned
+		return now
+	}
+	raft, p := reflect.ValueOf(s.raft), &n.Profile
+	now = stepRecord{Fields: p.fields(s), Term: s.term, Leads: s.leads, Role: p.Roles[s.roleText()]}
+	if p.ShowsVote {
+		now.VotedFor = p.number(voteField, raft)
+	}
+	if p.ShowsLog {
+		now.Log, now.Commit = s.log(), p.number(commitField, raft)
+		for i, match := 0, matchField.of(raft); match.Kind() == reflect.Slice && i < match.Len() && match.Index(i).CanInt(); i++ {
+			now.Match = append(now.Match, match.Index(i).Int())
+		}
+	}
+	for _, command := range s.service.commands {
+		now.Commands = append(now.Commands, raftdriver.Text(command))
+	}
+	n.made = slices.DeleteFunc(n.made, func(it *call) bool {
+		if it.from == s.me {
+			now.Sent = append(now.Sent, n.message(it, it.args))
+		}
+		return it.from == s.me
+	})
+	return now
+}
+
+func (n *recorder) message(it *call, v reflect.Value) *message {
+	if !v.IsValid() {
+		return nil
+	}
+	p := &n.Profile
+	m := &message{To: it.to, Method: it.method, Text: showMessage(v), Place: n.places[it]}
+	m.Term, m.Success, m.Commit = p.number(termField, v), p.number(successField, v), p.number(commitField, v)
+	m.Index, m.LogTerm = p.number(indexField, v), p.number(logTermField, v)
+	if entries := entriesField.of(v); entries.IsValid() {
+		m.Entries = entriesOf(entries)
+	}
+	return m
+}
+
+// stack has the innermost frames of a goroutine.
+type stack [12]uintptr
+
+func callers() (frames stack) {
+	runtime.Callers(3, frames[:])
+	return frames
+}
+
+// placeOf names the frames that belong to the solution.
+var placeOf = memoized(func(of stack) string {
+	var places []string
+	frames := runtime.CallersFrames(of[:])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if name := frame.Function; strings.HasPrefix(name, "course/") && !strings.Contains(name, "/labrpc.") {
+			_, name, _ = strings.Cut(path.Base(name), ".")
+			name = strings.TrimPrefix(name, "(*Raft).")
+			places = append(places, fmt.Sprintf("%s (%s:%d)", name, path.Base(frame.File), frame.Line))
+		}
+	}
+	return strings.Join(places, ", from ")
+})

@@ -1,0 +1,229 @@
+//! The temporary folder in which a solution is built and run.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use raft_support::process::shell;
+use tempfile::TempDir;
+
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::go::{Go, build, confined, finish, version};
+use crate::solution::Solution;
+use crate::sources::{Files, Sources, language};
+
+/// The first build compiles Go's standard library as well.
+const LONGEST_BUILD: Duration = Duration::from_mins(5);
+
+const LONGEST_TEST: Duration = Duration::from_secs(20);
+
+/// The most lines of the compiler that are shown.
+const MOST_ERRORS: usize = 12;
+
+macro_rules! embedded {
+    ($folder:expr; $($name:literal)*) => { &[$(($name, include_str!(concat!($folder, $name)))),*] };
+}
+
+/// The files of the harness that a generated test contains.
+pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../go/";
+    "replay.go" "cluster.go" "heal.go" "server.go" "service.go" "message.go" "clock.go" "labrpc.go" "fields.go");
+
+const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
+    "go.mod" "conventions.go" "inspect.go" "locks/locks.go" "locks/once.go" "main.go" "recorder.go"
+    "probe.go" "race.go" "search.go" "stacks.go" "walk.go" "wire.go");
+
+const RAFTDRIVER: &[(&str, &str)] = embedded!(
+    concat!("../", env!("REPOSITORY"), "/model/driver/go/");
+    "go.mod" "bubble.go" "calls.go" "disk.go" "driver.go" "host.go" "notation.go" "protocol.go"
+    "reflect.go" "requests.go" "serve.go" "session.go" "stacks.go");
+
+const OWN_LOCKS: &str = "The solution does not build with raftcheck's locks, and was checked with those of Go. Virtual \
+    time stands still while a goroutine waits for one of these, so a deadlock makes a stage INCOMPLETE.";
+
+/// What has come of building the program that explores.
+pub(crate) enum Built {
+    /// Its command line, and a note for the report.
+    Program(String, Option<&'static str>),
+    /// The reason why there is none, although the solution itself builds.
+    Nothing(String),
+}
+
+/// A folder with two copies of a solution: `instrumented` for exploring, and `plain` for tests and races.
+pub(crate) struct BuildFolder<'w> {
+    pub(crate) solution: &'w Solution,
+    pub(crate) sources: Sources,
+    folder: TempDir,
+    /// The memory that a process may have.
+    most_bytes: u64,
+}
+
+impl<'w> BuildFolder<'w> {
+    pub(crate) fn new(
+        go: &Go,
+        solution: &'w Solution,
+        most_bytes: u64,
+        deadline: Deadline<'_>,
+    ) -> Result<BuildFolder<'w>, Error> {
+        let folder =
+            TempDir::with_prefix("raftcheck-lab-").map_err(Error::at(std::env::temp_dir()))?;
+        let sources = Sources::read(solution, go, deadline.renewed(LONGEST_BUILD))?;
+        let folder = BuildFolder { solution, sources, folder, most_bytes };
+        for (module, files) in
+            [("harness", IN_TESTS), ("harness", REST_OF_HARNESS), ("raftdriver", RAFTDRIVER)]
+        {
+            files
+                .iter()
+                .try_for_each(|(name, text)| folder.write(&format!("{module}/{name}"), text))?;
+        }
+        folder.write_copy("plain", &folder.sources.files)?;
+        folder.write_libraries()?;
+        Ok(folder)
+    }
+
+    /// Makes a file, and the folders above it.
+    fn make(
+        &self,
+        path: &str,
+        fill: impl FnOnce(&Path) -> std::io::Result<()>,
+    ) -> Result<(), Error> {
+        let path = self.folder.path().join(path);
+        let made = path.parent().map_or(Ok(()), fs::create_dir_all);
+        made.and_then(|()| fill(&path)).map_err(Error::at(&path))
+    }
+
+    fn write(&self, path: &str, text: &str) -> Result<(), Error> {
+        self.make(path, |path| fs::write(path, text))
+    }
+
+    /// Copies the contents alone: files in Go's cache of modules cannot be written.
+    fn copy(&self, path: &str, original: &Path) -> Result<(), Error> {
+        let mut original = fs::File::open(original).map_err(Error::at(original))?;
+        self.make(path, |path| std::io::copy(&mut original, &mut fs::File::create(path)?).map(drop))
+    }
+
+    fn write_libraries(&self) -> Result<(), Error> {
+        for library in &self.sources.libraries {
+            for name in library.files() {
+                self.copy(
+                    &format!("libraries/{}/{name}", library.import()),
+                    &library.dir.join(name),
+                )?;
+            }
+            let (module, minor) =
+                (library.module(), language(library.go_version(), self.sources.go.version.0));
+            self.write(
+                &format!("libraries/{module}/go.mod"),
+                &format!("module {module}\ngo 1.{minor}\n"),
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Writes the solution's module, and around it one for the program.
+    fn write_copy(&self, copy: &str, files: &Files) -> Result<(), Error> {
+        let sources = &self.sources;
+        for (name, text) in files {
+            self.write(&format!("{copy}/course/{name}"), text)?;
+        }
+        for (name, original) in &sources.companions {
+            self.copy(&format!("{copy}/course/{name}"), original)?;
+        }
+        let modules =
+            [("course", "."), ("harness", ".."), ("raftdriver", "..")].map(|(name, place)| {
+                format!("require {name} v0.0.0\nreplace {name} => {place}/{name}\n")
+            });
+        let program =
+            format!("module program\ngo 1.{}\n{}", sources.go.version.0, modules.concat());
+        for (folder, go_mod, up) in [("", program, ".."), ("/course", sources.go_mod(), "../..")] {
+            let libraries = sources.replacements(&format!("{up}/libraries"));
+            self.write(&format!("{copy}{folder}/go.mod"), &(go_mod + &libraries))?;
+            self.write(&format!("{copy}{folder}/go.sum"), &sources.layout.go_sum)?;
+        }
+        let imports =
+            format!("import \"harness\"\nimport raft \"course/{}\"", self.solution.name());
+        let main = format!("package main\n{imports}\nfunc main() {{ harness.Main(raft.Make) }}\n");
+        self.write(&format!("{copy}/main.go"), &main)
+    }
+
+    /// Builds the program that explores. [`Error::Build`] is only for a solution that does not build as it is either.
+    pub(crate) fn explorer(&self, deadline: Deadline<'_>) -> Result<Built, Error> {
+        let mut errors = String::new();
+        for note in [None, Some(OWN_LOCKS)] {
+            self.write_copy("instrumented", &self.sources.instrumented(note.is_none()))?;
+            match self.build("instrumented", &["build"], "explorer", deadline) {
+                Err(Error::Build(text)) => errors = text,
+                built => return Ok(Built::Program(confined(&built?, self.most_bytes), note)),
+            }
+        }
+        let Sources { go, layout, .. } = &self.sources;
+        if let Some(wanted) = layout.directive("go").filter(|it| version(it) > Some(go.version)) {
+            let (minor, patch) = go.version;
+            errors = format!(
+                "go.mod asks for Go {wanted}, and there is only 1.{minor}.{patch}\n{errors}"
+            );
+        }
+        let mut own = go.in_place(&self.solution.package, layout);
+        match build(
+            own.args(["build", "-o", "/dev/null"]),
+            self.folder.path(),
+            deadline.renewed(LONGEST_BUILD),
+        ) {
+            Ok(()) => Ok(Built::Nothing(format!(
+                "The solution builds, but raftcheck's copy of it does not:\n{errors}"
+            ))),
+            Err(Error::Build(_)) => Err(Error::Build(errors)),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Builds the program that detects races, and returns its command line.
+    pub(crate) fn race_detector(&self, deadline: Deadline<'_>) -> Result<String, Error> {
+        let program = match self.build("plain", &["build", "-race"], "races", deadline) {
+            Err(Error::Build(text)) => Err(Error::of("go build -race", text)),
+            built => built,
+        }?;
+        // The detector reserves several times the memory of the program.
+        let line = confined(&program, self.most_bytes.saturating_mul(4));
+        Ok(format!("export GORACE=halt_on_error=1; {line}"))
+    }
+
+    /// Runs a test on the unchanged solution. Returns what it prints if it fails.
+    pub(crate) fn test(&self, text: &str, deadline: Deadline<'_>) -> Result<Option<String>, Error> {
+        let package = format!("plain/course/{}", self.solution.name());
+        self.write(&format!("{package}/raftcheck_test.go"), text)?;
+        let program = self.build(&package, &["test", "-c", "-vet=off"], "test", deadline)?;
+        let mut command = shell(&confined(&program, self.most_bytes));
+        let (passed, errors) =
+            finish(command.stdout(Stdio::null()), deadline.renewed(LONGEST_TEST))?;
+        Ok((passed == Some(false)).then_some(errors))
+    }
+
+    fn build(
+        &self,
+        package: &str,
+        args: &[&str],
+        name: &str,
+        deadline: Deadline<'_>,
+    ) -> Result<PathBuf, Error> {
+        let program = self.folder.path().join("run").join(name);
+        let mut command = self.sources.go.in_copy(&self.folder.path().join(package));
+        command.args(args).arg("-o").arg(&program);
+        match build(&mut command, self.folder.path(), deadline.renewed(LONGEST_BUILD)) {
+            Err(Error::Build(text)) => {
+                Err(Error::Build(with_original_paths(&text, &self.solution.root)))
+            }
+            built => built.map(|()| program),
+        }
+    }
+}
+
+fn with_original_paths(errors: &str, root: &Path) -> String {
+    let original = |line: &str| match line.strip_prefix("course/") {
+        Some(rest) => format!("{}/{rest}", root.display()),
+        None => line.to_owned(),
+    };
+    errors.lines().filter(|line| !line.starts_with('#')).take(MOST_ERRORS).map(original).join("\n")
+}

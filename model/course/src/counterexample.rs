@@ -1,0 +1,248 @@
+//! A run that breaks a property, with its table, its explanation, and its test in Go.
+
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use raft_checker::run_table::{Row, table_of_rows};
+use raft_cli::text::{printable, printable_line};
+use serde::Serialize;
+
+use crate::build_folder::BuildFolder;
+use crate::damage::{Damage, Failure, name};
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::exit_cause::cause_of_exit;
+use crate::figure_2::{Deviation, first_deviation};
+use crate::harness::{Detail, Harness};
+use crate::run_table;
+use crate::script::{Script, StepKind};
+use crate::stage::Stage;
+use crate::test_file::TestFile;
+use crate::wrap::wrap;
+
+const TIME_TO_RECORD: Duration = Duration::from_secs(20);
+
+/// How often a run is taken until it does its damage again. Go chooses at random in a `select`.
+const ATTEMPTS: usize = 20;
+
+const SLOW_SERVICE: &str = "A service is slow in this run. The course's tester reads applyCh at once, so its tests \
+    seldom or never take this run. Raft has to cope with a service that takes its time.";
+
+const RESTARTED_SERVICE: &str = "A crash leaves a service only its snapshot, so it needs the later commands again. The \
+    course's tests of this stage do not ask for that, but the later labs do.";
+
+const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchanged code too. That rules out only \
+    raftcheck's changes to its copy. The test has the same service, network and virtual time as the check, so it is no \
+    second opinion on those.";
+
+const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way. It may need goroutines \
+    to run in a certain order. A test also stalls if a goroutine sleeps while it holds a lock.";
+
+/// A run that breaks a property.
+#[derive(Debug, Serialize)]
+pub struct Counterexample {
+    pub(crate) stage: Stage,
+    #[serde(flatten)]
+    failure: Failure,
+    servers: usize,
+    /// The number of steps. A healing is one.
+    steps: usize,
+    run: Vec<Row>,
+    /// Whether the run goes on after its last row.
+    cut: bool,
+    deviation: Option<Deviation>,
+    /// The first step whose request is later than labrpc would let it be.
+    late_request: Option<usize>,
+    /// Whether a service stops reading `applyCh` in the run.
+    slow_service: bool,
+    /// Whether the test has failed in the same way on the unchanged solution.
+    pub(crate) confirmed: bool,
+    /// The reason why the test could not take the run.
+    test_obstacle: Option<String>,
+    /// The line for a shell that runs the test.
+    #[serde(skip)]
+    test_command: String,
+    /// The run as a Go test.
+    #[serde(skip)]
+    pub test: String,
+    /// The run as a log in the lecture's format.
+    #[serde(skip)]
+    pub log: String,
+}
+
+impl Counterexample {
+    /// Takes a run once more to record it, and runs its test. Returns none if it does no damage now.
+    pub(crate) fn of(
+        folder: &BuildFolder<'_>,
+        harness: &Harness,
+        script: &Script,
+        damage: Damage,
+        deadline: Deadline<'_>,
+    ) -> Result<Option<Counterexample>, Error> {
+        let deadline = deadline.renewed(TIME_TO_RECORD);
+        let plays =
+            (0..ATTEMPTS).map(|_| harness.fresh().play(script, None, Detail::Records, deadline));
+        let told =
+            plays.flatten_ok().filter_ok(|it| it.damage() == Some(damage)).next().transpose()?;
+        let Some((failure, mut played)) = told.and_then(|it| Some((it.failure.clone()?, it)))
+        else {
+            return Ok(None);
+        };
+        played.hide_idle_failures();
+        let deviation = first_deviation(&played, damage);
+        let marked = deviation.as_ref().map_or(0, |it| it.step);
+        let mut run = run_table::rows(&played, script.servers, marked);
+        for row in &mut run {
+            row.action = printable_line(&row.action);
+            row.servers.iter_mut().for_each(|cell| *cell = printable(cell).replace('\t', " "));
+            row.mark = [(played.steps.len(), 'X'), (marked, '>')]
+                .iter()
+                .find(|it| it.0 == row.number)
+                .map(|it| it.1);
+        }
+        let script = &script.with(played.folded());
+        let test_command = printable_line(&folder.sources.layout.test_command());
+        let file = TestFile {
+            command: &test_command,
+            package: &folder.sources.package,
+            polls_votes: harness.profile.polls_votes,
+            script,
+            actions: run.iter().map(|row| row.action.as_str()).collect(),
+            failure: &failure.text,
+        };
+        let package = folder.solution.name();
+        let (confirmed, test_obstacle) =
+            match folder.test(&file.text(&format!("course/{package}")), deadline) {
+                Ok(Some(errors)) => compare(&errors, &failure),
+                Ok(None) | Err(Error::Interrupted) => (false, None),
+                Err(Error::Build(errors)) => (false, Some(errors)),
+                Err(error) => return Err(error),
+            };
+        Ok(Some(Counterexample {
+            stage: script.stage(),
+            servers: script.servers,
+            steps: script.steps.len(),
+            cut: run.len() < played.steps.len(),
+            late_request: script.late_request().map(|step| step.n),
+            slow_service: script.steps.iter().any(|step| step.what == StepKind::Pause),
+            test: file.text(&format!("{}{package}", folder.sources.layout.prefix)),
+            log: run_table::log(&played, &run),
+            failure,
+            run,
+            deviation,
+            confirmed,
+            test_obstacle,
+            test_command,
+        }))
+    }
+
+    /// Returns the line for a shell that runs the test, in the package of the solution.
+    pub fn test_command(&self) -> &str {
+        &self.test_command
+    }
+
+    pub(crate) fn property(&self) -> String {
+        name(self.failure.damage)
+    }
+
+    pub(crate) fn show(&self, width: usize) -> String {
+        let wrap = |text: &str| wrap(text, "", width);
+        let mut parts = Vec::new();
+        if !self.run.is_empty() {
+            let names = (0..self.servers).map(|server| format!("S{server}")).collect_vec();
+            let table = table_of_rows(&names, &self.run, width);
+            parts.push(wrap("A message that does not arrive is lost or late. The entry 101@2 is command 101 of term 2."));
+            parts.push(format!(
+                "{}{}",
+                table.trim_end(),
+                if self.cut { "\n        and so on" } else { "" }
+            ));
+        }
+        let verdict = if self.confirmed { "VIOLATED" } else { "SUSPECTED" };
+        parts.push(wrap(&format!("{verdict} {}: {}", self.property(), self.failure.text)));
+        parts.push(wrap(demand(self.failure.damage)));
+        parts.extend(self.deviation.as_ref().map(|it| wrap(&it.to_string())));
+        parts.extend(self.late_request.map(|step| wrap(&format!(
+            "The request of step {step} arrives late. labrpc delays a request by 27 ms at most, so the course's tests \
+             seldom or never take this run. Raft has to cope with any delay."
+        ))));
+        parts.extend(self.slow_service.then(|| wrap(SLOW_SERVICE)));
+        if (self.failure.damage, self.stage) == (Damage::AppliedOutOfOrder, Stage::Crashes) {
+            parts.push(wrap(RESTARTED_SERVICE));
+        }
+        parts.push(wrap(&match &self.test_obstacle {
+            Some(cause) => format!(
+                "Not confirmed: a Go test cannot take this run on your unchanged code:\n{cause}"
+            ),
+            None => if self.confirmed { CONFIRMED } else { NOT_CONFIRMED }.to_owned(),
+        }));
+        format!("\n{}\n", parts.join("\n\n"))
+    }
+}
+
+/// Returns whether a test that has failed shows the same damage, and the failure of the harness if it shows one.
+fn compare(errors: &str, failure: &Failure) -> (bool, Option<String>) {
+    // Only `replay.go` ends a test in an orderly way.
+    if errors.contains("--- FAIL") {
+        let damage =
+            if failure.damage == Damage::BusyLoop { Damage::Deadlock } else { failure.damage };
+        return (errors.contains(&format!("breaks {}:", name(damage))), None);
+    }
+    match cause_of_exit(errors) {
+        Failure { damage: Damage::HarnessFailed, text } => (false, Some(text)),
+        _ => (failure.damage == Damage::Panic, None),
+    }
+}
+
+/// Returns what the paper or the lab asks for.
+fn demand(damage: Damage) -> &'static str {
+    match damage {
+        Damage::TwoLeaders => "Figure 3, Election Safety: a term has at most one leader.",
+        Damage::DifferentCommands => {
+            "Figure 3, State Machine Safety: once a server has applied an entry, no server ever applies another one at that index."
+        }
+        Damage::AppliedOutOfOrder => {
+            "Figure 2, All Servers: while commitIndex is above lastApplied, a server applies the entry after lastApplied. \
+             So a service gets each index once and in order; after a snapshot, it gets the index that follows it."
+        }
+        Damage::WrongResultOfStart => {
+            "The lab: Start returns the index that the command has if it is ever committed, the current term, and whether the server leads."
+        }
+        Damage::WrongSnapshot => {
+            "Figure 13: a snapshot replaces exactly the entries up to lastIncludedIndex."
+        }
+        Damage::SnapshotGoesBack => {
+            "The lab: a snapshot on applyCh may only advance the service's state, and must not move it backwards. The \
+             course's tests of this stage may not notice."
+        }
+        Damage::NoRecovery => {
+            "The lab: a majority that can communicate elects a leader within five seconds, and agrees on a command within \
+             ten. This run fails with each of ten seeds for the random timeouts."
+        }
+        Damage::Deadlock | Damage::Abandoned => {
+            "A reply may never come, and the service may call Raft before it reads applyCh again. So a server must not \
+             hold a lock while it waits for either."
+        }
+        Damage::BusyLoop => {
+            "The lab: a loop that waits for something has to sleep, or to wait for a condition or a channel."
+        }
+        Damage::Panic | Damage::HarnessFailed => {
+            "A server has to cope with messages that are lost, late, or out of order."
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Damage, Failure, compare};
+
+    #[test]
+    fn a_test_that_ends_in_its_harness_confirms_no_panic() {
+        let failure = Failure { damage: Damage::Panic, text: String::new() };
+        let confirms = |function| {
+            compare(&format!("panic: x\n\ngoroutine 1:\n{function}()\n\ta.go:1\n"), &failure).0
+        };
+        assert!(confirms("course/raft.(*Raft).Start"));
+        assert!(!confirms("course/raft_test.(*service).read"));
+    }
+}

@@ -1,0 +1,67 @@
+//! Random runs. They prove nothing, but reach what is too deep for a search: many terms, long logs, five servers.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use crate::damage::{Damage, Failure};
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::harness::{Detail, Harness};
+use crate::script::Script;
+use crate::shrink_script::repeats;
+use crate::stage::Features;
+
+/// The time for one run. It is longer than the harness needs to notice a busy loop.
+const LONGEST_RUN: Duration = Duration::from_secs(5);
+
+/// The result of random runs.
+pub(crate) struct Walked {
+    pub(crate) runs: u64,
+    pub(crate) found: Option<(Script, Failure)>,
+    /// The text of a violation that was seen once, and not again.
+    pub(crate) not_repeated: Option<String>,
+}
+
+/// Takes random runs until one does damage, or the harness fails in it. `beginning` gives the first steps of each by
+/// its number.
+pub(crate) fn walk(
+    like: &Harness,
+    beginning: impl Fn(u64) -> Script + Sync,
+    features: Features,
+    threads: usize,
+    deadline: Deadline<'_>,
+) -> Result<Walked, Error> {
+    let (runs, found, not_repeated) = (AtomicU64::new(0), OnceLock::new(), OnceLock::new());
+    let (command, profile) = (&like.command, &like.profile);
+    let work = || {
+        let mut harness = Harness::new(command, profile);
+        while found.get().is_none() && !deadline.is_over() {
+            let script = beginning(runs.fetch_add(1, Ordering::Relaxed));
+            let mut play = |detail| {
+                harness.play(&script, Some(features), detail, deadline.renewed(LONGEST_RUN))
+            };
+            let first = play(Detail::Verdict)?.unwrap_or_default();
+            let (Some(damage), Some(failure)) = (first.damage(), first.failure) else { continue };
+            let script = script.with(play(Detail::Steps)?.unwrap_or_default().folded());
+            if damage == Damage::BusyLoop
+                || repeats(&mut harness, &script, damage, deadline.renewed(LONGEST_RUN))?
+            {
+                found.get_or_init(|| (script, failure));
+            } else if damage != Damage::NoRecovery {
+                not_repeated.get_or_init(|| failure.text);
+            }
+        }
+        Ok(())
+    };
+    thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
+        workers.into_iter().try_for_each(|it| it.join().expect("a worker does not panic"))
+    })?;
+    Ok(Walked {
+        runs: runs.into_inner(),
+        found: found.into_inner(),
+        not_repeated: not_repeated.into_inner(),
+    })
+}

@@ -1,0 +1,204 @@
+//! Shrinks a run that does damage: leaves out kinds of steps, servers and ranges of steps, and lets messages arrive
+//! early.
+
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use raft_support::shrink::sweep;
+
+use crate::damage::Damage;
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::harness::{Detail, Harness};
+use crate::script::{Script, ScriptStep, StepKind};
+
+/// Split votes can take five seconds in a correct solution, but not with so many seeds in a row.
+const SEEDS_OF_A_RECOVERY: u64 = 10;
+
+/// Returns whether a script does this damage again and again.
+pub(crate) fn repeats(
+    harness: &mut Harness,
+    script: &Script,
+    damage: Damage,
+    deadline: Deadline<'_>,
+) -> Result<bool, Error> {
+    let times = if damage == Damage::NoRecovery { SEEDS_OF_A_RECOVERY } else { 1 };
+    does(harness, script, damage, times, deadline)
+}
+
+fn does(
+    harness: &mut Harness,
+    script: &Script,
+    damage: Damage,
+    times: u64,
+    deadline: Deadline<'_>,
+) -> Result<bool, Error> {
+    for time in 0..times {
+        let seed = script.seed + if damage == Damage::NoRecovery { time } else { 0 };
+        let played =
+            harness.play(&Script { seed, ..script.clone() }, None, Detail::Verdict, deadline)?;
+        if played.and_then(|it| it.damage()) != Some(damage) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Leaves out steps as long as the run does the same damage, and until the deadline.
+pub(crate) fn shrink(
+    harness: &mut Harness,
+    script: &Script,
+    damage: Damage,
+    deadline: Deadline<'_>,
+) -> Result<Script, Error> {
+    let mut run = Shrinking { harness, best: script.clone(), damage, deadline };
+    if damage != Damage::NoRecovery {
+        run.unfold_healing()?;
+    }
+    loop {
+        let before = run.best.clone();
+        run.leave_out_kinds()?;
+        run.leave_out_ranges()?;
+        run.simplify_healing()?;
+        if run.best == before {
+            run.leave_out_pairs()?;
+        }
+        if run.best == before {
+            run.deliver_early()?;
+            let is_sure = damage != Damage::NoRecovery
+                || repeats(
+                    run.harness,
+                    &run.best,
+                    damage,
+                    deadline.renewed(Duration::from_secs(5)),
+                )?;
+            return Ok(if is_sure { &run.best } else { script }.renumbered());
+        }
+    }
+}
+
+struct Shrinking<'s> {
+    harness: &'s mut Harness,
+    best: Script,
+    damage: Damage,
+    deadline: Deadline<'s>,
+}
+
+impl Shrinking<'_> {
+    /// Keeps other steps if they do the same damage.
+    fn attempt(&mut self, steps: Vec<ScriptStep>) -> Result<bool, Error> {
+        if steps == self.best.steps {
+            return Ok(false);
+        }
+        let (script, is_stuck) = (self.best.with(steps), self.damage == Damage::NoRecovery);
+        if !does(self.harness, &script, self.damage, 1 + u64::from(is_stuck), self.deadline)? {
+            return Ok(false);
+        }
+        let played = self.harness.play(&script, None, Detail::Steps, self.deadline)?;
+        let played = played.filter(|it| it.damage() == Some(self.damage));
+        Ok(played.map(|played| self.best = script.with(played.folded())).is_some())
+    }
+
+    fn without(&mut self, is_left_out: impl Fn(usize, &ScriptStep) -> bool) -> Result<bool, Error> {
+        let kept =
+            self.best.steps.iter().enumerate().filter(|(place, step)| !is_left_out(*place, step));
+        self.attempt(kept.map(|(_, step)| step.clone()).collect())
+    }
+
+    fn unfold_healing(&mut self) -> Result<(), Error> {
+        if self.best.steps.last().is_some_and(|it| it.what.heals())
+            && let Some(played) =
+                self.harness.play(&self.best, None, Detail::Steps, self.deadline)?
+        {
+            self.attempt(played.unfolded().collect())?;
+        }
+        Ok(())
+    }
+
+    fn simplify_healing(&mut self) -> Result<(), Error> {
+        for what in [StepKind::Elect, StepKind::ElectWithout, StepKind::Agree] {
+            let mut steps = self.best.steps.clone();
+            let Some(last) = steps.last_mut().filter(|it| it.what.heals() && it.what != what)
+            else {
+                break;
+            };
+            last.what = what;
+            if self.attempt(steps)? {
+                break;
+            }
+        }
+        if self.damage == Damage::NoRecovery { Ok(()) } else { self.unfold_healing() }
+    }
+
+    fn leave_out_kinds(&mut self) -> Result<(), Error> {
+        self.without(|_, step| !step.what.heals())?;
+        for kind in [
+            StepKind::Snapshot,
+            StepKind::SnapshotNext,
+            StepKind::Crash,
+            StepKind::Pause,
+            StepKind::Start,
+            StepKind::Fail,
+        ] {
+            self.without(|_, step| step.what == kind)?;
+        }
+        for server in 0..self.best.servers {
+            self.without(|_, step| step.server == server && !step.what.heals())?;
+        }
+        Ok(())
+    }
+
+    fn leave_out_ranges(&mut self) -> Result<(), Error> {
+        // The last step does the damage, and stays.
+        let length = |script: &Script| script.steps.len().saturating_sub(1);
+        for size in [64, 32, 16, 8, 4, 3, 2, 1] {
+            sweep(length(&self.best), size, size.div_ceil(2), |range| {
+                let is_shorter = !self.deadline.is_over()
+                    && range.len() == size
+                    && self.without(|place, _| range.contains(&place))?;
+                Ok(is_shorter.then(|| length(&self.best)))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Two servers stay in the same term only if each loses a timeout.
+    fn leave_out_pairs(&mut self) -> Result<(), Error> {
+        let own = self
+            .best
+            .steps
+            .iter()
+            .filter(|it| matches!(it.what, StepKind::Timeout | StepKind::Start));
+        for pair in own.cloned().combinations(2).filter(|it| it[0].what == it[1].what).collect_vec()
+        {
+            if self.without(|_, step| pair.contains(step))? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets each message arrive at once, unless the damage needs it to be late.
+    fn deliver_early(&mut self) -> Result<(), Error> {
+        for place in 0..self.best.steps.len() {
+            let spread = |it: ScriptStep| ScriptStep { n: 2 * it.n, sent_at: 2 * it.sent_at, ..it };
+            let mut steps = self.best.renumbered().steps.into_iter().map(spread).collect_vec();
+            let Some(step) = steps.get(place) else { break };
+            let is_cause = |it: &ScriptStep| match step.what {
+                StepKind::Request => it.n == step.sent_at,
+                StepKind::Reply => {
+                    (it.what, it.server, it.sent_at) == (StepKind::Request, step.peer, step.sent_at)
+                }
+                _ => false,
+            };
+            if let Some(cause) =
+                steps[..place].iter().rposition(is_cause).filter(|cause| cause + 1 < place)
+            {
+                steps[place].n = steps[cause].n + 1;
+                steps[cause + 1..=place].rotate_right(1);
+                self.attempt(steps)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,25 @@
+//! Line breaking for texts that come from a solution.
+
+use itertools::Itertools as _;
+use raft_checker::text_width::wrap_to;
+use raft_cli::text::printable;
+
+/// Breaks each line of a text by itself, and keeps its indentation.
+pub(crate) fn wrap(text: &str, indent: &str, width: usize) -> String {
+    let line = |line: &str| {
+        let own = &line[..line.len() - line.trim_start().len()];
+        wrap_to(line, &format!("{indent}{own}"), width)
+    };
+    // A solution can put anything into the text of a panic.
+    printable(text).replace('\t', " ").lines().map(line).join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wrap;
+
+    #[test]
+    fn an_indentation_commands_no_terminal_either() {
+        assert_eq!(wrap("a\n \r\u{c}b", "", 80), "a\n \\r\\u{c}b");
+    }
+}
