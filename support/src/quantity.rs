@@ -15,7 +15,12 @@ pub fn count(number: u64) -> String {
 
 /// Formats a number with a noun whose plural ends in `s`, as in `1 step` and `2 steps`.
 pub fn counted(number: u64, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+    counted_as(number, noun, &format!("{noun}s"))
+}
+
+/// Formats a number with the words for one or for many, as in `1 crash` and `2 crashes`.
+pub fn counted_as(number: u64, one: &str, many: &str) -> String {
+    format!("{number} {}", if number == 1 { one } else { many })
 }
 
 /// Formats a size in bytes with a decimal unit, rounded to a tenth of the unit.

@@ -60,12 +60,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use raft_checker::any_network::{Exploration, Options};
 use raft_checker::bounded_cluster::{BoundedCluster, as_actions, model_of};
 use raft_checker::bounded_network::level::Goal;
-use raft_checker::config::{BoundedConfig, Network};
+use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
-use raft_checker::notation::{action_kind, role_name};
 use raft_checker::searches;
 use raft_core::{NodeId, Paper};
 use raft_trace::{ClusterTrace, DiskMode};
+use raft_view::notation::{action_kind, role_name};
+use raft_view::verdict::Network;
 
 use crate::lockstep::Divergence;
 use crate::refinement_mapping::Refinement;

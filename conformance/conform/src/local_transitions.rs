@@ -5,9 +5,9 @@ use std::sync::{Mutex, PoisonError};
 
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::control::Control;
-use raft_checker::notation::{action_kind, role_name};
 use raft_core::NodeId;
 use raft_trace::{Action, ClusterTrace, Settings};
+use raft_view::notation::{action_kind, role_name};
 
 use super::completed_tests::CompletedTests;
 use super::fault_variant::{

@@ -12,9 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_checker::cluster::history::Fact;
 use raft_checker::cluster::server::Server;
-use raft_checker::protocol::{Memory, Protocol};
 use raft_core::{
     AppendEntries, Bytes, Config, Effect, Entry, HaltReason, Index, Input, LogPosition, Membership,
     Message, Node, NodeId, Paper, PersistentState, ReadId, Rejection, Term, step,
@@ -26,15 +24,17 @@ use raft_node::replica_effect::ReaderId;
 use raft_node::timers::{Timer, Timing};
 use raft_node::wire::BATCH_BYTES;
 use raft_node::{Bounds, StateMachine as _};
-use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
-
-use crate::refinement_mapping::Refinement;
-pub use divergence::{Difference, Divergence};
 use raft_simulation::disk::{DirectoryContents, Disk, Moment};
 use raft_simulation::failure::Failure;
 use raft_simulation::lazily_opened_store::DIRECTORY;
 use raft_simulation::reference_store::Reference;
 use raft_simulation::server::{Applied, Running, SMALL_FILES, Sent, Setup, frames};
+use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
+use raft_view::history::Fact;
+use raft_view::protocol::{Memory, Protocol};
+
+use crate::refinement_mapping::Refinement;
+pub use divergence::{Difference, Divergence};
 pub(crate) use timer::timer_runs;
 
 /// Inputs and effects of the production server's steps during the current actions.

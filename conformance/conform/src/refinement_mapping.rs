@@ -11,7 +11,6 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use raft_checker::cluster::server::{ApplyTask, Process, Server};
-use raft_checker::cluster::snapshot_data;
 use raft_core::{
     Bytes, Entry, Index, Log, LogWrite, Message, Node, NodeId, Payload, PersistentState, Snapshot,
     Term, Write,
@@ -21,11 +20,11 @@ use raft_kv::store::KvStore;
 use raft_node::snapshot_store::{SnapshotName, SnapshotStore};
 use raft_node::start::SNAPSHOT_DIRECTORY;
 use raft_node::{StateMachine, StateMachineError};
-
 use raft_simulation::disk::{Disk, Moment};
 use raft_simulation::failure::Failure;
 use raft_simulation::lazily_opened_store::{CACHE, DIRECTORY};
 use raft_simulation::server::{Running, Setup};
+use raft_view::snapshot_data;
 
 /// The key to which all commands of the model are appended.
 pub const KEY: &str = "history";

@@ -3,8 +3,8 @@
 
 use std::fmt::Write as _;
 
-use raft_checker::notation::describe_action;
 use raft_support::text_width::{WIDTH, cut, wrap};
+use raft_view::notation::describe_action;
 
 use super::Found;
 use super::snapshot_transfer::Scenario;

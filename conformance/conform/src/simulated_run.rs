@@ -1,10 +1,9 @@
 //! Turns a simulated run into a trace of the model, which can be replayed and shortened.
 
-use raft_checker::cluster::snapshot_data;
 use raft_core::{Entry, InstallSnapshot, Message};
-use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Settings};
-
 use raft_simulation::simulate::Outcome;
+use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Settings};
+use raft_view::snapshot_data;
 
 /// Returns the actions of a recorded run, mapped to the model. Production's snapshots are files,
 /// and their contents follow from the committed entries. The model's snapshots have their contents

@@ -6,21 +6,21 @@
 //! A file with a snapshot's name has exactly the bytes of this snapshot, also after a power loss.
 //! The next transfer without disturbance succeeds.
 
-use raft_checker::cluster::snapshot_data::encode;
 use raft_checker::control::Control;
 use raft_core::{Bytes, Entry, InstallSnapshot, Payload, ReadRound, Snapshot, Term};
 use raft_node::snapshot_store::SnapshotStore;
 use raft_node::snapshot_transfer::{Receiving, Sending};
 use raft_node::wire::{Chunk, Frame};
+use raft_simulation::disk::{Disk, Fault};
+use raft_simulation::failure::Failure;
+use raft_simulation::server::{SMALL_CHUNK, over_the_wire};
+use raft_view::snapshot_data::encode;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use crate::crash_states::left;
 use crate::lockstep::Divergence;
 use crate::refinement_mapping::{Refinement, SnapshotFile};
-use raft_simulation::disk::{Disk, Fault};
-use raft_simulation::failure::Failure;
-use raft_simulation::server::{SMALL_CHUNK, over_the_wire};
 
 /// The most parts in which a snapshot is sent.
 const PARTS: usize = 24;

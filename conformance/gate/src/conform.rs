@@ -9,8 +9,7 @@ use std::time::{Duration, Instant};
 use clap::ValueEnum;
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::control::{Control, StopReason};
-use raft_checker::exit_code::Exit;
-use raft_checker::trace_file;
+use raft_checker::runs::trace_file;
 use raft_cli::file::Destination;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::json::{JsonArgs, JsonFile};
@@ -22,6 +21,7 @@ use raft_conform::{
     CompletedTests, Found, Progress, conform, first_start, log_store, show, snapshot_transfer,
 };
 use raft_support::watchdog::watched;
+use raft_view::exit_code::Exit;
 
 use crate::failure::Failure;
 use report::Run;

@@ -8,7 +8,6 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use raft_checker::exit_code::Exit;
 use raft_cli::file::probe_folder;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::json::JsonArgs;
@@ -17,6 +16,7 @@ use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
 use raft_cli::quantity::count;
 use raft_lab::{Level, Outcome, Test, UnknownTest};
+use raft_view::exit_code::Exit;
 
 use crate::failure::Failure;
 use crate::parallel_runs::{self, Next};

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anstream::{AutoStream, ColorChoice};
 use clap::ValueEnum;
-use raft_checker::exit_code::Exit;
-use raft_checker::text_width::terminal_width;
 use raft_cli::file::FileError;
 use raft_cli::json::JsonArgs;
 use raft_core::NodeId;
 use raft_logs::column_log::{Filter, Form, Layout, Options, Span, Topic, show};
+use raft_support::text_width::terminal_width;
+use raft_view::exit_code::Exit;
 
 use crate::failure::Failure;
 

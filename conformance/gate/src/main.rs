@@ -17,7 +17,7 @@ mod validate;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use raft_checker::exit_code::Exit;
+use raft_view::exit_code::Exit;
 
 use failure::Failure;
 

@@ -8,10 +8,10 @@ mod page;
 
 use std::path::{Path, PathBuf};
 
-use raft_checker::exit_code::Exit;
-use raft_checker::text_width::wrap;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
 
 use self::cargo_mutants::{CargoMutants, Tests};
 use self::explanations::{EXPLANATIONS, Explanations};

@@ -22,13 +22,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use raft_checker::exit_code::Exit;
-use raft_checker::text_width::wrap;
 use raft_cli::cargo::cargo;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
 use raft_support::process::output;
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
 
 use self::cache::{Cache, file_name};
 use self::job::{Ended, Job};

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use raft_checker::control::{Control, StopReason};
-use raft_checker::exit_code::Exit;
 use raft_cli::file::Destination;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::json::JsonArgs;
@@ -17,6 +16,7 @@ use raft_linearizability::{Answer, History, KvModel, Limit, Operation, check, co
 use raft_simulation::simulate::shrink::shrink;
 use raft_simulation::simulate::{self, Length, Outcome};
 use raft_trace::ClusterTrace;
+use raft_view::exit_code::Exit;
 use serde_json::json;
 
 use crate::failure::Failure;

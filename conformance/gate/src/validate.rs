@@ -3,13 +3,13 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use raft_checker::exit_code::Exit;
-use raft_checker::text_width::wrap;
 use raft_cli::json::JsonArgs;
 use raft_cli::progress::Share;
 use raft_cli::quantity::count;
 use raft_logs::validate::{Options, Progress, ServerReport, ValidationReport, validate};
 use raft_support::columns::table;
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
 
 use crate::failure::Failure;
 

@@ -5,8 +5,8 @@ use std::path::{Component, Path, PathBuf};
 use std::process::Command;
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
-use raft_checker::properties::Property;
 use raft_testing::repository;
+use raft_view::properties::Property;
 
 /// A page: the places that a link can name, and its links.
 struct Page {

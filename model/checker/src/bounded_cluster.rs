@@ -17,23 +17,27 @@ use raft_explore::{
     Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, Step, System, bounded_network,
 };
 use raft_trace::{Action, Envelope, Settings};
+use raft_view::bounds::ANY;
+use raft_view::checks::broken_by;
+use raft_view::history::{Fact, History};
+use raft_view::properties::{PropertySet, WitnessSet};
+use raft_view::protocol::{Protocol, SharedProtocol};
+use raft_view::verdict::Network;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
-use crate::cluster::budget::{ANY, Used};
-use crate::cluster::history::{Fact, History};
+use crate::cluster::budget::Used;
 use crate::cluster::local_action::LocalAction;
 use crate::cluster::rename::Renaming;
 use crate::cluster::server::Server;
-use crate::config::{BoundedConfig, Network};
+use crate::config::BoundedConfig;
 use crate::growth::Growth;
 use crate::message_relevance::relevance;
-use crate::properties::can_recover::KnownRecoveries;
-use crate::properties::{PropertySet, View, WitnessSet};
+use crate::node_properties::UnfoldedServer;
+use crate::node_properties::can_recover::KnownRecoveries;
 use crate::property_checks::{
-    CheckedAction, broken_by, check_cluster, check_graphs, check_recovery, check_stability,
+    CheckedAction, check_cluster, check_graphs, check_recovery, check_stability,
 };
-use crate::protocol::{Protocol, SharedProtocol};
 use crate::script::Start;
 
 /// The cluster of a configuration over one of the two networks.
@@ -54,12 +58,12 @@ pub struct BoundedCluster {
 pub struct ViewedServer {
     /// The server.
     pub server: Server,
-    view: View,
+    view: UnfoldedServer,
 }
 
 impl From<Server> for ViewedServer {
     fn from(server: Server) -> ViewedServer {
-        let view = View::of(&server);
+        let view = UnfoldedServer::of(&server);
         ViewedServer { server, view }
     }
 }
@@ -254,7 +258,7 @@ fn place(id: NodeId) -> usize {
 }
 
 fn findings(broken: PropertySet, witnessed: WitnessSet) -> Findings {
-    Findings { broken: u64::from(broken.bits()), witnessed: u64::from(witnessed.bits()) }
+    Findings { broken: broken.bits(), witnessed: witnessed.bits() }
 }
 
 impl System for BoundedCluster {
@@ -382,7 +386,7 @@ impl System for BoundedCluster {
     }
 
     fn ends_search(&self) -> u64 {
-        self.ends_search.bits().into()
+        self.ends_search.bits()
     }
 
     fn is_endless(&self) -> bool {
@@ -499,19 +503,19 @@ pub(crate) fn with_repetitions(
 
 /// Returns the findings in any number of servers together and the history.
 pub(crate) fn check_servers(servers: &[&ViewedServer], history: &History) -> Findings {
-    let views: Vec<&View> = servers.iter().map(|server| &server.view).collect();
+    let views: Vec<&UnfoldedServer> = servers.iter().map(|server| &server.view).collect();
     let (broken, witnessed) = check_cluster(&views, history);
     findings(broken, witnessed)
 }
 
 /// Returns the properties of the bits of findings.
 pub fn broken_properties(bits: u64) -> PropertySet {
-    PropertySet::from_bits(u32::try_from(bits).unwrap_or(u32::MAX))
+    PropertySet::from_bits(bits)
 }
 
 /// Returns the witnesses of the bits of findings.
 pub fn reached_witnesses(bits: u64) -> WitnessSet {
-    WitnessSet::from_bits(u32::try_from(bits).unwrap_or(u32::MAX))
+    WitnessSet::from_bits(bits)
 }
 
 /// Returns the restart that is one step with a crash, if servers crash any number of times over any network.

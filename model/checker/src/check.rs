@@ -10,44 +10,18 @@ use raft_explore::bounded_network::level::{self, Goal};
 use raft_explore::bounded_network::{Counts, path, stateright};
 use raft_explore::control::{Control, StopReason};
 use raft_trace::{Action, ClusterTrace};
-use serde::{Deserialize, Serialize};
+use raft_view::bounds::ANY;
+use raft_view::properties::{Property, PropertySet, Witness, WitnessSet};
+use raft_view::verdict::Network;
+pub use raft_view::verdict::{Report, Verdict, Violation};
 
+use crate::asked_rules::Noting;
 use crate::bounded_cluster::{
     BoundedCluster, BoundedModel, actions, any_network_actions, as_actions, bounded_model,
     broken_properties, down_within_steps, reached_witnesses,
 };
-use crate::cluster::budget::ANY;
 use crate::cluster::server::Server;
-use crate::config::{BoundedConfig, Network};
-use crate::properties::{Property, PropertySet, Witness, WitnessSet};
-use crate::protocol::Noting;
-
-/// The verdict of a check. Only [`Verdict::Holds`] is a success, and only for the properties that
-/// were tested.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "UPPERCASE")]
-pub enum Verdict {
-    /// All states within the stated bounds were explored, and every property that was tested holds.
-    Holds,
-    /// Nothing is broken, but a property that the configuration is for was not tested.
-    Vacuous,
-    /// A property is broken. There is a trace, unless the limits left no time to make one.
-    Violated,
-    /// A limit or an interrupt ended the search, or the strategy never comes to an end.
-    Incomplete,
-}
-
-impl Verdict {
-    /// Returns the verdict's name in tables.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Verdict::Holds => "HOLDS",
-            Verdict::Vacuous => "VACUOUS",
-            Verdict::Violated => "VIOLATED",
-            Verdict::Incomplete => "INCOMPLETE",
-        }
-    }
-}
+use crate::config::BoundedConfig;
 
 /// The way to go through the states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,86 +43,6 @@ pub struct Options {
     pub symmetry: bool,
     /// The network, if it is not the one of the configuration.
     pub network: Option<Network>,
-}
-
-/// The result of a check. The names of the fields are those of the JSON report.
-#[derive(Clone, Debug, Serialize)]
-pub struct Report {
-    /// The configuration.
-    pub name: String,
-    /// The verdict.
-    pub verdict: Verdict,
-    /// The reason for INCOMPLETE.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub incomplete_because: Option<&'static str>,
-    /// The network that was explored.
-    pub network: Network,
-    /// Whether servers could crash any number of times.
-    pub any_crashes: bool,
-    /// Over any network, the distinct tuples of servers, budgets and history.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub server_tuples: Option<u64>,
-    /// A hash of all visited states, which does not depend on their order; none unless all were
-    /// visited.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub states_hash: Option<String>,
-    /// The number of visited states; over any network, of those with the most messages. A simulation
-    /// does not remember states and counts visits.
-    pub distinct_states: u64,
-    /// The symmetry that was folded: `servers`, or none.
-    pub symmetry: Option<&'static str>,
-    /// The number of states without folding: the sum of the sizes of the orbits.
-    pub orbit_states: u64,
-    /// The number of enabled actions of visited states, without those that change nothing.
-    pub transitions: u64,
-    /// The number of distinct pairs of a server and an action on it, up to the folding.
-    pub local_transitions: u64,
-    /// The longest of the shortest paths to a state; null unless the search was in level order and
-    /// complete. For a violation, the number of levels that were completed.
-    pub depth: Option<u64>,
-    /// Wall time.
-    pub seconds: f64,
-    /// The peak memory of the process during the check, in bytes. The caller fills it in.
-    pub peak_bytes: u64,
-    /// How often the cap on messages in flight made an action impossible.
-    pub blocked_by_in_flight: u64,
-    /// The probability that two states shared a fingerprint, so that one of them was not visited.
-    pub collision_odds: f64,
-    /// The witnesses that were reached.
-    pub witnesses: Vec<Witness>,
-    /// The properties that the configuration is for; null if it does not name any.
-    pub properties_required: Option<Vec<Property>>,
-    /// The properties that were tested: their witnesses were reached.
-    pub properties_tested: Vec<Property>,
-    /// The properties that were not tested, so that nothing is known about them.
-    pub properties_not_tested: Vec<Property>,
-    /// The untested properties that the configuration is for. Empty unless everything was explored.
-    pub properties_missed: Vec<Property>,
-    /// The property that is broken.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub property: Option<Property>,
-    /// The other properties that the same run breaks, and rejections or halts on the way.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub also_broken: Vec<Property>,
-    /// The file with the run. The code that writes the file fills it in.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub trace: Option<String>,
-    /// The rules that were asked in some explored step; none if a part of the exploration was done by
-    /// another process.
-    #[serde(skip)]
-    pub rules_asked: Option<Vec<Rule>>,
-    /// The run that breaks the property.
-    #[serde(skip)]
-    pub violation: Option<Violation>,
-}
-
-/// A run that breaks a property.
-#[derive(Clone, Debug)]
-pub struct Violation {
-    /// The run.
-    pub trace: ClusterTrace,
-    /// Whether the run is known to be a shortest one that breaks a property.
-    pub shortest: bool,
 }
 
 /// A receiver of the local transitions of an exploration that has come to its end: one of each class
@@ -209,7 +103,7 @@ pub fn check_at_scale(
 }
 
 /// A run from the first start of the cluster on.
-struct Run {
+struct FoundRun {
     actions: Vec<Action>,
     /// The properties that its last step breaks.
     broken: PropertySet,
@@ -228,7 +122,7 @@ struct Explored {
     /// Whether a property is broken; there need not have been time to make a run of it.
     violated: bool,
     /// The run, the properties that it breaks, and whether it is known to be a shortest one.
-    run: Option<(Run, bool)>,
+    run: Option<(FoundRun, bool)>,
     complete: bool,
     /// The part of a server that grows without end.
     growing_counter: Option<String>,
@@ -266,7 +160,7 @@ fn over_any_network(
     let broken = broken_properties(outcome.findings.broken);
     let mut run = outcome.violation.map(|(steps, bit)| {
         let actions = any_network_actions(config, &Paper, steps);
-        (Run { actions, broken: broken_properties(bit) }, false)
+        (FoundRun { actions, broken: broken_properties(bit) }, false)
     });
     let is_first = scale.hosts.as_ref().is_none_or(|hosts| hosts.place().0 == 0);
     if is_first && !broken.is_empty() {
@@ -320,7 +214,7 @@ fn over_bounded_network(
         Strategy::Stateright(strategy) => {
             let outcome = stateright::search(&model, strategy, options.threads, control);
             let run = outcome.violation.map(|path| run_from_the_start(config, path));
-            let run = run.map(|run| shorten(config, run, options, control));
+            let run = run.map(|run| search_shortest(config, run, options, control));
             let (counts, complete) = (outcome.counts, outcome.complete);
             Found { counts, violated: run.is_some(), run, complete }
         }
@@ -352,7 +246,7 @@ fn over_bounded_network(
 struct Found {
     counts: Counts,
     violated: bool,
-    run: Option<(Run, bool)>,
+    run: Option<(FoundRun, bool)>,
     complete: bool,
 }
 
@@ -376,15 +270,15 @@ fn shortest(
     depth: u64,
     options: Options,
     control: &Control,
-) -> Option<Run> {
+) -> Option<FoundRun> {
     let path = path::shortest(&fresh(config, options), goal, depth, control)?;
     Some(run_from_the_start(config, path))
 }
 
 /// Returns a run from the first start of the cluster on.
-fn run_from_the_start(config: &BoundedConfig, path: path::Path<BoundedCluster>) -> Run {
+fn run_from_the_start(config: &BoundedConfig, path: path::Path<BoundedCluster>) -> FoundRun {
     let actions = actions(config, &Paper, path.steps);
-    Run { actions, broken: broken_properties(path.broken) }
+    FoundRun { actions, broken: broken_properties(path.broken) }
 }
 
 fn fresh(config: &BoundedConfig, options: Options) -> BoundedModel {
@@ -393,7 +287,12 @@ fn fresh(config: &BoundedConfig, options: Options) -> BoundedModel {
 
 /// Looks for a shorter run in level order, as far as the limits allow, because stateright's runs
 /// need not be shortest.
-fn shorten(config: &BoundedConfig, run: Run, options: Options, control: &Control) -> (Run, bool) {
+fn search_shortest(
+    config: &BoundedConfig,
+    run: FoundRun,
+    options: Options,
+    control: &Control,
+) -> (FoundRun, bool) {
     let model = fresh(config, options);
     let outcome = level::search(&model, Goal::Violation, options.threads, control);
     let found = outcome
@@ -408,7 +307,7 @@ fn trace_noted(
     property: Property,
     options: Options,
     control: &Control,
-) -> Option<(Run, bool)> {
+) -> Option<(FoundRun, bool)> {
     let goal = Goal::Breaks(property.bit());
     let outcome = level::search(&fresh(config, options), goal, options.threads, control);
     Some((shortest(config, goal, outcome.found_at?, options, control)?, true))

@@ -8,16 +8,17 @@ use raft_cli::name::{Meant, name_or_file};
 use raft_cli::text;
 use raft_core::{LeaderStability, Limits, NodeId, Paper};
 use raft_explore::MAX_SERVERS;
-use raft_trace::{ApplyMode, DiskMode, Settings};
-use serde::{Deserialize, Serialize};
-
 use raft_explore::bounded_network::MAX_IN_FLIGHT;
+use raft_trace::{ApplyMode, DiskMode, Settings};
+use raft_view::properties::{Property, PropertySet};
+pub use raft_view::verdict::Network;
+use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, Members};
 use crate::cluster::rename::Renaming;
 use crate::embedded::embedded;
-use crate::properties::{Property, PropertySet, recovers_on_any_graph};
+use crate::node_properties::recovers_on_any_graph;
 use crate::script::{BadLine, Script};
 
 /// How much time a configuration is worth.
@@ -39,27 +40,6 @@ impl Tier {
             Tier::Smoke => "smoke",
             Tier::Nightly => "nightly",
             Tier::Deep => "deep",
-        }
-    }
-}
-
-/// The network between the servers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Network {
-    /// Any number of messages in flight, each lost and repeated at will, and any number of heartbeats.
-    Any,
-    /// As the bounds say.
-    #[default]
-    Bounded,
-}
-
-impl Network {
-    /// Returns its name on the command line.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Network::Any => "any",
-            Network::Bounded => "bounded",
         }
     }
 }

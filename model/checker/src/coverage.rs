@@ -3,8 +3,8 @@
 
 use raft_core::Rule;
 
+use crate::baseline::behaviour::has_cause;
 use crate::baseline::{Baseline, Entry};
-use crate::behaviour::has_cause;
 use crate::decisive_answers::RuleAnswers;
 
 /// The kinds of actions, each with the roles in which some configuration has to exercise it.

@@ -3,24 +3,27 @@
 //!
 //! The cluster model and the properties do not depend on each other. Only this module checks each
 //! property whenever it could be broken: by an event inside a step ([`Event`]), by the step of one
-//! server, by a finding of the history ([`Finding`]), and by all servers together.
+//! server, by a finding of the history ([`broken_by`]), and by all servers together.
 
-use itertools::Itertools;
 use raft_trace::{Action, Envelope, Settings};
+pub use raft_view::checks::broken_by;
+use raft_view::history::{Fact, History};
+use raft_view::properties::{
+    Property, PropertySet, Witness, WitnessSet, leader_append_only, monotonic, own_term_commit,
+    state_machine_safety, vote_once,
+};
+use raft_view::protocol::Protocol;
+use raft_view::{View, checks};
 
-use crate::cluster::history::{Fact, Finding, History};
 use crate::cluster::server::{Event, Observer, Reaction, Server};
 use crate::cluster::{Cluster, Impossible};
-use crate::properties::can_recover::KnownRecoveries;
-use crate::properties::{
-    Property, PropertySet, View, Witness, WitnessSet, can_recover, commit_is_fact,
-    commit_not_stalled, committed_on_majority, disk_is_fact, election_safety, honest_pre_votes,
-    latest_membership, leader_append_only, leader_completeness, log_matching, match_is_fact,
-    monotonic, no_captive_leader, nothing_rejected, one_change_at_a_time, own_term_commit,
-    promise_is_durable, reads, recovers_on_any_graph, snapshot_prefix, state_machine_safety,
-    transfer_ends, undisturbed, vote_once, votes_are_facts,
+use crate::node_properties::can_recover::{self, KnownRecoveries};
+use crate::node_properties::{
+    UnfoldedServer, commit_is_fact, commit_not_stalled, disk_is_fact, honest_pre_votes,
+    latest_membership, match_is_fact, no_captive_leader, nothing_rejected, one_change_at_a_time,
+    promise_is_durable, reads_end, recovers_on_any_graph, snapshot_prefix, transfer_ends,
+    undisturbed, votes_are_facts,
 };
-use crate::protocol::Protocol;
 
 /// The observations about an action.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -97,9 +100,8 @@ impl Cluster {
         for fact in &reaction.facts {
             broken.extend(broken_by(self.history.record(fact)));
         }
-        let views: Vec<View> = self.servers.iter().map(View::of).collect();
-        let views: Vec<&View> = views.iter().collect();
-        let (by_cluster, reached) = check_cluster(&views, &self.history);
+        let servers: Vec<UnfoldedServer> = self.servers.iter().map(UnfoldedServer::of).collect();
+        let (by_cluster, reached) = check_cluster(&Vec::from_iter(&servers), &self.history);
         broken.extend(by_cluster);
         witnessed.extend(reached);
         Ok(Observation { sent: reaction.sent, broken, witnessed })
@@ -131,114 +133,78 @@ impl Observer for PropertySet {
             Event::Halts => (Property::NobodyHalts, true),
             Event::RestartsElectionTimer => return,
         };
-        if broken {
-            self.insert(property);
-        }
+        self.insert_if(property, broken);
     }
-}
-
-/// Returns the property that a finding of the history breaks.
-pub fn broken_by(finding: Option<Finding>) -> PropertySet {
-    let property = match finding {
-        Some(Finding::TermWonBefore) => Some(Property::ElectionSafety),
-        Some(Finding::DecidedOtherwise) => Some(Property::StateMachineSafety),
-        Some(Finding::ReadServed { committed, applied }) => {
-            reads::broken(committed, applied).then_some(Property::Reads)
-        }
-        None => None,
-    };
-    property.into_iter().collect()
 }
 
 /// Checks the properties that one server can break in one step.
 fn check_step(before: &Server, after: &Server, action: &Action, checked: &mut CheckedAction) {
-    let nodes = match (&before.process, &after.process) {
-        (Some(before), Some(after)) => Some((&before.node, &after.node)),
-        _ => None,
-    };
-    let forgotten = reads::forgotten(before, after, &checked.reaction.facts);
-    let mut check = |property: Property, broken: bool| {
-        if broken {
-            checked.broken.insert(property);
-        }
-    };
-    check(Property::Monotonic, monotonic::disk_broken(&before.disk, &after.disk));
-    check(Property::Reads, forgotten);
-    check(Property::DiskIsFact, disk_is_fact::broken(after));
-    check(Property::SnapshotIsPrefix, snapshot_prefix::broken_at_base(&after.disk.log));
-    check(
-        Property::PreVotesAreHonest,
-        honest_pre_votes::broken(before, after, action, &checked.reaction.sent),
+    use {Property as P, Witness as W};
+    let CheckedAction { reaction, broken, witnessed } = checked;
+    let [disk_before, disk] = [before, after].map(|server| View::of_disk(server.id, &server.disk));
+    broken.insert_if(P::Monotonic, monotonic::disk_broken(&disk_before, &disk));
+    broken.insert_if(P::Reads, reads_end::forgotten(before, after, &reaction.facts));
+    broken.insert_if(P::DiskIsFact, disk_is_fact::broken(after));
+    broken.insert_if(P::SnapshotIsPrefix, snapshot_prefix::broken_at_base(&after.disk.log));
+    broken.insert_if(
+        P::PreVotesAreHonest,
+        honest_pre_votes::broken(before, after, action, &reaction.sent),
     );
-    if let Some(process) = &after.process {
-        check(Property::LatestMembership, latest_membership::broken(&process.node));
-    }
-    if let Some((before, after_node)) = nodes {
-        check(Property::LeaderAppendOnly, leader_append_only::broken(before, after_node));
-        check(Property::OwnTermCommit, own_term_commit::broken(before, after_node));
-        check(Property::CommitNotStalled, commit_not_stalled::broken(after_node, &after.disk));
-        check(Property::Monotonic, monotonic::broken(before, after_node));
-        check(Property::NoCaptiveLeader, no_captive_leader::broken(before, after_node, action));
-        check(Property::TransferEnds, transfer_ends::broken(before, after_node, action));
-        check(Property::OneChangeAtATime, one_change_at_a_time::broken(before, after_node));
+    witnessed.insert_if(
+        W::ReadServed,
+        reaction.facts.iter().any(|it| matches!(it, Fact::ReadServed(..))),
+    );
+    witnessed.insert_if(W::MessageWaited, promise_is_durable::witnessed(before, after, action));
+    witnessed.insert_if(W::LogWriteWaits, disk_is_fact::witnessed(after));
+    if let Action::Restart { .. } = action {
+        witnessed.insert_if(W::RestartedWithLog, disk.log.last().index.0 > 0);
     }
 
-    let served = checked.reaction.facts.iter().any(|fact| matches!(fact, Fact::ReadServed(..)));
-    let mut witness = |witness: Witness, reached: bool| {
-        if reached {
-            checked.witnessed.insert(witness);
-        }
-    };
-    if let Some((before, after)) = nodes {
-        use Witness as W;
-        witness(W::LeaderBuildsOnOlderEntry, leader_append_only::witnessed(before, after, action));
-        witness(W::ConflictTruncated, log_matching::witnessed(before, after));
-        witness(W::OlderTermHeldBack, own_term_commit::witnessed(after));
-        witness(W::SeveralCommittedAtOnce, commit_not_stalled::witnessed(before, after));
-        witness(W::LateAcknowledgement, monotonic::witnessed(before, action));
-        witness(W::SecondVoteRefused, vote_once::witnessed(before, action));
-        witness(W::SnapshotInstalled, snapshot_prefix::witnessed(before, after, action));
-        witness(W::LateLeaderAnswered, nothing_rejected::witnessed(before, action));
-        witness(W::PreVoteInContact, honest_pre_votes::witnessed(before, action));
-        witness(W::LeaderWithoutQuorum, no_captive_leader::witnessed(before, after, action));
-        witness(W::TransferElection, transfer_ends::witnessed(before, after, action));
-        witness(W::UncommittedMembership, latest_membership::witnessed(after));
-        witness(W::JointCommitted, one_change_at_a_time::witnessed(after));
+    let Some(is) = after.process.as_ref().map(|process| &process.node) else { return };
+    broken.insert_if(P::LatestMembership, latest_membership::broken(is));
+    let Some(was) = before.process.as_ref().map(|process| &process.node) else { return };
+    broken.insert_if(P::CommitNotStalled, commit_not_stalled::broken(is, &after.disk));
+    broken.insert_if(P::NoCaptiveLeader, no_captive_leader::broken(was, is, action));
+    broken.insert_if(P::TransferEnds, transfer_ends::broken(was, is, action));
+    broken.insert_if(P::OneChangeAtATime, one_change_at_a_time::broken(was, is));
+    witnessed.insert_if(W::SeveralCommittedAtOnce, commit_not_stalled::witnessed(was, is));
+    witnessed.insert_if(W::SnapshotInstalled, snapshot_prefix::witnessed(was, is, action));
+    witnessed.insert_if(W::LateLeaderAnswered, nothing_rejected::witnessed(was, action));
+    witnessed.insert_if(W::PreVoteInContact, honest_pre_votes::witnessed(was, action));
+    witnessed.insert_if(W::LeaderWithoutQuorum, no_captive_leader::witnessed(was, is, action));
+    witnessed.insert_if(W::TransferElection, transfer_ends::witnessed(was, is, action));
+    witnessed.insert_if(W::UncommittedMembership, latest_membership::witnessed(is));
+    witnessed.insert_if(W::JointCommitted, one_change_at_a_time::witnessed(is));
+
+    let (before, after) = (View::of_node(was), View::of_node(is));
+    let (by_views, reached) = checks::check_step(&before, &after);
+    broken.extend(by_views);
+    witnessed.extend(reached);
+    if let Action::Propose { .. } = action {
+        witnessed
+            .insert_if(W::LeaderBuildsOnOlderEntry, leader_append_only::witnessed(&before, &after));
     }
-    witness(Witness::ReadServed, served);
-    witness(Witness::MessageWaited, promise_is_durable::witnessed(before, after, action));
-    witness(Witness::LogWriteWaits, disk_is_fact::witnessed(after));
-    if let Action::Restart { .. } = action {
-        witness(Witness::RestartedWithLog, after.disk.log.last_index().0 > 0);
-    }
+    let holds_back = own_term_commit::witnessed(&after, &is.membership, is.durable_index());
+    witnessed.insert_if(W::OlderTermHeldBack, holds_back);
+    witnessed.insert_if(W::LateAcknowledgement, monotonic::witnessed(&before, action));
+    witnessed.insert_if(W::SecondVoteRefused, vote_once::witnessed(&before, action));
 }
 
 /// Checks the properties of all servers together, with the history of the run.
-pub fn check_cluster(views: &[&View], history: &History) -> (PropertySet, WitnessSet) {
-    let mut broken = PropertySet::default();
-    let pairs = || views.iter().array_combinations();
-    if pairs().any(|[a, b]| election_safety::broken(a, b)) {
-        broken.insert(Property::ElectionSafety);
+pub fn check_cluster(servers: &[&UnfoldedServer], history: &History) -> (PropertySet, WitnessSet) {
+    let views: Vec<View<'_>> = servers.iter().map(|server| server.view()).collect();
+    let disks: Vec<View<'_>> = servers.iter().map(|server| server.disk()).collect();
+    let (mut broken, mut witnessed) = checks::check_cluster(&views, &disks, history);
+    for server in servers {
+        broken.insert_if(Property::MatchIsFact, match_is_fact::broken(server, servers));
+        broken.insert_if(Property::CommitIsFact, commit_is_fact::broken(server, history));
+        witnessed.insert_if(Witness::MatchKnown, match_is_fact::witnessed(server));
+        witnessed.insert_if(Witness::CommitLearned, commit_is_fact::witnessed(server));
     }
-    if pairs().any(|[a, b]| log_matching::broken(a, b)) {
-        broken.insert(Property::LogMatching);
-    }
-    if views.iter().any(|view| leader_completeness::broken(view, history)) {
-        broken.insert(Property::LeaderCompleteness);
-    }
-    if committed_on_majority::broken(views, history) {
-        broken.insert(Property::CommittedOnMajority);
-    }
-    if votes_are_facts::broken(views) {
-        broken.insert(Property::VotesAreFacts);
-    }
-    if views.iter().any(|view| match_is_fact::broken(view, views)) {
-        broken.insert(Property::MatchIsFact);
-    }
-    if views.iter().any(|view| commit_is_fact::broken(view, history)) {
-        broken.insert(Property::CommitIsFact);
-    }
-    let witnessed = cluster_witnesses(views, history);
+    broken.insert_if(Property::VotesAreFacts, votes_are_facts::broken(servers));
+    witnessed.insert_if(Witness::LeaderLeftBehind, votes_are_facts::witnessed(servers));
+    let commands = servers.iter().map(|server| server.commands_applied);
+    witnessed.insert_if(Witness::AppliedEverywhere, state_machine_safety::witnessed(commands));
     (broken, witnessed)
 }
 
@@ -295,23 +261,4 @@ pub fn check_stability(
         broken.insert(Property::TransferEnds);
     }
     (broken, witnessed)
-}
-
-fn cluster_witnesses(views: &[&View], history: &History) -> WitnessSet {
-    let mut witnessed = WitnessSet::default();
-    let mut witness = |witness: Witness, reached: bool| {
-        if reached {
-            witnessed.insert(witness);
-        }
-    };
-    let two = |[a, b]: [&&View; 2]| election_safety::witnessed(a, b);
-    witness(Witness::TwoLeadersOfDifferentTerms, views.iter().array_combinations().any(two));
-    let any = |reached: &dyn Fn(&View) -> bool| views.iter().any(|view| reached(view));
-    witness(Witness::LeaderAfterCommit, any(&|v| leader_completeness::witnessed(v, history)));
-    witness(Witness::AppliedEverywhere, state_machine_safety::witnessed(views));
-    witness(Witness::CommittedWithoutOne, committed_on_majority::witnessed(views, history));
-    witness(Witness::LeaderLeftBehind, votes_are_facts::witnessed(views));
-    witness(Witness::MatchKnown, any(&match_is_fact::witnessed));
-    witness(Witness::CommitLearned, any(&commit_is_fact::witnessed));
-    witnessed
 }

@@ -7,12 +7,12 @@
 
 use raft_core::Paper;
 use raft_trace::{Action, Settings};
+use raft_view::notation;
+use raft_view::properties::PropertySet;
+use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
 use crate::cluster::budget::{self, Bounds, Used};
-use crate::notation;
-use crate::properties::PropertySet;
-use crate::protocol::Protocol;
 
 /// A cluster from which a search begins.
 pub(crate) struct Start {

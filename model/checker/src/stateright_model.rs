@@ -6,12 +6,12 @@
 
 use raft_core::Paper;
 use raft_trace::Action;
+use raft_view::properties::PropertySet;
 use stateright::{Model, Property as Condition};
 
 use crate::cluster::Cluster;
 use crate::cluster::budget::{self, Used};
 use crate::config::BoundedConfig;
-use crate::properties::PropertySet;
 use crate::script::Start;
 
 /// The model of a bounded configuration, under the paper's rules.

@@ -3,19 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use raft_checker::baseline::behaviour::{Class, Example};
 use raft_checker::baseline::{Baseline, Change, ChangedStep, Changes, Entry};
-use raft_checker::behaviour::{Class, Step};
-use raft_checker::config::{Catalog, Network, Tier};
+use raft_checker::config::{Catalog, Tier};
 use raft_checker::decisive_answers::RuleAnswers;
+use raft_view::verdict::Network;
 
 const ANSWERS: RuleAnswers = RuleAnswers { yes: 2, no: 1, decisive: 3 };
 
-fn step(server: &str, after: &str) -> Step {
+fn step(server: &str, after: &str) -> Example {
     let (server, after) = (server.to_owned(), after.to_owned());
-    Step { server, input: "n1 <- \"n2\" ack".to_owned(), after, sends: vec!["n1->n2".to_owned()] }
+    Example {
+        server,
+        input: "n1 <- \"n2\" ack".to_owned(),
+        after,
+        sends: vec!["n1->n2".to_owned()],
+    }
 }
 
-fn class(count: u64, hash: u64, example: Step) -> Class {
+fn class(count: u64, hash: u64, example: Example) -> Class {
     Class { count, hash, example }
 }
 
@@ -30,11 +36,11 @@ fn entry(classes: &[(&str, Class)]) -> Entry {
     }
 }
 
-fn between(before: &Entry, now: &Entry, listed: &[Step]) -> Option<Changes> {
+fn between(before: &Entry, now: &Entry, listed: &[Example]) -> Option<Changes> {
     Changes::between(Some(before), now, &listed.iter().cloned().collect::<BTreeSet<_>>())
 }
 
-fn example(before: &Entry, now: &Entry, listed: &[Step]) -> Option<ChangedStep> {
+fn example(before: &Entry, now: &Entry, listed: &[Example]) -> Option<ChangedStep> {
     between(before, now, listed).expect("something differs").example
 }
 

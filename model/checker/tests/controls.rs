@@ -3,8 +3,8 @@
 
 use raft_checker::bounded_cluster::script;
 use raft_checker::config::BoundedConfig;
-use raft_checker::properties::View;
-use raft_checker::replay::Replay;
+use raft_checker::node_properties::UnfoldedServer;
+use raft_checker::runs::replay::Replay;
 
 /// A candidate of term 1 wins late, after a leader of term 2 has committed an entry that it lacks.
 const LATE_WIN: &str = r#"
@@ -45,7 +45,7 @@ fn leader_completeness_needs_the_term_of_commitment() {
 
     let end = &replay.steps.last().expect("there are nine").after;
     let committed = &end.history.decided[0];
-    let view = View::of(&end.servers[0]);
+    let view = UnfoldedServer::of(&end.servers[0]);
     assert_eq!(view.leads.map(|term| term.0), Some(1));
     assert!(committed.committed_in.is_some_and(|term| term.0 == 2));
     let naive = view.log.first() != Some(&committed.entry);

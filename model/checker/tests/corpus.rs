@@ -7,7 +7,7 @@ use std::io::BufReader;
 use std::path::Path;
 
 use raft_checker::cluster::Cluster;
-use raft_checker::properties::{can_recover, recovers_on_any_graph};
+use raft_checker::node_properties::{can_recover, recovers_on_any_graph};
 use raft_core::Paper;
 use raft_testing::corpus;
 use raft_trace::ClusterTrace;

@@ -1,10 +1,11 @@
 //! The figures of the README are those of the program.
 
 use itertools::Itertools as _;
-use raft_checker::cluster::budget::ANY;
-use raft_checker::config::{BoundedConfig, Catalog, Network, Tier};
+use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::mutants;
-use raft_checker::properties::Property;
+use raft_view::bounds::ANY;
+use raft_view::properties::Property;
+use raft_view::verdict::Network;
 
 #[track_caller]
 fn assert_says(claim: &str) {

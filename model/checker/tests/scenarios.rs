@@ -4,13 +4,14 @@
 
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::server::{Process, Server};
-use raft_checker::properties::{Witness, WitnessSet, can_recover};
+use raft_checker::node_properties::can_recover;
 use raft_checker::property_checks::check_stability;
 use raft_core::{
     Bytes, Entry, LeaderStability, Limits, Message, Node, NodeId, Paper, Payload, ReadId,
 };
 use raft_testing::repository;
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
+use raft_view::properties::{Witness, WitnessSet};
 
 /// A cluster, and the actions that it has done, none of which may break a property.
 struct Scenario {
@@ -157,7 +158,7 @@ impl Scenario {
     /// Returns a server's log as letters: commands as they are, blank entries as `-`, snapshots
     /// unfolded.
     fn log(&self, server: u64) -> String {
-        let entries = raft_checker::properties::View::of(self.server(server)).log;
+        let entries = raft_checker::node_properties::UnfoldedServer::of(self.server(server)).log;
         let letter = |entry: &Entry| match &entry.payload {
             Payload::Noop => "-".to_owned(),
             Payload::Command(command) => command.to_string(),

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use raft_checker::run_table::{Row, table_of_rows};
 use raft_cli::text::{printable, printable_line};
+use raft_view::table::{Row, table_of_rows};
 use serde::Serialize;
 
 use crate::build_folder::BuildFolder;

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use itertools::Itertools as _;
-use raft_checker::exit_code::Exit;
 use raft_cli::quantity::count;
 use raft_cli::text::printable_line;
 use raft_driver::Obstacle;
+use raft_view::exit_code::Exit;
 use serde::Serialize;
 
 use crate::counterexample::Counterexample;

@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
-use raft_checker::exit_code::Exit;
 use raft_cli::text::printable_line;
 use raft_support::html::{self, escape};
+use raft_view::exit_code::Exit;
 use serde::Serialize;
 
 use crate::error::Error;

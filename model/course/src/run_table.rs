@@ -1,7 +1,7 @@
 //! A run as the rows of a table and as a log, with the solution's own names for its fields and messages.
 
 use itertools::Itertools as _;
-use raft_checker::run_table::Row;
+use raft_view::table::Row;
 
 use crate::record::{Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};

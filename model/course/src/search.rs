@@ -3,12 +3,12 @@
 use std::fmt;
 use std::time::Duration;
 
-use raft_checker::control::StopReason;
 use raft_cli::options::shell_word;
 use raft_driver::{
     ANY, About, Answer, Bounds, Connection, Control, Driver, DriverError, Options, Pipe, Property,
     PropertySet, Recovery, Report, Request, check_with,
 };
+use raft_explore::control::StopReason;
 use raft_support::quantity::counted;
 use raft_support::watchdog::watched;
 use serde::Serialize;

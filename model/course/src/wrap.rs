@@ -1,8 +1,8 @@
 //! Line breaking for texts that come from a solution.
 
 use itertools::Itertools as _;
-use raft_checker::text_width::wrap_to;
 use raft_cli::text::printable;
+use raft_support::text_width::wrap_to;
 
 /// Breaks each line of a text by itself, and keeps its indentation.
 pub(crate) fn wrap(text: &str, indent: &str, width: usize) -> String {

@@ -1,8 +1,8 @@
 //! The bounds of a search.
 
 use itertools::Itertools as _;
-pub use raft_checker::cluster::budget::ANY;
-use raft_checker::cluster::budget::number_or_any;
+pub use raft_view::bounds::ANY;
+use raft_view::bounds::number_or_any;
 use serde::{Deserialize, Serialize};
 
 /// The most terms, commands, reads and changes of the members. No search ends with so many.

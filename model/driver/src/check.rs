@@ -7,19 +7,19 @@ use raft_explore::any_network::{CheckpointError, SearchError};
 use raft_explore::control::Control;
 use rustc_hash::FxBuildHasher;
 
-use crate::audit::audit;
-use crate::automaton::{Automaton, Problem};
 use crate::bounds::Bounds;
-use crate::checkpoint::Folder;
-use crate::driver::{About, Driver};
-use crate::growth;
-use crate::pool::Pool;
-use crate::recoveries::Recoveries;
-use crate::relevance::Guesses;
+use crate::interface::driver::{About, Driver};
+use crate::learning::automaton::{Automaton, Problem};
+use crate::learning::equivalence_test::audit;
+use crate::learning::growth;
+use crate::learning::pool::Pool;
+use crate::learning::symmetry::Renamings;
+use crate::learning::transitions::{Identity, Table};
 use crate::report::{Obstacle, Report};
+use crate::search::checkpoint::Folder;
+use crate::search::message_relevance::Guesses;
+use crate::search::recovery_checks::Recoveries;
 use crate::search::{AUDITED, Failure, Options, Reached, Search};
-use crate::symmetry::Renamings;
-use crate::table::{Identity, Table};
 use crate::verdict::Evidence;
 
 /// The reason why a check has no report.

@@ -13,10 +13,10 @@ use serde::de::DeserializeOwned;
 
 use crate::bounds::Bounds;
 use crate::check::{CheckError, check_with};
-use crate::driver::{About, Answer, Connection, Driver, DriverError, Request};
+use crate::interface::driver::{About, Answer, Connection, Driver, DriverError, Request};
+use crate::interface::wire::{AnswerLine, Greeting, VERSION};
 use crate::report::{Obstacle, Report};
 use crate::search::Options;
-use crate::wire::{AnswerLine, Greeting, VERSION};
 use line_io::{GRACE, NoLine, Process};
 use protocol_error::{ProtocolError, STOPPED, quote};
 use stderr_tail::StderrTail;

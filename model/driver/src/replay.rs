@@ -2,25 +2,26 @@
 
 use std::collections::BTreeSet;
 
-use raft_checker::cluster::history::Decided;
-use raft_checker::properties::{Property, PropertySet};
-use raft_core::Term;
+use raft_view::checks;
+use raft_view::properties::{Property, PropertySet};
 
-use crate::automaton::{Automaton, Problem};
 use crate::bounds::Bounds;
-use crate::driver::{Driver, DriverError};
-use crate::event::{Cause, Event, Local, MessageId};
-use crate::history::History;
-use crate::input::Input;
-use crate::membership::KnownMembers;
-use crate::pool::Pool;
-use crate::properties::{ReleasedVote, check_cluster, check_step, severe, unfold, wanted};
-use crate::recovery::attempt;
+use crate::interface::driver::{Driver, DriverError};
+use crate::interface::input::Input;
+use crate::interface::view::View;
+use crate::learning::automaton::{Automaton, Problem};
+use crate::learning::event::{Cause, Event, Local, MessageId};
+use crate::learning::pool::Pool;
+use crate::learning::symmetry::place;
+use crate::learning::transitions::{Identity, State, StateId};
 use crate::report::Obstacle;
 use crate::run::{Action, Run, RunStep, Stuck};
-use crate::symmetry::place;
-use crate::table::{Identity, State, StateId};
-use crate::view::View;
+use crate::search::fair_schedule::attempt;
+use crate::search::history::History;
+use crate::search::membership::KnownMembers;
+use crate::search::property_checks::{
+    ReleasedVote, check_cluster, check_step, severe, unfold, wanted,
+};
 
 /// The most steps of a run. Each is replayed from a first start.
 const LONGEST: usize = 2000;
@@ -185,8 +186,7 @@ impl Player<'_, '_, '_> {
         let rank = |broken: PropertySet| (broken.without(severe()) != broken, !broken.is_empty());
         if rank(step.broken) > rank(self.run.violation.unwrap_or_default().1) {
             self.run.violation = Some((self.run.steps.len(), step.broken));
-            self.run.contradicted =
-                step.broken.iter().find_map(|it| self.contradicted(it, &step.after));
+            self.run.contradicted = self.contradicted(step.broken, place);
         }
         self.run.steps.push(step);
         self.histories.resize(self.run.steps.len(), self.history.clone());
@@ -216,29 +216,13 @@ impl Player<'_, '_, '_> {
         self.servers.iter().map(|id| self.automaton.table.state(*id)).collect()
     }
 
-    /// Returns the earlier step that the present one contradicts. `view` is the server that takes it.
-    fn contradicted(&self, property: Property, view: &View) -> Option<usize> {
-        let mut earlier = self.histories.iter();
-        match property {
-            Property::ElectionSafety => {
-                earlier.position(|it| it.paper.terms_won.contains(&Term(view.term)))
-            }
-            Property::LeaderCompleteness
-            | Property::StateMachineSafety
-            | Property::CommittedOnMajority => {
-                let is_missing = |(place, decided): (usize, &Decided)| {
-                    self.states().into_iter().any(|state| {
-                        let seen = unfold(state, self.servers.len() as u64, &self.history);
-                        seen.log
-                            .get(place)
-                            .map_or(seen.leads.is_some(), |entry| *entry != decided.entry)
-                    })
-                };
-                let place = self.history.paper.decided.iter().enumerate().position(is_missing)?;
-                earlier.position(|it| it.paper.decided.len() > place)
-            }
-            _ => None,
-        }
+    /// Returns the earlier step that the present one contradicts. The server at this place takes it.
+    fn contradicted(&self, broken: PropertySet, place: usize) -> Option<usize> {
+        let servers = self.states().into_iter().map(|state| unfold(state, &self.history));
+        let servers: Vec<_> = servers.map(|[server, _disk]| server).collect();
+        let histories: Vec<_> =
+            self.histories.iter().chain([&self.history]).map(|it| &it.common).collect();
+        checks::contradicted(broken, &servers[place], &servers, &histories)
     }
 
     fn recover(&mut self) -> Result<(), Problem> {

@@ -1,10 +1,10 @@
 //! The result of a check.
 
-use raft_checker::check::{self, Verdict};
+use raft_view::verdict::{self, Verdict};
 use serde::Serialize;
 
 use crate::bounds::Bounds;
-use crate::driver::{About, DriverError};
+use crate::interface::driver::{About, DriverError};
 use crate::run::Run;
 
 /// The result of a check.
@@ -15,7 +15,7 @@ pub struct Report {
     /// The bounds.
     pub bounds: Bounds,
     /// The verdict, the counts, and the properties that were tested, as for raft-core.
-    pub summary: check::Report,
+    pub summary: verdict::Report,
     /// The run that breaks a property.
     pub run: Option<Run>,
     /// The reason why the search proves nothing. The verdict is INCOMPLETE then.

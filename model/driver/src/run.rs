@@ -1,12 +1,12 @@
 //! A run of real servers, from their first starts on.
 
 use itertools::Itertools as _;
-use raft_checker::properties::{Property, PropertySet};
+use raft_view::properties::{Property, PropertySet};
 use serde::{Deserialize, Serialize};
 
-use crate::input::Input;
-use crate::output::Sent;
-use crate::view::View;
+use crate::interface::input::Input;
+use crate::interface::output::Sent;
+use crate::interface::view::View;
 
 /// A run. Every step was taken by a real server that had taken all its steps before.
 #[derive(Clone, Debug)]
@@ -126,7 +126,7 @@ impl RunStep {
     }
 }
 
-/// Describes the input of a server as raft-checker describes an action.
+/// Describes the input of a server as raft-view describes an action.
 pub(crate) fn describe(server: u64, input: &Input, message: Option<&Sent>) -> String {
     let message = message.map(Sent::line).unwrap_or_default();
     let what = match input {

@@ -1,23 +1,22 @@
 //! A report for people: what was checked, what was found, and the verdict, which comes last.
 
+mod common_run;
 mod obstacle;
 mod run;
-mod story;
 
 use std::fmt;
 
 use itertools::Itertools as _;
-use raft_checker::check::Verdict;
-use raft_checker::claim::claim_over;
-use raft_checker::cluster::budget;
-use raft_checker::exit_code::Exit;
-use raft_checker::properties::{Property, Witness};
-use raft_checker::text_width::wrap_to;
-use raft_cli::quantity::{bytes, count};
+use raft_support::quantity::{bytes, count};
+use raft_support::text_width::wrap_to;
+use raft_view::bounds::{Budget, claim};
+use raft_view::exit_code::Exit;
+use raft_view::properties::{Property, Witness};
+use raft_view::verdict::Verdict;
 
 use crate::bounds::{Members, Recovery};
-use crate::properties::CHECKED;
 use crate::report::{Obstacle, Report};
+use crate::search::property_checks::CHECKED;
 pub use run::Style;
 
 impl Report {
@@ -35,23 +34,22 @@ impl Report {
     /// Returns the runs that the verdict is about, in one sentence: the bounds, and the limits of the driver.
     pub fn claim(&self) -> String {
         let bounds = &self.bounds;
-        let budgets = budget::Bounds {
-            max_term: bounds.terms,
-            proposals: bounds.commands,
-            reads: bounds.reads,
-            crashes: bounds.crashes,
-            snapshots: bounds.snapshots,
-            transfers: bounds.transfers,
-            changes: bounds.changes,
-            members: Vec::new(),
-            heartbeats: 0,
-            duplicates: 0,
-            in_flight: 0,
-        };
+        let budgets = [
+            (Budget::Commands, bounds.commands),
+            (Budget::Reads, bounds.reads),
+            (Budget::Crashes, bounds.crashes),
+            (Budget::Snapshots, bounds.snapshots),
+            (Budget::Transfers, bounds.transfers),
+            (Budget::Changes, bounds.changes),
+        ];
         let servers = if bounds.servers == 1 { "server" } else { "servers" };
         let (members, limits) = (&bounds.members, &self.about.limits);
         let parts = [
-            Some(format!("{} {servers}, {}", bounds.servers, claim_over("any network", &budgets))),
+            Some(format!(
+                "{} {servers}, {}",
+                bounds.servers,
+                claim("any network", bounds.terms, &budgets)
+            )),
             (!members.is_empty()).then(|| {
                 format!("new members {}", members.iter().map(Members::in_notation).join(" or "))
             }),

@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use raft_checker::properties::{Property, PropertySet};
+use raft_view::properties::{Property, PropertySet};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

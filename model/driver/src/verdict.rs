@@ -1,26 +1,25 @@
 //! The verdict about a search, and what a reader has to know beside it.
 
 use itertools::Itertools as _;
-use raft_checker::check::{self, Verdict};
-use raft_checker::config::Network;
-use raft_checker::properties::{Property, PropertySet, Witness};
-use raft_cli::quantity::count;
 use raft_explore::any_network::Kept;
 use raft_explore::control::StopReason;
+use raft_support::quantity::count;
+use raft_view::properties::{Property, PropertySet, Witness};
+use raft_view::verdict::{self, Network, Verdict};
 
-use crate::audit::Audit;
-use crate::automaton::Automaton;
 use crate::bounds::{ANY, Recovery};
-use crate::driver::About;
-use crate::event::{Cause, Local};
-use crate::growth::largest_fields;
-use crate::properties::wanted;
+use crate::interface::driver::About;
+use crate::interface::view::{Role, View};
+use crate::learning::automaton::Automaton;
+use crate::learning::equivalence_test::Audit;
+use crate::learning::event::{Cause, Local};
+use crate::learning::growth::largest_fields;
+use crate::learning::symmetry::Renamings;
+use crate::learning::transitions::Row;
 use crate::report::{Obstacle, Report};
 use crate::run::Run;
+use crate::search::property_checks::wanted;
 use crate::search::{Options, Reached};
-use crate::symmetry::Renamings;
-use crate::table::Row;
-use crate::view::{Role, View};
 
 /// Everything that a check has found.
 pub(crate) struct Evidence<'e, 'p, 'd> {
@@ -193,14 +192,14 @@ impl Evidence<'_, '_, '_> {
             _ => self.reached.witnessed.contains(property.witness()),
         };
         let wanted = wanted(self.automaton.pool.bounds, self.options.except);
-        crate::properties::CHECKED
+        crate::search::property_checks::CHECKED
             .into_iter()
             .filter(|it| wanted.contains(*it))
             .filter(is_tested)
             .collect()
     }
 
-    fn summary(&self, about: &About, verdict: Verdict) -> check::Report {
+    fn summary(&self, about: &About, verdict: Verdict) -> verdict::Report {
         let Kept { tuples, states, unfolded, steps, .. } = self.reached.kept;
         let (table, tested) = (&self.automaton.table, self.tested());
         let mut broken = self.reached.run.iter().flat_map(Run::broken);
@@ -210,7 +209,7 @@ impl Evidence<'_, '_, '_> {
             Some(Obstacle::Grows(_)) => Some("the view never repeats"),
             None => self.stopped.map(StopReason::sentence),
         };
-        check::Report {
+        verdict::Report {
             name: if about.name.is_empty() { "driver".to_owned() } else { about.name.clone() },
             verdict,
             incomplete_because: reason.filter(|_| verdict == Verdict::Incomplete),

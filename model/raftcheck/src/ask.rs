@@ -3,24 +3,22 @@
 use std::path::{Path, PathBuf};
 
 use raft_checker::cluster::server::Server;
-use raft_checker::exit_code::Exit;
-use raft_checker::run_table::table_with;
 use raft_checker::scenario::ask::{Answered, Answers, Verdict, ask, ask_mutant, replay};
 use raft_checker::scenario::catalog;
 use raft_checker::scenario::file::Scenario;
 use raft_checker::scenario::question::Answer;
-use raft_checker::text_width::wrap;
 use raft_cli::output::Output;
 use raft_cli::quantity::count;
 use raft_cli::text::printable;
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
+use raft_view::notation::{describe_server, describe_server_in_colour};
 use serde::Serialize;
 
 use crate::args::AskArgs;
-use crate::counterexample::notation;
 use crate::failure::{Failure, refuse_without_effect};
-use crate::mutants;
-use crate::table;
 use crate::watch::Watch;
+use crate::{mutants, table};
 
 /// The JSON report.
 #[derive(Serialize)]
@@ -113,7 +111,8 @@ fn show_runs(
     answered: &Answered,
     width: usize,
 ) -> Result<(), Failure> {
-    let describe = notation(out);
+    let describe: fn(&Server) -> String =
+        if out.has_colours() { describe_server_in_colour } else { describe_server };
     let mut parts = vec![format!("{}\n", printable(&answered.ask))];
     if answered.witnesses.is_empty() {
         parts.push("No run decides this question: it needs a look at all states.\n".to_owned());
@@ -123,7 +122,7 @@ fn show_runs(
             .map_err(|source| Failure::Replay { path: PathBuf::from(scenario.name()), source })?;
         let server = |server: &Server| format!("{:8}{}  {}", "", server.id, describe(server));
         parts.extend(replay.start.servers.iter().map(server));
-        parts.push(format!("\n{}", table_with(&replay, width, describe)));
+        parts.push(format!("\n{}", raft_view::table::table(&replay, width, out.has_colours())));
     }
     writeln!(out, "{}", parts.join("\n"));
     Ok(())

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use raft_checker::baseline::behaviour::Example;
 use raft_checker::baseline::{Change, ChangedStep, Changes};
-use raft_checker::behaviour::Step;
 use raft_checker::decisive_answers::RuleAnswers;
-use raft_checker::text_width::wrap;
 use raft_cli::options::shell_word;
 use raft_cli::quantity::count;
+use raft_support::text_width::wrap;
 
 /// The most classes of local transitions, or rules, that are shown for a configuration.
 const MOST: usize = 12;
@@ -89,7 +89,7 @@ fn show_step(out: &mut String, step: &ChangedStep) {
         (_, None) => "a local transition that does not happen any more",
     };
     let _ = writeln!(out, "  {title}");
-    if let Some(Step { server, input, .. }) = step.before.as_ref().or(step.now.as_ref()) {
+    if let Some(Example { server, input, .. }) = step.before.as_ref().or(step.now.as_ref()) {
         let _ = writeln!(out, "    server  {server}\n    input   {input}");
     }
     for (title, step) in [("before", &step.before), ("now", &step.now)] {

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use raft_checker::baseline::behaviour::{Behaviour, Example};
 use raft_checker::baseline::{Baseline, Changes, Entry};
-use raft_checker::behaviour::{Behaviour, Step};
-use raft_checker::check::{Options, Report, Verdict, check_and_look};
+use raft_checker::check::{Options, check_and_look};
 use raft_checker::config::BoundedConfig;
 use raft_cli::file::Destination;
+use raft_view::verdict::{Report, Verdict};
 
 use crate::args::CheckArgs;
 use crate::failure::{Failure, refuse_without_effect};
@@ -57,7 +58,7 @@ impl Comparison {
             self.baseline.as_ref().and_then(|(_, baseline)| baseline.get(&config.name, network));
         let lists_all = self.transitions.is_some();
         let list =
-            |step: &Step| lists_all || before.is_some_and(|entry| entry.has_example_like(step));
+            |step: &Example| lists_all || before.is_some_and(|entry| entry.has_example_like(step));
         let Compared { report, entry, listed } = explore(config, place, options, watch, &list);
         if let Some(entry) = entry.filter(|_| self.baseline.is_some()) {
             self.changes.extend(Changes::between(before, &entry, &listed));
@@ -91,7 +92,7 @@ impl Comparison {
 pub(crate) struct Compared {
     pub(crate) report: Report,
     pub(crate) entry: Option<Entry>,
-    pub(crate) listed: BTreeSet<Step>,
+    pub(crate) listed: BTreeSet<Example>,
 }
 
 /// Explores a configuration and lists the local transitions for which `list` returns true.
@@ -100,7 +101,7 @@ pub(crate) fn explore(
     place: &str,
     options: Options,
     watch: &mut Watch<'_>,
-    list: &(dyn Fn(&Step) -> bool + Sync),
+    list: &(dyn Fn(&Example) -> bool + Sync),
 ) -> Compared {
     let threads = options.threads;
     let ((report, behaviour), peak_bytes) = watch.run(place, |control| {
@@ -116,6 +117,6 @@ pub(crate) fn explore(
     Compared { report, entry, listed }
 }
 
-fn line(config: &BoundedConfig, step: &Step) -> String {
+fn line(config: &BoundedConfig, step: &Example) -> String {
     format!("{}: {} | {} | {}\n", config.name, step.server, step.input, step.effect())
 }

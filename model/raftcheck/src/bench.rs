@@ -8,14 +8,15 @@ use std::process::{Command, Stdio};
 
 use itertools::Itertools as _;
 use raft_checker::bounded_network::stateright;
-use raft_checker::check::{Options, Strategy, Verdict, check};
-use raft_checker::config::{BoundedConfig, Catalog, Network};
-use raft_checker::diagram::curve_plot::{Curve, Panel, svg};
-use raft_checker::exit_code::Exit;
+use raft_checker::check::{Options, Strategy, check};
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_cli::file::FileError;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
+use raft_view::diagram::curve_plot::{Curve, Panel, svg};
+use raft_view::exit_code::Exit;
+use raft_view::verdict::{Network, Verdict};
 
 use crate::args::{BenchArgs, EngineArg, SearchArgs};
 use crate::failure::Failure;

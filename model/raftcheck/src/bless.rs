@@ -6,17 +6,16 @@ use raft_checker::baseline::{Baseline, Changes};
 use raft_checker::bounded_network::stateright;
 use raft_checker::check::{Options, Strategy};
 use raft_checker::config::{Catalog, Tier};
-use raft_checker::exit_code::Exit;
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
+use raft_view::exit_code::Exit;
 
 use crate::args::BlessArgs;
-use crate::baseline_changes;
 use crate::baseline_comparison::{Compared, explore};
 use crate::failure::Failure;
-use crate::table;
 use crate::verdict::Total;
 use crate::watch::Watch;
+use crate::{baseline_changes, table};
 
 /// Explores configurations and writes their results into the baseline. Writes nothing unless all of
 /// them hold.

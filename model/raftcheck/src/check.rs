@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use raft_checker::any_network::Scale;
 use raft_checker::bounded_network::stateright;
-use raft_checker::check::{Options, Report, Strategy, Verdict, check, check_at_scale};
-use raft_checker::config::{BoundedConfig, Catalog, Network, Tier};
-use raft_checker::exit_code::Exit;
+use raft_checker::check::{Options, Strategy, check, check_at_scale};
+use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
 use raft_cli::text;
+use raft_view::exit_code::Exit;
+use raft_view::verdict::{Network, Report, Verdict};
 
 use crate::args::{CheckArgs, StrategyArg};
 use crate::baseline_comparison::Comparison;

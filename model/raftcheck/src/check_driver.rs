@@ -2,14 +2,15 @@
 
 use std::path::Path;
 
-use raft_checker::check::{self, Verdict};
-use raft_checker::exit_code::Exit;
-use raft_checker::text_width::terminal_width;
+use raft_checker::check;
 use raft_cli::options::shell_word;
 use raft_driver::{
     About, Action, Bounds, CheckError, Obstacle, Options, Pipe, Property, Report, Run, Sent, Style,
     Trace, View,
 };
+use raft_support::text_width::terminal_width;
+use raft_view::exit_code::Exit;
+use raft_view::verdict::Verdict;
 use serde::Serialize;
 
 use crate::args::CheckArgs;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use raft_checker::any_network::{Checkpoints, Hosts, Scale, Start};
-use raft_checker::check::Report;
-use raft_checker::config::{BoundedConfig, Network};
+use raft_checker::config::BoundedConfig;
 use raft_checker::control::StopReason;
 use raft_cli::file::FileError;
+use raft_view::verdict::{Network, Report};
 
 use crate::args::{ScaleArgs, SearchArgs};
 use crate::failure::{Failure, read, refuse_without_effect};

@@ -1,8 +1,8 @@
 //! `raftcheck columns`: shows what a lab solution prints, with a column for each server.
 
-use raft_checker::exit_code::Exit;
 use raft_cli::output::Output;
 use raft_course::columns::{Columns, Filter, Lines};
+use raft_view::exit_code::Exit;
 
 use crate::args::ColumnsArgs;
 use crate::failure::Failure;

@@ -2,19 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use raft_checker::check::{Report, Verdict};
-use raft_checker::cluster::server::Server;
-use raft_checker::config::Network;
-use raft_checker::explanation;
-use raft_checker::notation::{describe_server, describe_server_in_colour};
-use raft_checker::properties::Property;
-use raft_checker::replay::Replay;
-use raft_checker::run_table::table_with;
-use raft_checker::text_width;
+use raft_checker::runs::explanation;
+use raft_checker::runs::replay::Replay;
 use raft_cli::file::{FileError, probe_folder, write_new};
 use raft_cli::options::shell_word;
 use raft_cli::output::Output;
 use raft_core::Rule;
+use raft_support::text_width;
+use raft_view::properties::Property;
+use raft_view::table::table;
+use raft_view::verdict::{Network, Report, Verdict};
 
 use crate::failure::Failure;
 
@@ -183,11 +180,6 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> String
 
 /// Shows a run with its violation, if it has one, in a table of at most this width.
 pub(crate) fn show(out: &mut Output, replay: &Replay, width: usize) {
-    let table = table_with(replay, width, notation(out));
+    let table = table(replay, width, out.has_colours());
     write!(out, "{table}\n{}", explanation::explain(replay, width));
-}
-
-/// Returns the function that describes servers for this output: with colours where it has them.
-pub(crate) fn notation(out: &Output) -> fn(&Server) -> String {
-    if out.has_colours() { describe_server_in_colour } else { describe_server }
 }

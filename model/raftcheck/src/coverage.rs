@@ -5,12 +5,12 @@ use std::path::Path;
 use raft_checker::baseline::{Baseline, Entry};
 use raft_checker::coverage::{self, ACTIONS};
 use raft_checker::decisive_answers::RuleAnswers;
-use raft_checker::exit_code::Exit;
 use raft_checker::rule_map;
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_cli::quantity::count;
 use raft_core::Rule;
+use raft_view::exit_code::Exit;
 
 use crate::args::CoverageArgs;
 use crate::failure::{Failure, read, refuse_without_effect};

@@ -2,18 +2,18 @@
 
 use std::path::PathBuf;
 
-use raft_checker::diagram::{self, Theme};
-use raft_checker::notation::describe_server;
-use raft_checker::replay::Replay;
-use raft_checker::server_state::ServerState;
-use raft_checker::story::Story;
-use raft_checker::text_width::WIDTH;
-use raft_checker::{explanation, log_figure, run_table};
+use raft_checker::runs::explanation;
+use raft_checker::runs::replay::Replay;
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_cli::text::printable;
 use raft_driver::{Run, Style};
 use raft_support::html;
+use raft_support::text_width::WIDTH;
+use raft_view::diagram::{self, Theme};
+use raft_view::run;
+use raft_view::server_state::ServerState;
+use raft_view::{log_figure, table};
 
 use crate::args::DiagramArgs;
 use crate::failure::{Failure, refuse_without_effect};
@@ -62,7 +62,7 @@ impl Files {
 /// A run of any Raft, ready to be drawn.
 pub(crate) struct Drawing<'t> {
     title: &'t str,
-    story: Story,
+    run: run::Run,
     /// The servers before the first step, and after each.
     states: Vec<Vec<ServerState>>,
     explanation: String,
@@ -72,28 +72,27 @@ pub(crate) struct Drawing<'t> {
 
 impl<'t> Drawing<'t> {
     pub(crate) fn of_replay(replay: &'t Replay, title: &'t str) -> Drawing<'t> {
-        let story = Story::from(replay);
         let clusters =
-            std::iter::once(&story.start).chain(story.steps.iter().map(|step| &step.after));
+            std::iter::once(&replay.start).chain(replay.steps.iter().map(|step| &step.after));
         let states =
-            clusters.map(|servers| servers.iter().map(ServerState::of).collect()).collect();
+            clusters.map(|cluster| cluster.servers.iter().map(ServerState::of).collect()).collect();
         let explanation = explanation::explain(replay, WIDTH);
-        Drawing { title, story, states, explanation, replay: Some(replay) }
+        Drawing { title, run: replay.into(), states, explanation, replay: Some(replay) }
     }
 
     pub(crate) fn of_run(run: &Run, title: &'t str) -> Drawing<'t> {
         let explanation = run.explanation(Style::default());
         let run = &run.with_attempt(STEPS_OF_ATTEMPT);
-        Drawing { title, story: run.into(), states: run.states(), explanation, replay: None }
+        Drawing { title, run: run.into(), states: run.states(), explanation, replay: None }
     }
 
     /// Writes the files that were asked for.
     pub(crate) fn write(&self, files: &Files) -> Result<(), Failure> {
         if let Some(file) = &files.svg {
-            file.write(diagram::svg(self.story.clone(), self.title, files.theme).as_bytes())?;
+            file.write(diagram::svg(self.run.clone(), self.title, files.theme).as_bytes())?;
         }
         if let Some(file) = &files.mermaid {
-            file.write(diagram::mermaid(self.story.clone()).as_bytes())?;
+            file.write(diagram::mermaid(self.run.clone()).as_bytes())?;
         }
         if let Some(file) = &files.html {
             file.write(self.page().as_bytes())?;
@@ -110,11 +109,11 @@ impl<'t> Drawing<'t> {
             "title": printable(self.title),
             "explanation": self.explanation,
             "states": self.states,
-            "rows": run_table::rows(&self.story, describe_server),
+            "rows": table::rows(&self.run, false),
         });
         let body = format!(
             include_str!("drawing/page.html"),
-            picture = diagram::svg(self.story.clone(), "", Theme::Auto),
+            picture = diagram::svg(self.run.clone(), "", Theme::Auto),
             run = html::script_data(&run),
         );
         let style = [include_str!("stepper/page.css"), &log_figure::style()].concat();

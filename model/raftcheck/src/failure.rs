@@ -6,8 +6,7 @@ use miette::{LabeledSpan, MietteDiagnostic, NamedSource};
 use raft_checker::any_network::{CheckpointError, HostsError, PeerError, SearchError};
 use raft_checker::baseline::BaselineError;
 use raft_checker::config::ConfigError;
-use raft_checker::exit_code::Exit;
-use raft_checker::replay::ReplayError;
+use raft_checker::runs::replay::ReplayError;
 use raft_checker::scenario::file::ScenarioError;
 use raft_checker::scenario::mistake::Mistake;
 use raft_cli::file::FileError;
@@ -16,6 +15,7 @@ use raft_cli::output::{PrintError, complain, complain_with_help, complain_with_s
 use raft_cli::quantity::bytes;
 use raft_driver::{DriverError, Obstacle};
 use raft_trace::TraceError;
+use raft_view::exit_code::Exit;
 
 /// A reason to stop that is not a verdict.
 #[derive(Debug, thiserror::Error)]

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use raft_checker::config::Catalog;
-use raft_checker::exit_code::Exit;
 use raft_cli::output::Output;
+use raft_view::exit_code::Exit;
 
 use crate::failure::Failure;
 use crate::tla_args::GraphArgs;

@@ -7,13 +7,13 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 
 use itertools::Itertools as _;
-use raft_checker::exit_code::Exit;
 use raft_cli::file::{Destination, FileError};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::text::printable_line;
 use raft_course::{Error, Go, Options, Outcome, Solution, SolutionReport, Stage};
+use raft_view::exit_code::Exit;
 
 use crate::args::LabArgs;
 use crate::failure::{Failure, refuse_without_effect};

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
+use raft_cli::output::Output;
+use raft_view::exit_code::Exit;
 
 use crate::args::ListArgs;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::table;
-use raft_checker::exit_code::Exit;
-use raft_cli::output::Output;
 
 pub(crate) fn run(folder: Option<&Path>, args: &ListArgs) -> Result<Exit, Failure> {
     let mut out = Output::stdout();

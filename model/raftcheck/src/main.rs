@@ -34,9 +34,10 @@ mod watch;
 
 use std::process::ExitCode;
 
+use raft_view::exit_code::Exit;
+
 use args::{Args, Command};
 use failure::{Failure, refuse_without_effect};
-use raft_checker::exit_code::Exit;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,7 +1,7 @@
 //! The measurement of one exploration by one engine.
 
-use raft_checker::check::{Report, Verdict};
 use raft_cli::quantity::count;
+use raft_view::verdict::{Report, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::args::EngineArg;

@@ -4,16 +4,16 @@ use std::path::Path;
 
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::control::Control;
-use raft_checker::exit_code::Exit;
 use raft_checker::mutants::{self, Mutant, Origin, matrix, trial};
-use raft_checker::properties::Property;
-use raft_checker::replay::Replay;
-use raft_checker::text_width::{terminal_width, wrap};
+use raft_checker::runs::replay::Replay;
 use raft_cli::file::Destination;
 use raft_cli::name;
 use raft_cli::options::similar;
 use raft_cli::output::Output;
+use raft_support::text_width::{terminal_width, wrap};
 use raft_trace::ClusterTrace;
+use raft_view::exit_code::Exit;
+use raft_view::properties::Property;
 use serde::Serialize;
 
 use crate::args::MutantArgs;

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
-use raft_checker::exit_code::Exit;
-use raft_checker::replay::Replay;
-use raft_checker::text_width::wrap;
-use raft_checker::trace_file;
+use raft_checker::runs::replay::Replay;
+use raft_checker::runs::trace_file;
 use raft_cli::kind::{Kind, mistaken};
 use raft_cli::output::Output;
 use raft_cli::text::printable;
 use raft_driver::{Pipe, ReplayError, Style, Trace, TraceError};
+use raft_support::text_width::wrap;
 use raft_tla::counterexample::{Counterexample, is_of_tlc};
+use raft_view::exit_code::Exit;
 
 use crate::args::ReplayArgs;
 use crate::counterexample::show;

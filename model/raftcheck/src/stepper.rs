@@ -12,9 +12,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use raft_checker::config::Catalog;
-use raft_checker::exit_code::Exit;
 use raft_checker::scenario;
 use raft_cli::output::Output;
+use raft_view::exit_code::Exit;
 use tiny_http::{Header, Response, Server};
 
 use crate::args::StepThroughArgs;

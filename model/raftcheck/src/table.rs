@@ -1,16 +1,16 @@
 //! Numbers and tables for people: at most 100 columns wide, without colour.
 
-use raft_checker::check::Report;
 use raft_checker::claim::claim;
 use raft_checker::config::BoundedConfig;
-use raft_checker::properties::Property;
 use raft_checker::scenario::ask::{Answered, Answers};
 use raft_checker::scenario::question::Answer;
-use raft_checker::text_width::{WIDTH, wrap, wrapped};
 use raft_cli::quantity::count;
 use raft_cli::text::printable;
 use raft_support::columns::table;
 use raft_support::quantity::counted;
+use raft_support::text_width::{WIDTH, wrap, wrapped};
+use raft_view::properties::Property;
+use raft_view::verdict::Report;
 
 use crate::measurement::Measurement;
 

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::StopReason;
-use raft_checker::exit_code::Exit;
 use raft_cli::file::{FileError, probe_folder};
 use raft_cli::output::Output;
 use raft_cli::quantity::count;
 use raft_tla::export::{self, Export, Module, not_covered};
 use raft_tla::tlc::{Jar, Tlc};
 use raft_tla::{Error, clusters, steps};
+use raft_view::exit_code::Exit;
 
 use crate::args::SearchArgs;
 use crate::failure::Failure;

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use raft_checker::check::{Options, Strategy, witness_run};
 use raft_checker::config::Catalog;
-use raft_checker::exit_code::Exit;
-use raft_checker::properties::{Property, Witness};
-use raft_checker::replay::Replay;
+use raft_checker::runs::replay::Replay;
 use raft_cli::name;
 use raft_cli::options::similar;
+use raft_view::exit_code::Exit;
+use raft_view::properties::{Property, Witness};
 
 use crate::args::TraceArgs;
 use crate::counterexample;

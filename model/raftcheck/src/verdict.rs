@@ -4,12 +4,12 @@
 use std::fmt::Write as _;
 
 use raft_checker::baseline::Changes;
-use raft_checker::check::{Report, Verdict};
-use raft_checker::config::{BoundedConfig, Network};
-use raft_checker::exit_code::Exit;
-use raft_checker::properties::{Property, PropertySet, Witness};
-use raft_checker::text_width::wrap;
+use raft_checker::config::BoundedConfig;
 use raft_cli::quantity::{bytes, count};
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
+use raft_view::properties::{Property, PropertySet, Witness};
+use raft_view::verdict::{Network, Report, Verdict};
 use serde::Serialize;
 
 use crate::table;

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use itertools::Itertools;
 use raft_checker::any_network::Options;
 use raft_checker::cluster::budget::Used;
-use raft_checker::cluster::history::History;
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
 use raft_core::NodeId;
+use raft_view::history::History;
 
 use crate::encode;
 use crate::error::Error;

@@ -1,10 +1,10 @@
 //! One step of raft-core, with all that the specification says about it.
 
 use raft_checker::cluster::Impossible;
-use raft_checker::cluster::history::Fact;
 use raft_checker::cluster::server::{Event, Observer, Reaction, Server};
 use raft_core::{Config, Entry, Paper};
 use raft_trace::{Action, Envelope, Settings};
+use raft_view::history::Fact;
 
 use crate::decode;
 use crate::value::{Value, record};

@@ -5,8 +5,6 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use raft_checker::cluster::server::{Process, Server};
-use raft_checker::cluster::snapshot_data;
-use raft_checker::protocol::Memory;
 use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Config, DiskProgress, Entry, Index,
     InstallOutcome, InstallSnapshot, InstallSnapshotReply, LeaderStability, Leadership, Limits,
@@ -15,6 +13,8 @@ use raft_core::{
     RequestVoteReply, Role, Snapshot, Term, TimeoutNow,
 };
 use raft_trace::{Action, Envelope};
+use raft_view::protocol::Memory;
+use raft_view::snapshot_data;
 
 use crate::value::Value;
 

@@ -3,9 +3,10 @@
 use std::collections::{HashMap, VecDeque};
 
 use itertools::Itertools;
+use raft_checker::cluster::server_view::describe_server_in_detail;
 use raft_checker::config::BoundedConfig;
-use raft_checker::notation::{describe_action, describe_envelope, describe_server_in_detail};
 use raft_checker::stateright_model::{StaterightModel, StaterightState};
+use raft_view::notation::{describe_action, describe_envelope};
 use stateright::Model;
 
 use crate::error::Error;

@@ -1,12 +1,12 @@
 //! Servers, messages and actions of the model as values of the specification.
 
 use raft_checker::cluster::server::Server;
-use raft_checker::cluster::snapshot_data;
 use raft_core::{
     AppendOutcome, Entry, InstallOutcome, Leadership, Membership, Message, NodeId, Pace, Payload,
     Progress, Role, Snapshot,
 };
 use raft_trace::{Action, Envelope};
+use raft_view::snapshot_data;
 
 use crate::value::{Value, record};
 

@@ -14,12 +14,14 @@ use raft_checker::bounded_cluster::{as_actions, bounded_model};
 use raft_checker::bounded_network::level::Goal;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::cluster::server::Server;
-use raft_checker::config::{BoundedConfig, Network};
+use raft_checker::cluster::server_view::describe_server_in_detail;
+use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
-use raft_checker::notation::{describe_action, describe_server_in_detail};
 use raft_checker::searches;
 use raft_core::{Paper, ReadId};
 use raft_trace::{Action, ApplyMode, DiskMode, Settings};
+use raft_view::notation::describe_action;
+use raft_view::verdict::Network;
 
 use crate::core_step::{fits_its_record, step};
 use crate::error::Error;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools;
-use raft_checker::replay::Replay;
+use raft_checker::runs::replay::Replay;
 use serde_json::{Value as Json, json};
 
 use crate::encode;

@@ -2,10 +2,11 @@
 
 use raft_checker::any_network::{Exploration, Options};
 use raft_checker::bounded_cluster::BoundedCluster;
-use raft_checker::config::{BoundedConfig, Network};
+use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
 use raft_checker::searches;
 use raft_core::Paper;
+use raft_view::verdict::Network;
 
 use crate::error::Error;
 

@@ -1,10 +1,9 @@
 //! A step to which raft-core and the specification have different answers, for people.
 
 use itertools::Itertools;
-use raft_checker::notation::{
-    describe_action, describe_entry, describe_envelope, describe_server_in_detail,
-};
-use raft_checker::text_width::WIDTH;
+use raft_checker::cluster::server_view::describe_server_in_detail;
+use raft_support::text_width::WIDTH;
+use raft_view::notation::{describe_action, describe_entry, describe_envelope};
 
 use crate::decode;
 use crate::value::Value;

@@ -1,12 +1,12 @@
 //! The check of the answers to clients.
 
-use raft_checker::cluster::snapshot_data::decode;
 use raft_core::{Entry, Payload};
 use raft_node::ProposeError;
+use raft_simulation::server::ClientAnswer;
+use raft_view::snapshot_data::decode;
 
 use super::divergence::Divergence;
 use super::{Lockstep, Proposed};
-use raft_simulation::server::ClientAnswer;
 
 impl Proposed {
     /// Returns whether an entry holds this command and has the same term.

@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft_checker::cluster::server::Server;
-use raft_checker::cluster::snapshot_data::{decode, encode};
-use raft_checker::properties::PropertySet;
 use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Entry, Index, InstallOutcome,
     InstallSnapshot, InstallSnapshotReply, LogPosition, Message, NodeId, Paper, Snapshot, Term,
 };
 use raft_trace::{Action, Settings};
+use raft_view::properties::PropertySet;
+use raft_view::snapshot_data::{decode, encode};
 
 /// Returns those of the actions that the model's server can perform without breaking a property. A
 /// sync takes at most as many writes as there are.

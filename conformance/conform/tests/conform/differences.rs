@@ -1,9 +1,9 @@
 //! A difference is found, its trace is shortened, and it is shown.
 
-use raft_checker::notation::describe_action;
 use raft_conform::{FaultVariant, show};
 use raft_core::NodeId;
 use raft_trace::{Action, ClusterTrace};
+use raft_view::notation::describe_action;
 
 use crate::support::{held, too_many_reads};
 

@@ -1,10 +1,10 @@
 //! A second snapshot arrives before the state machine has been restored from the first.
 
-use raft_checker::cluster::snapshot_data::encode;
 use raft_core::{
     Bytes, Entry, Index, InstallSnapshot, Message, NodeId, Payload, ReadRound, Snapshot, Term,
 };
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope};
+use raft_view::snapshot_data::encode;
 
 use crate::support::{held, settings};
 

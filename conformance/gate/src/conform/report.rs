@@ -6,9 +6,6 @@ use std::time::Duration;
 
 use raft_checker::control::StopReason;
 use raft_checker::coverage::ACTIONS;
-use raft_checker::exit_code::Exit;
-use raft_checker::notation::describe_action;
-use raft_checker::text_width::wrap;
 use raft_cli::quantity::count;
 use raft_conform::first_start::FirstStarts;
 use raft_conform::lockstep::Divergence;
@@ -17,7 +14,10 @@ use raft_conform::snapshot_transfer::Scenario;
 use raft_conform::trace::Held;
 use raft_conform::{Conformed, Found, Transfers, show};
 use raft_support::columns::Columns;
+use raft_support::text_width::wrap;
 use raft_trace::ClusterTrace;
+use raft_view::exit_code::Exit;
+use raft_view::notation::describe_action;
 use serde::Serialize;
 use serde_json::{Value, json};
 

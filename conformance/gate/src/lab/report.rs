@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::ops::Range;
 use std::time::Duration;
 
-use raft_checker::exit_code::Exit;
-use raft_checker::text_width::wrap;
 use raft_lab::{Level, Outcome};
 use raft_support::columns;
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
 use serde_json::{Value, json};
 
 use super::Tally;

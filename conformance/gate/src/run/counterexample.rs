@@ -2,14 +2,16 @@
 
 use std::path::Path;
 
+use raft_checker::asked_rules::Answer;
 use raft_checker::cluster::server::Server;
-use raft_checker::diagram::{Theme, mermaid, svg};
-use raft_checker::notation::{describe_action, describe_server};
-use raft_checker::properties::Property;
-use raft_checker::replay::{Answer, Replay, Step};
-use raft_checker::server_state::ServerState;
-use raft_checker::{rule_map, trace_file};
+use raft_checker::rule_map;
+use raft_checker::runs::replay::{Replay, ReplayedStep};
+use raft_checker::runs::trace_file;
 use raft_core::Rule;
+use raft_view::diagram::{Theme, mermaid, svg};
+use raft_view::notation::{describe_action, describe_server};
+use raft_view::properties::Property;
+use raft_view::server_state::ServerState;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -98,7 +100,7 @@ fn read(configuration: &str, path: &Path) -> Option<Counterexample> {
 fn of_run(configuration: &str, path: &Path, replay: &Replay) -> Option<Counterexample> {
     let (place, broken) = replay.violation()?;
     let describe = |servers: &[_]| servers.iter().map(describe_server).collect::<Vec<_>>();
-    let step = |step: &Step| RunStep {
+    let step = |step: &ReplayedStep| RunStep {
         action: describe_action(&step.action),
         servers: describe(&step.after.servers),
         rules: step.asked.iter().map(asked_rule).collect(),

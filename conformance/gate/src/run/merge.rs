@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use raft_checker::exit_code::Exit;
-use raft_checker::text_width::wrap;
 use raft_cli::kind::{Kind, mistaken};
 use raft_cli::output::Output;
+use raft_support::text_width::wrap;
+use raft_view::exit_code::Exit;
 
 use super::report;
 use super::results::{Results, SCHEMA, Status};

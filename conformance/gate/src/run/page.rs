@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use maud::{Markup, PreEscaped, html};
-use raft_checker::log_figure;
 use raft_cli::quantity::count;
 use raft_support::html as frame;
+use raft_view::log_figure;
 use serde_json::{Value, json};
 
 use super::counterexample::{AskedRule, Counterexample};

@@ -1,6 +1,6 @@
 //! The results of a run of the gate, as data. Every report is made from them.
 
-use raft_checker::exit_code::Exit;
+use raft_view::exit_code::Exit;
 use serde::{Deserialize, Serialize};
 
 use super::counterexample::Counterexample;

@@ -1,11 +1,11 @@
 //! Texts for messages, writes and numbers.
 
 use itertools::Itertools as _;
-use raft_checker::notation::describe_message;
 use raft_core::{
     AppendOutcome, Bytes, Index, InstallOutcome, LogWrite, Message, NodeId, ReadRefusal,
     TransferRefusal, Write,
 };
+use raft_view::notation::describe_message;
 
 use super::event_topic::Topic;
 

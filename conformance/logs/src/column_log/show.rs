@@ -195,7 +195,7 @@ fn read_trace(path: &Path, mut text: impl BufRead) -> (Option<ClusterTrace>, Opt
     let read = match text.fill_buf().map(ClusterTrace::read) {
         Ok(Err(TraceError::OtherVersion { found: 1 })) => io::read_to_string(text)
             .map_err(TraceError::Io)
-            .and_then(|text| Ok((raft_checker::trace_file::parse(&text)?, Ok(())))),
+            .and_then(|text| Ok((raft_checker::runs::trace_file::parse(&text)?, Ok(())))),
         _ => ClusterTrace::read_up_to_damage(text),
     };
     let (trace, damage) = match read {

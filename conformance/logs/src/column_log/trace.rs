@@ -5,12 +5,13 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use raft_checker::cluster::{Cluster, Impossible};
-use raft_checker::properties::{Property, PropertySet, can_recover};
-use raft_checker::protocol::{Memory, Protocol};
+use raft_checker::node_properties::can_recover;
 use raft_core::{
     Config, Effect, HaltReason, Index, Input, Mark, Node, NodeId, Paper, PersistentState, step,
 };
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, NodeDigest, NodeRecord};
+use raft_view::properties::{Property, PropertySet};
+use raft_view::protocol::{Memory, Protocol};
 
 use super::event::{Event, Flag};
 use super::event_builder::EventBuilder;

@@ -15,7 +15,7 @@ use raft_trace::NodeRecord;
 
 use super::diagnosis;
 use super::explained_prefix::ExplainedPrefix;
-use super::history::{Broken, History};
+use super::history::{History, refusal};
 use super::log_reader::{Located, LogReader, ReadError};
 use super::network::{Key, Network};
 use super::refusal::Refusal;
@@ -150,7 +150,7 @@ impl Merge {
             NodeRecord::Start { config, state, applied } => {
                 let first = replica.node.is_none();
                 replica.start(config.clone(), state.clone(), *applied, *resumed)?;
-                let refuse = |broken: Broken| broken.refuse(&replicas[place]);
+                let refuse = |broken| refusal(broken, &replicas[place]);
                 history.started(replicas, place, first).map_err(refuse)?;
                 replicas[place].counts.incarnations += 1;
                 Ok(())
@@ -161,7 +161,7 @@ impl Merge {
                 let released = replica.execute(effects);
                 history
                     .stepped(replicas, place, &before, effects, &released)
-                    .map_err(|broken| broken.refuse(&replicas[place]))?;
+                    .map_err(|broken| refusal(broken, &replicas[place]))?;
                 replicas[place].counts.steps += 1;
                 let id = replicas[place].id;
                 released.messages.into_iter().for_each(|message| network.send(id, message));

@@ -1,8 +1,8 @@
 //! The reasons why the model refuses a record.
 
-use raft_checker::properties::Property;
-use raft_checker::replay::Answer;
+use raft_checker::asked_rules::Answer;
 use raft_core::{NodeId, Rule};
+use raft_view::properties::Property;
 
 use super::environment::EnvironmentRule;
 use super::mismatch::Difference;

@@ -1,55 +1,19 @@
 //! One server of the logs: the model's node, and its environment.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use raft_checker::replay::Answer;
+use raft_checker::asked_rules::Listening;
 use raft_core::{
     Config, Effect, Index, Input, LogWrite, Mark, Message, Node, NodeId, Paper, PersistentState,
-    ReadId, Role, Rule, Rules, Snapshot, Term, step,
+    ReadId, Role, Snapshot, Term, step,
 };
 use raft_trace::NodeDigest;
+use raft_view::View;
 
 use super::environment::{BrokenRule, Environment, EnvironmentRule};
 use super::mismatch::first_difference;
 use super::network::Outgoing;
 use super::refusal::Refusal;
-
-/// The paper's rules. It records which rules were asked.
-#[derive(Debug, Default)]
-pub(super) struct Listening {
-    asked: RefCell<Vec<(Rule, Answer)>>,
-}
-
-impl Listening {
-    fn note(&self, rule: Rule, answer: Answer) {
-        let mut asked = self.asked.borrow_mut();
-        if asked.iter().all(|(known, _)| *known != rule) {
-            asked.push((rule, answer));
-        }
-    }
-
-    fn forget(&self) {
-        self.asked.borrow_mut().clear();
-    }
-
-    /// Returns the rules that were asked, each once, with the first answer.
-    pub(super) fn asked(&self) -> Vec<(Rule, Answer)> {
-        self.asked.borrow().clone()
-    }
-}
-
-impl Rules for Listening {
-    fn holds(&self, rule: Rule, answer: bool) -> bool {
-        self.note(rule, Answer::Holds(answer));
-        Paper.holds(rule, answer)
-    }
-
-    fn value(&self, rule: Rule, value: u64) -> u64 {
-        self.note(rule, Answer::Value(value));
-        Paper.value(rule, value)
-    }
-}
 
 /// A message that waits for a write.
 #[derive(Debug)]
@@ -63,10 +27,8 @@ struct Waiting {
 /// The values that a step can change, as they were before the step.
 #[derive(Clone, Debug)]
 pub(super) struct Before {
-    pub(super) leads: Option<Term>,
-    pub(super) term: Term,
-    pub(super) commit: Index,
-    pub(super) applied: Index,
+    /// The outline of the server.
+    pub(super) view: View<'static>,
     /// The newest write that was reported durable.
     pub(super) durable: Mark,
     /// The read that begins with the step.
@@ -276,21 +238,13 @@ impl Before {
             _ => {}
         }
         Before {
-            leads: leads(node),
-            term: node.current_term,
-            commit: node.commit_index,
-            applied: node.last_applied,
+            view: View::of_node(node).outline(),
             durable: node.disk.durable,
             begins,
             offered,
             answers,
         }
     }
-}
-
-/// Returns the term that a node leads, if it leads one.
-pub(super) fn leads(node: &Node) -> Option<Term> {
-    node.is_leader().then_some(node.current_term)
 }
 
 /// Returns the term in which the node counts its own vote, if it does.

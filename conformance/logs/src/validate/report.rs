@@ -3,12 +3,11 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use raft_checker::notation::describe_message;
-use raft_checker::replay::Answer;
-use raft_checker::text_width::wrap;
+use raft_checker::asked_rules::Answer;
 use raft_core::{Input, NodeId};
-use raft_support::text_width::cut;
+use raft_support::text_width::{cut, wrap};
 use raft_trace::NodeRecord;
+use raft_view::notation::describe_message;
 use serde_json::{Value, json};
 
 use super::explained_prefix::ExplainedPrefix;
@@ -76,8 +75,8 @@ impl ValidationReport {
         ValidationReport {
             servers,
             messages: MessageCounts { never_left, ..merge.network.counts() },
-            elections: merge.history.elections() as u64,
-            committed: merge.history.committed().0,
+            elections: merge.history.monitor.elections() as u64,
+            committed: merge.history.monitor.committed().0,
         }
     }
 

@@ -1,9 +1,9 @@
 //! Logs that begin in the middle of the cluster's life.
 
-use raft_checker::properties::Property;
 use raft_core::{Entry, Index, Log, NodeId, Payload, PersistentState, Snapshot, Term};
 use raft_logs::validate::{EnvironmentRule, Options, Refusal};
 use raft_trace::NodeRecord;
+use raft_view::properties::Property;
 
 use super::cluster::{Cluster, config};
 use super::logs::Logs;

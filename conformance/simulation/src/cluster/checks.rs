@@ -1,9 +1,7 @@
-//! The checks at every step of a simulated cluster: the properties of the paper's Figure 3, over
-//! the whole run, in a form that is cheap enough for a simulation.
+//! The checks at every step of a simulated cluster. The [`Monitor`] checks the properties of the paper's Figure 3.
 //!
-//! Each step of a server is checked when it happens, with the node as it is then. A property of
-//! several servers at one moment is checked after an event on which it depends: a leader was
-//! elected, or an entry was committed.
+//! Each step of a server is checked when it happens, with the node as it is then. A property of several servers at
+//! one moment is checked after the event in which an entry was committed.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -11,13 +9,14 @@ use std::sync::Arc;
 
 use raft_core::{
     Config, Effect, Entry, Index, Input, LogPosition, Mark, Membership, Message, Node, NodeId,
-    PersistentState, RequestVoteReply, Term, TermAt,
+    PersistentState, RequestVoteReply, Term,
 };
 use raft_node::node_stepper::Observe;
 use raft_trace::{Action, Envelope, NodeDigest, NodeRecord};
+use raft_view::monitor::{self, Monitor};
+use raft_view::{LogView, Role, View};
 
 use super::http::HttpResponse;
-use super::log_checks::{KnownEntries, changed_by_leader, first_changed};
 
 /// A property that does not hold, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,45 +27,19 @@ pub struct Broken {
     pub what: String,
 }
 
-/// The state of a server after its last step.
-#[derive(Clone, Debug, Default)]
-struct Seen {
-    leads: bool,
-    term: Term,
-    commit: Index,
-    applied: Index,
-    durable: Mark,
-    last: LogPosition,
-}
-
-impl Seen {
-    fn of(node: &Node) -> Seen {
-        Seen {
-            leads: node.is_leader(),
-            term: node.current_term,
-            commit: node.commit_index,
-            applied: node.last_applied,
-            durable: node.disk.durable,
-            last: node.log.last(),
-        }
-    }
-}
-
 /// The observations of a cluster's run.
 #[derive(Debug, Default)]
 pub struct Checks {
     /// The first committed entry of each index.
     pub decided: Vec<Entry>,
-    /// The lowest term in which a leader committed each entry, where a leader did.
-    committed_in: Vec<Option<Term>>,
     /// The members with whom a leader has committed last.
     pub committed_by: Arc<Membership>,
-    won: BTreeMap<Term, NodeId>,
+    monitor: Monitor,
     votes: BTreeMap<(NodeId, Term), NodeId>,
     /// Votes that wait for a write before they leave.
     waiting_votes: Vec<(NodeId, Mark, Term, NodeId)>,
-    seen: BTreeMap<NodeId, Seen>,
-    entries: KnownEntries,
+    /// The outline of each server after its last step, and its newest durable write.
+    seen: BTreeMap<NodeId, (View<'static>, Mark)>,
     /// The first broken property.
     pub broken: Option<Broken>,
     /// The number of steps so far.
@@ -75,7 +48,7 @@ pub struct Checks {
     pub elections: u64,
     /// The index up to which committed entries were checked to be on a majority.
     pub durable_checked: Index,
-    /// The leaders that were elected and not checked yet.
+    /// The leaders that have to be checked, because a leader of an earlier term has committed entries.
     pub elected: Vec<NodeId>,
     /// The actions of the run, if they are recorded.
     pub recorded: Option<Vec<Action>>,
@@ -107,7 +80,7 @@ impl Checks {
     pub fn started(&mut self, node: &Node) {
         self.waiting_votes.retain(|(id, ..)| *id != node.id());
         let term = node.current_term;
-        if let Some(seen) = self.seen.get(&node.id())
+        if let Some((seen, _)) = self.seen.get(&node.id())
             && seen.term < term
         {
             self.complain(
@@ -115,8 +88,10 @@ impl Checks {
                 format!("{} starts in {term:?}, later than it ever was", node.id()),
             );
         }
-        self.match_log(node, Index::ZERO);
-        self.seen.insert(node.id(), Seen::of(node));
+        let view = View::of_node(node);
+        let checked = self.monitor.check_log(&view, Index::ZERO);
+        self.note(checked);
+        self.seen.insert(node.id(), (view.outline(), node.disk.durable));
     }
 
     /// Records the start in the node log of a server.
@@ -143,59 +118,38 @@ impl Checks {
         self.log_step(input, effects, node);
         let id = node.id();
         (id, input, effects).hash(&mut self.hash);
-        let before = self.seen.entry(id).or_default().clone();
-        self.record_input(id, input, before.durable);
-        if node.current_term < before.term
-            || node.commit_index < before.commit
-            || node.last_applied < before.applied
-        {
-            let Seen { term, commit, applied, .. } = before;
-            let what = format!(
-                "{id} goes back: it is in term {}, has committed {} and applied {}; before, it was in \
-                 term {term}, had committed {commit} and applied {applied}",
-                node.current_term, node.commit_index, node.last_applied
-            );
-            self.complain("monotonic", what);
-        }
+        let blank =
+            || (View::new(id, Role::Follower, Term::ZERO, LogView::default()), Mark::default());
+        let (before, durable) = self.seen.remove(&id).unwrap_or_else(blank);
+        let after = View::of_node(node);
+        self.record_input(id, input, durable);
         for effect in effects {
             self.watch_effect(node, effect);
         }
         if let Input::Durable { mark } = input {
             self.release_votes(id, *mark);
         }
-        let leads = node.is_leader();
-        if leads && (!before.leads || before.term != node.current_term) {
+        if after.leads().is_some() && !after.still_leads(&before) {
             self.elections += 1;
-            self.elected.push(id);
-            self.vote(id, node.current_term, id);
-            if let Some(other) = self.won.insert(node.current_term, id) {
-                let what = format!("{other} and {id} were elected in {:?}", node.current_term);
-                self.complain("election-safety", what);
-            }
+            self.vote(id, after.term, id);
         }
-        let first = first_changed(before.last, effects);
-        if leads
-            && before.leads
-            && before.term == node.current_term
-            && let Some(index) = changed_by_leader(before.last, first, &node.log)
-        {
-            let what = format!(
-                "{id} leads {:?}, and removes or overwrites its entry {index}",
-                before.term
-            );
-            self.complain("leader-append-only", what);
+        let checked = self.monitor.check_step(&before, &after, monitor::first_written(effects));
+        self.note(checked);
+        if after.commits_as_leader(&before) {
+            let known = Index(self.decided.len() as u64);
+            let new =
+                (known.0 + 1..=after.commit.0).filter_map(|index| after.log.entry(Index(index)));
+            self.decided.extend(new.cloned());
+            self.committed_by = node.membership.clone();
+            let later = self.seen.values().filter(|(other, _)| other.leads() > Some(after.term));
+            self.elected.extend(later.map(|(other, _)| other.id));
         }
-        // With the former last entry, in case it was changed without a write.
-        self.match_log(node, first.min(before.last.index));
-        if node.commit_index > before.commit {
-            self.decide(before.commit, node);
-        }
-        self.seen.insert(id, Seen::of(node));
+        self.seen.insert(id, (after.outline(), node.disk.durable));
     }
 
-    fn match_log(&mut self, node: &Node, first: Index) {
-        if let Err(what) = self.entries.compare(node.id(), &node.log, first) {
-            self.complain("log-matching", what);
+    fn note(&mut self, checked: Result<(), monitor::Broken>) {
+        if let Err(broken) = checked {
+            self.complain(broken.property.name(), broken.detail);
         }
     }
 
@@ -276,51 +230,16 @@ impl Checks {
         }
     }
 
-    /// Records and checks the entries that a server has committed after `before`.
-    fn decide(&mut self, before: Index, node: &Node) {
-        let (id, log) = (node.id(), &node.log);
-        let leads = node.is_leader().then_some(node.current_term);
-        if leads.is_some() && log.term_at(node.commit_index) != TermAt::Present(node.current_term) {
-            let what = format!("{id} commits {} of another term", node.commit_index);
-            self.complain("own-term-commit", what);
-        }
-        if leads.is_some() {
-            self.committed_by = node.membership.clone();
-        }
-        let first = before.max(log.base().index).next();
-        for index in (first.0..=node.commit_index.0).map(Index) {
-            let Some(entry) = log.entry(index) else { continue };
-            let place = usize::try_from(index.0 - 1).unwrap_or(usize::MAX);
-            match self.decided.get(place) {
-                Some(decided) if decided != entry => {
-                    let what = format!("at {index} {id} commits {entry:?}, and {decided:?} was");
-                    self.complain("state-machine-safety", what);
-                }
-                Some(_) => {}
-                None => {
-                    self.decided.push(entry.clone());
-                    self.committed_in.push(None);
-                }
-            }
-            if let (Some(term), Some(known)) = (leads, self.committed_in.get_mut(place)) {
-                *known = Some(known.map_or(term, |known| known.min(term)));
-            }
-        }
+    /// Checks that a leader has all entries that were committed in earlier terms.
+    pub fn check_leader(&mut self, node: &Node) {
+        self.note(self.monitor.check_leader(&View::of_node(node)));
     }
 
-    /// Checks that a new leader has all entries that were committed in earlier terms.
-    pub fn check_leader(&mut self, node: &Node) {
-        for (place, committed_in) in self.committed_in.iter().enumerate() {
-            let index = Index(place as u64 + 1);
-            if index <= node.log.base().index
-                || committed_in.is_none_or(|term| term >= node.current_term)
-            {
-                continue;
-            }
-            if node.log.entry(index) != self.decided.get(place) {
-                let what = format!("{} leads without the entry {index}", node.id());
-                return self.complain("leader-completeness", what);
-            }
+    /// Checks that newly committed entries are on a majority. `has` says whether a disk has an entry.
+    pub(super) fn check_disks(&mut self, has: impl Fn(NodeId, LogPosition) -> bool) {
+        if self.durable_checked < self.monitor.committed() {
+            self.durable_checked = self.monitor.committed();
+            self.note(self.monitor.check_disks(&self.committed_by, has));
         }
     }
 }

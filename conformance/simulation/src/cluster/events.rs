@@ -369,16 +369,6 @@ impl Cluster {
                 checks.check_leader(running.replica.stepper().node());
             }
         }
-        let decided = checks.decided.len() as u64;
-        for index in (checks.durable_checked.0 + 1..=decided).map(raft_core::Index) {
-            let entry = &checks.decided[usize::try_from(index.0 - 1).unwrap_or(0)];
-            let has = |id: NodeId| self.hosts[place(id)].has_durably(index, entry.term);
-            if !checks.committed_by.has_majority(has) {
-                let having: Vec<NodeId> = self.ids().filter(|id| has(*id)).collect();
-                let what = format!("entry {index} is committed, and durable on {having:?} only");
-                checks.complain("committed-on-majority", what);
-            }
-            checks.durable_checked = index;
-        }
+        checks.check_disks(|id, entry| self.hosts[place(id)].has_durably(entry.index, entry.term));
     }
 }

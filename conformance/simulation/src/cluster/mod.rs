@@ -12,7 +12,6 @@ mod faults;
 mod health;
 pub mod host;
 pub mod http;
-mod log_checks;
 pub mod network;
 mod snapshot_transfer;
 

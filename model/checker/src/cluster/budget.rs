@@ -4,17 +4,12 @@ use std::collections::BTreeSet;
 
 use raft_core::{Bytes, NodeId, ReadId, Role, Term};
 use raft_trace::{Action, Settings};
+pub use raft_view::bounds::{ANY, number_or_any};
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use super::local_action::LocalAction;
 use super::server::Server;
-
-/// The bound on crashes, snapshots or transfers that may happen any number of times; `"any"` in a file.
-///
-/// Such an action is not counted. It leads from one server state to another out of finitely many, as long as
-/// terms and entries are bounded, so the search ends all the same.
-pub const ANY: u8 = u8::MAX;
 
 /// The bounds of a configuration. They are guards inside the actions: an action beyond them is not
 /// possible, and every state within them is visited.
@@ -283,96 +278,5 @@ fn value(proposals: u8) -> Bytes {
     match proposals / 26 {
         0 => Bytes::from(letter.to_string().as_str()),
         round => Bytes::from(format!("{letter}{round}").as_str()),
-    }
-}
-
-/// Reads and writes a bound that may be [`ANY`].
-pub mod number_or_any {
-    use std::fmt;
-
-    use serde::de::{Deserializer, Error, Unexpected, Visitor};
-    use serde::ser::Serializer;
-
-    use super::ANY;
-
-    const WORD: &str = "any";
-
-    /// Writes a number, or `any`.
-    ///
-    /// # Errors
-    ///
-    /// Those of the serializer.
-    pub fn serialize<S: Serializer>(bound: &u8, serializer: S) -> Result<S::Ok, S::Error> {
-        if *bound == ANY { serializer.serialize_str(WORD) } else { serializer.serialize_u8(*bound) }
-    }
-
-    /// Reads a number, or `any`.
-    ///
-    /// # Errors
-    ///
-    /// If it is neither, or too large.
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
-        deserializer.deserialize_any(Bound { raises: None })
-    }
-
-    /// Reads the bound on an action that has to have one: each adds an entry, or a number of its own.
-    ///
-    /// # Errors
-    ///
-    /// If it is no number, or too large.
-    pub fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
-        deserializer.deserialize_any(Bound { raises: Some("a counter") })
-    }
-
-    pub(super) fn terms<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
-        deserializer.deserialize_any(Bound { raises: Some("current_term") }).map(u64::from)
-    }
-
-    pub(super) fn entries<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
-        deserializer.deserialize_any(Bound { raises: Some("the log") })
-    }
-
-    pub(super) fn reads<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
-        deserializer.deserialize_any(Bound { raises: Some("read_round") })
-    }
-
-    struct Bound {
-        /// The counter that each such action raises. Without one, the bound may be `any`.
-        raises: Option<&'static str>,
-    }
-
-    impl Visitor<'_> for Bound {
-        type Value = u8;
-
-        fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-            write!(out, "a number up to {}", ANY - 1)?;
-            if self.raises.is_none() {
-                write!(out, ", or \"{WORD}\"")?;
-            }
-            Ok(())
-        }
-
-        fn visit_u64<E: Error>(self, number: u64) -> Result<u8, E> {
-            let bound = u8::try_from(number).ok().filter(|bound| *bound != ANY);
-            bound.ok_or_else(|| E::invalid_value(Unexpected::Unsigned(number), &self))
-        }
-
-        fn visit_i64<E: Error>(self, number: i64) -> Result<u8, E> {
-            match u64::try_from(number) {
-                Ok(number) => self.visit_u64(number),
-                Err(_) => Err(E::invalid_value(Unexpected::Signed(number), &self)),
-            }
-        }
-
-        fn visit_str<E: Error>(self, word: &str) -> Result<u8, E> {
-            match self.raises {
-                _ if word != WORD => Err(E::invalid_value(Unexpected::Str(word), &self)),
-                None => Ok(ANY),
-                Some(counter) => Err(E::custom(format!(
-                    "{counter} would grow without end: write a number (only crashes, snapshots and \
-                     transfers may be \"{WORD}\")"
-                ))),
-            }
-        }
     }
 }

@@ -2,24 +2,25 @@
 //! history that the properties need.
 //!
 //! [`Cluster`] is the plain form. It does one action after the other, without bounds. Replays,
-//! tests and [`crate::explorer`] use it. The checker explores the same servers with [`raft_explore`] (see
+//! tests and the [stepper](crate::runs::stepper) use it. The checker explores the same servers with [`raft_explore`] (see
 //! [`crate::bounded_cluster`]).
 
 pub mod budget;
-pub mod history;
 mod impossible;
 pub(crate) mod local_action;
 pub mod rename;
 pub mod server;
-pub mod snapshot_data;
+pub mod server_view;
 
 use std::collections::BTreeMap;
 
 use raft_core::{Entry, Index, Message, NodeId};
 use raft_trace::{Envelope, Settings};
+use raft_view::history::History;
+use raft_view::protocol::Protocol;
+#[doc(hidden)]
+pub use raft_view::{history, snapshot_data};
 
-use crate::protocol::Protocol;
-use history::History;
 pub use impossible::Impossible;
 use server::Server;
 

@@ -9,13 +9,13 @@ use raft_core::{
     ReadId, Role, Snapshot, Term, Write,
 };
 use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
+use raft_view::history::Fact;
+use raft_view::protocol::{Memory, Protocol};
+use raft_view::snapshot_data::{decode, encode};
 use serde::{Deserialize, Serialize};
 
-use super::history::Fact;
 use super::impossible::Impossible;
 use super::local_action::LocalAction;
-use super::snapshot_data::{decode, encode};
-use crate::protocol::{Memory, Protocol};
 
 /// A server, up or down.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -50,6 +50,21 @@ pub struct Process {
     pub storing: Option<(Index, Bytes)>,
     /// The state that the protocol keeps beside the node.
     pub memory: Memory,
+}
+
+impl Process {
+    /// Returns the process of a node that has just started.
+    pub(crate) fn of(node: Node) -> Process {
+        let (writes, apply_queue) = (VecDeque::new(), VecDeque::new());
+        Process {
+            node,
+            writes,
+            outbox: Vec::new(),
+            apply_queue,
+            storing: None,
+            memory: Memory::new(),
+        }
+    }
 }
 
 /// A task of the state machine.
@@ -126,16 +141,16 @@ impl Observer for Unobserved {
 }
 
 /// The results of an action so far, and its observer.
-struct Report<'o> {
+struct Acting<'o> {
     reaction: Reaction,
     observer: &'o mut dyn Observer,
     /// Whether the node refuses to replace the members of the cluster.
     refuses_members: bool,
 }
 
-impl<'o> Report<'o> {
-    fn new(observer: &'o mut dyn Observer) -> Report<'o> {
-        Report { reaction: Reaction::default(), observer, refuses_members: false }
+impl<'o> Acting<'o> {
+    fn new(observer: &'o mut dyn Observer) -> Acting<'o> {
+        Acting { reaction: Reaction::default(), observer, refuses_members: false }
     }
 }
 
@@ -154,8 +169,8 @@ impl Server {
             released_vote: None,
         };
         let mut observer = Unobserved;
-        let mut report = Report::new(&mut observer);
-        server.restart(settings, protocol, &mut report).expect("it is down");
+        let mut acting = Acting::new(&mut observer);
+        server.restart(settings, protocol, &mut acting).expect("it is down");
         server
     }
 
@@ -185,8 +200,8 @@ impl Server {
         action: &Action,
         observer: &mut dyn Observer,
     ) -> Result<Reaction, Impossible> {
-        let mut report = Report::new(observer);
-        let out = &mut report;
+        let mut acting = Acting::new(observer);
+        let out = &mut acting;
         match action {
             Action::ElectionTimeout { .. } => self.feed(protocol, Input::ElectionTimeout, out)?,
             Action::Heartbeat { .. } => self.feed(protocol, Input::Heartbeat, out)?,
@@ -229,7 +244,7 @@ impl Server {
         }
         self.settle(settings, protocol, out);
         self.forget_what_is_settled();
-        Ok(report.reaction)
+        Ok(acting.reaction)
     }
 
     /// Returns its current term, or the term on its disk if it is down.
@@ -253,7 +268,7 @@ impl Server {
         &mut self,
         protocol: &dyn Protocol,
         input: Input,
-        out: &mut Report<'_>,
+        out: &mut Acting<'_>,
     ) -> Result<(), Impossible> {
         let process = self.running()?;
         let led = process.node.is_leader().then_some(process.node.current_term);
@@ -292,7 +307,7 @@ impl Server {
         Ok(())
     }
 
-    fn execute(&mut self, effect: Effect, out: &mut Report<'_>) {
+    fn execute(&mut self, effect: Effect, out: &mut Acting<'_>) {
         let id = self.id;
         let Some(process) = self.process.as_mut() else {
             return;
@@ -335,7 +350,7 @@ impl Server {
     }
 
     /// Sends every waiting message whose write is durable.
-    fn release_sends(&mut self, out: &mut Report<'_>) {
+    fn release_sends(&mut self, out: &mut Acting<'_>) {
         let Some(process) = self.process.as_mut() else {
             return;
         };
@@ -358,7 +373,7 @@ impl Server {
         }
     }
 
-    fn release_vote(&mut self, term: Term, candidate: NodeId, out: &mut Report<'_>) {
+    fn release_vote(&mut self, term: Term, candidate: NodeId, out: &mut Acting<'_>) {
         let before = self.released_vote;
         out.observer.observe(Event::VoteReleased { before, term, candidate });
         if self.released_vote.is_none_or(|(newest, _)| newest <= term) {
@@ -371,7 +386,7 @@ impl Server {
         &mut self,
         protocol: &dyn Protocol,
         count: usize,
-        out: &mut Report<'_>,
+        out: &mut Acting<'_>,
     ) -> Result<(), Impossible> {
         let process = self.running()?;
         let waiting = process.writes.len();
@@ -392,7 +407,7 @@ impl Server {
     fn apply_next(
         &mut self,
         protocol: &dyn Protocol,
-        out: &mut Report<'_>,
+        out: &mut Acting<'_>,
     ) -> Result<(), Impossible> {
         let process = self.running()?;
         let durable = process.node.disk.durable;
@@ -429,7 +444,7 @@ impl Server {
         settings: &Settings,
         writes_kept: usize,
         applied_kept: Index,
-        out: &mut Report<'_>,
+        out: &mut Acting<'_>,
     ) -> Result<(), Impossible> {
         let writes = &self.process.as_ref().ok_or(Impossible::Down(self.id))?.writes;
         if writes_kept > writes.len() {
@@ -470,7 +485,7 @@ impl Server {
     }
 
     /// Ends the process, and with it the reads that wait in it.
-    fn stop(&mut self, out: &mut Report<'_>) {
+    fn stop(&mut self, out: &mut Acting<'_>) {
         if let Some(Process { node: Node { role: Role::Leader(leadership), .. }, .. }) =
             self.process.take()
         {
@@ -482,7 +497,7 @@ impl Server {
         &mut self,
         settings: &Settings,
         protocol: &dyn Protocol,
-        out: &mut Report<'_>,
+        out: &mut Acting<'_>,
     ) -> Result<(), Impossible> {
         if self.process.is_some() {
             return Err(Impossible::Up(self.id));
@@ -491,16 +506,7 @@ impl Server {
         let config = Config::new(self.id, settings.founders(), limits, stability);
         let applied = Index(self.state_machine.len() as u64);
         match protocol.restart(config, self.disk.clone(), applied) {
-            Ok(node) => {
-                self.process = Some(Process {
-                    node,
-                    writes: VecDeque::new(),
-                    outbox: Vec::new(),
-                    apply_queue: VecDeque::new(),
-                    storing: None,
-                    memory: Memory::new(),
-                });
-            }
+            Ok(node) => self.process = Some(Process::of(node)),
             Err(_) => out.observer.observe(Event::Halts),
         }
         Ok(())
@@ -510,7 +516,7 @@ impl Server {
         &mut self,
         settings: &Settings,
         protocol: &dyn Protocol,
-        out: &mut Report<'_>,
+        out: &mut Acting<'_>,
     ) -> Result<(), Impossible> {
         if !self.can_start_snapshot() {
             return Err(Impossible::NoSnapshot);
@@ -534,7 +540,7 @@ impl Server {
     fn finish_snapshot(
         &mut self,
         protocol: &dyn Protocol,
-        out: &mut Report<'_>,
+        out: &mut Acting<'_>,
     ) -> Result<(), Impossible> {
         let stored = self.running()?.storing.take();
         let (index, handle) = stored.ok_or(Impossible::NoSnapshot)?;
@@ -543,7 +549,7 @@ impl Server {
 
     /// Does the work that takes no time in these settings: writes of an atomic disk, and applying
     /// at once.
-    fn settle(&mut self, settings: &Settings, protocol: &dyn Protocol, out: &mut Report<'_>) {
+    fn settle(&mut self, settings: &Settings, protocol: &dyn Protocol, out: &mut Acting<'_>) {
         while let Some(process) = &self.process {
             let writes = process.writes.len();
             let settled = if settings.disk == DiskMode::Atomic && writes > 0 {

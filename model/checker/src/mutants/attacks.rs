@@ -4,10 +4,10 @@
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 
 use raft_core::{AppendOutcome, Effect, Index, Input, LogWrite, Message, Node, Role, Rule};
+use raft_view::properties::Property;
+use raft_view::snapshot_data::encode;
 
 use super::{Change, Moment, Mutant, Origin, Outcome, unfolded};
-use crate::cluster::snapshot_data::encode;
-use crate::properties::Property;
 
 fn attack(id: &str, wrong: &'static str) -> Mutant {
     Mutant::new(Origin::Attack, id, "", wrong)

@@ -6,10 +6,10 @@ use raft_core::{
     AppendEntries, AppendOutcome, Bytes, Effect, Index, Input, Log, LogPosition, LogWrite, Mark,
     Message, Node, Pace, Role, Rule, Snapshot, TermAt, Write,
 };
+use raft_view::properties::Property;
+use raft_view::snapshot_data::encode;
 
 use super::{Change, Moment, Mutant, Origin, Outcome, unfolded};
-use crate::cluster::snapshot_data::encode;
-use crate::properties::Property;
 
 pub(super) fn bug(id: &str, seen_in: &'static str, wrong: &'static str) -> Mutant {
     Mutant::new(Origin::Bug, id, seen_in, wrong)

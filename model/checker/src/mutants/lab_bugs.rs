@@ -5,11 +5,11 @@
 use raft_core::{
     AppendEntries, AppendOutcome, Effect, Input, Message, Node, ReadRound, Term, Write,
 };
+use raft_view::properties::Property;
 
 use super::attacks::write_vote;
 use super::bugs::bug;
 use super::{Change, Moment, Mutant, Outcome};
-use crate::properties::Property;
 
 /// Returns all of them.
 pub(super) fn all() -> Vec<Mutant> {

@@ -5,10 +5,11 @@
 
 use std::fmt::Write as _;
 
+use raft_view::properties::Property;
+use raft_view::verdict::Network;
+
 use super::trial::{AnyNetworkTrial, Kill, Trial};
 use super::{Mutant, Origin};
-use crate::config::Network;
-use crate::properties::Property;
 
 /// The text above the tables.
 pub const ABOUT: &str = "\

@@ -10,10 +10,10 @@
 use std::collections::BTreeSet;
 
 use raft_core::{Effect, Input, Membership, Message, Node, NodeId, Role, Rule};
+use raft_view::properties::Property;
 
 use super::bugs::bug;
 use super::{Change, Moment, Mutant, Outcome};
-use crate::properties::Property;
 
 /// Returns all these bugs.
 pub(super) fn all() -> Vec<Mutant> {

@@ -22,11 +22,10 @@ pub mod trial;
 use raft_core::{
     Config, Effect, Entry, HaltReason, Index, Input, Log, Node, PersistentState, Rule, Rules,
 };
-
-use crate::cluster::snapshot_data::decode;
-use crate::config::Network;
-use crate::properties::Property;
-use crate::protocol::{Memory, Protocol};
+use raft_view::properties::Property;
+use raft_view::protocol::{Memory, Protocol};
+use raft_view::snapshot_data::decode;
+use raft_view::verdict::Network;
 
 /// A version of Raft with a mistake.
 #[derive(Clone)]

@@ -7,10 +7,10 @@
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 
 use raft_core::{Effect, Input, Message, Node, Role, Rule};
+use raft_view::properties::Property;
 
 use super::bugs::bug;
 use super::{Change, Moment, Mutant, Outcome};
-use crate::properties::Property;
 
 /// Returns all these bugs.
 pub(super) fn all() -> Vec<Mutant> {

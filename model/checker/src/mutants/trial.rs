@@ -7,14 +7,15 @@ use raft_explore::bounded_network::level::{self, Goal};
 use raft_explore::bounded_network::path;
 use raft_explore::control::Control;
 use raft_trace::{Action, ClusterTrace};
+use raft_view::properties::{Property, PropertySet};
+use raft_view::verdict::Network;
 use serde::Serialize;
 
 use super::Mutant;
 use crate::bounded_cluster::{
     BoundedCluster, actions, any_network_actions, bounded_model, broken_properties,
 };
-use crate::config::{BoundedConfig, Network};
-use crate::properties::{Property, PropertySet};
+use crate::config::BoundedConfig;
 
 /// The result of a mutant's trial.
 #[derive(Clone, Debug, Serialize)]

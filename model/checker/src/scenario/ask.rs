@@ -7,6 +7,8 @@ use raft_core::Paper;
 use raft_explore::any_network::{Exploration, Options, explore};
 use raft_explore::control::{Control, StopReason};
 use raft_trace::Action;
+use raft_view::properties::{Property, PropertySet};
+use raft_view::protocol::{Protocol, SharedProtocol};
 use serde::Serialize;
 
 use super::asked_cluster::AskedCluster;
@@ -15,9 +17,7 @@ use super::predicate::Predicate;
 use super::question::Answer;
 use crate::bounded_cluster::{broken_properties, with_repetitions};
 use crate::mutants::Mutant;
-use crate::properties::{Property, PropertySet};
-use crate::protocol::{Protocol, SharedProtocol};
-use crate::replay::{Replay, ReplayError};
+use crate::runs::replay::{Replay, ReplayError};
 use crate::script::Start;
 
 /// The answers to the questions of a scenario. The names of the fields are those of the JSON report.
@@ -158,7 +158,7 @@ fn answer(
                 .collect(),
         }
     });
-    let properties = outcome.findings.broken & u64::from(PropertySet::all().bits());
+    let properties = outcome.findings.broken & PropertySet::all().bits();
     Answers {
         name: scenario.name().to_owned(),
         bounds: scenario.bounds(),

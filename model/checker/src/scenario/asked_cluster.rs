@@ -11,6 +11,10 @@
 use raft_core::NodeId;
 use raft_explore::{Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, Step, System};
 use raft_trace::{Action, Envelope};
+use raft_view::history::{Fact, History};
+use raft_view::properties::Property;
+use raft_view::protocol::SharedProtocol;
+use raft_view::verdict::Network;
 use serde::{Deserialize, Serialize};
 
 use super::file::Scenario;
@@ -18,11 +22,7 @@ use super::predicate::{Predicate, Reads};
 use crate::bounded_cluster::{BoundedCluster, NumberedAction, ViewedServer, check_servers};
 use crate::cluster::Cluster;
 use crate::cluster::budget::Used;
-use crate::cluster::history::{Fact, History};
 use crate::cluster::server::Server;
-use crate::config::Network;
-use crate::properties::Property;
-use crate::protocol::SharedProtocol;
 use crate::script::Start;
 
 /// The cluster of a scenario, with the predicates that are looked for.

@@ -10,6 +10,9 @@ use raft_cli::options::{did_you_mean, similar};
 use raft_cli::text;
 use raft_core::{Entry, LeaderStability, Limits, NodeId};
 use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
+use raft_view::bounds::{in_words, number_or_any};
+use raft_view::snapshot_data::decode;
+use raft_view::verdict::Network;
 use serde::Deserialize;
 use toml::Spanned;
 
@@ -18,12 +21,11 @@ use super::mistake::Mistake;
 use super::parser::{question, server_number};
 use super::question::{Answer, MOST_GOALS, Question};
 use super::servers::{ServerStart, check_names, cluster};
-use crate::claim::bounds_in_words;
+use crate::claim::budgets;
 use crate::cluster::Cluster;
-use crate::cluster::budget::{Bounds, Members, number_or_any};
+use crate::cluster::budget::{Bounds, Members};
 use crate::cluster::server::Server;
-use crate::cluster::snapshot_data::decode;
-use crate::config::{BoundedConfig, Network, Tier, wrong_members};
+use crate::config::{BoundedConfig, Tier, wrong_members};
 use crate::script::Script;
 
 /// The most servers of a scenario.
@@ -222,7 +224,7 @@ impl Scenario {
             1 => "1 election timeout".to_owned(),
             count => format!("{count} election timeouts"),
         }));
-        parts.extend(bounds_in_words(bounds));
+        parts.extend(in_words(&budgets(bounds)));
         if !self.partition.is_empty() {
             let names = |group: &Vec<NodeId>| group.iter().map(NodeId::to_string).join(" ");
             let groups = self.partition.iter().map(names).join(" and ");

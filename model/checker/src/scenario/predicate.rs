@@ -1,10 +1,10 @@
 //! Statements about a cluster that are true or false in a state.
 
 use raft_core::{Entry, Index, Log, NodeId, Role, Term};
+use raft_view::history::History;
+use raft_view::snapshot_data::decode;
 
-use crate::cluster::history::History;
 use crate::cluster::server::Server;
-use crate::cluster::snapshot_data::decode;
 
 /// A statement about a state of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,10 +1,10 @@
 //! Questions about a scenario, and their answers.
 
 use raft_core::{Entry, Index};
+use raft_view::properties::Property;
 use serde::Serialize;
 
 use super::predicate::{Place, Predicate, Wanted};
-use crate::properties::Property;
 
 /// The most goals of the questions of one scenario. Each is a bit beside those of the properties.
 pub const MOST_GOALS: usize = 64 - Property::ALL.len();

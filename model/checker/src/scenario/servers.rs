@@ -8,13 +8,13 @@ use std::ops::Range;
 
 use raft_core::{Entry, Index, Log, NodeId, Paper, PersistentState, Snapshot, Term, quorum};
 use raft_trace::{Action, Settings};
+use raft_view::history::{Decided, History};
+use raft_view::snapshot_data::encode;
 
 use super::mistake::Mistake;
 use super::parser::{entry, server_number};
 use crate::cluster::Cluster;
-use crate::cluster::history::{Decided, History};
 use crate::cluster::server::Server;
-use crate::cluster::snapshot_data::encode;
 
 /// The latest term that a start may have.
 const LATEST_TERM: u64 = 64;

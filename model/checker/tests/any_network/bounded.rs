@@ -4,14 +4,15 @@
 use std::hash::BuildHasher;
 
 use raft_checker::bounded_cluster::BoundedCluster;
-use raft_checker::cluster::history::History;
 use raft_checker::cluster::server::Server;
-use raft_checker::config::{BoundedConfig, Network};
+use raft_checker::config::BoundedConfig;
 use raft_checker::searches::over_any_network;
 use raft_checker::stateright_model::{StaterightModel, StaterightState};
 use raft_core::Paper;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
+use raft_view::history::History;
+use raft_view::verdict::Network;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 use stateright::Model;
 

@@ -1,11 +1,12 @@
 //! The kept states are the same for any number of threads, and their counts are pinned.
 
 use raft_checker::bounded_cluster::BoundedCluster;
-use raft_checker::config::{BoundedConfig, Catalog, Network, Tier};
+use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::searches::over_any_network;
 use raft_core::Paper;
 use raft_explore::any_network::{Kept, Options, Order};
 use raft_explore::control::Control;
+use raft_view::verdict::Network;
 
 /// Configurations of the smoke tier, each with three counts: tuples up to renaming, kept states up
 /// to renaming, and kept states without folding renamings.

@@ -3,12 +3,13 @@
 use std::path::Path;
 
 use raft_checker::bounded_cluster::BoundedCluster;
-use raft_checker::config::{BoundedConfig, Network};
-use raft_checker::protocol::{Memory, Protocol};
+use raft_checker::config::BoundedConfig;
 use raft_checker::searches::over_any_network;
 use raft_core::{Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState, Role};
 use raft_explore::any_network::{Options, Outcome};
 use raft_explore::control::Control;
+use raft_view::protocol::{Memory, Protocol};
+use raft_view::verdict::Network;
 
 use super::small;
 

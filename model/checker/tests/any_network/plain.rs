@@ -2,13 +2,13 @@
 //! search over explicit message sets, and find the same broken properties and witnesses.
 
 use raft_checker::bounded_cluster::{BoundedCluster, ViewedServer};
-use raft_checker::cluster::history::History;
-use raft_checker::config::Network;
 use raft_checker::searches::over_any_network;
 use raft_core::Paper;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
 use raft_explore::explicit;
+use raft_view::history::History;
+use raft_view::verdict::Network;
 use rustc_hash::FxHashSet;
 
 use super::small;

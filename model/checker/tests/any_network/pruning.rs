@@ -4,12 +4,13 @@
 use std::hash::BuildHasher;
 
 use raft_checker::bounded_cluster::BoundedCluster;
-use raft_checker::config::{BoundedConfig, Catalog, Network};
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::searches::over_any_network;
 use raft_core::Paper;
 use raft_explore::Findings;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
+use raft_view::verdict::Network;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 
 /// Hashes of all tuples, each up to renaming, and the findings.

@@ -2,13 +2,15 @@
 
 use raft_checker::bounded_cluster::{BoundedCluster, any_network_actions, broken_properties};
 use raft_checker::cluster::Cluster;
-use raft_checker::config::{BoundedConfig, Catalog, Network};
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::mutants::{self, Mutant};
-use raft_checker::properties::{Property, PropertySet, can_recover, recovers_on_any_graph};
+use raft_checker::node_properties::{can_recover, recovers_on_any_graph};
 use raft_checker::searches::over_any_network;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
 use raft_trace::Action;
+use raft_view::properties::{Property, PropertySet};
+use raft_view::verdict::Network;
 
 /// Returns the properties that the actions break. Impossible actions are skipped.
 fn broken_by(config: &BoundedConfig, mutant: &Mutant, actions: &[Action]) -> PropertySet {

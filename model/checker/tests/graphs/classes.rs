@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools;
-use raft_checker::properties::connectivity::Connectivity;
+use raft_checker::node_properties::connectivity::Connectivity;
 use raft_core::NodeId;
 
 /// The numbers of servers, of labelled graphs, of graphs up to renaming, of those among them in which a

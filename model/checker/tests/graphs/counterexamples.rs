@@ -2,8 +2,8 @@
 //! mutually connected.
 
 use itertools::Itertools;
-use raft_checker::properties::connectivity::Connectivity;
-use raft_checker::properties::recovers_on_any_graph::{Rounds, Unsettled, check_graph};
+use raft_checker::node_properties::connectivity::Connectivity;
+use raft_checker::node_properties::recovers_on_any_graph::{Rounds, Unsettled, check_graph};
 use raft_core::{LeaderStability, NodeId, Paper};
 
 use super::{BOTH, CHECK_QUORUM_ALONE, PLAIN, PRE_VOTE_ALONE, Run};

@@ -2,8 +2,8 @@
 //! show it.
 
 use raft_checker::mutants::{self, Mutant};
-use raft_checker::properties::connectivity::Connectivity;
-use raft_checker::properties::recovers_on_any_graph::{Settled, check_graph};
+use raft_checker::node_properties::connectivity::Connectivity;
+use raft_checker::node_properties::recovers_on_any_graph::{Settled, check_graph};
 use raft_core::{Bytes, NodeId, Paper};
 use raft_trace::Action;
 

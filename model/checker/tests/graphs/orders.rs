@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools;
-use raft_checker::properties::connectivity::Connectivity;
-use raft_checker::properties::recovers_on_any_graph::{Rounds, Settled, check_graph};
+use raft_checker::node_properties::connectivity::Connectivity;
+use raft_checker::node_properties::recovers_on_any_graph::{Rounds, Settled, check_graph};
 use raft_core::{NodeId, Paper, Term};
 
 use super::{BOTH, Run};

@@ -2,8 +2,8 @@
 //! majority is mutually connected, in every order of timers, from states that several leaders have left
 //! behind. Explorations ask all states of three and four servers within their bounds.
 
-use raft_checker::properties::connectivity::Connectivity;
-use raft_checker::properties::recovers_on_any_graph::{check, check_graph, rounds};
+use raft_checker::node_properties::connectivity::Connectivity;
+use raft_checker::node_properties::recovers_on_any_graph::{check, check_graph, rounds};
 use raft_core::{Index, NodeId, Paper};
 use raft_trace::Action;
 

@@ -1,8 +1,8 @@
 //! Nothing in a sequence diagram is cut, and no element covers another.
 
-use raft_checker::diagram::layout::{Area, Arrow, Picture, Point, TextStyle};
-use raft_checker::replay::Replay;
+use raft_checker::runs::replay::Replay;
 use raft_trace::Action;
+use raft_view::diagram::layout::{Area, Arrow, Picture, Point, TextStyle};
 
 use super::runs;
 

@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::TestRunner;
 use raft_checker::cluster::Cluster;
-use raft_checker::properties::Property;
-use raft_checker::replay::Replay;
+use raft_checker::runs::replay::Replay;
 use raft_core::{Bytes, Index, LeaderStability, Limits, Message, NodeId, Paper};
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
+use raft_view::properties::Property;
 
 use crate::schedules::choice::schedules;
 

@@ -1,13 +1,13 @@
 //! Servers as data, and the notation of runs in colour, say what the notation says.
 
 use raft_checker::cluster::Cluster;
-use raft_checker::diagram::layout::Picture;
-use raft_checker::notation::{describe_server, describe_server_in_colour};
-use raft_checker::replay::Replay;
-use raft_checker::run_table::{table, table_with};
-use raft_checker::server_state::{EntryState, ServerState};
+use raft_checker::runs::replay::Replay;
 use raft_core::{Bytes, LeaderStability, Limits, NodeId};
 use raft_trace::{Action, ApplyMode, DiskMode, Settings};
+use raft_view::diagram::layout::Picture;
+use raft_view::notation::{describe_server, describe_server_in_colour};
+use raft_view::server_state::{EntryState, ServerState};
+use raft_view::table::table;
 
 use super::runs;
 
@@ -95,15 +95,15 @@ fn members_notation(text: &str) -> String {
 fn a_table_in_colour_has_the_same_letters_in_the_same_places() {
     for run in all_runs() {
         for width in [40, 80, 100, 160, 240] {
-            let coloured = table_with(&run, width, describe_server_in_colour);
-            assert_eq!(plain(&coloured), table(&run, width));
+            let coloured = table(&run, width, true);
+            assert_eq!(plain(&coloured), table(&run, width, false));
         }
     }
 }
 
 #[test]
 fn a_colour_ends_where_its_column_ends() {
-    let coloured = table_with(&long_command(), 60, describe_server_in_colour);
+    let coloured = table(&long_command(), 60, true);
     let parts = || coloured.lines().flat_map(|line| line.split(" | "));
     let styles = |part: &str| part.matches('\u{1b}').count() - part.matches("\u{1b}[0m").count();
     assert!(parts().filter(|part| styles(part) > 0).count() > 3, "{coloured:?}");

@@ -1,6 +1,6 @@
 //! The text of a picture: well-formed, in both themes.
 
-use raft_checker::diagram::{Theme, svg};
+use raft_view::diagram::{Theme, svg};
 
 use super::runs;
 

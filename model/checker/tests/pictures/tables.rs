@@ -1,8 +1,8 @@
 //! Tables of runs keep to their width and leave nothing out.
 
-use raft_checker::notation::{describe_action, describe_server};
-use raft_checker::replay::Replay;
-use raft_checker::run_table::{NARROWEST, table};
+use raft_checker::runs::replay::Replay;
+use raft_view::notation::{describe_action, describe_server};
+use raft_view::table::{NARROWEST, table};
 
 use super::runs;
 
@@ -13,7 +13,7 @@ fn tables_keep_to_their_width_and_leave_nothing_out() {
     runs.push(runs::small());
     for replay in &runs {
         for width in [80, 100, 160, 240] {
-            let text = table(replay, width);
+            let text = table(replay, width, false);
             let longest = text.lines().map(|line| line.chars().count()).max().unwrap_or(0);
             assert!(longest <= width, "{longest} columns:\n{text}");
             assert_eq!(cells(&text), expected(replay, &text), "{text}");
@@ -24,20 +24,20 @@ fn tables_keep_to_their_width_and_leave_nothing_out() {
 #[test]
 fn figure_8_on_five_servers_needs_one_line_a_step_at_160_columns() {
     let figure_8 = runs::figure_8();
-    assert_eq!(table(&figure_8, 160).lines().count(), figure_8.steps.len() + 1);
+    assert_eq!(table(&figure_8, 160, false).lines().count(), figure_8.steps.len() + 1);
 }
 
 #[test]
 fn a_table_is_not_wider_than_its_texts() {
     let figure_8 = runs::figure_8();
-    assert_eq!(table(&figure_8, 400), table(&figure_8, 1000));
+    assert_eq!(table(&figure_8, 400, false), table(&figure_8, 1000, false));
 }
 
 #[test]
 fn figure_8_on_five_servers_takes_few_lines_at_80_and_100_columns() {
     let figure_8 = runs::figure_8();
     for width in [80, 100] {
-        let text = table(&figure_8, width);
+        let text = table(&figure_8, width, false);
         assert!(text.lines().count() < figure_8.steps.len() * 5 / 4, "{text}");
         assert!(text.starts_with("  step  action"), "{text}");
         assert!(text.lines().next().is_some_and(|head| head.ends_with("| server")), "{text}");
@@ -47,7 +47,8 @@ fn figure_8_on_five_servers_takes_few_lines_at_80_and_100_columns() {
 #[test]
 fn servers_share_a_column_rather_than_get_one_too_narrow_to_be_read() {
     let figure_8 = runs::figure_8();
-    let head = |width: usize| table(&figure_8, width).lines().next().expect("a head").to_owned();
+    let head =
+        |width: usize| table(&figure_8, width, false).lines().next().expect("a head").to_owned();
     // A mark and a number, six columns of the least width, and the bars between them.
     let least = 8 + 6 * NARROWEST + 5 * 3;
     assert!(head(least).ends_with("| n5"), "{}", head(least));

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
-use raft_checker::properties::Property;
-use raft_checker::protocol::Protocol;
 use raft_trace::{Action, ClusterTrace, Settings};
+use raft_view::properties::Property;
+use raft_view::protocol::Protocol;
 
 use super::choice::schedules;
 use super::run::Run;

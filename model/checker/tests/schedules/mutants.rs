@@ -7,9 +7,9 @@ use std::io::BufReader;
 use std::path::Path;
 
 use proptest::test_runner::{Config, RngSeed};
-use raft_checker::properties::PropertySet;
 use raft_core::{Paper, Rule, Rules};
 use raft_trace::ClusterTrace;
+use raft_view::properties::PropertySet;
 
 use super::counterexample::Counterexample;
 use super::run::Run;

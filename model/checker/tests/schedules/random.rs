@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, TestRunner};
-use raft_checker::properties::Witness;
 use raft_core::Paper;
 use raft_testing::repository;
+use raft_view::properties::Witness;
 
 use super::choice::schedules;
 use super::counterexample::Counterexample;

@@ -2,11 +2,12 @@
 //! that they reach.
 
 use raft_checker::cluster::{Cluster, Impossible};
-use raft_checker::properties::can_recover::KnownRecoveries;
-use raft_checker::properties::{PropertySet, WitnessSet, recovers_on_any_graph};
+use raft_checker::node_properties::can_recover::KnownRecoveries;
+use raft_checker::node_properties::recovers_on_any_graph;
 use raft_checker::property_checks::{check_graphs, check_recovery, check_stability};
-use raft_checker::protocol::Protocol;
 use raft_trace::{Action, Envelope, Settings};
+use raft_view::properties::{PropertySet, WitnessSet};
+use raft_view::protocol::Protocol;
 
 use super::choice::Schedule;
 

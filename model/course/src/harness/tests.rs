@@ -9,9 +9,9 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use raft_checker::cluster::history::{Fact, Finding, History};
 use raft_cli::interrupt::Interrupt;
 use raft_core::{Entry, Index, Payload, Term};
+use raft_view::history::{Fact, Finding, History};
 
 use super::{Detail, Harness};
 use crate::build_folder::{BuildFolder, Built};

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 
 use super::line_io::LINE_BYTES;
 use super::stderr_tail::StderrTail;
-use crate::driver::{DriverError, Request};
-use crate::wire::VERSION;
+use crate::interface::driver::{DriverError, Request};
+use crate::interface::wire::VERSION;
 
 /// The number of bytes that are quoted of a line.
 const QUOTED: usize = 80;

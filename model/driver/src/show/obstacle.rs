@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use raft_checker::text_width::{WIDTH, wrap_to, wrapped};
-use raft_cli::text::printable;
+use raft_support::printable::printable;
+use raft_support::text_width::{WIDTH, wrap_to, wrapped};
 
-use crate::driver::DriverError;
+use crate::interface::driver::DriverError;
 use crate::report::{Difference, Forgotten, Growth, Obstacle};
 
 /// The number of inputs that are shown of the path to a view that grows.

@@ -3,18 +3,16 @@
 use std::fmt;
 
 use itertools::Itertools as _;
-use raft_checker::cluster::server::Server;
-use raft_checker::notation::{describe_server, describe_server_in_colour};
-use raft_checker::properties::{Property, PropertySet};
-use raft_checker::run_table::{rows, table_of_rows, table_with};
-use raft_checker::story::Story;
-use raft_checker::text_width::{WIDTH, wrap_to, wrapped};
-use raft_cli::text::printable;
+use raft_support::printable::printable;
+use raft_support::text_width::{WIDTH, wrap_to, wrapped};
+use raft_view::notation::describe_server;
+use raft_view::properties::{Property, PropertySet};
+use raft_view::table::{rows, table, table_of_rows};
 
-use super::story::describe;
-use crate::input::Input;
+use super::common_run::describe;
+use crate::interface::input::Input;
+use crate::interface::view::View;
 use crate::run::{Run, Stuck};
-use crate::view::View;
 
 /// The number of steps that are shown from each end of an attempt to recover.
 const ENDS_OF_ATTEMPT: usize = 8;
@@ -35,12 +33,6 @@ impl Default for Style {
     }
 }
 
-impl Style {
-    fn notation(self) -> fn(&Server) -> String {
-        if self.colours { describe_server_in_colour } else { describe_server }
-    }
-}
-
 impl fmt::Display for Run {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(self.show(Style::default()).trim_end())
@@ -50,12 +42,12 @@ impl fmt::Display for Run {
 impl Run {
     /// Returns a table with a column for each server, and the [explanation](Run::explanation).
     pub fn show(&self, style: Style) -> String {
-        let story = Story::from(self);
+        let run = raft_view::run::Run::from(self);
         let is_blank = |view: &View| view.term == 0 && view.last_index() == 0;
         let parts = [
             (!self.start.iter().all(is_blank))
-                .then(|| cluster("At the start", &story.start, style) + "\n"),
-            (!self.steps.is_empty()).then(|| table_with(story, style.width, style.notation())),
+                .then(|| cluster("At the start", &run.start, style) + "\n"),
+            (!self.steps.is_empty()).then(|| table(run, style.width, style.colours)),
             Some(self.explanation(style)),
         ];
         parts.into_iter().flatten().join("\n")
@@ -143,21 +135,21 @@ impl Run {
 
     /// Shows the beginning and the end of an attempt to recover.
     fn attempt(&self, stuck: &Stuck, style: Style) -> String {
-        let story = Story::from(&self.with_attempt(usize::MAX));
-        let story = Story { violation: None, contradicted: None, ..story };
-        let mut rows = rows(&story, style.notation()).split_off(self.steps.len());
+        let mut run = raft_view::run::Run::from(&self.with_attempt(usize::MAX));
+        (run.violation, run.contradicted) = (None, None);
+        let mut rows = rows(&run, style.colours).split_off(self.steps.len());
         let mut shown = format!("{} steps", rows.len());
         if rows.len() > 3 * ENDS_OF_ATTEMPT {
             rows.drain(ENDS_OF_ATTEMPT..rows.len() - ENDS_OF_ATTEMPT);
             shown = format!("the first and the last {ENDS_OF_ATTEMPT} of {shown}");
         }
-        let names: Vec<String> = story.start.iter().map(|server| server.id.to_string()).collect();
+        let names: Vec<String> = run.start.iter().map(|server| server.id.to_string()).collect();
         let up = stuck.up.iter().map(|id| format!("n{id}")).join(" and ");
         let reason = stuck.reason.trim_end_matches('.');
         let title = format!(
             "From there on, with {up} up and no new message lost: {reason}. The attempt, {shown}:"
         );
-        let end = story.steps.last().map_or(&story.start, |step| &step.after);
+        let end = run.steps.last().map_or(&run.start, |step| &step.after);
         format!(
             "\n{}\n\n{}\n{}",
             wrap_to(&title, "", style.width),
@@ -167,7 +159,7 @@ impl Run {
     }
 }
 
-fn cluster(title: &str, servers: &[Server], style: Style) -> String {
+fn cluster(title: &str, servers: &[raft_view::View<'_>], style: Style) -> String {
     let mut servers = servers.iter().map(|it| format!("{} {}", it.id, describe_server(it)));
     wrap_to(&format!("{title}: {}", servers.join(", ")), "", style.width)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use raft_checker::bounded_cluster::BoundedCluster;
-use raft_checker::config::{BoundedConfig, Catalog, Network, Tier};
+use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::mutants::{self, Mutant};
 use raft_checker::searches::over_any_network;
 use raft_core::{NodeId, Paper};
@@ -14,6 +14,7 @@ use raft_driver::{
 };
 use raft_explore::any_network;
 use raft_trace::{ApplyMode, DiskMode};
+use raft_view::verdict::Network;
 
 /// Small clusters with each feature: the number of servers, settings, and bounds.
 const CLUSTERS: [(u64, &str, &str); 7] = [

@@ -6,6 +6,9 @@
 //! messages, and then removes the steps that are not needed.
 
 use std::collections::{BTreeMap, HashSet};
+use std::convert::Infallible;
+
+use raft_support::shrink::sweep;
 
 use super::inbox::Inboxes;
 use super::state::{Canonical, State, StateStep, Tuple};
@@ -76,23 +79,16 @@ fn same(a: &Canonical, b: &Canonical) -> bool {
     a.tuple == b.tuple && a.variants == b.variants
 }
 
-/// Removes steps one by one, as long as the remaining steps still break the property.
+/// Shrinks a run: removes steps one by one, as long as the remaining steps still break the property.
 fn minimal<S: System>(local: &Local<S>, mut steps: Vec<Step>, broken: u64) -> Vec<Step> {
-    loop {
-        let before = steps.len();
-        let mut place = steps.len();
-        while place > 0 {
-            place = (place - 1).min(steps.len() - 1);
-            let mut fewer = steps.clone();
-            fewer.remove(place);
-            if let Some(shorter) = replay(local, &fewer, broken) {
-                steps = shorter;
-            }
-        }
-        if steps.len() == before {
-            return steps;
-        }
-    }
+    while let Ok(Some(_)) = sweep::<Infallible>(steps.len(), 1, 1, |range| {
+        let fewer = [&steps[..range.start], &steps[range.end..]].concat();
+        Ok(replay(local, &fewer, broken).map(|shorter| {
+            steps = shorter;
+            steps.len()
+        }))
+    }) {}
+    steps
 }
 
 /// Takes the possible ones of the steps, up to the first that breaks the property. Returns the

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use clap::ValueEnum;
-use raft_checker::config::Network;
 use raft_cli::json::JsonArgs;
 use raft_cli::options::positive_duration;
+use raft_view::verdict::Network;
 
 use super::driver::{BoundsArgs, DriverArgs};
 use super::shared::{SearchArgs, TierArg};

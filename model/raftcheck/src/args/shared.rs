@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytesize::ByteSize;
 use clap::ValueEnum;
 use raft_checker::config::Tier;
-use raft_checker::diagram::Theme;
-use raft_checker::text_width::terminal_width;
 use raft_cli::options::{ThreadsArgs, positive_duration};
+use raft_support::text_width::terminal_width;
+use raft_view::diagram::Theme;
 
 /// The threads and limits of a search.
 #[derive(Debug, Default, Clone, clap::Args)]

@@ -24,15 +24,15 @@ use std::time::Duration;
 use raft_checker::check::{Options, Strategy, witness_run};
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::{Control, StopReason};
-use raft_checker::explorer::Explorer;
-use raft_checker::properties::Property;
+use raft_checker::runs::stepper::Stepper;
+use raft_checker::runs::trace_file;
 use raft_checker::scenario::ask::{Witness, ask};
 use raft_checker::scenario::file::Scenario;
 use raft_checker::scenario::question::Answer as AnswerToQuestion;
-use raft_checker::trace_file;
 use raft_cli::options::{did_you_mean, similar};
 use raft_support::watchdog::watched;
 use raft_trace::{Action, ClusterTrace, Settings};
+use raft_view::properties::Property;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -228,12 +228,12 @@ impl Api {
     }
 
     fn view(&self, request: &ViewRequest) -> Result<Value, Refused> {
-        let explorer = match &request.start {
-            Start::Configuration(name) => Explorer::new(self.find(name)?),
-            Start::Scenario(name) => Explorer::of_scenario(self.find_scenario(name)?),
-            Start::Trace(settings) => Explorer::of_run(settings, &request.actions)?,
+        let stepper = match &request.start {
+            Start::Configuration(name) => Stepper::new(self.find(name)?),
+            Start::Scenario(name) => Stepper::of_scenario(self.find_scenario(name)?),
+            Start::Trace(settings) => Stepper::of_run(settings, &request.actions)?,
         };
-        let view = explorer.view(&request.actions, request.at.unwrap_or(usize::MAX));
+        let view = stepper.view(&request.actions, request.at.unwrap_or(usize::MAX));
         Ok(json!(view?))
     }
 
@@ -253,9 +253,7 @@ impl Api {
         let (name, sought) = (&config.name, witness.name());
         Ok(match found {
             Ok(Some(mut trace)) => {
-                trace
-                    .actions
-                    .drain(..Explorer::new(config).script().len().min(trace.actions.len()));
+                trace.actions.drain(..Stepper::new(config).script().len().min(trace.actions.len()));
                 json!({ "actions": trace.actions })
             }
             Ok(None) => json!({
@@ -281,7 +279,7 @@ impl Api {
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
         let answers = self.search(|control| ask(scenario, threads, control))?;
         let answered = &answers.questions[request.question];
-        let script = Explorer::of_scenario(scenario).script().len();
+        let script = Stepper::of_scenario(scenario).script().len();
         let after_script = |witness: &Witness| witness.actions[script..].to_vec();
         let runs: Vec<Vec<Action>> = answered.witnesses.iter().map(after_script).collect();
         Ok(json!({ "answer": answered.answer.map(AnswerToQuestion::name), "runs": runs }))
@@ -341,8 +339,8 @@ fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refused> {
 /// Reads a trace file, and checks that the page can show it.
 fn trace(request: &TraceRequest) -> Result<Value, Refused> {
     let ClusterTrace { settings, about, actions } = trace_file::parse(&request.text)?;
-    let explorer = Explorer::of_run(&settings, &actions)?;
-    explorer.view(&actions, 0)?;
+    let stepper = Stepper::of_run(&settings, &actions)?;
+    stepper.view(&actions, 0)?;
     Ok(json!({ "about": about, "start": Start::Trace(settings), "actions": actions }))
 }
 
@@ -355,7 +353,7 @@ fn within<T>(limit: Duration, search: impl FnOnce(&Control) -> T) -> T {
 #[cfg(test)]
 mod tests {
     use raft_checker::config::Catalog;
-    use raft_checker::explorer::MOST_STEPS;
+    use raft_checker::runs::stepper::MOST_STEPS;
     use raft_checker::scenario::catalog;
 
     use super::*;

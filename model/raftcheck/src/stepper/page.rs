@@ -4,9 +4,9 @@ use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use raft_checker::diagram::svg::{Theme, style_sheet};
-use raft_checker::log_figure;
 use raft_support::html;
+use raft_view::diagram::svg::{Theme, style_sheet};
+use raft_view::log_figure;
 use sha2::{Digest as _, Sha256};
 
 static STYLE: LazyLock<String> =

@@ -1,8 +1,9 @@
 //! Tests with situations that cannot occur if every step is the model's. They are made by hand.
 
 use raft_core::{
-    Bytes, Config, LeaderStability, Leadership, Limits, Mark, Pace, Payload, PersistentState,
-    Progress, ReadId, ReadRefusal, ReadRound, Rejection, Write,
+    Bytes, Config, Entry, LeaderStability, Leadership, Limits, Log, Mark, Pace, Payload,
+    PersistentState, Progress, ReadId, ReadRefusal, ReadRound, Rejection, Role, Snapshot, Term,
+    Write,
 };
 
 use super::*;
@@ -47,10 +48,7 @@ fn node(replicas: &mut [Replica], who: usize) -> &mut Node {
 fn before(replicas: &[Replica], who: usize) -> Before {
     let node = replicas[who].node.as_ref().expect("it has started");
     Before {
-        leads: leads(node),
-        term: node.current_term,
-        commit: node.commit_index,
-        applied: node.last_applied,
+        view: View::of_node(node).outline(),
         durable: replicas[who].world.durable(),
         begins: None,
         offered: None,
@@ -100,6 +98,13 @@ fn commit(
 /// Lets a server win its term, and returns the property that this breaks.
 fn win(history: &mut History, replicas: &mut [Replica], who: usize) -> Option<Property> {
     breaks(history, replicas, who, &[], |all| lead(all, who))
+}
+
+/// Records that the entry at index 1 is committed, and has this term.
+fn committed_before(history: &mut History, term: u64) {
+    let mut replicas = cluster(term, [&[term], &[], &[]]);
+    node(&mut replicas, 0).last_applied = Index(1);
+    history.monitor.assume(&View::of_node(node(&mut replicas, 0)));
 }
 
 fn on_disk(replica: &mut Replica, term: u64, vote: u64, terms: &[u64]) {
@@ -173,7 +178,7 @@ fn what_is_committed_stays_on_a_majority_of_disks() {
 #[test]
 fn an_index_is_committed_of_one_term() {
     let (mut history, mut replicas) = (History::default(), cluster(2, [&[1], &[1], &[2]]));
-    history.decided.insert(Index(1), Decided { term: Term(2), committed_in: Term(2) });
+    committed_before(&mut history, 2);
     let first = breaks(&mut history, &mut replicas, 1, &[], |all| {
         node(all, 1).commit_index = Index(1);
     });
@@ -224,7 +229,7 @@ fn an_entry_follows_one_term() {
 #[test]
 fn a_snapshot_stands_for_what_is_committed() {
     let (mut history, mut replicas) = (History::default(), cluster(2, [&[1], &[1], &[]]));
-    history.decided.insert(Index(1), Decided { term: Term(1), committed_in: Term(1) });
+    committed_before(&mut history, 1);
     let taken = |term: u64, index: u64| {
         let snapshot = Snapshot {
             last_included_index: Index(index),
@@ -275,7 +280,7 @@ fn a_server_votes_once_in_a_term() {
 #[test]
 fn a_read_sees_what_was_committed_when_it_began() {
     let (mut history, mut replicas) = (History::default(), cluster(1, [&[1], &[1], &[]]));
-    history.decided.insert(Index(1), Decided { term: Term(1), committed_in: Term(1) });
+    committed_before(&mut history, 1);
     let id = ReadId(1);
     let begins = Before { begins: Some(id), ..before(&replicas, 0) };
     let began = history.stepped(&mut replicas, 0, &begins, &[], &Released::default());

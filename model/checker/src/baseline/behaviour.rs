@@ -1,0 +1,297 @@
+//! The behaviour of the servers in an exploration: for each of their local transitions, the answers of
+//! the rules and the effects, counted in classes.
+//!
+//! Transitions of one class have the same kind of input in the same role, and effects of the same kinds.
+//! Each class has an example and a hash of all its transitions, so a behaviour that changed is seen
+//! even where every count stayed the same.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use raft_core::{AppendOutcome, InstallOutcome, Message};
+use raft_trace::{Action, Envelope};
+use raft_view::notation::{action_kind, describe_action, describe_envelope, role_name};
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::rename::Renaming;
+use crate::cluster::server::{Reaction, Server};
+use crate::cluster::server_view::describe_server_in_detail;
+use crate::config::BoundedConfig;
+use crate::decisive_answers::{self, RuleAnswers};
+
+/// The behaviour of the servers in an exploration.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Behaviour {
+    /// The answers of each rule that was asked, by the name of the rule.
+    pub rules: BTreeMap<String, RuleAnswers>,
+    /// The local transitions, by class.
+    pub classes: BTreeMap<String, Class>,
+    /// The transitions that the caller has asked for.
+    pub listed: BTreeSet<Example>,
+}
+
+/// Local transitions of the same kind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Class {
+    /// Their number.
+    pub count: u64,
+    /// A hash of all of them, which does not depend on their order.
+    pub hash: u64,
+    /// One of them: that whose server and input have the least hash. So the examples of two configurations are
+    /// rarely alike, and a change that concerns few transitions meets some of them.
+    pub example: Example,
+}
+
+/// A local transition in the notation of runs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Example {
+    /// The server before it.
+    pub server: String,
+    /// The input.
+    pub input: String,
+    /// The server after it.
+    pub after: String,
+    /// The messages that leave the server.
+    pub sends: Vec<String>,
+}
+
+impl Example {
+    /// Describes the server after the step and the messages that it sends, in one line.
+    pub fn effect(&self) -> String {
+        let after = if self.after == self.server { "no change" } else { &self.after };
+        let parts = std::iter::once(after.to_owned());
+        let sends = self.sends.iter().map(|message| format!("sends {message}"));
+        parts.chain(sends).collect::<Vec<_>>().join("; ")
+    }
+
+    /// Returns whether another step is of the same server at the same input.
+    pub fn has_cause_of(&self, other: &Example) -> bool {
+        self.server == other.server && self.input == other.input
+    }
+}
+
+impl Behaviour {
+    /// Does the local transitions of a configuration again, on that many threads. Lists those for which
+    /// `list` returns true.
+    pub fn of<'t>(
+        config: &BoundedConfig,
+        transitions: impl Iterator<Item = (&'t Server, Action)>,
+        threads: usize,
+        list: &(dyn Fn(&Example) -> bool + Sync),
+    ) -> Behaviour {
+        let transitions: Vec<_> = transitions.collect();
+        let share = transitions.len().div_ceil(threads.max(1)).max(1);
+        std::thread::scope(|scope| {
+            let behave = |share| scope.spawn(move || Behaviour::of_share(config, share, list));
+            let shares: Vec<_> = transitions.chunks(share).map(behave).collect();
+            let mut behaviour = Behaviour::default();
+            for share in shares {
+                let share = share.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+                behaviour.add(share);
+            }
+            behaviour
+        })
+    }
+
+    fn of_share(
+        config: &BoundedConfig,
+        transitions: &[(&Server, Action)],
+        list: &dyn Fn(&Example) -> bool,
+    ) -> Behaviour {
+        let renamings = config.renamings();
+        let mut behaviour = Behaviour::default();
+        for (server, action) in transitions {
+            let Canonical { texts, server, action } = canonical(&renamings, server, action);
+            let (result, answers) = decisive_answers::ask(|rules| {
+                let mut after = server.clone();
+                let reaction = after.run(&config.settings, rules, &action).ok()?;
+                Some((after, reaction))
+            });
+            // Only possible transitions are listed by an exploration.
+            let Some((after, reaction)) = result else { continue };
+            let (server_before, input) = texts;
+            let step = Example {
+                server: server_before,
+                input,
+                after: describe_server_in_detail(&after),
+                sends: reaction.sent.iter().map(describe_envelope).collect(),
+            };
+            if list(&step) {
+                behaviour.listed.insert(step.clone());
+            }
+            let class = class_name(&server, &action, &after, &reaction);
+            let hash = hash(&(&server, &action, &after, &reaction.sent));
+            for (rule, answers) in answers {
+                behaviour.rules.entry(rule.name()).or_default().add(answers);
+            }
+            behaviour.add_class(class, Class { count: 1, hash, example: step });
+        }
+        behaviour
+    }
+
+    /// Adds the behaviour in other transitions of the same configuration.
+    fn add(&mut self, other: Behaviour) {
+        for (rule, answers) in other.rules {
+            self.rules.entry(rule).or_default().add(answers);
+        }
+        for (name, class) in other.classes {
+            self.add_class(name, class);
+        }
+        self.listed.extend(other.listed);
+    }
+
+    fn add_class(&mut self, name: String, other: Class) {
+        match self.classes.entry(name) {
+            Entry::Vacant(class) => {
+                class.insert(other);
+            }
+            Entry::Occupied(mut class) => class.get_mut().add(other),
+        }
+    }
+}
+
+impl Class {
+    fn add(&mut self, other: Class) {
+        self.count += other.count;
+        self.hash = self.hash.wrapping_add(other.hash);
+        if order(&other.example) < order(&self.example) {
+            self.example = other.example;
+        }
+    }
+}
+
+/// Returns the order in which steps are preferred as examples.
+fn order(step: &Example) -> (u64, &Example) {
+    (hash(&(&step.server, &step.input)), step)
+}
+
+fn hash(content: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    content.hash(&mut hasher);
+    hasher.finish()
+}
+
+/// One of the transitions that differ only by a renaming of the servers.
+struct Canonical {
+    /// The server and the action as texts.
+    texts: (String, String),
+    server: Server,
+    action: Action,
+}
+
+/// Returns the transition whose server has the lowest id and whose texts come first.
+fn canonical(renamings: &[Renaming], server: &Server, action: &Action) -> Canonical {
+    let lowest = renamings.iter().map(|renaming| renaming.id(server.id)).min();
+    let to_lowest = renamings.iter().filter(|renaming| Some(renaming.id(server.id)) == lowest);
+    let renamed = to_lowest.map(|renaming| {
+        let (server, action) = (renaming.server(server), renaming.action(action));
+        let texts = (describe_server_in_detail(&server), describe_action(&action));
+        Canonical { texts, server, action }
+    });
+    // Different servers may have the same text.
+    let key = |c: &Canonical| (c.texts.clone(), hash(&(&c.server, &c.action)));
+    renamed.min_by_key(key).expect("one renaming changes nothing")
+}
+
+/// Returns the beginning of the names of the classes whose servers are in a role and do an action of a kind.
+fn cause(role: &str, action: &str) -> String {
+    format!("{role}, {action}")
+}
+
+/// Returns whether the class of that name has transitions of servers in a role that do an action of a kind.
+pub(crate) fn has_cause(class: &str, role: &str, action: &str) -> bool {
+    let rest = class.strip_prefix(&cause(role, action));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
+}
+
+/// Returns the name of the class of a transition: role, input, and the kinds of effects.
+fn class_name(before: &Server, action: &Action, after: &Server, reaction: &Reaction) -> String {
+    let (role, role_after) = (role_name(before), role_name(after));
+    let mut name = cause(role, action_kind(action));
+    if let Action::Deliver(envelope) = action {
+        name += " ";
+        name += message_kind(&envelope.message);
+    }
+    let mut effects = Vec::new();
+    if role != role_after {
+        effects.push(format!("becomes {role_after}"));
+    }
+    let kinds = |messages: &[&Envelope]| {
+        let kinds = messages.iter().map(|envelope| message_kind(&envelope.message));
+        kinds.collect::<BTreeSet<_>>()
+    };
+    if matches!(action, Action::Sync { .. }) {
+        // Which messages have waited for a write says little about the write.
+        effects.extend((!reaction.sent.is_empty()).then(|| "sends what waited".to_owned()));
+    } else {
+        let sent = kinds(&reaction.sent.iter().collect::<Vec<_>>());
+        effects.extend(sent.into_iter().map(|kind| format!("sends {kind}")));
+        let waiting = kinds(&newly_waiting(before, after));
+        effects.extend(waiting.into_iter().map(|kind| format!("{kind} waits for the disk")));
+    }
+    effects.extend(changes(before, after).into_iter().map(str::to_owned));
+    if !effects.is_empty() {
+        name += ": ";
+        name += &effects.join(", ");
+    }
+    name
+}
+
+/// Returns the name of a message, and of its answer if it is a reply.
+fn message_kind(message: &Message) -> &'static str {
+    match message {
+        Message::RequestVote(_) => "RequestVote",
+        Message::RequestVoteReply(reply) if reply.granted => "a vote",
+        Message::RequestVoteReply(_) => "no vote",
+        Message::AppendEntries(_) => "AppendEntries",
+        Message::AppendEntriesReply(reply) => match reply.outcome {
+            AppendOutcome::StaleTerm => "stale term (AppendEntries)",
+            AppendOutcome::Matched { .. } => "match",
+            AppendOutcome::Conflict { .. } => "conflict",
+        },
+        Message::InstallSnapshot(_) => "InstallSnapshot",
+        Message::InstallSnapshotReply(reply) => match reply.outcome {
+            InstallOutcome::StaleTerm => "stale term (InstallSnapshot)",
+            InstallOutcome::Covered { .. } => "snapshot covered",
+        },
+        Message::PreVote(_) => "PreVote",
+        Message::PreVoteReply(reply) if reply.granted => "a pre-vote",
+        Message::PreVoteReply(_) => "no pre-vote",
+        Message::TimeoutNow(_) => "TimeoutNow",
+    }
+}
+
+/// Returns the messages that wait for writes since a transition.
+fn newly_waiting<'s>(before: &Server, after: &'s Server) -> Vec<&'s Envelope> {
+    let outbox = |server: &'s Server| server.process.iter().flat_map(|process| &process.outbox);
+    let waited = before.process.as_ref().map(|process| process.outbox.as_slice());
+    let waited = waited.unwrap_or_default();
+    outbox(after)
+        .filter(|waiting| !waited.contains(waiting))
+        .map(|(_, envelope)| envelope)
+        .collect()
+}
+
+/// Returns the parts of a server that a transition has changed.
+fn changes(before: &Server, after: &Server) -> Vec<&'static str> {
+    let mut changes = Vec::new();
+    let mut compare = |differs: bool, name: &'static str| {
+        if differs {
+            changes.push(name);
+        }
+    };
+    compare(before.disk != after.disk, "disk");
+    if let (Some(before), Some(after)) = (&before.process, &after.process) {
+        let (node, now) = (&before.node, &after.node);
+        compare(node.current_term != now.current_term, "term");
+        compare(node.voted_for != now.voted_for && now.voted_for.is_some(), "vote");
+        compare(now.log.last_index() > node.log.last_index(), "longer log");
+        compare(now.log.last_index() < node.log.last_index(), "shorter log");
+        compare(now.log.base() != node.log.base(), "log base");
+        compare(now.commit_index != node.commit_index, "commit");
+    }
+    compare(before.state_machine != after.state_machine, "state machine");
+    changes
+}

@@ -1,0 +1,137 @@
+//! What an observer sees of a server of the model: its view, and what only raft-core has, in words.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use itertools::Itertools as _;
+use raft_core::{Index, LogPosition, NodeId, Pace, PersistentState, Role};
+use raft_support::quantity::counted_as;
+use raft_view::notation::{describe_envelope, describe_server};
+use raft_view::{View, Viewed};
+
+use super::server::{Process, Server};
+
+impl Viewed for Server {
+    fn view(&self) -> View<'_> {
+        let Some(process) = &self.process else {
+            return View::of_disk(self.id, &self.disk);
+        };
+        let mut view = View::of_node(&process.node);
+        (view.waiting_writes, view.stores_snapshot) =
+            (process.writes.len(), process.storing.is_some());
+        view
+    }
+
+    fn details(&self) -> Vec<String> {
+        self.process.as_ref().map_or_else(Vec::new, |process| details(self, process))
+    }
+}
+
+/// Describes a server like [`describe_server`], with the state that only its role has, its disk if this
+/// differs from the process, and the messages that wait for writes.
+///
+/// Of a candidate, `votes n2 n3`; of a pre-candidate, `pre-votes n2`. Of a leader, the progress of each follower: `n2 1<3` is match index
+/// 1 and next index 3, and `n2 1<3?` the same while the leader probes.
+pub fn describe_server_in_detail(server: &Server) -> String {
+    let mut text = describe_server(server);
+    let Some(Process { node, writes, outbox, apply_queue, .. }) = &server.process else {
+        return text;
+    };
+    match &node.role {
+        Role::Follower { leader: Some(leader), in_contact } => {
+            let contact = if *in_contact { " in contact" } else { "" };
+            let _ = write!(text, " of {leader}{contact}");
+        }
+        Role::Follower { leader: None, .. } => {}
+        Role::PreCandidate { pre_votes } => {
+            let _ = write!(text, " pre-votes {}", pre_votes.iter().join(" "));
+        }
+        Role::Candidate { votes, .. } => {
+            let _ = write!(text, " votes {}", votes.iter().join(" "));
+        }
+        Role::Leader(leadership) => {
+            for (id, progress) in &leadership.followers {
+                let probes = if progress.pace == Pace::Probe { "?" } else { "" };
+                let (known, next) = (progress.match_index, progress.next_index);
+                let _ = write!(text, " {id} {known}<{next}{probes}");
+            }
+            if !leadership.reads.is_empty() {
+                let _ = write!(text, " reads {}", leadership.reads.len());
+            }
+            if !leadership.answered.is_empty() {
+                let _ = write!(text, " answered {}", leadership.answered.iter().join(" "));
+            }
+            if let Some(to) = leadership.transfer {
+                let _ = write!(text, " hands over to {to}");
+            }
+        }
+    }
+    if !writes.is_empty() {
+        let disk = describe_server(&View::of_disk(server.id, &server.disk));
+        let _ = write!(text, " disk {}", disk.trim_start_matches("down "));
+    }
+    if !apply_queue.is_empty() {
+        let _ = write!(text, " to apply {}", apply_queue.len());
+    }
+    for (_, envelope) in outbox {
+        let _ = write!(text, " (waits: {})", describe_envelope(envelope));
+    }
+    text
+}
+
+fn details(server: &Server, process: &Process) -> Vec<String> {
+    let Process { node, writes, outbox, apply_queue, .. } = process;
+    let mut details = of_role(&node.role);
+    if !writes.is_empty() {
+        details.push(of_disk(&server.disk));
+    }
+    if !apply_queue.is_empty() {
+        details.push(counted_as(
+            apply_queue.len() as u64,
+            "task of the state machine",
+            "tasks of the state machine",
+        ));
+    }
+    let waits =
+        |(_, envelope): &(_, _)| format!("sent after a write: {}", describe_envelope(envelope));
+    details.extend(outbox.iter().map(waits));
+    details
+}
+
+/// Says what the disk has, while writes are on their way to it.
+fn of_disk(disk: &PersistentState) -> String {
+    let vote = disk.voted_for.map(|candidate| format!(", voted for {candidate}"));
+    let last = match disk.log.last() {
+        LogPosition { index: Index::ZERO, .. } => "an empty log".to_owned(),
+        LogPosition { index, term } => format!("entries up to {index}, of term {term}"),
+    };
+    format!("on its disk: term {}{}, {last}", disk.current_term, vote.unwrap_or_default())
+}
+
+/// Says what only a server of this role knows.
+fn of_role(role: &Role) -> Vec<String> {
+    let some = |what: &str, servers: &BTreeSet<NodeId>| {
+        (!servers.is_empty()).then(|| format!("{what} {}", servers.iter().join(" ")))
+    };
+    match role {
+        Role::Follower { leader: None, .. } => Vec::new(),
+        Role::Follower { leader: Some(leader), in_contact } => {
+            let contact = if *in_contact { ", in contact" } else { "" };
+            vec![format!("follows {leader}{contact}")]
+        }
+        Role::PreCandidate { pre_votes } => some("pre-votes of", pre_votes).into_iter().collect(),
+        Role::Candidate { votes } => some("votes of", votes).into_iter().collect(),
+        Role::Leader(leadership) => {
+            let progress = leadership.followers.iter().map(|(id, progress)| {
+                let probes = if progress.pace == Pace::Probe { ", probing" } else { "" };
+                let (known, next) = (progress.match_index, progress.next_index);
+                format!("{id}: match index {known}, next index {next}{probes}")
+            });
+            let reads = leadership.reads.len();
+            let reads = (reads > 0).then(|| counted_as(reads as u64, "read waits", "reads wait"));
+            let answered = some("answered by", &leadership.answered);
+            let transfer = leadership.transfer.map(|to| format!("hands over to {to}"));
+            progress.chain(reads).chain(answered).chain(transfer).collect()
+        }
+    }
+}

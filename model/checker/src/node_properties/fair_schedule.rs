@@ -1,0 +1,151 @@
+//! A schedule that is fair: writes finish, entries are applied, and every message arrives, or every
+//! message that a link carries. Statements about what a cluster can still do are checked with it, state by
+//! state.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use raft_core::{Message, NodeId};
+use raft_trace::{Action, Envelope, Settings};
+use raft_view::protocol::Protocol;
+
+use crate::cluster::server::{Event, Observer, Server};
+use crate::node_properties::connectivity::Connectivity;
+
+/// A limit above the deliveries that a cluster takes to come to rest. If it is reached, servers send each
+/// other messages for ever.
+const DELIVERIES: usize = 10_000;
+
+/// Servers that can talk to each other. Messages to other servers are lost.
+pub(crate) struct FairSchedule<'a> {
+    settings: &'a Settings,
+    protocol: &'a dyn Protocol,
+    pub(crate) servers: Vec<Server>,
+    pub(crate) network: VecDeque<Envelope>,
+    /// The links that carry messages. None if all do.
+    links: Option<Connectivity>,
+    /// The servers that have restarted their election timer since the last [`FairSchedule::start_timers`].
+    pub(crate) restarted: BTreeSet<NodeId>,
+    /// Those of them that have accepted a message from a leader.
+    pub(crate) heard_leader: BTreeSet<NodeId>,
+}
+
+/// Notes whether a server restarts its election timer.
+struct TimerRestarts(bool);
+
+impl Observer for TimerRestarts {
+    fn observe(&mut self, event: Event<'_>) {
+        self.0 |= matches!(event, Event::RestartsElectionTimer);
+    }
+}
+
+impl<'a> FairSchedule<'a> {
+    /// Begins with these servers and no messages.
+    pub(crate) fn new(
+        settings: &'a Settings,
+        protocol: &'a dyn Protocol,
+        servers: Vec<Server>,
+    ) -> FairSchedule<'a> {
+        FairSchedule {
+            settings,
+            protocol,
+            servers,
+            network: VecDeque::new(),
+            links: None,
+            restarted: BTreeSet::new(),
+            heard_leader: BTreeSet::new(),
+        }
+    }
+
+    /// Loses every message that none of these links carries.
+    pub(crate) fn over(self, links: Connectivity) -> FairSchedule<'a> {
+        FairSchedule { links: Some(links), ..self }
+    }
+
+    /// Puts messages on the network, except those that it loses.
+    pub(crate) fn send(&mut self, messages: impl IntoIterator<Item = Envelope>) {
+        let carried = |message: &Envelope| {
+            self.links.is_none_or(|links| links.reaches(message.from, message.to))
+        };
+        self.network.extend(messages.into_iter().filter(carried));
+    }
+
+    /// Begins to note which servers restart their election timers.
+    pub(crate) fn start_timers(&mut self) {
+        self.restarted.clear();
+        self.heard_leader.clear();
+    }
+
+    /// Returns a server.
+    pub(crate) fn server(&self, id: NodeId) -> Option<&Server> {
+        self.servers.iter().find(|server| server.id == id)
+    }
+
+    /// Does an action if it is possible.
+    pub(crate) fn act(&mut self, action: &Action) -> bool {
+        let id = action.server();
+        let Some(server) = self.servers.iter_mut().find(|server| Some(server.id) == id) else {
+            return false;
+        };
+        let (id, mut restarts) = (server.id, TimerRestarts(false));
+        let reaction = server.run_observed(self.settings, self.protocol, action, &mut restarts);
+        if restarts.0 {
+            self.restarted.insert(id);
+            if is_from_leader(action) {
+                self.heard_leader.insert(id);
+            }
+        }
+        let done = reaction.is_ok();
+        self.send(reaction.map(|reaction| reaction.sent).unwrap_or_default());
+        done
+    }
+
+    /// Does an action of each server, if it is possible.
+    pub(crate) fn all(&mut self, action: fn(NodeId) -> Action) {
+        let ids: Vec<NodeId> = self.servers.iter().map(|server| server.id).collect();
+        for id in ids {
+            self.act(&action(id));
+        }
+    }
+
+    /// Finishes writes, applications and snapshots, and delivers all messages, until nothing is
+    /// left. Returns false if that does not end.
+    pub(crate) fn settle(&mut self) -> bool {
+        for place in 0..self.servers.len() {
+            self.finish(place);
+        }
+        for _ in 0..DELIVERIES {
+            let Some(envelope) = self.network.pop_front() else {
+                return true;
+            };
+            let receiver = self.servers.iter().position(|server| server.id == envelope.to);
+            self.act(&Action::Deliver(envelope));
+            // Nobody else has anything to finish.
+            if let Some(place) = receiver {
+                self.finish(place);
+            }
+        }
+        false
+    }
+
+    fn finish(&mut self, place: usize) {
+        let server = self.servers[place].id;
+        loop {
+            let process = self.servers[place].process.as_ref();
+            let writes = process.map_or(0, |process| process.writes.len());
+            let done = (writes > 0 && self.act(&Action::Sync { server, writes }))
+                || self.act(&Action::Apply { server })
+                || self.act(&Action::FinishSnapshot { server });
+            if !done {
+                return;
+            }
+        }
+    }
+}
+
+/// Returns whether an action delivers a message that only a leader sends to its followers.
+fn is_from_leader(action: &Action) -> bool {
+    let Action::Deliver(Envelope { message, .. }) = action else {
+        return false;
+    };
+    matches!(message, Message::AppendEntries(_) | Message::InstallSnapshot(_))
+}

@@ -1,0 +1,47 @@
+//! **One change at a time** (paper, section 6; thesis, section 4.3): the voters change only through a joint
+//! configuration, and a configuration follows another one only when that is committed.
+//!
+//! Exactly: when a leader appends a configuration, it has committed all earlier ones in its log. After a
+//! configuration that is not joint comes one with the same voters, or a joint one whose old voters they are.
+//! After a joint configuration comes the one with its new voters. So two configurations that follow each
+//! other have no majorities without a common server.
+//!
+//! Witness: a leader committed a joint configuration.
+
+use raft_core::{Entry, Index, Membership, Node};
+use raft_view::View;
+
+/// Returns whether a leader appends a configuration that may not follow yet, or never.
+pub fn broken(before: &Node, after: &Node) -> bool {
+    if !View::of_node(after).still_leads(&View::of_node(before)) {
+        return false;
+    }
+    let first_new = before.log.last_index().next();
+    let mut new = after.log.entries_from(first_new, usize::MAX).iter();
+    let Some(appended) = new.find_map(Entry::membership) else {
+        return false;
+    };
+    let first_uncommitted = after.commit_index.next();
+    let earlier = before.log.entries_from(first_uncommitted, usize::MAX);
+    earlier.iter().any(|entry| entry.membership().is_some())
+        || !may_follow(&before.membership, appended)
+}
+
+fn may_follow(before: &Membership, after: &Membership) -> bool {
+    if after.is_joint() {
+        !before.is_joint() && after.old_voters == before.voters
+    } else {
+        after.voters == before.voters
+    }
+}
+
+/// Returns whether a leader has committed a joint configuration.
+pub fn witnessed(after: &Node) -> bool {
+    let committed = |place: usize| after.log.base().index.plus(place + 1) <= after.commit_index;
+    let mut entries = after.log.entries().iter().enumerate();
+    after.is_leader()
+        && after.commit_index > Index::ZERO
+        && entries.any(|(place, entry)| {
+            entry.membership().is_some_and(|membership| membership.is_joint()) && committed(place)
+        })
+}

@@ -1,0 +1,16 @@
+//! The half of [**reads**](raft_view::properties::reads) that views do not show: a read that a leader has accepted is
+//! served or refused, unless its server stops.
+
+use raft_view::history::Fact;
+
+use crate::cluster::server::Server;
+
+/// Returns whether a step forgot a waiting read.
+pub fn forgotten(before: &Server, after: &Server, facts: &[Fact]) -> bool {
+    before.pending_reads().any(|read| {
+        let ended = |fact: &Fact| {
+            matches!(fact, Fact::ReadServed(id, _) | Fact::ReadEnded(id) if *id == read)
+        };
+        after.pending_reads().all(|waiting| waiting != read) && !facts.iter().any(ended)
+    })
+}

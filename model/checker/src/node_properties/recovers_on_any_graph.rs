@@ -1,0 +1,366 @@
+//! **Recovers on any graph** (thesis, sections 6.2 and 9.6): whichever links between servers are cut, as
+//! long as a majority is mutually connected, a leader is elected, commits, and stays.
+//!
+//! Exactly: start from the state, lift all bounds, and do the following on *every* graph of links that
+//! leaves a majority mutually connected, and for *every* order of the servers.
+//!
+//! - A graph says which pairs of servers are linked. A message between servers that are not linked is lost,
+//!   also one that is under way. A server that is down is up again: to be down is to have no links.
+//! - A majority is mutually connected if each two of its servers are linked. Its server with the most
+//!   up-to-date log can then win. A *hub*, which is linked to a majority whose servers are not linked to each
+//!   other, is not enough: an entry may be committed on the others alone, so that the hub has to lose every
+//!   election, and nobody else reaches a majority. In a cluster of three the two conditions are the same.
+//! - Time passes in rounds. A round is the period in which every election timer runs out if nothing restarts
+//!   it. Between any two actions of a round, all writes finish and all messages are delivered.
+//!   1. Leaders end their transfers, and send heartbeats.
+//!   2. Leaders check their quorum. So two checks are one round of heartbeats apart.
+//!   3. A follower that has accepted no message from a leader in this round is told that its leader is
+//!      silent.
+//!   4. The servers take their turns in the order. If a server has not restarted its election timer in this
+//!      round, the timer runs out.
+//! - A leader that a majority follows is *in office*. If it is in office at the start of a round, it gets a
+//!   command of a client, once in its term.
+//!
+//! Within [`rounds`] such rounds the cluster *settles*: a leader is in office, every server that it reaches
+//! has applied its command, and a round changes no server that could ever influence it. The schedule is
+//! deterministic, so this leader stays in office for ever. A cluster without pre-vote has no such
+//! round if a server that no leader reaches goes on to new terms. It settles as well if the same leader
+//! stays in office for the second half of the rounds.
+//!
+//! The order is that of the lengths of the timers. No server waits for ever: whoever is first in the order
+//! goes first in every round, and everybody whose timer was not restarted has a turn. The order is the same in
+//! all rounds. If it changes from round to round at first, and then remains, the cluster settles as well,
+//! because the first rounds end in a state that is reachable.
+//!
+//! A state is no more symmetric than its servers are, so all labelled graphs are tried, not one of each
+//! class. An exploration that visits one state for all that are equal up to renaming tries all graphs and
+//! all orders on it, so that no combination is left out: the renamed combination is tried on the state that
+//! is visited. Only the order in which messages of one moment arrive follows the names.
+//!
+//! Without check quorum or without pre-vote the statement is false. The tests have the graphs.
+//!
+//! Witness: a leader was elected and stayed, and a server that it does not reach is linked to one that it
+//! reaches.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use itertools::Itertools;
+use raft_core::{Bytes, Entry, LeaderStability, Log, NodeId, Payload, Role, Term};
+use raft_trace::{Action, Settings};
+use raft_view::protocol::Protocol;
+
+use crate::cluster::Cluster;
+use crate::cluster::server::Server;
+use crate::node_properties::connectivity::Connectivity;
+use crate::node_properties::fair_schedule::FairSchedule;
+
+/// The most servers of a cluster whose every state is asked: five have 1,024 graphs and 120 orders.
+pub const MOST_SERVERS: u64 = 4;
+
+/// Returns whether the property is claimed for every state of a cluster with these settings.
+pub const fn is_claimed(settings: &Settings) -> bool {
+    let LeaderStability { pre_vote, check_quorum } = settings.stability;
+    pre_vote && check_quorum && settings.servers <= MOST_SERVERS && settings.spares == 0
+}
+
+/// Returns how many rounds a cluster of `servers` may take: two for each of its servers, to learn a later
+/// term and to lose or win an election in it, two for a leader to step down and its followers to notice,
+/// and two for a command.
+pub const fn rounds(servers: usize) -> usize {
+    2 * servers + 4
+}
+
+/// The command that shows that a leader commits.
+const COMMAND: &str = "settled";
+
+/// A schedule in which the cluster does not settle.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unsettled {
+    /// The links.
+    pub graph: Connectivity,
+    /// The order in which timers run out.
+    pub order: Vec<NodeId>,
+    /// Whether nothing changes any more. Otherwise leaders come and go.
+    pub at_rest: bool,
+}
+
+/// A cluster that has settled.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settled {
+    /// The leader that stays.
+    pub leader: NodeId,
+    /// Its term.
+    pub term: Term,
+    /// The number of rounds until then.
+    pub rounds: usize,
+    /// Whether it did not lead this term at the start.
+    pub elected: bool,
+    /// The pairs of servers whose order made a difference: the timer of the first one ran out before that of
+    /// the second one did.
+    decisive: BTreeSet<(NodeId, NodeId)>,
+}
+
+/// Tries all graphs with a mutually connected majority, in all orders. Tries nothing if the members of the
+/// cluster have changed. Returns whether on one of them a
+/// leader was elected and stays although a server beyond its reach is linked to one that it reaches.
+///
+/// # Errors
+///
+/// The first schedule in which the cluster does not settle.
+pub fn check(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    cluster: &Cluster,
+) -> Result<bool, Unsettled> {
+    // Which servers are a majority is another question while the members change.
+    let log = |server: &Server| {
+        let running = server.process.as_ref().map(|process| process.node.log.clone());
+        running.unwrap_or_else(|| server.disk.log.clone())
+    };
+    let names_members = |log: Log| log.membership_at(log.last_index()).is_some();
+    let arrives = cluster.arriving_entries().any(|(_, entry)| entry.membership().is_some());
+    if arrives || cluster.servers.iter().map(log).any(names_members) {
+        return Ok(false);
+    }
+    let mut witnessed = false;
+    for graph in Connectivity::all(settings.servers) {
+        if graph.has_connected_majority() {
+            for settled in check_graph(settings, protocol, cluster, graph)? {
+                witnessed |= settled.elected && has_outsider(graph, settled.leader);
+            }
+        }
+    }
+    Ok(witnessed)
+}
+
+/// Tries a graph in all orders that make a difference. Returns how the cluster settles.
+///
+/// # Errors
+///
+/// The first schedule in which it does not.
+pub fn check_graph(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    cluster: &Cluster,
+    graph: Connectivity,
+) -> Result<Vec<Settled>, Unsettled> {
+    let mut all: Vec<Settled> = Vec::new();
+    for order in graph.ids().permutations(cluster.servers.len()) {
+        let place = |id: NodeId| order.iter().position(|other| *other == id);
+        let is_known = |known: &Settled| known.decisive.iter().all(|(a, b)| place(*a) < place(*b));
+        if !all.iter().any(is_known) {
+            all.push(Rounds::begin(settings, protocol, cluster, graph, order).settle()?);
+        }
+    }
+    Ok(all)
+}
+
+/// Returns whether a server beyond the reach of a leader is linked to one that the leader reaches.
+fn has_outsider(graph: Connectivity, leader: NodeId) -> bool {
+    let reached = |id: &NodeId| graph.reaches(leader, *id);
+    let mut outsiders = graph.ids().filter(|id| *id != leader && !reached(id));
+    outsiders.any(|outsider| graph.ids().filter(reached).any(|id| graph.reaches(outsider, id)))
+}
+
+/// Rounds of the schedule on a graph, in an order.
+pub struct Rounds<'a> {
+    schedule: FairSchedule<'a>,
+    graph: Connectivity,
+    order: Vec<NodeId>,
+    /// The leaders before the first round.
+    first_leaders: Vec<(NodeId, Term)>,
+    /// The leader in office after the last round.
+    office: Option<(NodeId, Term)>,
+    /// The number of rounds for which it has been in office without an interruption.
+    stays: usize,
+    /// The term in which a command was proposed last, so that each leader proposes one.
+    proposed_in: Term,
+    decisive: BTreeSet<(NodeId, NodeId)>,
+    /// Whether servers sent each other messages without an end.
+    endless: bool,
+}
+
+impl<'a> Rounds<'a> {
+    /// Begins with a cluster. All its servers are up, and all messages that links carry are delivered.
+    pub fn begin(
+        settings: &'a Settings,
+        protocol: &'a dyn Protocol,
+        cluster: &Cluster,
+        graph: Connectivity,
+        order: Vec<NodeId>,
+    ) -> Rounds<'a> {
+        let mut schedule =
+            FairSchedule::new(settings, protocol, cluster.servers.clone()).over(graph);
+        for (envelope, copies) in &cluster.network {
+            schedule.send(std::iter::repeat_n(envelope.clone(), *copies));
+        }
+        schedule.all(|server| Action::Restart { server });
+        let first_leaders = leaders(&schedule.servers).collect();
+        let endless = !schedule.settle();
+        let mut rounds = Rounds {
+            schedule,
+            graph,
+            order,
+            first_leaders,
+            office: None,
+            stays: 0,
+            proposed_in: Term::ZERO,
+            decisive: BTreeSet::new(),
+            endless,
+        };
+        rounds.office = rounds.in_office();
+        rounds
+    }
+
+    /// Returns the servers.
+    pub fn servers(&self) -> &[Server] {
+        &self.schedule.servers
+    }
+
+    /// Returns the leader that a majority follows, and its term.
+    pub fn in_office(&self) -> Option<(NodeId, Term)> {
+        let is_followed = |(id, term): &(NodeId, Term)| {
+            let follows = |server: &&Server| follows(server, *id, *term);
+            let followers = self.servers().iter().filter(follows).count();
+            2 * (followers + 1) > self.servers().len()
+        };
+        leaders(self.servers()).filter(is_followed).max_by_key(|(_, term)| *term)
+    }
+
+    /// Lets a round pass.
+    pub fn round(&mut self) {
+        self.schedule.start_timers();
+        self.schedule.all(|server| Action::EndTransfer { server });
+        self.schedule.all(|server| Action::Heartbeat { server });
+        if let Some((server, term)) = self.office
+            && term > self.proposed_in
+        {
+            self.proposed_in = term;
+            let command = Bytes::from(COMMAND);
+            self.schedule.act(&Action::Propose { server, command });
+        }
+        self.endless |= !self.schedule.settle();
+        self.schedule.all(|server| Action::CheckQuorum { server });
+        for server in self.graph.ids() {
+            if !self.schedule.heard_leader.contains(&server) {
+                self.schedule.act(&Action::LeaderSilent { server });
+            }
+        }
+        for place in 0..self.order.len() {
+            let server = self.order[place];
+            if self.runs_out(server) {
+                self.note_decision(place);
+                self.schedule.act(&Action::ElectionTimeout { server });
+                self.endless |= !self.schedule.settle();
+            }
+        }
+        let office = self.in_office();
+        self.stays = if office.is_some() && office == self.office { self.stays + 1 } else { 0 };
+        self.office = office;
+    }
+
+    /// Returns whether a server's election timer runs out in this round.
+    fn runs_out(&self, server: NodeId) -> bool {
+        let leads = self.schedule.server(server).is_some_and(Server::is_leader);
+        !leads && !self.schedule.restarted.contains(&server)
+    }
+
+    /// Notes that the timer of the server at a place runs out, although others could have been earlier in
+    /// another order. Servers that cannot influence each other do not matter to each other.
+    fn note_decision(&mut self, place: usize) {
+        let server = self.order[place];
+        let component = self.graph.component(server);
+        let later = self.order[place + 1..].iter().copied();
+        let others = later.filter(|other| component.contains(other) && self.runs_out(*other));
+        let pairs: Vec<_> = others.map(|other| (server, other)).collect();
+        self.decisive.extend(pairs);
+    }
+
+    /// Lets rounds pass until the cluster settles.
+    ///
+    /// # Errors
+    ///
+    /// The schedule, if the cluster does not settle within [`rounds`].
+    pub fn settle(mut self) -> Result<Settled, Unsettled> {
+        let (mut passed, mut at_rest) = (0, false);
+        while passed < rounds(self.servers().len()) && !self.endless {
+            passed += 1;
+            let before = self.servers().to_vec();
+            self.round();
+            if self.endless {
+                break;
+            }
+            at_rest = before == self.servers();
+            if let Some((leader, term)) = self.office
+                && self.has_committed(leader, term)
+                && self.is_unchanged_for(leader, &before)
+            {
+                return Ok(self.into_settled(leader, term, passed));
+            }
+            if at_rest {
+                break;
+            }
+        }
+        match self.office {
+            Some((leader, term))
+                if !self.endless
+                    && 2 * self.stays >= passed
+                    && self.has_committed(leader, term) =>
+            {
+                Ok(self.into_settled(leader, term, passed))
+            }
+            _ => Err(Unsettled { graph: self.graph, order: self.order, at_rest }),
+        }
+    }
+
+    fn into_settled(self, leader: NodeId, term: Term, rounds: usize) -> Settled {
+        let elected = !self.first_leaders.contains(&(leader, term));
+        Settled { leader, term, rounds, elected, decisive: self.decisive }
+    }
+
+    /// Returns whether no server that can influence the leader is different from before.
+    fn is_unchanged_for(&self, leader: NodeId, before: &[Server]) -> bool {
+        let influences = self.graph.component(leader);
+        let both = before.iter().zip(self.servers());
+        both.filter(|(_, now)| influences.contains(&now.id)).all(|(before, now)| before == now)
+    }
+
+    /// Returns whether the leader, and every server that it reaches, has applied the leader's command.
+    fn has_committed(&self, leader: NodeId, term: Term) -> bool {
+        let command = Entry { term, payload: Payload::Command(Bytes::from(COMMAND)) };
+        let reached = |id: NodeId| id == leader || self.graph.reaches(leader, id);
+        let mut within = self.servers().iter().filter(|server| reached(server.id));
+        within.all(|server| server.state_machine.last() == Some(&command))
+    }
+}
+
+/// Returns the servers that lead, and their terms.
+fn leaders(servers: &[Server]) -> impl Iterator<Item = (NodeId, Term)> {
+    let lead = servers.iter().filter(|server| server.is_leader());
+    lead.map(|server| (server.id, server.current_term()))
+}
+
+/// Returns whether a server follows a leader of a term.
+fn follows(server: &Server, leader: NodeId, term: Term) -> bool {
+    server.process.as_ref().is_some_and(|process| {
+        process.node.current_term == term
+            && matches!(process.node.role, Role::Follower { leader: Some(id), .. } if id == leader)
+    })
+}
+
+impl fmt::Display for Unsettled {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let order = self.order.iter().join(", ");
+        let end = if self.at_rest {
+            "it comes to rest, and nobody commits"
+        } else {
+            "leaders come and go"
+        };
+        write!(
+            out,
+            "On the links {}, with timers that run out in the order {order}: {end}.",
+            self.graph
+        )
+    }
+}

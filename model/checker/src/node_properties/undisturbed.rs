@@ -1,0 +1,148 @@
+//! **Undisturbed** (thesis, sections 4.2.3 and 9.6): while a leader is in contact with a majority, a
+//! server outside that majority neither deposes it nor raises the term within the majority.
+//!
+//! Exactly: a leader of term T that is not handing over has a majority in contact if it and the followers of term T that name it as
+//! their leader, and are in contact with it, are a majority. All other servers are *outsiders*. All
+//! messages of before are lost, also those that still wait for a disk, and the majority stays in contact.
+//! Then
+//!
+//! - with check quorum, a RequestVote of any outsider, of any term and with the best log, changes neither
+//!   term nor role nor contact of a server of the majority;
+//! - with pre-vote, if no outsider is in a term above T: [`ROUNDS`] times, the election timer of each outsider
+//!   that is up runs out, the leader sends heartbeats, and all messages are delivered. Afterwards the
+//!   leader leads, and nobody in the majority is in another term.
+//!
+//! A message of before can do harm once. A pre-vote that was given before contact began may make an outsider
+//! a candidate of term T + 1; it then refuses the leader's messages, and the next leader needs a later
+//! term. Time alone excludes that, and the core has no clock.
+//!
+//! Witness: a leader is in contact with a majority and an outsider is up.
+
+use raft_core::{Leadership, LogPosition, Message, NodeId, RequestVote, Role};
+use raft_trace::{Action, Envelope, Settings};
+use raft_view::protocol::Protocol;
+
+use crate::cluster::Cluster;
+use crate::cluster::server::Server;
+use crate::node_properties::fair_schedule::FairSchedule;
+
+/// How often each outsider tries to be elected.
+pub const ROUNDS: usize = 3;
+
+/// Checks a state. Returns whether there was a leader to disturb, and an outsider.
+///
+/// # Errors
+///
+/// The leader that was disturbed.
+pub fn check(
+    settings: &Settings,
+    protocol: &dyn Protocol,
+    cluster: &Cluster,
+) -> Result<bool, NodeId> {
+    let stability = settings.stability;
+    if !stability.pre_vote && !stability.check_quorum {
+        return Ok(false);
+    }
+    let mut tested = false;
+    for leader in &cluster.servers {
+        let Some(majority) = majority_in_contact(leader, cluster) else {
+            continue;
+        };
+        let outsiders: Vec<&Server> =
+            cluster.servers.iter().filter(|s| !majority.contains(&s.id)).collect();
+        tested |= outsiders.iter().any(|outsider| outsider.process.is_some());
+        let in_contact =
+            LeaderInContact { settings, protocol, majority: &majority, leader: leader.id };
+        let asked = !stability.check_quorum
+            || outsiders.iter().all(|outsider| in_contact.withstands_request(cluster, outsider.id));
+        let tried = !stability.pre_vote || in_contact.withstands_attempts(cluster);
+        if !asked || !tried {
+            return Err(leader.id);
+        }
+    }
+    Ok(tested)
+}
+
+/// Returns the leader and the followers that are in contact with it, if they are a majority.
+fn majority_in_contact(leader: &Server, cluster: &Cluster) -> Option<Vec<NodeId>> {
+    let node = &leader.process.as_ref()?.node;
+    let Role::Leader(Leadership { transfer: None, .. }) = node.role else {
+        return None;
+    };
+    let in_contact = |server: &&Server| {
+        server.id == leader.id
+            || server.process.as_ref().is_some_and(|process| {
+                process.node.current_term == node.current_term
+                    && matches!(
+                        process.node.role,
+                        Role::Follower { leader: Some(id), in_contact: true } if id == leader.id
+                    )
+            })
+    };
+    let majority: Vec<NodeId> = cluster.servers.iter().filter(in_contact).map(|s| s.id).collect();
+    // A leader that is not in the new configuration steps down by itself.
+    let stays = node.membership.voters.contains(&leader.id);
+    (stays && node.membership.has_majority(|id| majority.contains(&id))).then_some(majority)
+}
+
+/// A leader with a majority in contact.
+struct LeaderInContact<'a> {
+    settings: &'a Settings,
+    protocol: &'a dyn Protocol,
+    majority: &'a [NodeId],
+    leader: NodeId,
+}
+
+impl LeaderInContact<'_> {
+    fn withstands_request(&self, cluster: &Cluster, outsider: NodeId) -> bool {
+        let terms = cluster.servers.iter().map(Server::current_term);
+        let term = terms.max().unwrap_or_default().next();
+        let logs = cluster.servers.iter().filter_map(|server| server.process.as_ref());
+        let last_log = logs.map(|process| process.node.log.last()).max();
+        let request = RequestVote {
+            term,
+            last_log: last_log.unwrap_or(LogPosition::default()),
+            leadership_transfer: false,
+        };
+        self.majority.iter().all(|id| {
+            let Some(mut server) = cluster.servers.iter().find(|s| s.id == *id).cloned() else {
+                return true;
+            };
+            let before = server.process.as_ref().map(|process| process.node.clone());
+            let message = Message::RequestVote(request.clone());
+            let envelope = Envelope { from: outsider, to: *id, message };
+            let done = server.run(self.settings, self.protocol, &Action::Deliver(envelope)).is_ok();
+            let after = server.process.as_ref().map(|process| process.node.clone());
+            done && before == after
+        })
+    }
+
+    fn withstands_attempts(&self, cluster: &Cluster) -> bool {
+        let Some(led) =
+            cluster.servers.iter().find(|s| s.id == self.leader).map(Server::current_term)
+        else {
+            return true;
+        };
+        if cluster.servers.iter().any(|server| server.current_term() > led) {
+            return true;
+        }
+        let mut servers = cluster.servers.clone();
+        for process in servers.iter_mut().filter_map(|server| server.process.as_mut()) {
+            process.outbox.clear();
+        }
+        let mut schedule = FairSchedule::new(self.settings, self.protocol, servers);
+        for _ in 0..ROUNDS {
+            for server in &cluster.servers {
+                if !self.majority.contains(&server.id) {
+                    schedule.act(&Action::ElectionTimeout { server: server.id });
+                }
+            }
+            schedule.settle();
+            schedule.act(&Action::Heartbeat { server: self.leader });
+            schedule.settle();
+        }
+        let within = |server: &&Server| self.majority.contains(&server.id);
+        schedule.servers.iter().filter(within).all(|server| server.current_term() == led)
+            && schedule.server(self.leader).is_some_and(Server::is_leader)
+    }
+}

@@ -1,0 +1,99 @@
+//! A server with whole logs, as a search keeps it for the properties of the cluster.
+
+use std::sync::Arc;
+
+use raft_core::{Entry, Index, Membership, Node, NodeId, Role, Term};
+use raft_view::snapshot_data::decode;
+use raft_view::{LogView, View};
+
+use crate::cluster::server::Server;
+
+/// The part of one server that the properties of the whole cluster need. Its snapshots are unfolded into the
+/// entries that they contain, so the properties see a wrong snapshot as a wrong log.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct UnfoldedServer {
+    /// The server.
+    pub id: NodeId,
+    /// Its log from index 1 on, with the entries of its snapshot: the node's log while it runs,
+    /// otherwise the disk's.
+    pub log: Vec<Entry>,
+    /// The log on its disk, in the same form.
+    pub durable: Vec<Entry>,
+    /// The term on its disk.
+    pub disk_term: Term,
+    /// The vote on its disk.
+    pub disk_vote: Option<NodeId>,
+    /// Its current term, while it runs.
+    pub term: Term,
+    /// The servers whose votes it has counted, while it is a candidate.
+    pub votes: Vec<NodeId>,
+    /// The term that it leads.
+    pub leads: Option<Term>,
+    /// While it leads, the members of the cluster in whose configuration it was elected.
+    pub elected_in: Option<Arc<Membership>>,
+    /// While it leads, each follower's `match_index`.
+    pub matches: Vec<(NodeId, Index)>,
+    /// Its commit index, while it runs.
+    pub commit: Index,
+    /// The number of client commands that its state machine has applied.
+    pub commands_applied: usize,
+}
+
+impl UnfoldedServer {
+    /// Returns its view, as far as the properties of the whole cluster read it.
+    pub fn view(&self) -> View<'_> {
+        let role =
+            if self.leads.is_some() { raft_view::Role::Leader } else { raft_view::Role::Follower };
+        View::new(self.id, role, self.leads.unwrap_or(self.term), LogView::whole(&self.log))
+    }
+
+    /// Returns the view of its disk, in the same form.
+    pub fn disk(&self) -> View<'_> {
+        View::new(self.id, raft_view::Role::Stopped, self.disk_term, LogView::whole(&self.durable))
+    }
+
+    /// Unfolds a server.
+    pub fn of(server: &Server) -> UnfoldedServer {
+        let unfold = |log: &raft_core::Log| {
+            let mut entries = decode(&log.snapshot().handle);
+            entries.extend_from_slice(log.entries());
+            entries
+        };
+        let node = server.process.as_ref().map(|process| &process.node);
+        let durable = unfold(&server.disk.log);
+        let is_command = |entry: &&Entry| matches!(entry.payload, raft_core::Payload::Command(_));
+        let (votes, matches) = match node.map(|node| &node.role) {
+            Some(Role::Candidate { votes, .. }) => (votes.iter().copied().collect(), Vec::new()),
+            Some(Role::Leader(leadership)) => {
+                let followers = leadership.followers.iter();
+                (Vec::new(), followers.map(|(id, f)| (*id, f.match_index)).collect())
+            }
+            Some(Role::Follower { .. } | Role::PreCandidate { .. }) | None => {
+                (Vec::new(), Vec::new())
+            }
+        };
+        UnfoldedServer {
+            id: server.id,
+            disk_term: server.disk.current_term,
+            disk_vote: server.disk.voted_for,
+            term: node.map_or(Term::ZERO, |node| node.current_term),
+            votes,
+            matches,
+            commit: node.map_or(Index::ZERO, |node| node.commit_index),
+            log: node.map_or_else(|| durable.clone(), |node| unfold(&node.log)),
+            durable,
+            leads: node.filter(|node| node.is_leader()).map(|node| node.current_term),
+            elected_in: node.filter(|node| node.is_leader()).map(elected_in),
+            commands_applied: server.state_machine.iter().filter(is_command).count(),
+        }
+    }
+}
+
+/// Returns the members that the log of a leader named before it created the first entry of its term.
+fn elected_in(leader: &Node) -> Arc<Membership> {
+    let mut before = decode(&leader.log.snapshot().handle);
+    before.extend_from_slice(leader.log.entries());
+    let before = before.iter().take_while(|entry| entry.term < leader.current_term);
+    let named = before.filter_map(Entry::membership).last();
+    named.cloned().unwrap_or_else(|| Membership::of_voters(leader.config.voters.clone()).into())
+}

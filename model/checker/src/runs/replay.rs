@@ -1,0 +1,255 @@
+//! Replays a trace on the plain, unbounded cluster, step by step, and collects the details of each
+//! step for the reader.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use raft_core::{Handler, Message, NodeId, Paper, Rule};
+use raft_trace::{Action, Envelope, Settings};
+use raft_view::notation::{describe_action, describe_message};
+use raft_view::properties::{Property, PropertySet, WitnessSet};
+use raft_view::protocol::Protocol;
+use raft_view::run::{self, Departure, Fate, Run};
+use raft_view::{View, Viewed as _, checks};
+
+use crate::asked_rules::{Answer, Listening};
+use crate::cluster::{Cluster, Impossible};
+use crate::mutants::Mutant;
+use crate::node_properties::{UnfoldedServer, can_recover, recovers_on_any_graph};
+use crate::property_checks::check_stability;
+
+/// A replayed run.
+#[derive(Clone, Debug)]
+pub struct Replay {
+    /// The cluster before the first step.
+    pub start: Cluster,
+    /// The steps.
+    pub steps: Vec<ReplayedStep>,
+    /// The majority that cannot recover from the end of the run, if there is one.
+    pub stuck: Option<can_recover::Stuck>,
+    /// The schedule after the end of the run in which no leader stays, if there is one and the settings claim
+    /// that there is none.
+    pub unsettled: Option<recovers_on_any_graph::Unsettled>,
+    /// The properties of leaders that stay and hand over that do not hold at the end.
+    pub broken_at_end: PropertySet,
+}
+
+/// One replayed step.
+#[derive(Clone, Debug)]
+pub struct ReplayedStep {
+    /// The action.
+    pub action: Action,
+    /// The cluster after it.
+    pub after: Cluster,
+    /// The messages that it put on the network.
+    pub sent: Vec<Envelope>,
+    /// The properties that it broke.
+    pub broken: PropertySet,
+    /// The witnesses that it reached.
+    pub witnessed: WitnessSet,
+    /// The rules that were asked, in order, each once, with the first answer.
+    pub asked: Vec<(Rule, Answer)>,
+}
+
+/// A trace that cannot be replayed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("step {step} is not possible: {reason}")]
+pub struct ReplayError {
+    /// The step, counted from 1.
+    pub step: usize,
+    /// The reason.
+    pub reason: Impossible,
+}
+
+impl Replay {
+    /// Replays a run from the first start of the cluster.
+    ///
+    /// # Errors
+    ///
+    /// [`ReplayError`] names the first step that is not possible.
+    pub fn run(settings: &Settings, actions: &[Action]) -> Result<Replay, ReplayError> {
+        Replay::run_from(Cluster::boot(settings, &Paper), settings, actions)
+    }
+
+    /// Replays a run from a cluster on.
+    ///
+    /// # Errors
+    ///
+    /// As for [`run`](Replay::run).
+    pub fn run_from(
+        start: Cluster,
+        settings: &Settings,
+        actions: &[Action],
+    ) -> Result<Replay, ReplayError> {
+        Replay::run_with(start, settings, actions, None)
+    }
+
+    /// Replays a run of servers with a mistake, from the first start of the cluster. The rules of each step are
+    /// those that correct servers ask in it.
+    ///
+    /// # Errors
+    ///
+    /// As for [`run`](Replay::run).
+    pub fn run_of_mutant(
+        mutant: &Mutant,
+        settings: &Settings,
+        actions: &[Action],
+    ) -> Result<Replay, ReplayError> {
+        Replay::run_with(Cluster::boot(settings, mutant), settings, actions, Some(mutant))
+    }
+
+    fn run_with(
+        start: Cluster,
+        settings: &Settings,
+        actions: &[Action],
+        mutant: Option<&Mutant>,
+    ) -> Result<Replay, ReplayError> {
+        let protocol = mutant.map_or(&Paper as &dyn Protocol, |mutant| mutant);
+        let mut cluster = start.clone();
+        let mut steps = Vec::with_capacity(actions.len());
+        for (place, action) in actions.iter().enumerate() {
+            let rules = Listening::default();
+            let observed = match mutant {
+                None => cluster.act(settings, &rules, action),
+                Some(mutant) => {
+                    // A correct server may not be able to take this step.
+                    let _ = cluster.clone().act(settings, &rules, action);
+                    cluster.act(settings, mutant, action)
+                }
+            };
+            let observation = observed.map_err(|reason| ReplayError { step: place + 1, reason })?;
+            steps.push(ReplayedStep {
+                action: action.clone(),
+                after: cluster.clone(),
+                sent: observation.sent,
+                broken: observation.broken,
+                witnessed: observation.witnessed,
+                asked: rules.asked(),
+            });
+        }
+        let stuck = can_recover::check(settings, protocol, &cluster).err();
+        let unsettled = recovers_on_any_graph::is_claimed(settings)
+            .then(|| recovers_on_any_graph::check(settings, protocol, &cluster).err())
+            .flatten();
+        let (broken_at_end, _) = check_stability(settings, protocol, &cluster);
+        Ok(Replay { start, steps, stuck, unsettled, broken_at_end })
+    }
+
+    /// Returns the first step that breaks a property, counted from 0, and the properties that it
+    /// breaks. A rejection or a halt counts only if nothing else is broken.
+    pub fn violation(&self) -> Option<(usize, PropertySet)> {
+        let first = |wanted: fn(PropertySet) -> PropertySet| {
+            let broken = |step: &ReplayedStep| !wanted(step.broken).is_empty();
+            let place = self.steps.iter().position(broken)?;
+            Some((place, self.steps[place].broken))
+        };
+        let stuck = || {
+            let last = self.steps.len().checked_sub(1)?;
+            let mut broken = self.broken_at_end;
+            if self.stuck.is_some() {
+                broken.insert(Property::CanRecover);
+            }
+            if self.unsettled.is_some() {
+                broken.insert(Property::RecoversOnAnyGraph);
+            }
+            (!broken.is_empty()).then_some((last, broken))
+        };
+        first(PropertySet::that_end_search).or_else(stuck).or_else(|| first(|broken| broken))
+    }
+
+    /// Returns the earlier step, counted from 0, that the violation contradicts: the first of two
+    /// elections, or the commitment of the missing entry.
+    pub fn contradicted(&self) -> Option<usize> {
+        let (place, broken) = self.violation()?;
+        let ReplayedStep { action, after, .. } = &self.steps[place];
+        let servers: Vec<UnfoldedServer> = after.servers.iter().map(UnfoldedServer::of).collect();
+        let views: Vec<View<'_>> = servers.iter().map(UnfoldedServer::view).collect();
+        let actor = views.iter().find(|view| Some(view.id) == action.server())?;
+        let histories: Vec<_> =
+            self.steps[..=place].iter().map(|step| &step.after.history).collect();
+        checks::contradicted(broken, actor, &views, &histories)
+    }
+}
+
+impl ReplayedStep {
+    /// Returns the handler whose rules the step is about.
+    pub fn handler(&self) -> Option<Handler> {
+        match &self.action {
+            Action::ElectionTimeout { .. } => Some(Handler::Election),
+            Action::CheckQuorum { .. } => Some(Handler::CheckQuorum),
+            Action::TransferLeadership { .. } => Some(Handler::Transfer),
+            Action::ChangeMembers { .. } => Some(Handler::Membership),
+            Action::Heartbeat { .. } | Action::Propose { .. } => Some(Handler::Replication),
+            Action::Read { .. } => Some(Handler::Read),
+            Action::Sync { .. } => Some(Handler::Durable),
+            Action::Apply { .. } | Action::StartSnapshot { .. } | Action::FinishSnapshot { .. } => {
+                Some(Handler::StateMachine)
+            }
+            Action::Restart { .. } => Some(Handler::Restart),
+            Action::Deliver(envelope) => Some(match envelope.message {
+                Message::RequestVote(_) => Handler::RequestVote,
+                Message::RequestVoteReply(_) => Handler::RequestVoteReply,
+                Message::AppendEntries(_) => Handler::AppendEntries,
+                Message::InstallSnapshot(_) => Handler::InstallSnapshot,
+                Message::AppendEntriesReply(_) | Message::InstallSnapshotReply(_) => {
+                    Handler::AppendEntriesReply
+                }
+                Message::PreVote(_) => Handler::PreVote,
+                Message::PreVoteReply(_) => Handler::PreVoteReply,
+                Message::TimeoutNow(_) => Handler::TimeoutNow,
+            }),
+            Action::LeaderSilent { .. }
+            | Action::EndTransfer { .. }
+            | Action::Crash { .. }
+            | Action::Drop(_)
+            | Action::Duplicate(_) => None,
+        }
+    }
+
+    /// Returns the rules that the table lists for the step's handler and that were not asked.
+    pub fn not_asked(&self) -> Vec<Rule> {
+        let Some(handler) = self.handler() else {
+            return Vec::new();
+        };
+        let asked = |rule: &Rule| self.asked.iter().any(|(known, _)| known == rule);
+        let listed = Rule::ALL.iter().copied();
+        listed.filter(|rule| rule.text().handlers.contains(&handler) && !asked(rule)).collect()
+    }
+}
+
+impl From<&Replay> for Run {
+    /// Pairs every delivery and loss with the oldest departure of an equal message.
+    fn from(replay: &Replay) -> Run {
+        let mut under_way: BTreeMap<&Envelope, VecDeque<Departure>> = BTreeMap::new();
+        let views =
+            |cluster: &Cluster| cluster.servers.iter().map(|it| it.view().into_owned()).collect();
+        let mut run = Run::new(views(&replay.start));
+        for (place, step) in replay.steps.iter().enumerate() {
+            let carried = match &step.action {
+                Action::Deliver(envelope) => Some((envelope, Fate::Delivered)),
+                Action::Drop(envelope) => Some((envelope, Fate::Lost)),
+                Action::Duplicate(envelope) => Some((envelope, Fate::Copied)),
+                _ => None,
+            };
+            let message = carried.map(|(envelope, fate)| {
+                let departures = under_way.entry(envelope).or_default();
+                let departure = if fate == Fate::Copied {
+                    departures.push_back(Departure { step: place, is_copy: true });
+                    None
+                } else {
+                    departures.pop_front()
+                };
+                let text = describe_message(&envelope.message);
+                run::Message { from: envelope.from, text, fate, departure }
+            });
+            for envelope in &step.sent {
+                let sending = Departure { step: place, is_copy: false };
+                under_way.entry(envelope).or_default().push_back(sending);
+            }
+            let receiver = carried.map(|(envelope, _)| envelope.to);
+            let server = receiver.or(step.action.server()).unwrap_or(NodeId(1));
+            run.push(server, describe_action(&step.action), message, views(&step.after));
+        }
+        (run.violation, run.contradicted) = (replay.violation(), replay.contradicted());
+        run
+    }
+}

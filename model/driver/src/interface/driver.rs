@@ -1,0 +1,99 @@
+//! The interface between the search and whatever runs the servers, in this process or in others.
+
+use std::fmt;
+
+use raft_support::printable::printable;
+use serde::{Deserialize, Serialize};
+
+use crate::interface::input::Input;
+use crate::interface::output::Output;
+use crate::interface::view::View;
+
+/// Something that runs servers of a Raft.
+pub trait Driver: Sync {
+    /// Opens a connection. A search uses about one for each of its threads.
+    ///
+    /// # Errors
+    ///
+    /// If the driver cannot be started.
+    fn connect(&self) -> Result<Box<dyn Connection + '_>, DriverError>;
+}
+
+/// A connection to a driver. It runs one server at a time.
+pub trait Connection: Send {
+    /// Returns what the driver says about itself.
+    fn about(&self) -> About;
+
+    /// Gives inputs to the server. The first request starts one, and so does the request after a panic.
+    ///
+    /// # Errors
+    ///
+    /// If the driver cannot answer, for example because its program has ended.
+    fn ask(&mut self, request: &Request) -> Result<Answer, DriverError>;
+}
+
+/// What a driver says about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct About {
+    /// The Raft, with its version and options.
+    pub name: String,
+    /// What the driver leaves out, such as `one open call for each peer`. Every result repeats it.
+    pub limits: Vec<String>,
+}
+
+/// A request to a driver.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// The server that replaces the present one; none if the present one goes on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start: Option<Start>,
+    /// The inputs for the server, in order.
+    pub inputs: Vec<std::sync::Arc<Input>>,
+}
+
+/// The first start of a server, with an empty disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Start {
+    /// The server, from 1 on.
+    pub id: u64,
+    /// All servers of the cluster. All of them vote.
+    pub servers: Vec<u64>,
+}
+
+impl fmt::Display for Request {
+    /// Writes the line that a pipe carries.
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
+    }
+}
+
+/// The answer of a driver.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// The server did this at the last input, and looks like this now.
+    Done(Output, Box<View>),
+    /// The server panicked, with this text.
+    Panicked(String),
+}
+
+/// A driver that does not answer as it should.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize)]
+pub struct DriverError {
+    /// What happened.
+    pub problem: String,
+    /// A request that shows it to a new process of the driver; none if it happened before the first one.
+    pub request: Option<String>,
+    /// What to do.
+    pub advice: String,
+}
+
+impl fmt::Display for DriverError {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(out, "{}", printable(&self.problem))?;
+        if let Some(request) = &self.request {
+            writeln!(out, "  request: {request}")?;
+        }
+        write!(out, "  help: {}", self.advice)
+    }
+}

@@ -1,0 +1,231 @@
+//! The check that a view forgets nothing, and that the names of servers make no difference.
+//!
+//! Every step into a state is another path to its view. A server that has come that way has to do at each input what
+//! the table says. So has a server that has come the first way under any renaming.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher as _;
+use std::mem::discriminant;
+
+use raft_explore::control::Control;
+use rayon::prelude::*;
+use rustc_hash::{FxBuildHasher, FxHashMap};
+
+use crate::learning::automaton::{Automaton, Problem};
+use crate::learning::event::{Cause, Event, Path};
+use crate::learning::transitions::{Row, StateId, Table, Transition};
+
+/// How far an audit came.
+#[derive(Clone, Copy)]
+pub(crate) struct Audit {
+    /// The number of pairs that were tried.
+    pub(crate) tried: usize,
+    /// The number of all pairs.
+    pub(crate) all: usize,
+}
+
+/// A path to a state.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Arrival {
+    /// The first path to another state, and a step from there.
+    Step(StateId, Event),
+    /// The first path to the state under a renaming.
+    Renamed(StateId, usize),
+}
+
+/// A path to a state, and an event in that state.
+type Pair = (Arrival, Event);
+
+/// The explored steps into and out of a state, each with its kind.
+#[derive(Default)]
+struct Junction {
+    arrivals: BTreeSet<(Arrival, u64)>,
+    departures: BTreeSet<(Event, u64)>,
+}
+
+/// Tries about `most` pairs. Each kind of pair gets the same share, so that rare kinds are tried in full.
+pub(crate) fn audit(
+    automaton: &Automaton<'_, '_>,
+    most: usize,
+    control: &Control,
+) -> Result<Audit, Problem> {
+    let table = &automaton.table;
+    let junctions = junctions(table);
+    let pairs = || {
+        let all =
+            junctions.values().flat_map(|it| itertools::iproduct!(&it.arrivals, &it.departures));
+        all.map(|((arrival, a), (departure, b))| ((*arrival, *departure), (*a, *b)))
+    };
+    let mut kinds: FxHashMap<(u64, u64), (usize, usize)> = FxHashMap::default();
+    pairs().for_each(|(_, kind)| kinds.entry(kind).or_default().0 += 1);
+    let all = kinds.values().map(|(count, _)| count).sum();
+    let share = share(kinds.values().map(|(count, _)| *count).collect(), most);
+    let is_chosen = |(_, kind): &(Pair, (u64, u64))| {
+        let (count, seen) = kinds.entry(*kind).or_default();
+        *seen += 1;
+        (*seen - 1).is_multiple_of(count.div_ceil(share))
+    };
+    let chosen: Vec<Pair> = pairs().filter(is_chosen).map(|(pair, _)| pair).collect();
+    let tried = chosen.par_iter().enumerate().filter(|_| control.stopped().is_none()).map(
+        |(number, pair)| {
+            try_pair(automaton, *pair, number % table.renamings.all().len()).map(|()| 1)
+        },
+    );
+    Ok(Audit { tried: tried.sum::<Result<usize, Problem>>()?, all })
+}
+
+/// Returns the most pairs of one kind with which all kinds together have `most`, and at least one.
+fn share(mut counts: Vec<usize>, mut most: usize) -> usize {
+    counts.sort_unstable();
+    for (place, count) in counts.iter().enumerate() {
+        let even = most / (counts.len() - place);
+        if even < *count {
+            return even.max(1);
+        }
+        most -= count;
+    }
+    usize::MAX
+}
+
+/// Returns the junctions of the states that represent their orbits.
+fn junctions(table: &Table) -> BTreeMap<StateId, Junction> {
+    let mut junctions: BTreeMap<StateId, Junction> = BTreeMap::new();
+    let is_sound = |row: &&Row| row.transition.broken().is_none();
+    for row in
+        table.explored().filter(is_sound).filter(|row| table.reaches(row.from, row.event.cause))
+    {
+        let (kind, to) = (kind(table, row), row.transition.to);
+        for by in table.to_least(row.from) {
+            let (from, event) = table.rename(by, row.from, row.event);
+            junctions.entry(from).or_default().departures.insert((event, kind));
+        }
+        if let Some(by) = table.to_least(to).next() {
+            let (from, event) = table.rename(by, row.from, row.event);
+            junctions
+                .entry(table.state(to).orbit[by])
+                .or_default()
+                .arrivals
+                .insert((Arrival::Step(from, event), kind));
+        }
+    }
+    for (state, junction) in &mut junctions {
+        junction
+            .arrivals
+            .extend(table.renamings.all().map(|by| (Arrival::Renamed(*state, by), by as u64)));
+    }
+    junctions
+}
+
+/// Returns a hash that similar steps share.
+fn kind(table: &Table, row: &Row) -> u64 {
+    let Row { from, event, transition, .. } = row;
+    let view = &table.state(*from).view;
+    let message = event.cause.message().map(|id| table.message(id));
+    // All late messages are one kind, or else they would be most of the kinds.
+    let message = message.filter(|it| it.term >= view.term).map(|it| it.kind);
+    let local =
+        if let Cause::Local(local) = event.cause { Some(discriminant(&local)) } else { None };
+    FxBuildHasher.hash_one((
+        view.role,
+        discriminant(&event.cause),
+        message,
+        local,
+        transition.to == *from,
+        transition.sent.len(),
+    ))
+}
+
+fn try_pair(
+    automaton: &Automaton<'_, '_>,
+    (arrival, event): Pair,
+    by: usize,
+) -> Result<(), Problem> {
+    let table = &automaton.table;
+    let (from, arrival) = match arrival {
+        Arrival::Step(from, arrival) => (from, arrival),
+        Arrival::Renamed(state, by) => {
+            let (state, event) = table.rename(by, state, event);
+            return verify(automaton, state, &table.state(state).path, event);
+        }
+    };
+    let (_, event) = table.rename(by, from, event);
+    let (from, arrival) = table.rename(by, from, arrival);
+    let (first, state) = (&table.state(from).path, automaton.step(from, arrival)?.to);
+    let path = first.then(arrival);
+    if agrees(automaton, state, &path, event)? {
+        return Ok(());
+    }
+    verify(automaton, from, first, arrival)?;
+    explain(automaton, state, &path, event)
+}
+
+/// Fails unless the server at the end of a path to a state does at an event what the table says.
+pub(crate) fn verify(
+    automaton: &Automaton<'_, '_>,
+    state: StateId,
+    path: &Path,
+    event: Event,
+) -> Result<(), Problem> {
+    if agrees(automaton, state, path, event)? {
+        Ok(())
+    } else {
+        explain(automaton, state, path, event)
+    }
+}
+
+fn agrees(
+    automaton: &Automaton<'_, '_>,
+    state: StateId,
+    path: &Path,
+    event: Event,
+) -> Result<bool, Problem> {
+    // The text of a violation names servers, and is not renamed.
+    let without_text = |mut transition: Transition| {
+        let rest = transition.rest.as_mut().map(std::sync::Arc::make_mut);
+        rest.into_iter().flat_map(|rest| &mut rest.broken).for_each(|broken| broken.text.clear());
+        transition
+    };
+    let expected = without_text(automaton.step(state, event)?);
+    let seen = automaton
+        .consistency(automaton.table.state(state).server)
+        .observe(&path.then(event), false)?;
+    Ok(automaton.recognise(state, &seen, None).map(without_text) == Some(expected))
+}
+
+/// Fails with the reason why the server at the end of a path does not do what the table says.
+fn explain(
+    automaton: &Automaton<'_, '_>,
+    state: StateId,
+    path: &Path,
+    event: Event,
+) -> Result<(), Problem> {
+    let compare = |state: StateId, path: &Path, event: Event| {
+        let state = automaton.table.state(state);
+        automaton.consistency(state.server).compare([&state.path, path], event)
+    };
+    compare(state, path, event)?;
+    let row = automaton.row(state, event)?;
+    if let Some(detour) = &row.detour {
+        compare(row.from, detour, row.event)?;
+    }
+    if (row.from, row.event) != (state, event) {
+        return Err(Problem::NotSymmetric);
+    }
+    let consistency = automaton.consistency(automaton.table.state(state).server);
+    Err(consistency.not_deterministic(&path.then(event), &[]).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::share;
+
+    #[test]
+    fn frequent_kinds_share_what_rare_kinds_leave() {
+        assert_eq!(share(vec![1000, 2, 500, 8], 110), 50);
+    }
+
+    #[test]
+    fn every_kind_is_tried_at_least_once() {
+        assert_eq!(share(vec![5, 5, 5], 1), 1);
+    }
+}

@@ -1,0 +1,139 @@
+//! The mistakes that an answer shows of its driver. They must never become a verdict about the Raft.
+
+use crate::interface::driver::DriverError;
+use crate::interface::output::Output;
+use crate::interface::view::{Entry, View};
+use crate::learning::event::{Path, is_command};
+
+/// The highest term or index that a view may have. It keeps all arithmetic on them in range.
+const HIGHEST: u64 = 1 << 20;
+
+const COUNT_FROM_1: &str =
+    "count servers and indexes from 1, and leave out what a server does not have";
+
+const BLANK: &str = "a blank entry has no `command`, and adds nothing to `commands`; any other has the text \
+                     that `propose` gave";
+
+/// Checks the answer after a path, and sorts what has no order.
+pub(crate) fn normalise(
+    output: &mut Output,
+    view: &mut View,
+    servers: u64,
+    path: &Path,
+) -> Result<(), DriverError> {
+    let checks = [
+        (check_servers(output, view, servers), COUNT_FROM_1),
+        (check_numbers(output, view), COUNT_FROM_1),
+        (check_entries(view), BLANK),
+        (check_applied(view, path), "`applied` is the index of the last entry that was applied"),
+        (
+            check_first_start(view, path),
+            "leave the placeholder out: the first entry in `log` has index 1",
+        ),
+    ];
+    for (checked, advice) in checks {
+        checked.map_err(|problem| DriverError {
+            problem: format!("the answer of the driver makes no sense: {problem}"),
+            request: None,
+            advice: advice.to_owned(),
+        })?;
+    }
+    output.sent.sort_by_key(|sent| sent.to);
+    view.calls.sort_unstable();
+    view.calls.dedup();
+    for entry in &mut view.log {
+        entry
+            .voters
+            .iter_mut()
+            .chain([&mut entry.old_voters, &mut entry.learners])
+            .for_each(|set| set.sort_unstable());
+    }
+    Ok(())
+}
+
+fn check_servers(output: &Output, view: &View, servers: u64) -> Result<(), String> {
+    let members = view
+        .log
+        .iter()
+        .flat_map(|it| it.voters.iter().flatten().chain(&it.old_voters).chain(&it.learners));
+    let mut named = (output.sent.iter().map(|sent| ("`to` of a message", sent.to)))
+        .chain(view.voted_for.map(|id| ("`voted_for`", id)))
+        .chain(view.leader.map(|id| ("`leader`", id)))
+        .chain(view.followers.keys().map(|id| ("`followers`", *id)))
+        .chain(members.map(|id| ("an entry", *id)));
+    if let Some((field, id)) = named.find(|(_, id)| !(1..=servers).contains(id)) {
+        return Err(format!("{field} names server {id}, but the servers are 1 to {servers}"));
+    }
+    Ok(())
+}
+
+fn check_numbers(output: &Output, view: &View) -> Result<(), String> {
+    let known = view.followers.values().map(|it| ("followers", it.match_index.max(it.next_index)));
+    let own = [
+        ("term", view.term),
+        ("commit", view.commit),
+        ("applied", view.applied),
+        ("snapshot", view.snapshot.index),
+    ];
+    if let Some((field, number)) =
+        own.into_iter().chain(known).find(|(_, number)| *number > HIGHEST)
+    {
+        return Err(format!(
+            "`{field}` has the number {number}, and at most {HIGHEST} is possible"
+        ));
+    }
+    if output.writes >= u64::from(u8::MAX) {
+        return Err(format!(
+            "one input has {} writes, and fewer than {} are possible",
+            output.writes,
+            u8::MAX
+        ));
+    }
+    Ok(())
+}
+
+/// Finds what a language writes for nothing, in the place of a blank entry: `""`, `[]`, `"None"`.
+fn check_entries(view: &View) -> Result<(), String> {
+    for (index, Entry { command, voters, .. }) in (view.snapshot.index + 1..).zip(&view.log) {
+        let wrong = match command {
+            Some(command) if command.is_empty() => "an empty `command`".to_owned(),
+            Some(command)
+                if index <= view.applied
+                    && !is_command(command)
+                    && !view.commands.contains(command) =>
+            {
+                format!("the command {command:?}, which nobody has proposed or applied")
+            }
+            None if voters.as_ref().is_some_and(Vec::is_empty) => {
+                "an empty list of `voters`".to_owned()
+            }
+            _ => continue,
+        };
+        return Err(format!("the entry at index {index} has {wrong}"));
+    }
+    if view.commands.iter().any(String::is_empty) {
+        return Err("`commands` has an empty command".to_owned());
+    }
+    Ok(())
+}
+
+/// After a restart, this is a mistake of the Raft: it keeps its state machine, and will apply everything again.
+fn check_applied(view: &View, path: &Path) -> Result<(), String> {
+    let has_restarted = || path.events().iter().any(|event| event.restarts());
+    if view.applied == 0 && !view.commands.is_empty() && !has_restarted() {
+        return Err("`commands` has a command, but `applied` is 0 or missing".to_owned());
+    }
+    Ok(())
+}
+
+/// Some Rafts do begin with a real entry. It has their first members, or they count it as committed.
+fn check_first_start(view: &View, path: &Path) -> Result<(), String> {
+    let is_counted = view.commit.max(view.applied) > view.snapshot.index;
+    match view.log.first() {
+        Some(Entry { voters: None, .. }) if path.len() == 0 && !is_counted => Err(
+            "at its first start, a server has an entry that is not committed, like a placeholder at index 0"
+                .to_owned(),
+        ),
+        _ => Ok(()),
+    }
+}

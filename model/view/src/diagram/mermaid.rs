@@ -1,0 +1,78 @@
+//! A run in Mermaid's language.
+
+use std::fmt::Write as _;
+
+use raft_support::printable::printable_line;
+
+use crate::properties::Property;
+use crate::run::{Fate, Message, Run};
+
+/// Returns the run as a Mermaid sequence diagram. Lost messages end in a cross. Notes say when a
+/// server is down, which step breaks a property, and which earlier step that contradicts.
+pub fn mermaid(run: impl Into<Run>) -> String {
+    let run = &run.into();
+    let mut out = "sequenceDiagram\n".to_owned();
+    for server in &run.start {
+        let _ = writeln!(out, "    participant {}", server.id);
+    }
+    let mut down_since = vec![None; run.start.len()];
+    for (place, step) in run.steps.iter().enumerate() {
+        let number = place + 1;
+        let to = step.server;
+        let _ = match &step.message {
+            Some(Message { from, text, fate: Fate::Delivered, .. }) => {
+                writeln!(out, "    {from}->>{to}: {number} {}", escape(text))
+            }
+            Some(Message { from, text, fate: Fate::Lost, .. }) => {
+                writeln!(out, "    {from}--x{to}: {number} lost: {}", escape(text))
+            }
+            _ => writeln!(out, "    Note over {to}: {number} {}", escape(&step.text)),
+        };
+        for (server, since) in step.after.iter().zip(&mut down_since) {
+            match (server.is_down(), *since) {
+                (true, None) => {
+                    *since = Some(number);
+                    let _ = writeln!(out, "    Note over {}: down from step {number}", server.id);
+                }
+                (false, Some(first)) => {
+                    *since = None;
+                    let id = server.id;
+                    let _ =
+                        writeln!(out, "    Note over {id}: was down, steps {first} to {number}");
+                }
+                _ => {}
+            }
+        }
+        write_marks(&mut out, run, place);
+    }
+    for (server, since) in run.start.iter().zip(down_since) {
+        if let Some(first) = since {
+            let id = server.id;
+            let _ = writeln!(out, "    Note over {id}: down from step {first} to the end");
+        }
+    }
+    out
+}
+
+fn write_marks(out: &mut String, run: &Run, place: usize) {
+    let Some((violation, broken)) = run.violation else { return };
+    let at = run.steps[place].server;
+    if violation == place {
+        let names: Vec<&str> = broken.iter().map(Property::name).collect();
+        let _ = writeln!(out, "    Note over {at}: X breaks {}", names.join(", "));
+    }
+    if run.contradicted == Some(place) {
+        let step = violation + 1;
+        let _ = writeln!(out, "    Note over {at}: > step {step} contradicts this");
+    }
+}
+
+/// Escapes a text for Mermaid. It ends a text at a semicolon or a line's end, and reads codes of characters (`#`),
+/// HTML (`<`, `&`), directives (`%`) and formulas (`$`) in it.
+fn escape(text: &str) -> String {
+    let shown = |letter: char| match letter {
+        '#' | ';' | '<' | '&' | '%' | '$' => format!("#{};", u32::from(letter)),
+        letter => letter.to_string(),
+    };
+    printable_line(text).chars().map(shown).collect()
+}
