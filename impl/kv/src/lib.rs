@@ -17,13 +17,14 @@
 //! The leader answers a write with success only after it has committed and applied the command. It
 //! serves a read only after a majority has confirmed that it is still the leader. The read sees
 //! everything that was acknowledged before it began
-//! ([`NodeHandle::read_barrier`](raft_node::NodeHandle::read_barrier); thesis, section 6.4). Every
+//! ([`NodeHandle::read_barrier`](raft_node::NodeHandle::read_barrier); ReadIndex, thesis, section 6.4). Every
 //! other answer states the outcome of the command, either not done or unknown ([`api::Outcome`]).
 
 pub mod api;
 pub mod client;
 pub mod command;
 pub mod config;
+mod former_paths;
 mod pem;
 pub mod server;
 pub mod store;

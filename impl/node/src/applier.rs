@@ -6,8 +6,8 @@ use raft_core::{Bytes, Index};
 
 use crate::metrics::SnapshotOperation;
 use crate::node_stepper::Task;
-use crate::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 use crate::state_machine::{SnapshotView, StateMachine, StateMachineError};
+use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 
 /// The maximum number of entries in one task that was joined from several.
 const ENTRIES_AT_ONCE: usize = 1024;

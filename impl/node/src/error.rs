@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use raft_core::HaltReason;
 
 use crate::applier::ApplyError;
-use crate::log_store::LogStoreError;
-use crate::snapshot_store::SnapshotError;
+use crate::storage::log_store::LogStoreError;
+use crate::storage::snapshot_store::SnapshotError;
 
 /// The reason why a node does not start, or has stopped.
 #[derive(Debug, thiserror::Error)]

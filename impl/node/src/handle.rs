@@ -8,15 +8,9 @@ use raft_core::{Bytes, Index, Membership, NodeId, Progress, Term, TransferRefusa
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::address_book::Address;
-use crate::comparison::Comparison;
-use crate::finding::Finding;
-use crate::member_change::{MemberChange, MemberChangeError};
-use crate::members::Members;
-use crate::monitor::{Adjustment, SharedMonitor};
-use crate::release::Release;
-use crate::space::{NoSpace, Space};
-use crate::wire::MAX_COMMAND;
+use crate::health::{Adjustment, Alarm, Comparison, NoSpace, Release, SharedMonitor, Space};
+use crate::membership::{Address, MemberChange, MemberChangeError, Members};
+use crate::protocol::wire::MAX_COMMAND;
 
 /// The reason why a command was not applied, or why its outcome is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -270,7 +264,7 @@ impl NodeHandle {
 
     /// Waits until the state machine of this server reflects every command that any server
     /// acknowledged before the call. This server must lead. A read of the state machine after that
-    /// is linearizable. Returns an index that the state machine has reached.
+    /// is linearizable (ReadIndex). Returns an index that the state machine has reached.
     ///
     /// # Errors
     ///
@@ -329,13 +323,13 @@ impl NodeHandle {
         self.monitor.lock().wants_sync = true;
     }
 
-    /// Returns what the node had noticed about the members at the latest call of [`status`](NodeHandle::status).
-    pub fn findings(&self) -> Vec<(NodeId, Finding)> {
-        self.monitor.lock().findings.clone()
+    /// Returns the alarms about the members at the latest call of [`status`](NodeHandle::status).
+    pub fn alarms(&self) -> Vec<(NodeId, Alarm)> {
+        self.monitor.lock().alarms.clone()
     }
 
     /// Begins to compare the states of all members, if this server leads. Each of them reads its whole state in the
-    /// background, as for a snapshot. A server that [differs](Finding::Differs) serves no clients any more.
+    /// background, as for a snapshot. A server that [differs](Alarm::Differs) serves no clients any more.
     pub fn compare_states(&self) {
         self.monitor.lock().wants_comparison = true;
     }
@@ -358,7 +352,7 @@ impl NodeHandle {
 
     /// Returns the release of another server, if it is connected and has announced one.
     pub fn release_of(&self, server: NodeId) -> Option<Release> {
-        self.monitor.lock().bulletin(server)?.release.clone()
+        self.monitor.lock().report(server)?.release.clone()
     }
 
     /// Returns a member other than `own` that may not know the [commands](Release::commands) of a level. Such a
@@ -431,7 +425,7 @@ impl NodeHandle {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bulletin::Bulletin;
+    use crate::health::report::HealthReport;
 
     #[tokio::test]
     async fn a_node_that_has_stopped_is_not_one_that_has_too_much_to_do() {
@@ -459,8 +453,10 @@ mod tests {
         let connect = |id, commands| {
             let release = Some(Release { version: "1.0".to_owned(), commands });
             let (connection, mut frame) = (handle.monitor.connected(id), Vec::new());
-            Bulletin { release, ..Bulletin::default() }.encode(&mut frame);
-            connection.tells(Bulletin::decode(&frame[crate::wire::HEADER..]).unwrap());
+            HealthReport { release, ..HealthReport::default() }.encode(&mut frame);
+            connection.receive_report(
+                HealthReport::decode(&frame[crate::protocol::wire::HEADER..]).unwrap(),
+            );
             connection
         };
         let below = |level| handle.member_below(level, own);

@@ -2,21 +2,29 @@
 //! acknowledged writes survive a power failure.
 //!
 //! raft-core contains the rules of Raft, and a model checker has explored them. This crate contains
-//! everything else, in parts that can be run one step at a time. In production, threads run the
-//! parts. A test can run them itself and stop between any two steps:
+//! everything else. Each module uses only those below it in this table:
 //!
-//! | task | module | must not |
+//! | module | content | must not |
 //! | --- | --- | --- |
-//! | step the node, queue the effects | [`node_stepper`] | send a message before its write is durable |
-//! | store term, vote and log on the disk | [`log_store`] | report a write before it is durable |
-//! | store snapshots as files | [`snapshot_store`] | name a file that is not complete and durable |
-//! | run the state machine's tasks | [`applier`] | apply entries out of order |
-//! | encode and decode messages | [`wire`] | trust received bytes |
-//! | time elections, heartbeats and checks of the quorum | [`timers`] | affect safety |
+//! | `disaster_recovery` | a new cluster from a backup, or from one surviving server | lose data when it is interrupted |
+//! | `runtime` | [`RunningNode`]: the event loop and its worker threads | stop answering while a disk hangs |
+//! | `options`, [`startup`], `error` | [`Options`], opening the data, [`NodeError`] | start with another server's data |
+//! | `net` | TCP and TLS connections between servers | store anything of an unverified peer |
+//! | [`replica`] | all decisions: timers, requests, flow control, compaction | use a thread, a socket or a clock |
+//! | [`applier`], [`metrics`] | running the state machine's tasks; the metrics | apply entries out of order |
+//! | `handle` | [`NodeHandle`]: the requests of the embedding program | |
+//! | `health` | health reports, free space, consistency checks, alarms | affect safety |
+//! | `membership` | members, their addresses, and requests to change them | use an id twice |
+//! | [`protocol`] | the frames between servers, and the transfer of snapshots | trust received bytes |
+//! | [`storage`] | the write-ahead log and the snapshot files | report a write before it is durable |
+//! | [`node_stepper`] | stepping raft-core, and queueing its effects | send a message before its write is durable |
+//! | `threads`, `state_machine` | locks and panics; the trait [`StateMachine`] | |
 //!
-//! [`RunningNode`] runs these parts on threads. One task owns the node: it drains its inboxes,
-//! calls the step function, sends the messages that may be sent, and gives all waiting writes to
-//! the disk as *one* transaction. While one transaction is being synced, the next one collects
+//! The public modules start no thread. A test can run them itself, and stop between any two steps.
+//!
+//! [`RunningNode`] runs them on threads. One task owns the node: it drains its inboxes, calls the
+//! step function, sends the messages that may be sent, and gives all waiting writes to the disk as
+//! one transaction (*group commit*). While one transaction is being synced, the next one collects
 //! writes. A leader sends its entries to the followers while its own disk is still writing them.
 //! The state machine works in parallel. To take a snapshot, the state machine only returns a view
 //! of its state. The snapshot is written and sent in the background, at a bounded rate.
@@ -102,90 +110,38 @@
 //! network may drop them. A full queue of requests refuses further requests, with an error which
 //! says that nothing was done.
 
-mod address_book;
 pub mod applier;
-mod asked_change;
-mod backup;
-mod bulletin;
-mod caretaker;
-mod comparison;
-mod condition;
-pub mod directory;
-mod dropped_elsewhere;
+mod disaster_recovery;
 mod error;
-mod event_loop;
-mod finding;
-mod founding;
+mod former_paths;
 mod handle;
-mod handover;
-mod kept_findings;
-pub mod log_store;
-mod lost_entries;
-mod member_change;
-mod members;
+mod health;
+mod membership;
 pub mod metrics;
-mod monitor;
 mod net;
-mod new_history;
-mod node;
-mod node_log;
 pub mod node_stepper;
 mod options;
-mod pace;
-mod panic_supervisor;
-mod partial_snapshots;
-pub mod peer_message;
-pub mod pending_requests;
-mod polling;
-mod recovery;
-mod relay;
-mod release;
+pub mod protocol;
 pub mod replica;
-pub mod replica_effect;
-pub mod snapshot_store;
-pub mod snapshot_transfer;
-mod space;
-pub mod start;
+mod runtime;
+pub mod startup;
 mod state_machine;
-mod stragglers;
-pub mod timers;
-mod voter_check;
-pub mod wire;
-mod workers;
+pub mod storage;
+mod threads;
 
-pub use address_book::{Address, AddressBook};
-pub use comparison::{Comparison, Digest};
-pub use condition::Condition;
+pub use disaster_recovery::Recovery;
 pub use error::NodeError;
-pub use finding::Finding;
+#[doc(hidden)]
+pub use former_paths::*;
 pub use handle::{
     NodeHandle, NodeStatus, PeerStatus, ProposeError, ReadError, Replication, Request,
     TransferError,
 };
-pub use member_change::{MemberChange, MemberChangeError};
-pub use members::Members;
+pub use health::{Alarm, Comparison, Digest, NoSpace, Release, ServerHealth, Space};
+pub use membership::{Address, AddressBook, MemberChange, MemberChangeError, Members};
 pub use net::{Security, certificate_name};
-pub use new_history::Renumber;
-pub use node::RunningNode;
-pub use options::{Bounds, Options};
-pub use recovery::Recovery;
-pub use release::Release;
-pub use replica::PASSED_OVER;
-pub use space::{NoSpace, Space};
+pub use options::Options;
+pub use replica::{Bounds, PASSED_OVER};
+pub use runtime::running_node::RunningNode;
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
-
-/// The former name of [`node_stepper`].
-#[deprecated(note = "its name is `node_stepper`")]
-pub mod shell {
-    pub use crate::node_stepper::{
-        Answer, NodeStepper as Shell, Observe, ProposalId, Queues, Task,
-    };
-}
-
-/// The former name of [`replica_effect`].
-#[deprecated(note = "its name is `replica_effect`")]
-pub mod orders {
-    pub use crate::replica_effect::{
-        IdleWorkers as Free, MemberChangeId, ReaderId, ReplicaEffect as Order, TransferId,
-    };
-}
+pub use storage::index_gap::Renumber;

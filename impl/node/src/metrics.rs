@@ -340,16 +340,16 @@ pub(crate) fn transfer_ended(outcome: Result<(), TransferError>) {
 
 /// The part of a node's state that shows elections and the ends of leaderships.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct RoleSummary {
     term: Term,
     pub(crate) leads: bool,
     asks_for_pre_votes: bool,
     hands_over: bool,
 }
 
-impl Standing {
-    pub(crate) fn of(node: &Node) -> Standing {
-        Standing {
+impl RoleSummary {
+    pub(crate) fn of(node: &Node) -> RoleSummary {
+        RoleSummary {
             term: node.current_term,
             leads: node.is_leader(),
             asks_for_pre_votes: matches!(node.role, Role::PreCandidate { .. }),
@@ -479,8 +479,8 @@ impl NodeMetrics {
 
     /// Counts and logs what a step has changed of elections and leaderships. `checks_quorum` tells
     /// whether the step checked the leader's quorum.
-    pub(crate) fn observe_step(&self, before: Standing, node: &Node, checks_quorum: bool) {
-        let after = Standing::of(node);
+    pub(crate) fn observe_step(&self, before: RoleSummary, node: &Node, checks_quorum: bool) {
+        let after = RoleSummary::of(node);
         if after == before {
             return;
         }

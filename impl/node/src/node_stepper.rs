@@ -1,5 +1,5 @@
 //! The layer between raft-core's step function and its environment. It uses no thread, no clock, no
-//! file and no socket.
+//! file and no socket. It corresponds to `RawNode` in etcd and raft-rs.
 //!
 //! A [`NodeStepper`] owns the [`Node`]. It passes inputs to the node, and keeps the resulting effects in
 //! four queues. The caller empties the queues in any order and at any pace:

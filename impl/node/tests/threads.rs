@@ -11,9 +11,9 @@ use raft_core::{
     AppendEntries, Bytes, Entry, Index, LogPosition, Membership, Message, NodeId, Payload,
     ReadRound, Term,
 };
-use raft_node::directory::{Directory, File, OsDirectory};
-use raft_node::start::LOG_FILES;
-use raft_node::wire::{self, Frame, Hello, Purpose};
+use raft_node::protocol::wire::{self, Frame, Hello, Purpose};
+use raft_node::storage::LOG_FILES;
+use raft_node::storage::directory::{Directory, File, OsDirectory};
 use raft_node::{NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError};
 use redb::StorageBackend;
 

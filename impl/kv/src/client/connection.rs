@@ -96,7 +96,7 @@ pub(crate) struct Reply {
 
 /// The reason why there is no answer.
 #[derive(Debug)]
-pub(crate) enum Lost {
+pub(crate) enum NoReply {
     /// The server has not received the request.
     NotSent(String),
     /// The server may have received the request or a part of it.
@@ -119,11 +119,11 @@ impl Connection {
         server: &Address,
         tls: Option<&Tls>,
         end: Instant,
-    ) -> Result<Connection, Lost> {
-        let not_sent = |reason: String| Lost::NotSent(format!("{server}: {reason}"));
+    ) -> Result<Connection, NoReply> {
+        let not_sent = |reason: String| NoReply::NotSent(format!("{server}: {reason}"));
         let opening = async {
             let stream = connect(server, tls).await.map_err(|error| match error.kind() {
-                io::ErrorKind::Unsupported => Lost::NotTls,
+                io::ErrorKind::Unsupported => NoReply::NotTls,
                 _ => not_sent(cause(&error)),
             })?;
             handshake(TokioIo::new(stream)).await.map_err(|error| not_sent(cause(&error)))
@@ -146,31 +146,31 @@ impl Connection {
         &mut self,
         request: Request<Full<Bytes>>,
         end: Instant,
-    ) -> Result<Reply, Lost> {
+    ) -> Result<Reply, NoReply> {
         let began = Instant::now();
         let answered = timeout_at(end.into(), self.try_exchange(request)).await;
         let in_time = answered.unwrap_or_else(|_| {
             let waited = began.elapsed().as_secs_f64();
-            Err(Lost::Sent(format!("no answer within {waited:.1} s")))
+            Err(NoReply::Sent(format!("no answer within {waited:.1} s")))
         });
         in_time.map_err(|lost| match lost {
-            Lost::NotSent(reason) => Lost::NotSent(format!("{}: {reason}", self.server)),
-            Lost::Sent(reason) => Lost::Sent(format!("{}: {reason}", self.server)),
-            Lost::NotTls => Lost::NotTls,
+            NoReply::NotSent(reason) => NoReply::NotSent(format!("{}: {reason}", self.server)),
+            NoReply::Sent(reason) => NoReply::Sent(format!("{}: {reason}", self.server)),
+            NoReply::NotTls => NoReply::NotTls,
         })
     }
 
-    async fn try_exchange(&mut self, request: Request<Full<Bytes>>) -> Result<Reply, Lost> {
-        self.sender.ready().await.map_err(|error| Lost::NotSent(cause(&error)))?;
+    async fn try_exchange(&mut self, request: Request<Full<Bytes>>) -> Result<Reply, NoReply> {
+        self.sender.ready().await.map_err(|error| NoReply::NotSent(cause(&error)))?;
         let response = self.sender.try_send_request(request).await.map_err(|mut error| {
             // If the error contains the request, no byte of the request was written.
             let returned = error.take_message().is_some();
             let reason = cause(&error.into_error());
-            if returned { Lost::NotSent(reason) } else { Lost::Sent(reason) }
+            if returned { NoReply::NotSent(reason) } else { NoReply::Sent(reason) }
         })?;
         let (head, body) = response.into_parts();
         let body = Limited::new(body, LONGEST_BODY).collect().await;
-        let body = body.map_err(|error| Lost::Sent(cause(&*error)))?.to_bytes();
+        let body = body.map_err(|error| NoReply::Sent(cause(&*error)))?.to_bytes();
         Ok(Reply { status: head.status, headers: head.headers, body })
     }
 }

@@ -6,11 +6,12 @@ use hyper::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::de::DeserializeOwned;
 
-use super::retry::{Answer, Ask};
+use super::retry::{Answer, Call};
 use super::{Client, Error, Expected, Found, Session, Swapped};
 use crate::api::{
     self, CLIENT_HEADER, ComparisonStarted, Deleted, Drained, LeadershipTransferred, Members,
-    NewMember, Outcome, Report, SERIAL_HEADER, SnapshotStarted, Status, StoredSnapshot, Written,
+    NewMember, Outcome, SERIAL_HEADER, SnapshotStarted, Status, StatusReport, StoredSnapshot,
+    Written,
 };
 
 /// The characters that are percent-encoded in a path. A dot is one of them, because `.` and `..`
@@ -29,7 +30,7 @@ impl Client {
     ///
     /// No server answered in time, or a server refused the request.
     pub async fn get(&mut self, key: &[u8]) -> Result<Option<Found>, Error> {
-        let answer = self.ask(&Ask::read(Method::GET, path(key)?)).await?;
+        let answer = self.ask(&Call::read(Method::GET, path(key)?)).await?;
         match answer.reply.status {
             StatusCode::OK => {
                 let version = answer.version()?.ok_or_else(|| answer.odd("it has no ETag"))?;
@@ -101,7 +102,7 @@ impl Client {
     /// No server answered in time, or a server refused the request.
     pub async fn open_session(&mut self) -> Result<u64, Error> {
         // This request is repeated like a read, because an unused session does no harm.
-        let ask = Ask::read(Method::POST, "/v1/sessions".to_owned());
+        let ask = Call::read(Method::POST, "/v1/sessions".to_owned());
         let session: api::Session = self.ask(&ask).await?.json(StatusCode::CREATED)?;
         self.session = Some(Session { client: session.client, serial: 0 });
         Ok(session.client)
@@ -114,17 +115,17 @@ impl Client {
     ///
     /// The server did not answer in time.
     pub async fn status(&mut self) -> Result<Status, Error> {
-        let ask = Ask::read(Method::GET, "/v1/status".to_owned());
+        let ask = Call::read(Method::GET, "/v1/status".to_owned());
         self.ask(&ask).await?.json(StatusCode::OK)
     }
 
-    /// Returns the [status](Client::status) of a server, and what it has noticed besides.
+    /// Returns the [status](Client::status) of a server, with its alarms and its latest consistency check.
     ///
     /// # Errors
     ///
     /// The server did not answer in time.
-    pub async fn report(&mut self) -> Result<Report, Error> {
-        self.ask(&Ask::read(Method::GET, "/v1/status".to_owned())).await?.json(StatusCode::OK)
+    pub async fn report(&mut self) -> Result<StatusReport, Error> {
+        self.ask(&Call::read(Method::GET, "/v1/status".to_owned())).await?.json(StatusCode::OK)
     }
 
     /// Makes the leader begin to compare the states of all servers. It is the [target](Client::target) then, and its
@@ -134,7 +135,7 @@ impl Client {
     ///
     /// No server answered in time, or the leader is of a release without comparisons.
     pub async fn compare_states(&mut self) -> Result<ComparisonStarted, Error> {
-        self.ask(&Ask::read(Method::POST, "/v1/verify".to_owned()))
+        self.ask(&Call::read(Method::POST, "/v1/verify".to_owned()))
             .await?
             .json(StatusCode::ACCEPTED)
     }
@@ -145,7 +146,7 @@ impl Client {
     ///
     /// The server did not answer in time, or refused the request. See [`Error::outcome`].
     pub async fn snapshot(&mut self) -> Result<SnapshotStarted, Error> {
-        let ask = Ask { writes: true, ..Ask::read(Method::POST, "/v1/snapshot".to_owned()) };
+        let ask = Call { writes: true, ..Call::read(Method::POST, "/v1/snapshot".to_owned()) };
         self.ask(&ask).await?.json(StatusCode::ACCEPTED)
     }
 
@@ -155,7 +156,7 @@ impl Client {
     ///
     /// The server did not answer in time, or has no snapshot.
     pub async fn latest_snapshot(&mut self) -> Result<StoredSnapshot, Error> {
-        self.ask(&Ask::read(Method::GET, "/v1/snapshot".to_owned())).await?.json(StatusCode::OK)
+        self.ask(&Call::read(Method::GET, "/v1/snapshot".to_owned())).await?.json(StatusCode::OK)
     }
 
     /// Returns a part of a snapshot's file, from an offset on; an empty one at the end of the file. Intended
@@ -165,7 +166,7 @@ impl Client {
     ///
     /// The server did not answer in time, or has replaced the snapshot by a later one.
     pub async fn part_of_snapshot(&mut self, name: &str, offset: u64) -> Result<Bytes, Error> {
-        let ask = Ask::read(Method::GET, format!("/v1/snapshot/{name}/{offset}"));
+        let ask = Call::read(Method::GET, format!("/v1/snapshot/{name}/{offset}"));
         let answer = self.ask(&ask).await?;
         match answer.reply.status {
             StatusCode::OK => Ok(answer.reply.body),
@@ -245,7 +246,7 @@ impl Client {
         path: String,
         body: Bytes,
     ) -> Result<T, Error> {
-        let ask = Ask { body, writes: true, ..Ask::read(method, path) };
+        let ask = Call { body, writes: true, ..Call::read(method, path) };
         let answer = self.ask(&ask).await?;
         let Some(failure) = answer.failure() else { return answer.json(StatusCode::OK) };
         let status = answer.reply.status.as_u16();
@@ -255,9 +256,9 @@ impl Client {
 
     /// Creates a write request. It gets its serial number here, and no other write gets the same
     /// number, even if this one fails.
-    fn write(&mut self, method: Method, path: String, body: Bytes) -> Ask {
+    fn write(&mut self, method: Method, path: String, body: Bytes) -> Call {
         let repeatable = self.session.is_some();
-        let mut ask = Ask { method, path, headers: Vec::new(), body, writes: true, repeatable };
+        let mut ask = Call { method, path, headers: Vec::new(), body, writes: true, repeatable };
         if let Some(session) = &mut self.session {
             session.serial += 1;
             let header = |name, value: u64| (HeaderName::from_static(name), value.into());

@@ -8,7 +8,7 @@ use http_body_util::Full;
 use hyper::header::{HOST, HeaderName, HeaderValue, LOCATION, RETRY_AFTER};
 use hyper::{Method, Request, StatusCode};
 
-use super::connection::{Connection, Lost, Reply};
+use super::connection::{Connection, NoReply, Reply};
 use super::{Address, Client, Error};
 use crate::api::{Failure, Outcome};
 
@@ -26,7 +26,7 @@ const REDIRECTIONS: u32 = 4;
 
 /// A request that may have to be sent more than once.
 #[derive(Debug)]
-pub(super) struct Ask {
+pub(super) struct Call {
     pub(super) method: Method,
     pub(super) path: String,
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
@@ -37,10 +37,10 @@ pub(super) struct Ask {
     pub(super) repeatable: bool,
 }
 
-impl Ask {
-    pub(super) fn read(method: Method, path: String) -> Ask {
+impl Call {
+    pub(super) fn read(method: Method, path: String) -> Call {
         let (headers, body) = (Vec::new(), Bytes::new());
-        Ask { method, path, headers, body, writes: false, repeatable: true }
+        Call { method, path, headers, body, writes: false, repeatable: true }
     }
 }
 
@@ -49,7 +49,7 @@ impl Ask {
 pub(super) struct Answer {
     pub(super) server: Address,
     pub(super) reply: Reply,
-    /// Whether the request can change the state, as in [`Ask::writes`].
+    /// Whether the request can change the state, as in [`Call::writes`].
     pub(super) writes: bool,
     /// Whether an earlier attempt may have been done.
     pub(super) doubt: bool,
@@ -75,7 +75,7 @@ enum Next {
 }
 
 /// The attempts for a request so far.
-struct Effort {
+struct Attempts {
     started: Instant,
     /// The time by which there must be an answer, or `None` if there is only one attempt.
     end: Option<Instant>,
@@ -100,10 +100,10 @@ enum Weight {
 
 impl Client {
     /// Sends a request until there is a final answer or time runs out.
-    pub(super) async fn ask(&mut self, ask: &Ask) -> Result<Answer, Error> {
+    pub(super) async fn ask(&mut self, ask: &Call) -> Result<Answer, Error> {
         let started = Instant::now();
         let deadline = self.options.deadline;
-        let mut effort = Effort {
+        let mut effort = Attempts {
             started,
             end: (!deadline.is_zero()).then(|| started + deadline),
             attempts: 0,
@@ -120,10 +120,12 @@ impl Client {
             let weight = if attempt.is_ok() { Weight::Answer } else { Weight::NoAnswer };
             let next = match attempt {
                 Ok(reply) => judge(&server, reply)?,
-                Err(Lost::NotTls) if effort.doubt => return Err(Error::NotTls(server).in_doubt()),
-                Err(Lost::NotTls) => return Err(Error::NotTls(server)),
-                Err(Lost::NotSent(reason)) => Next::Again { reason, pause: None, doubt: false },
-                Err(Lost::Sent(reason)) => Next::Again { reason, pause: None, doubt: true },
+                Err(NoReply::NotTls) if effort.doubt => {
+                    return Err(Error::NotTls(server).in_doubt());
+                }
+                Err(NoReply::NotTls) => return Err(Error::NotTls(server)),
+                Err(NoReply::NotSent(reason)) => Next::Again { reason, pause: None, doubt: false },
+                Err(NoReply::Sent(reason)) => Next::Again { reason, pause: None, doubt: true },
             };
             effort.attempts += 1;
             match next {
@@ -157,7 +159,7 @@ impl Client {
         &mut self,
         from: &Address,
         leader: Address,
-        effort: &mut Effort,
+        effort: &mut Attempts,
     ) -> Result<(), Error> {
         if from.is_secure() && !leader.is_secure() {
             let reason = format!("it redirects from TLS to {leader}");
@@ -183,7 +185,7 @@ impl Client {
 
     /// Sends a request once, and waits for the answer, at the latest until `end`. If the server has
     /// closed an idle connection, that does not count as an attempt.
-    async fn attempt(&mut self, ask: &Ask, end: Instant) -> Result<Reply, Lost> {
+    async fn attempt(&mut self, ask: &Call, end: Instant) -> Result<Reply, NoReply> {
         // The connection is taken out, so that no later request uses a connection with an
         // outstanding answer.
         let kept = self.connection.take();
@@ -191,8 +193,8 @@ impl Client {
         if let Some(mut kept) = kept {
             match kept.exchange(self.request(ask)?, end).await {
                 Ok(reply) => return Ok(self.keep(kept, reply)),
-                Err(Lost::Sent(reason)) => return Err(Lost::Sent(reason)),
-                Err(Lost::NotSent(_) | Lost::NotTls) => {}
+                Err(NoReply::Sent(reason)) => return Err(NoReply::Sent(reason)),
+                Err(NoReply::NotSent(_) | NoReply::NotTls) => {}
             }
         }
         let tls = self.options.tls.as_ref();
@@ -206,10 +208,10 @@ impl Client {
         reply
     }
 
-    fn request(&self, ask: &Ask) -> Result<Request<Full<bytes::Bytes>>, Lost> {
+    fn request(&self, ask: &Call) -> Result<Request<Full<bytes::Bytes>>, NoReply> {
         let mut request = Request::new(Full::new(ask.body.clone()));
         *request.method_mut() = ask.method.clone();
-        let impossible = |what: &str| Lost::NotSent(format!("{}: a bad {what}", self.target));
+        let impossible = |what: &str| NoReply::NotSent(format!("{}: a bad {what}", self.target));
         *request.uri_mut() = ask.path.parse().map_err(|_| impossible("path"))?;
         let host = HeaderValue::try_from(self.target.authority());
         request.headers_mut().insert(HOST, host.map_err(|_| impossible("host"))?);
@@ -246,7 +248,7 @@ fn judge(server: &Address, reply: Reply) -> Result<Next, Error> {
     }
 }
 
-impl Effort {
+impl Attempts {
     fn note(&mut self, weight: Weight, reason: String) {
         if weight >= self.reason.0 {
             self.reason = (weight, reason);

@@ -15,9 +15,9 @@
 //! [`KEYS`] describes every key. `raftd run --help` and the page `CONFIGURATION.md` are generated
 //! from it. A new key needs a field in [`ServingConfig`] and a line in [`KEYS`].
 
+mod error;
 mod host;
 mod keys;
-mod mistake;
 mod serving;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,17 +26,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use raft_core::{LeaderStability, NodeId};
-use raft_node::timers::Timing;
-use raft_node::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME};
+use raft_node::protocol::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME};
+use raft_node::replica::timers::Timing;
 use raft_node::{Bounds, Options};
 use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, Deserializer};
 
+use error::Source;
+pub use error::{ConfigError, KeyError};
 pub use host::Host;
 use host::is_origin;
 pub use keys::{IfAbsent, KEYS, Key, TABLES, Table, help, of_table, page};
-use mistake::Source;
-pub use mistake::{ConfigError, KeyError};
 pub use serving::ServingConfig;
 
 /// What a file says.

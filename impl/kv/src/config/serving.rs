@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::{DeTable, Deserializer, Error};
 
-use super::mistake::KeyError;
+use super::error::KeyError;
 
 /// Keys at the top of the file. They are not fields of [`Config`](super::Config), because programs that name all of
 /// its fields have to go on compiling.

@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use raft_node::NodeError;
-use raft_node::log_store::LogStoreError;
+use raft_node::storage::log_store::LogStoreError;
 use tokio::task::JoinError;
 
 use crate::config::KeyError;

@@ -1,30 +1,13 @@
 //! A running server: the node, the store, and the HTTP listeners for clients and for health checks.
 
-mod backup;
-mod bodies;
-mod certificates;
-mod comparisons;
-mod connections;
+mod consistency_checks;
+mod disk;
 mod error;
-mod forward;
-mod headers;
-mod health;
 mod http;
 pub mod metrics;
-mod readers;
-mod releases;
-mod reply;
-mod requester;
-mod routes;
 mod run;
-mod space;
 mod start;
-mod status;
-mod store_file;
-mod store_syncs;
 mod tls;
-mod volume;
-mod writeback;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -36,8 +19,8 @@ use raft_node::{Recovery, RunningNode};
 use crate::config::{Config, KeyError};
 use crate::store::{KvStore, StoreError, renumber};
 pub use error::ServerError;
-pub use requester::Requester;
-pub use routes::Service;
+pub use http::origin_check::Requester;
+pub use http::routes::Service;
 pub use run::{Phase, Server};
 
 /// Checks the addresses and the certificates, which [`run`] needs at its start, and the units of the times, of
@@ -53,7 +36,7 @@ pub fn check(config: &Config) -> Result<(), KeyError> {
     config.peer_address()?;
     config.resolve_members()?;
     if let Some(files) = &config.tls
-        && let Err(doubt) = tls::load(files)?.check_for(NodeId(config.id))
+        && let Err(doubt) = tls::credentials::load(files)?.check_for(NodeId(config.id))
     {
         tracing::warn!("{doubt}");
     }

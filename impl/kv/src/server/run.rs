@@ -14,21 +14,23 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
-use super::certificates::Certificates;
-use super::connections::Limits;
+use super::consistency_checks;
+use super::disk::store_syncs;
+use super::disk::volume::Volume;
 use super::error::{ServerError, lost};
-use super::http::{Port, Terms};
-use super::routes::{Service, guarded};
+use super::http::connections::Limits;
+use super::http::listener::{Port, PortSettings};
+use super::http::routes::{Service, guarded};
+use super::http::{bodies, health};
 use super::start::{self, Started};
-use super::volume::Volume;
-use super::{bodies, comparisons, health, store_syncs};
+use super::tls::reload::Certificates;
 use crate::config::Settings;
 
 /// The connections at the address for health checks. Only the operators of the server should be able to reach it.
 const HEALTH_LIMITS: Limits = Limits { connections: 64, per_address: 64 };
 
 /// The time for which the end of a server waits for threads that read the disk.
-const GOODBYE: Duration = Duration::from_millis(100);
+const STOP_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The time between two reports of a start.
 const REPORT: Duration = Duration::from_secs(1);
@@ -116,7 +118,7 @@ impl Server {
             };
             self.serve(started, ports, metrics, stop).await
         });
-        runtime.shutdown_timeout(GOODBYE);
+        runtime.shutdown_timeout(STOP_TIMEOUT);
         end
     }
 
@@ -130,14 +132,12 @@ impl Server {
         let watched = |files| Certificates::watched(files, NodeId(config.id), self.reload.clone());
         let certificates = config.tls.as_ref().map(watched).transpose()?;
         let starting = guarded(health::while_starting(volume.clone(), metrics.clone()), config);
-        let open = |whom, address: SocketAddr, tls, limits| {
-            let terms = Terms { tls, limits, keep_alive: serving.keep_alive };
-            Port::open(address, terms, starting.clone()).map_err(|error| ServerError::Listen {
-                whom,
-                address,
-                error,
-            })
-        };
+        let open =
+            |whom, address: SocketAddr, tls, limits| {
+                let settings = PortSettings { tls, limits, keep_alive: serving.keep_alive };
+                Port::open(address, settings, starting.clone())
+                    .map_err(|error| ServerError::Listen { whom, address, error })
+            };
         let limits = Limits {
             connections: config.max_connections,
             per_address: config.connections_per_address(),
@@ -175,7 +175,7 @@ impl Server {
     /// Serves until there is a reason to stop, and stops.
     async fn serve(
         &self,
-        Started { node, reader, steward, check }: Started,
+        Started { node, reader, space_manager, check }: Started,
         ports: Ports,
         metrics: &PrometheusHandle,
         stop: Pin<&mut impl Future<Output = ()>>,
@@ -200,9 +200,9 @@ impl Server {
             () = stop => {}
             () = handle.ended() => {}
             end = start::check(&check, config.snapshots.mib_per_second << 22) => checked = end,
-            () = comparisons::repeat(&handle) => {}
-            () = steward.reclaim(&handle) => {}
-            () = store_syncs::follow_snapshots(&handle, &steward) => {}
+            () = consistency_checks::repeat(&handle) => {}
+            () = space_manager.reclaim(&handle) => {}
+            () = store_syncs::follow_snapshots(&handle, &space_manager) => {}
             () = health.watch() => {}
         }
 

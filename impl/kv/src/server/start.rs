@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use raft_node::directory::OsDirectory;
+use raft_node::storage::directory::OsDirectory;
 use raft_node::{NodeError, Options, RunningNode};
 use tokio::task::spawn_blocking;
 
+use super::disk::space::SpaceManager;
+use super::disk::volume::{STORE_DIRECTORY, Volume};
 use super::error::{ServerError, lost};
-use super::space::Steward;
-use super::volume::{STORE_DIRECTORY, Volume};
 use crate::config::Settings;
-use crate::store::{Check, KvReader, KvStore, StoreError, renumber};
+use crate::store::{KvReader, KvStore, Scrubber, StoreError, renumber};
 
 /// The length up to which the file of the store is checked whole before it is used. That takes about 0.1 s.
 const CHECKED_AT_ONCE: u64 = 32 << 20;
@@ -23,8 +23,8 @@ const STRETCH: u32 = 1 << 20;
 pub(super) struct Started {
     pub(super) node: RunningNode,
     pub(super) reader: KvReader,
-    pub(super) steward: Arc<Steward>,
-    pub(super) check: Check,
+    pub(super) space_manager: Arc<SpaceManager>,
+    pub(super) check: Scrubber,
 }
 
 /// Opens the data, after a look at whose it is, and starts the node. This can take minutes.
@@ -50,16 +50,17 @@ pub(super) fn start(
     if let Some(identity) = RunningNode::stored_identity(&options)? {
         store.claim(&identity)?;
     }
-    let (reader, steward) = (store.reader(), Steward::new(settings, volume.clone(), store.usage()));
+    let (reader, space_manager) =
+        (store.reader(), SpaceManager::new(settings, volume.clone(), store.usage()));
     let node = RunningNode::start_in(&data, options, Box::new(store))?;
-    let measures = steward.clone();
+    let measures = space_manager.clone();
     node.handle.adjust_space(move |space| measures.measure(space));
-    Ok(Started { node, reader, steward, check })
+    Ok(Started { node, reader, space_manager, check })
 }
 
 /// Checks the pages of the store that have not been read yet, at `rate` bytes per second at most. Returns when this or
 /// any other read has found damage.
-pub(super) async fn check(check: &Check, rate: u64) -> Result<(), ServerError> {
+pub(super) async fn check(check: &Scrubber, rate: u64) -> Result<(), ServerError> {
     let began = Instant::now();
     let pause = Duration::from_micros(u64::from(STRETCH) * 1_000_000 / rate.max(1));
     while check.verdict().is_ok() {

@@ -6,19 +6,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use raft_core::Index;
-use raft_node::directory::Directory;
+use raft_node::storage::directory::Directory;
 use redb::{Builder, Database};
 
-use super::check::{Alarm, Check, CheckedFile, DAMAGE_FILE};
 use super::error::StoreError;
+use super::page_check::{CheckedFile, DAMAGE_FILE, DamageSignal, Scrubber};
 use super::state;
 
 /// The directory in which a store keeps its state, and the size of its cache.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct StoreFiles {
     directory: Arc<dyn Directory>,
     cache_bytes: usize,
-    alarm: Alarm,
+    damage: DamageSignal,
 }
 
 /// The name of the file in use.
@@ -27,9 +27,9 @@ const FILE: &str = "state.redb";
 /// The name of a file in preparation. If it exists after a crash, its content is of no use.
 const NEW_FILE: &str = "state.redb.new";
 
-impl Place {
-    pub(super) fn new(directory: Arc<dyn Directory>, cache_bytes: usize) -> Place {
-        Place { alarm: Alarm::new(directory.clone()), directory, cache_bytes }
+impl StoreFiles {
+    pub(super) fn new(directory: Arc<dyn Directory>, cache_bytes: usize) -> StoreFiles {
+        StoreFiles { damage: DamageSignal::new(directory.clone()), directory, cache_bytes }
     }
 
     pub(super) fn path(&self) -> PathBuf {
@@ -41,7 +41,7 @@ impl Place {
     }
 
     /// Opens the file, or creates an empty one. Checks all of it if it has at most `checked_up_to` bytes.
-    pub(super) fn open(&self, checked_up_to: u64) -> Result<(Database, Check), StoreError> {
+    pub(super) fn open(&self, checked_up_to: u64) -> Result<(Database, Scrubber), StoreError> {
         let has = |name| {
             self.directory.contains(name).map_err(file("look for", &self.directory.path(name)))
         };
@@ -63,7 +63,7 @@ impl Place {
     }
 
     /// Makes a file with the empty state the one in use.
-    pub(super) fn install_empty(&self) -> Result<(Database, Check), StoreError> {
+    pub(super) fn install_empty(&self) -> Result<(Database, Scrubber), StoreError> {
         let (database, check) = self.open_new()?;
         state::begin_durable(&database)
             .and_then(|transaction| state::initialize(transaction, Index::ZERO))
@@ -72,7 +72,11 @@ impl Place {
         Ok((database, check))
     }
 
-    fn open_file(&self, name: &str, checked_up_to: u64) -> Result<(Database, Check), StoreError> {
+    fn open_file(
+        &self,
+        name: &str,
+        checked_up_to: u64,
+    ) -> Result<(Database, Scrubber), StoreError> {
         let path = self.directory.path(name);
         let backend = self.directory.open_alone(name).map_err(|error| match error.kind() {
             ErrorKind::ResourceBusy => StoreError::InUse { path: path.clone() },
@@ -85,7 +89,7 @@ impl Place {
             return Err(StoreError::Damaged { path });
         }
         let (file, at_once) =
-            (CheckedFile::new(backend, self.alarm.clone()), length <= checked_up_to);
+            (CheckedFile::new(backend, self.damage.clone()), length <= checked_up_to);
         if !at_once {
             file.expect_present_pages().map_err(unreadable)?;
         }
@@ -94,7 +98,7 @@ impl Place {
         unless_damaged(&path, || Ok((builder.create_with_backend(file)?, check)))
     }
 
-    fn open_new(&self) -> Result<(Database, Check), StoreError> {
+    fn open_new(&self) -> Result<(Database, Scrubber), StoreError> {
         self.remove_new()?;
         self.open_file(NEW_FILE, 0)
     }

@@ -4,11 +4,11 @@
 //! but the store does not wait until they are on disk. After a crash the file has the state of the
 //! last [`sync`](StateMachine::sync), and the entries after it are applied again from the log.
 
-mod check;
+mod batched_apply;
 mod error;
 mod file;
-mod group_commit;
 mod page;
+mod page_check;
 mod renumber;
 mod restore;
 mod sessions;
@@ -25,19 +25,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use raft_core::{Bytes, Entry, Index, Payload};
-use raft_node::directory::{Directory, OsDirectory};
-use raft_node::log_store::Identity;
+use raft_node::storage::directory::{Directory, OsDirectory};
+use raft_node::storage::log_store::Identity;
 use raft_node::{NodeError, SnapshotView, StateMachine, StateMachineError};
 use redb::{Database, ReadableDatabase};
 
-pub(crate) use check::Check;
+use batched_apply::{Batch, Uncommitted};
 pub use error::{SnapshotError, StoreError};
-use file::{Place, storage, unless_damaged};
-use group_commit::{Group, Uncommitted};
+use file::{StoreFiles, storage, unless_damaged};
+pub(crate) use page_check::Scrubber;
 pub(crate) use renumber::renumber;
 use restore::SnapshotReader;
 pub use sessions::MAX_SESSIONS;
-use snapshot::View;
+use snapshot::FrozenState;
 pub(crate) use usage::{SharedUsage, Usage};
 
 use crate::command::Command;
@@ -58,8 +58,8 @@ pub struct Versioned {
 #[derive(Debug)]
 pub struct KvStore {
     // Its transaction must be dropped before the database.
-    group: Mutex<Group>,
-    place: Place,
+    batch: Mutex<Batch>,
+    place: StoreFiles,
     shared: Arc<Shared>,
     usage: SharedUsage,
     /// The database that a restored database replaces at the next sync. It is kept open until then,
@@ -154,8 +154,8 @@ impl KvStore {
         directory: Arc<dyn Directory>,
         cache_bytes: usize,
         at_once: u64,
-    ) -> Result<(KvStore, Check), StoreError> {
-        let place = Place::new(directory, cache_bytes);
+    ) -> Result<(KvStore, Scrubber), StoreError> {
+        let place = StoreFiles::new(directory, cache_bytes);
         let (path, (database, check)) = (place.path(), place.open(at_once)?);
         let (layout, applied) =
             unless_damaged(&path, || state::read_meta(&database.begin_read()?))?;
@@ -170,11 +170,11 @@ impl KvStore {
         let usage = SharedUsage::default();
         *usage.lock() = unless_damaged(&path, || Usage::read(&database.begin_read()?, applied))?;
         let current = RwLock::new(Current { database: Arc::new(database), is_stand_in: false });
-        let group = Group::default();
-        let (uncommitted, applied) = (group.uncommitted.clone(), AtomicU64::new(applied.0));
+        let batch = Batch::default();
+        let (uncommitted, applied) = (batch.uncommitted.clone(), AtomicU64::new(applied.0));
         let shared = Arc::new(Shared { path, current, uncommitted, applied });
         let store = KvStore {
-            group: Mutex::new(group),
+            batch: Mutex::new(batch),
             place,
             shared,
             usage,
@@ -238,8 +238,8 @@ impl KvStore {
 
     fn apply_next(&mut self, entries: &[Entry]) -> Result<Vec<Bytes>, StoreError> {
         let (database, applied) = (self.shared.database(), self.applied());
-        let group = self.group.get_mut().unwrap_or_else(PoisonError::into_inner);
-        let (answers, turnover) = group
+        let batch = self.batch.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let (answers, turnover) = batch
             .apply(&database, self.max_sessions, applied.next(), entries)
             .map_err(storage(&self.shared.path))?;
         self.usage.lock().count(entries.len(), turnover);
@@ -249,8 +249,8 @@ impl KvStore {
 
     /// Commits what is applied, and returns the database for another transaction.
     fn committed(&self) -> Result<Arc<Database>, StoreError> {
-        let mut group = self.group.lock().unwrap_or_else(PoisonError::into_inner);
-        group.commit().map_err(storage(&self.shared.path))?;
+        let mut batch = self.batch.lock().unwrap_or_else(PoisonError::into_inner);
+        batch.commit().map_err(storage(&self.shared.path))?;
         Ok(self.shared.database())
     }
 
@@ -349,7 +349,7 @@ impl StateMachine for KvStore {
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         let path = &self.shared.path;
-        let view = View::new(self.committed()?, path.clone()).map_err(storage(path))?;
+        let view = FrozenState::new(self.committed()?, path.clone()).map_err(storage(path))?;
         Ok(Box::new(view))
     }
 

@@ -42,7 +42,7 @@ pub(super) const SESSION: u8 = 2;
 pub(super) const END: u8 = 0;
 
 /// The state at one log index.
-pub(super) struct View {
+pub(super) struct FrozenState {
     index: Index,
     path: PathBuf,
     transaction: ReadTransaction,
@@ -51,11 +51,11 @@ pub(super) struct View {
     _database: Arc<Database>,
 }
 
-impl View {
-    pub(super) fn new(database: Arc<Database>, path: PathBuf) -> Result<View, redb::Error> {
+impl FrozenState {
+    pub(super) fn new(database: Arc<Database>, path: PathBuf) -> Result<FrozenState, redb::Error> {
         let transaction = database.begin_read()?;
         let (_, index) = read_meta(&transaction)?;
-        Ok(View { index, path, transaction, _database: database })
+        Ok(FrozenState { index, path, transaction, _database: database })
     }
 
     fn stream(&self, out: &mut dyn Write) -> Result<(), Box<dyn Error + Send + Sync>> {
@@ -106,7 +106,7 @@ impl View {
     }
 }
 
-impl SnapshotView for View {
+impl SnapshotView for FrozenState {
     fn index(&self) -> Index {
         self.index
     }

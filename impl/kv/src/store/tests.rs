@@ -11,12 +11,12 @@ use redb::StorageBackend as _;
 use redb::backends::InMemoryBackend;
 use tempfile::TempDir;
 
-use super::check::{Alarm, CheckedFile};
 use super::page::PAGE;
+use super::page_check::{CheckedFile, DamageSignal};
 use super::*;
 use crate::command::{ClientId, Operation, RequestId};
 
-fn open(dir: &TempDir) -> Result<(KvStore, Check), StoreError> {
+fn open(dir: &TempDir) -> Result<(KvStore, Scrubber), StoreError> {
     KvStore::open_checking(OsDirectory::at(dir.path()).unwrap(), 64 << 10, 0)
 }
 
@@ -58,7 +58,7 @@ fn snapshot(store: &KvStore) -> Vec<u8> {
     bytes
 }
 
-fn run(check: &Check) -> Result<(), StoreError> {
+fn run(check: &Scrubber) -> Result<(), StoreError> {
     check.advance(usize::MAX).map(drop)
 }
 
@@ -90,7 +90,7 @@ fn marked() -> (TempDir, KvStore) {
 }
 
 /// Returns a store that was opened after these bytes of [`marked`] were damaged.
-fn damaged(bytes: &[u8]) -> (TempDir, KvStore, Check) {
+fn damaged(bytes: &[u8]) -> (TempDir, KvStore, Scrubber) {
     let (dir, store) = marked();
     drop(store);
     damage(&dir, bytes);
@@ -190,8 +190,8 @@ fn in_memory(bytes: &[u8]) -> InMemoryBackend {
 
 /// Returns a file that no storage engine has opened.
 fn unopened(dir: &TempDir, bytes: &[u8]) -> CheckedFile {
-    let alarm = Alarm::new(OsDirectory::at(dir.path()).unwrap());
-    let file = CheckedFile::new(Box::new(in_memory(bytes)), alarm);
+    let damage = DamageSignal::new(OsDirectory::at(dir.path()).unwrap());
+    let file = CheckedFile::new(Box::new(in_memory(bytes)), damage);
     file.expect_present_pages().unwrap();
     file
 }

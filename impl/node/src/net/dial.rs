@@ -9,14 +9,14 @@ use raft_core::NodeId;
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
-use super::detours::Detours;
+use super::fallback_addresses::FallbackAddresses;
 use super::{By, Connection, NetError, Refusals, Security};
-use crate::bulletin::{Bulletin, READS_BULLETINS};
-use crate::log_store::Identity;
+use crate::health::{HealthReport, WANTS_REPORTS};
 use crate::metrics::{Direction, OpenConnection};
-use crate::panic_supervisor::Supervisor;
-use crate::peer_message::PeerMessage;
-use crate::wire::{BATCH_BYTES, Hello, Purpose, WireError};
+use crate::protocol::peer_message::PeerMessage;
+use crate::protocol::wire::{BATCH_BYTES, Hello, Purpose, WireError};
+use crate::storage::log_store::Identity;
+use crate::threads::panic_supervisor::Supervisor;
 
 /// The maximum number of messages in the queue to one server. Further messages are dropped, as a
 /// network may drop them.
@@ -36,14 +36,14 @@ const REFUSED_RETRY: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub(crate) struct Dialler {
     pub(crate) address: String,
-    pub(crate) detours: Arc<Detours>,
+    pub(crate) fallbacks: Arc<FallbackAddresses>,
     pub(crate) hello: Hello,
     pub(crate) security: Option<Security>,
     pub(crate) refusals: Arc<Refusals>,
 }
 
 /// What all connections that a server dials have in common.
-pub(crate) struct Caller {
+pub(crate) struct DialContext {
     pub(crate) identity: Identity,
     /// The address at which others reach this server.
     pub(crate) address: String,
@@ -51,14 +51,20 @@ pub(crate) struct Caller {
     pub(crate) refusals: Arc<Refusals>,
 }
 
-impl Caller {
+impl DialContext {
     /// Returns the parameters for dialling server `to` at an address.
     pub(crate) fn dialler(&self, to: NodeId, address: &str, purpose: Purpose) -> Dialler {
         let Identity { cluster, node: from, founders, backup, disk } = self.identity.clone();
         let own = self.address.clone();
         let hello = Hello { cluster, from, to, address: own, founders, backup, disk, purpose };
         let (security, refusals) = (self.security.clone(), self.refusals.clone());
-        Dialler { address: address.to_owned(), detours: Arc::default(), hello, security, refusals }
+        Dialler {
+            address: address.to_owned(),
+            fallbacks: Arc::default(),
+            hello,
+            security,
+            refusals,
+        }
     }
 }
 
@@ -75,12 +81,12 @@ impl Dialler {
 
     /// Dials the server wherever it may be. The error is that of its usual address.
     async fn find(&self) -> Result<Connection, NetError> {
-        if let Some(detour) = self.detours.taken()
-            && let Ok(connection) = self.dial_at(&detour).await
+        if let Some(fallback) = self.fallbacks.taken()
+            && let Ok(connection) = self.dial_at(&fallback).await
         {
             return Ok(connection);
         }
-        self.detours.set_taken(None);
+        self.fallbacks.set_taken(None);
         let error = match self.dial_at(&self.address).await {
             Ok(connection) => return Ok(connection),
             Err(error) => error,
@@ -101,14 +107,16 @@ impl Dialler {
     }
 
     async fn find_elsewhere(&self) -> Option<Connection> {
-        for detour in self.detours.offered().into_iter().filter(|detour| *detour != self.address) {
-            let Ok(connection) = self.dial_at(&detour).await else { continue };
+        for fallback in
+            self.fallbacks.offered().into_iter().filter(|fallback| *fallback != self.address)
+        {
+            let Ok(connection) = self.dial_at(&fallback).await else { continue };
             // A server with two addresses may have been started between the two attempts.
             if let Ok(usual) = self.dial_at(&self.address).await {
                 return Some(usual);
             }
-            warn!(peer = %self.hello.to, from = self.address, to = detour, "it has moved");
-            self.detours.set_taken(Some(detour));
+            warn!(peer = %self.hello.to, from = self.address, to = fallback, "it has moved");
+            self.fallbacks.set_taken(Some(fallback));
             return Some(connection);
         }
         None
@@ -134,7 +142,7 @@ impl Dialler {
 #[derive(Debug)]
 enum Outgoing {
     Message(PeerMessage),
-    Bulletin(Box<Bulletin>),
+    HealthReport(Box<HealthReport>),
 }
 
 /// A queue of messages to one server.
@@ -172,9 +180,9 @@ impl Link {
         self.queue.capacity() < QUEUE
     }
 
-    /// Queues a bulletin. If the queue is full, the next one says the same.
-    pub(crate) fn tell(&self, bulletin: Bulletin) {
-        let _ = self.queue.try_send(Outgoing::Bulletin(Box::new(bulletin)));
+    /// Queues a health report. If the queue is full, the next one says the same.
+    pub(crate) fn send_report(&self, report: HealthReport) {
+        let _ = self.queue.try_send(Outgoing::HealthReport(Box::new(report)));
     }
 
     /// Queues a message, or drops it if the queue is full.
@@ -199,7 +207,7 @@ async fn keep_connected(
         fails.store(attempt.is_err(), Ordering::Relaxed);
         let error = match attempt {
             Ok(connection) => {
-                let address = dialler.detours.taken().unwrap_or_else(|| dialler.address.clone());
+                let address = dialler.fallbacks.taken().unwrap_or_else(|| dialler.address.clone());
                 info!(%peer, address, "connected");
                 (wait, last_error) = (RETRY, String::new());
                 match pass_on(connection, &mut messages).await {
@@ -233,7 +241,7 @@ async fn pass_on(
     messages: &mut mpsc::Receiver<Outgoing>,
 ) -> Result<(), NetError> {
     let _open = OpenConnection::new(Direction::Outgoing);
-    connection.send(&READS_BULLETINS).await?;
+    connection.send(&WANTS_REPORTS).await?;
     let mut batch = Vec::new();
     let mut frames = Vec::new();
     loop {
@@ -244,7 +252,7 @@ async fn pass_on(
             match outgoing {
                 Outgoing::Message(message) => frames.extend(message.frames(BATCH_BYTES)),
                 // It may overtake messages. No message overtakes it.
-                Outgoing::Bulletin(bulletin) => connection.send_bulletin(&bulletin).await?,
+                Outgoing::HealthReport(report) => connection.send_report(&report).await?,
             }
         }
         // A long batch is sent in parts, so that only a small part of it is in memory twice.

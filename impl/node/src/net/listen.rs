@@ -20,19 +20,18 @@ use tracing::{debug, info, warn};
 
 use super::refusals::Origin;
 use super::{
-    By, Connection, GREETING, Greetings, MAX_GREETING, NetError, Reception, Refusals, Security,
+    By, Connection, GREETING, KnownPeers, MAX_GREETING, NetError, Reception, Refusals, Security,
     Stream, blocking,
 };
-use crate::bulletin::{Bulletin, READS_BULLETINS};
-use crate::log_store::{Identity, ids};
-use crate::members::Members;
+use crate::health::{HealthReport, SharedMonitor, WANTS_REPORTS};
+use crate::membership::Members;
 use crate::metrics::{Direction, OpenConnection, rejected_frame};
-use crate::monitor::SharedMonitor;
-use crate::new_history::FOUNDING;
-use crate::panic_supervisor::Supervisor;
-use crate::peer_message::{FromPeer, PeerMessage};
-use crate::snapshot_store::{SnapshotName, SnapshotStore};
-use crate::wire::{Frame, Hello, MAX_BODY, Purpose, WireError};
+use crate::protocol::peer_message::{FromPeer, PeerMessage};
+use crate::protocol::wire::{Frame, Hello, MAX_BODY, Purpose, WireError};
+use crate::storage::GAP_AGREEMENT;
+use crate::storage::log_store::{Identity, ids};
+use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::threads::panic_supervisor::Supervisor;
 
 /// The maximum number of connections that may be in their greeting at once. Further connections are
 /// closed.
@@ -49,7 +48,7 @@ pub(crate) struct Listener {
     pub(crate) refusals: Arc<Refusals>,
     /// The newest connection of each server for each purpose. It replaces the previous one.
     pub(crate) live: Mutex<BTreeMap<(NodeId, bool), AbortHandle>>,
-    pub(crate) greetings: Arc<Greetings>,
+    pub(crate) known_peers: Arc<KnownPeers>,
     pub(crate) members: watch::Receiver<Members>,
     pub(crate) monitor: SharedMonitor,
     pub(crate) supervisor: Supervisor,
@@ -57,7 +56,7 @@ pub(crate) struct Listener {
 
 /// The reason why a greeting is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Objection {
+pub(crate) enum GreetingError {
     #[error("the certificate does not name {0}")]
     Certificate(NodeId),
     #[error("this is cluster \"{here}\", not \"{there}\"")]
@@ -93,19 +92,19 @@ pub(crate) enum Objection {
     NotStored { here: NodeId, from: NodeId, why: String },
 }
 
-impl Objection {
+impl GreetingError {
     /// Returns a label for metrics.
     pub(super) fn label(&self) -> &'static str {
         match self {
-            Objection::Certificate(_) => "certificate",
-            Objection::OtherCluster { .. } => "other_cluster",
-            Objection::WrongAddress { .. } => "wrong_address",
-            Objection::SameId(_) => "same_id",
-            Objection::OtherFounders { .. } => "other_founders",
-            Objection::OtherBackup { .. } => "other_backup",
-            Objection::Removed(_) => "removed",
-            Objection::OtherDisk(_) => "other_disk",
-            Objection::NotStored { .. } => "not_stored",
+            GreetingError::Certificate(_) => "certificate",
+            GreetingError::OtherCluster { .. } => "other_cluster",
+            GreetingError::WrongAddress { .. } => "wrong_address",
+            GreetingError::SameId(_) => "same_id",
+            GreetingError::OtherFounders { .. } => "other_founders",
+            GreetingError::OtherBackup { .. } => "other_backup",
+            GreetingError::Removed(_) => "removed",
+            GreetingError::OtherDisk(_) => "other_disk",
+            GreetingError::NotStored { .. } => "not_stored",
         }
     }
 }
@@ -192,22 +191,22 @@ impl Listener {
         ip: IpAddr,
         hello: &Hello,
         certificate: Option<&CertificateDer<'static>>,
-    ) -> Result<(), Objection> {
+    ) -> Result<(), GreetingError> {
         if self.security.is_some() && !names(certificate, hello.from) {
-            return Err(Objection::Certificate(hello.from));
+            return Err(GreetingError::Certificate(hello.from));
         }
         let (here, from) = (self.identity.node, hello.from);
-        let examined = self.belongs(hello).and_then(|()| match self.greetings.store(hello) {
+        let examined = self.belongs(hello).and_then(|()| match self.known_peers.store(hello) {
             Ok(true) => Ok(()),
-            Ok(false) => Err(Objection::OtherDisk(from)),
-            Err(error) => Err(Objection::NotStored { here, from, why: error.to_string() }),
+            Ok(false) => Err(GreetingError::OtherDisk(from)),
+            Err(error) => Err(GreetingError::NotStored { here, from, why: error.to_string() }),
         });
         if let Err(objection) = &examined
             && self.members.borrow().membership.members().contains(&hello.from)
         {
             self.monitor.lock().refused_backups.extend(hello.backup.map(|name| (from, name)));
             // A founder that comes late learns the gap from this server's greeting, and then greets again.
-            if hello.cluster.starts_with(FOUNDING) {
+            if hello.cluster.starts_with(GAP_AGREEMENT) {
                 return examined;
             }
             let why = objection.to_string();
@@ -221,31 +220,31 @@ impl Listener {
     /// Checks that the sender is another server of this cluster, and wants to reach this server. It need not be
     /// a member as far as this server knows: it may have joined, or may lead, before this server learns of it
     /// (paper, section 6).
-    fn belongs(&self, hello: &Hello) -> Result<(), Objection> {
+    fn belongs(&self, hello: &Hello) -> Result<(), GreetingError> {
         let Identity { cluster, node: here, founders, backup, .. } = &self.identity;
         let from = hello.from;
         if hello.cluster != *cluster {
             let (here, there) = (cluster.clone(), hello.cluster.clone());
-            return Err(Objection::OtherCluster { here, there });
+            return Err(GreetingError::OtherCluster { here, there });
         }
         if hello.to != *here {
-            return Err(Objection::WrongAddress { here: *here, wanted: hello.to });
+            return Err(GreetingError::WrongAddress { here: *here, wanted: hello.to });
         }
         if from == *here {
-            return Err(Objection::SameId(from));
+            return Err(GreetingError::SameId(from));
         }
         if hello.founders != *founders {
             let (theirs, ours) = (hello.founders.clone(), founders.clone());
-            return Err(Objection::OtherFounders { from, theirs, here: *here, ours });
+            return Err(GreetingError::OtherFounders { from, theirs, here: *here, ours });
         }
         if self.members.borrow().have_removed(from) {
-            return Err(Objection::Removed(from));
+            return Err(GreetingError::Removed(from));
         }
         // A server that joins begins empty, and gets the state of the others.
         let are_founders = founders.contains(&from) && founders.contains(here);
         if are_founders && hello.backup != *backup {
             let (theirs, ours) = (hello.backup, *backup);
-            return Err(Objection::OtherBackup { from, theirs, here: *here, ours });
+            return Err(GreetingError::OtherBackup { from, theirs, here: *here, ours });
         }
         Ok(())
     }
@@ -289,13 +288,15 @@ impl Listener {
         let connected = self.monitor.connected(from);
         loop {
             let frame = match connection.receive(MAX_BODY).await {
-                Ok(frame) if frame == READS_BULLETINS => {
-                    connected.asks_for_bulletins();
+                Ok(frame) if frame == WANTS_REPORTS => {
+                    connected.asks_for_reports();
                     continue;
                 }
                 // The body is whole, and is no `Frame`.
                 Err(NetError::Wire(WireError::Body)) => {
-                    connected.tells(Bulletin::decode(&connection.buffer).ok_or(WireError::Body)?);
+                    connected.receive_report(
+                        HealthReport::decode(&connection.buffer).ok_or(WireError::Body)?,
+                    );
                     continue;
                 }
                 frame => frame?,
@@ -304,7 +305,7 @@ impl Listener {
             if members.has_changed().unwrap_or(false)
                 && members.borrow_and_update().have_removed(from)
             {
-                return Err(Objection::Removed(from).into());
+                return Err(GreetingError::Removed(from).into());
             }
             let message = PeerMessage::of(frame).ok_or(NetError::OutOfTurn)?;
             // A full inbox slows the sender down.

@@ -2,11 +2,12 @@
 //!
 //! Each server dials every other server, and sends its messages on the connection that it dialled.
 //! So a pair of servers has two connections, each of which is used in one direction after the
-//! greeting. A snapshot is sent on a separate connection, so that it does not delay messages.
+//! *greeting*: the handshake in which the dialling server says who it is ([`Hello`]). A snapshot is
+//! sent on a separate connection, so that it does not delay messages.
 
-mod detours;
 mod dial;
-mod greetings;
+mod fallback_addresses;
+mod known_peers;
 mod listen;
 mod refusals;
 mod snapshot;
@@ -22,14 +23,14 @@ use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-pub(crate) use dial::{Caller, Dialler, Link};
-pub(crate) use greetings::Greetings;
+pub(crate) use dial::{DialContext, Dialler, Link};
+pub(crate) use known_peers::KnownPeers;
 pub(crate) use listen::Listener;
 pub(crate) use refusals::{By, Refusals};
 pub(crate) use snapshot::{Reception, SnapshotLink};
 
-use crate::bulletin::Bulletin;
-use crate::wire::{self, Frame, HEADER, Header, Hello, WireError};
+use crate::health::HealthReport;
+use crate::protocol::wire::{self, Frame, HEADER, Header, Hello, WireError};
 
 /// The time limit for the whole greeting.
 const GREETING: Duration = Duration::from_secs(3);
@@ -70,13 +71,13 @@ pub(crate) enum NetError {
     #[error("no answer within {} s", GREETING.as_secs())]
     Slow,
     #[error("{0}")]
-    Greeting(#[from] listen::Objection),
+    Greeting(#[from] listen::GreetingError),
     #[error("it refuses: {0}")]
     Refused(String),
     #[error("it says something out of turn")]
     OutOfTurn,
     #[error("{0}")]
-    Snapshot(#[from] crate::snapshot_store::SnapshotError),
+    Snapshot(#[from] crate::storage::snapshot_store::SnapshotError),
 }
 
 impl NetError {
@@ -96,7 +97,7 @@ impl NetError {
 
 /// A connection that carries frames.
 pub(crate) struct Connection {
-    /// Header and body of a short frame are read with one call of the system.
+    /// Header and body of a short frame are read with one system call.
     stream: BufReader<Box<dyn Stream>>,
     buffer: Vec<u8>,
 }
@@ -149,9 +150,9 @@ impl Connection {
         self.send_buffer().await
     }
 
-    async fn send_bulletin(&mut self, bulletin: &Bulletin) -> Result<(), NetError> {
+    async fn send_report(&mut self, report: &HealthReport) -> Result<(), NetError> {
         self.buffer.clear();
-        bulletin.encode(&mut self.buffer);
+        report.encode(&mut self.buffer);
         self.send_buffer().await
     }
 

@@ -10,13 +10,13 @@ use tokio::task::AbortHandle;
 use tracing::{debug, info, warn};
 
 use super::{Connection, Dialler, NetError, blocking};
-use crate::dropped_elsewhere::DroppedElsewhere;
 use crate::metrics::{Direction, OpenConnection, SnapshotOperation};
-use crate::panic_supervisor::Supervisor;
-use crate::peer_message::{FromPeer, PeerMessage};
-use crate::snapshot_store::SnapshotStore;
-use crate::snapshot_transfer::{Attempt, Outbound, Receiving};
-use crate::wire::{CHUNK, Frame, MAX_BODY};
+use crate::protocol::peer_message::{FromPeer, PeerMessage};
+use crate::protocol::snapshot_transfer::{Attempt, Outbound, Receiving};
+use crate::protocol::wire::{CHUNK, Frame, MAX_BODY};
+use crate::storage::snapshot_store::SnapshotStore;
+use crate::threads::background_drop::BackgroundDrop;
+use crate::threads::panic_supervisor::Supervisor;
 
 /// The maximum time for which either side may send nothing. Storing the end of a large file can
 /// take a while.
@@ -102,7 +102,7 @@ impl Sender {
 
     async fn run(self: Arc<Self>, mut offers: mpsc::Receiver<InstallSnapshot>) {
         let peer = self.dialler.hello.to;
-        let mut outbound = DroppedElsewhere::new(Outbound::default());
+        let mut outbound = BackgroundDrop::new(Outbound::default());
         let mut doublings = 0;
         while let Some(offer) = offers.recv().await {
             let index = offer.snapshot.last_included_index;
@@ -138,9 +138,9 @@ impl Sender {
     ) -> Result<(), NetError> {
         let (mut former, store) = (std::mem::take(outbound), self.store.clone());
         let attempt = blocking(move || former.attempt(offer, &store, CHUNK)).await??;
-        let mut attempt = DroppedElsewhere::new(attempt);
+        let mut attempt = BackgroundDrop::new(attempt);
         let sent = self.send_on(&mut connection, &mut attempt).await;
-        let _file = DroppedElsewhere::new(attempt.sending.clone());
+        let _file = BackgroundDrop::new(attempt.sending.clone());
         if sent.is_ok() || !outbound.broke(attempt.into_inner()) {
             *self.took() = None;
         }

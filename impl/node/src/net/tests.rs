@@ -15,17 +15,16 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 
 use super::{
-    By, Connection, Dialler, Greetings, Listener, MAX_GREETING, NetError, Refusals, Security,
+    By, Connection, Dialler, KnownPeers, Listener, MAX_GREETING, NetError, Refusals, Security,
     certificate_name,
 };
-use crate::address_book::AddressBook;
-use crate::directory::OsDirectory;
-use crate::log_store::Identity;
-use crate::members::Members;
-use crate::monitor::SharedMonitor;
-use crate::panic_supervisor::Supervisor;
-use crate::snapshot_store::{SnapshotName, SnapshotStore};
-use crate::wire::{self, Frame, Hello, Purpose, VERSION};
+use crate::health::SharedMonitor;
+use crate::membership::{AddressBook, Members};
+use crate::protocol::wire::{self, Frame, Hello, Purpose, VERSION};
+use crate::storage::directory::OsDirectory;
+use crate::storage::log_store::Identity;
+use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::threads::panic_supervisor::Supervisor;
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -74,9 +73,9 @@ impl Authority {
 struct One {
     address: SocketAddr,
     refusals: Arc<Refusals>,
-    greetings: Arc<Greetings>,
+    known_peers: Arc<KnownPeers>,
     members: watch::Sender<Members>,
-    inbox: mpsc::Receiver<crate::peer_message::FromPeer>,
+    inbox: mpsc::Receiver<crate::protocol::peer_message::FromPeer>,
     directory: tempfile::TempDir,
 }
 
@@ -93,7 +92,7 @@ impl One {
         let (members, known) =
             watch::channel(Members { membership: membership.into(), ..Members::default() });
         let peers = OsDirectory::at(directory.path()).unwrap();
-        let greetings = Arc::new(Greetings::open(peers).unwrap());
+        let known_peers = Arc::new(KnownPeers::open(peers).unwrap());
         let listener = Listener {
             identity: Identity {
                 cluster: "test".to_owned(),
@@ -108,7 +107,7 @@ impl One {
             refusals: refusals.clone(),
             live: std::sync::Mutex::default(),
             reception: super::Reception::default(),
-            greetings: greetings.clone(),
+            known_peers: known_peers.clone(),
             members: known,
             monitor: SharedMonitor::default(),
             supervisor: Supervisor::new().0,
@@ -116,14 +115,14 @@ impl One {
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = socket.local_addr().unwrap();
         tokio::spawn(Arc::new(listener).run(socket));
-        One { address, refusals, greetings, members, inbox, directory }
+        One { address, refusals, known_peers, members, inbox, directory }
     }
 
     fn dialler(&self, hello: Hello, security: Option<Security>) -> Dialler {
         let refusals = Arc::new(Refusals::default());
         Dialler {
             address: self.address.to_string(),
-            detours: Arc::default(),
+            fallbacks: Arc::default(),
             hello,
             security,
             refusals,
@@ -184,9 +183,9 @@ async fn a_greeting_with_anything_wrong_in_it_leaves_no_disk_behind() {
         let why = one.greet(hello, None).await.unwrap_err();
         assert!(why.contains(words), "{why}");
     }
-    assert_eq!(one.greetings.address(THREE), None);
+    assert_eq!(one.known_peers.address(THREE), None);
     assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
-    assert_eq!(one.greetings.address(THREE), Some("host:3".to_owned()));
+    assert_eq!(one.known_peers.address(THREE), Some("host:3".to_owned()));
 }
 
 #[tokio::test]
@@ -197,7 +196,7 @@ async fn a_server_that_joins_is_heard_and_one_that_was_removed_is_not() {
     let mut connection = four.dial().await.expect("it is heard");
     connection.send(&Frame::LeaderAlive(Term(1))).await.unwrap();
     assert_eq!(one.inbox.recv().await.unwrap().from, FOUR);
-    assert_eq!(one.greetings.address(FOUR), Some("host:4".to_owned()));
+    assert_eq!(one.known_peers.address(FOUR), Some("host:4".to_owned()));
 
     let removed = AddressBook { removed: [FOUR].into(), ..AddressBook::default() };
     one.members.send_modify(|members| (members.book, members.are_changing) = (removed, true));
@@ -236,7 +235,7 @@ async fn founders_with_different_backups_refuse_each_other_and_a_server_that_joi
     let words =
         "began with different backups: n3 with snapshot-1200-3-53000-0a1b2c3d, n1 with none";
     assert!(why.contains(words), "{why}");
-    assert_eq!(one.greetings.address(THREE), None, "nothing is known of it");
+    assert_eq!(one.known_peers.address(THREE), None, "nothing is known of it");
     assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
     assert_eq!(one.greet(Hello { backup, ..hello(FOUR, 4) }, None).await, Ok(()));
 }
@@ -258,7 +257,7 @@ async fn a_second_disk_under_a_known_id_is_refused_and_the_first_one_still_accep
 fn a_damaged_list_of_disks_is_refused_with_the_name_of_its_file() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("peers"), "3 00000000000000zz\n").unwrap();
-    let error = Greetings::open(OsDirectory::at(directory.path()).unwrap()).unwrap_err();
+    let error = KnownPeers::open(OsDirectory::at(directory.path()).unwrap()).unwrap_err();
     assert!(error.to_string().contains("peers"), "{error}");
 }
 
@@ -295,7 +294,7 @@ async fn a_server_that_answers_in_another_wire_format_counts_as_one_that_refuses
     let refusals = Arc::new(Refusals::default());
     let dialler = Dialler {
         address,
-        detours: Arc::default(),
+        fallbacks: Arc::default(),
         hello: hello(THREE, 3),
         security: None,
         refusals,
@@ -315,7 +314,7 @@ async fn a_server_that_comes_back_is_found_while_a_former_address_of_it_is_silen
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = usual.local_addr().unwrap().to_string();
     let dialler = Dialler { address, ..one.dialler(hello(TWO, 2), None) };
-    dialler.detours.offer(vec![silent.local_addr().unwrap().to_string()]);
+    dialler.fallbacks.offer(vec![silent.local_addr().unwrap().to_string()]);
     let server = one.address;
     tokio::spawn(async move {
         drop(usual.accept().await?);
@@ -324,7 +323,7 @@ async fn a_server_that_comes_back_is_found_while_a_former_address_of_it_is_silen
         tokio::io::copy_bidirectional(&mut second, &mut TcpStream::connect(server).await?).await
     });
     dialler.dial().await.unwrap();
-    assert_eq!(dialler.detours.taken(), None);
+    assert_eq!(dialler.fallbacks.taken(), None);
 }
 
 /// The name of a snapshot of four bytes.
@@ -402,7 +401,7 @@ fn a_sender_keeps_its_snapshot_for_a_receiver_that_reads_but_not_for_ever() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join(SNAPSHOT), "four").unwrap();
     let store = SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX);
-    let mut outbound = crate::snapshot_transfer::Outbound::default();
+    let mut outbound = crate::protocol::snapshot_transfer::Outbound::default();
     let is_kept = |_: &u32| {
         let mut attempt = outbound.attempt(offer(2), &store, 1).unwrap();
         attempt.await_reading();

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use raft_core::{Index, Input, NodeId, Progress, Role};
 
-use super::{PASSED_OVER, Replica, Snapshotting};
+use super::{Bounds, PASSED_OVER, Replica, Snapshotting};
 use crate::metrics::log_bytes;
-use crate::options::Bounds;
-use crate::snapshot_store::SnapshotName;
+use crate::storage::snapshot_store::SnapshotName;
 
 /// The factor by which the log may be longer while a follower fetches the entries after its snapshot.
 const LOG_FACTOR_AFTER_SNAPSHOT: u64 = 8;
@@ -53,7 +52,7 @@ impl Replica {
         let usual = self.bounds.snapshot_log_bytes.max(of_last);
         let place = node.peers().filter(|id| *id < node.id()).count() as u64;
         let own = usual - usual / 4 / (node.peers().count() as u64 + 1) * place;
-        let takes_one = |id| self.condition_of(now, id).is_some_and(|it| it.takes_snapshot);
+        let takes_one = |id| self.health_of(now, id).is_some_and(|it| it.takes_snapshot);
         let due = if node.peers().any(takes_one) { own.saturating_add(usual / 2) } else { own };
         // What was deleted takes space until the next snapshot.
         now >= self.next_snapshot && (self.log_bytes >= due || self.is_short_of_space())
@@ -90,7 +89,7 @@ impl Replica {
     /// of them from arriving.
     fn may_resume_transfer(&self, index: Index) -> bool {
         let needs_it = |id: &NodeId| {
-            self.condition_of(self.kept_house, *id).is_some_and(|it| it.applied < index)
+            self.health_of(self.last_housekeeping, *id).is_some_and(|it| it.applied < index)
         };
         self.catching_up.iter().any(needs_it)
             && self.log_bytes < self.bounds.log_bytes / 2
@@ -101,7 +100,7 @@ impl Replica {
     fn awaits_smaller_snapshot(&self, id: NodeId, follower: &Progress) -> bool {
         let offered =
             SnapshotName::of(self.stepper.node().log.snapshot()).map_or(0, |name| name.length);
-        let space = self.condition_of(self.kept_house, id).and_then(|it| it.space);
+        let space = self.health_of(self.last_housekeeping, id).and_then(|it| it.space);
         follower.match_index < self.base
             && self.metrics.snapshot_bytes < offered
             && space.is_some_and(|(space, _)| space.free.saturating_sub(space.reserve) < offered)
@@ -121,7 +120,8 @@ impl Replica {
             return true;
         }
         let lacks = |follower: &Progress| follower.match_index < index;
-        let since = self.kept_house.saturating_sub(self.timers.timing().election_max * PASSED_OVER);
+        let since =
+            self.last_housekeeping.saturating_sub(self.timers.timing().election_max * PASSED_OVER);
         let fetches = |id: &NodeId| {
             let is_heard = self.heard.get(id).is_some_and(|heard| *heard >= since);
             is_heard && leadership.followers.get(id).is_some_and(lacks)

@@ -6,8 +6,8 @@ use std::time::Duration;
 use raft_core::{AppendEntriesReply, Index, Input, NodeId, ReadId, Role};
 
 use super::Replica;
+use super::lost_entries::Evidence;
 use crate::handle::{NodeStatus, PeerStatus, Replication};
-use crate::lost_entries::Evidence;
 
 /// The time by which a follower that is current may lag, besides the heartbeat that tells it what is committed.
 pub(super) const LAG: Duration = Duration::from_secs(1);

@@ -11,13 +11,13 @@ use raft_core::{Index, Message, NodeId, Role};
 use super::Replica;
 use super::backlog::bytes_between;
 use super::followers::LAG;
-use crate::space::COST;
-use crate::wire::{self, BATCH_BYTES};
+use crate::health::COST;
+use crate::protocol::wire::{self, BATCH_BYTES};
 
 /// The free space that entries leave to a follower, for its votes and for what its state machine has not written yet.
 const LEFT: u64 = 8 << 20;
 
-/// More bytes of entries than a follower can get between two of its conditions. With space for them, nothing is counted.
+/// More bytes of entries than a follower can get between two of its health reports. With space for them, nothing is counted.
 const AMPLE: u64 = 256 << 20;
 
 impl Replica {
@@ -42,7 +42,7 @@ impl Replica {
     }
 
     fn has_space_up_to(&self, now: Duration, server: NodeId, index: Index) -> bool {
-        self.condition_of(now, server).and_then(|it| it.space).is_none_or(|(space, applied)| {
+        self.health_of(now, server).and_then(|it| it.space).is_none_or(|(space, applied)| {
             let room = space.free.saturating_sub(LEFT) / COST;
             room >= AMPLE || bytes_between(&self.stepper.node().log, applied, index) <= room
         })
@@ -56,7 +56,7 @@ impl Replica {
         // A new leader does not know yet what its followers have.
         let due = if now < self.elected + LAG { Index::ZERO } else { self.due_index() };
         let takes_part = |id| {
-            let space = self.condition_of(now, id).and_then(|it| it.space);
+            let space = self.health_of(now, id).and_then(|it| it.space);
             leadership.followers.get(&id).is_some_and(|it| it.match_index >= due)
                 && !space.is_some_and(|(space, _)| space.is_short())
         };

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use raft_core::{Bytes, Index, Input, NodeId, ReadId, ReadRefusal};
 
+use super::effect::{ReaderId, ReplicaEffect, TransferId};
+use super::leadership_transfer::LeadershipTransfer;
 use super::{PASSED_OVER, READ_GROUPS, Replica, Request};
 use crate::handle::{ProposeError, ReadError, TransferError};
-use crate::handover::Handover;
 use crate::metrics::{transfer_ended, transfer_refused};
 use crate::node_stepper::{Answer, ProposalId};
-use crate::replica_effect::{ReaderId, ReplicaEffect, TransferId};
 
 /// The maximum number of requests that wait for the outcome of one transfer. Further requests are
 /// refused.
@@ -87,7 +87,7 @@ impl Replica {
         self.begin_commands(now);
         self.begin_reads(now);
         let own = self.stepper.node().id();
-        if to == Some(own) && self.leads() && self.handover.is_none() {
+        if to == Some(own) && self.leads() && self.pending_transfer.is_none() {
             self.ended_transfers.push((id, Ok(own)));
         } else if let Err(error) = self.begin_transfer(now, to, id) {
             self.ended_transfers.push((id, Err(error)));
@@ -105,12 +105,12 @@ impl Replica {
         to: Option<NodeId>,
         id: TransferId,
     ) -> Result<(), TransferError> {
-        if let Some(handover) = &mut self.handover {
-            let other = to.is_some_and(|to| to != handover.to);
-            if other || handover.requests.len() >= TRANSFERS {
-                return Err(TransferError::UnderWay { to: handover.to });
+        if let Some(pending_transfer) = &mut self.pending_transfer {
+            let other = to.is_some_and(|to| to != pending_transfer.to);
+            if other || pending_transfer.requests.len() >= TRANSFERS {
+                return Err(TransferError::UnderWay { to: pending_transfer.to });
             }
-            handover.requests.push(id);
+            pending_transfer.requests.push(id);
             return Ok(());
         }
         let node = self.stepper.node();
@@ -129,13 +129,14 @@ impl Replica {
             return Err(refusal.into());
         }
         self.timers.begin_transfer(now);
-        self.handover = Some(Handover::new(to, self.stepper.node(), now + timeout * 2, id));
+        self.pending_transfer =
+            Some(LeadershipTransfer::new(to, self.stepper.node(), now + timeout * 2, id));
         Ok(())
     }
 
     /// Hands over if this server leads and another one would serve the clients better.
     pub(super) fn hand_over_if_due(&mut self, now: Duration) {
-        if !self.leads() || now < self.next_handover || !self.has_better_successor(now) {
+        if !self.leads() || now < self.next_transfer || !self.has_better_successor(now) {
             return;
         }
         if self.disk_hangs(now) {
@@ -143,22 +144,22 @@ impl Replica {
             tracing::warn!("the disk has not finished a write for {timeout:?}; handing over");
         }
         // Commands wait during a transfer, so one that fails must not be repeated at once.
-        self.next_handover = now + self.timers.timing().election_max * PASSED_OVER;
+        self.next_transfer = now + self.timers.timing().election_max * PASSED_OVER;
         self.transfer(now, None);
     }
 
     /// Returns whether this server hands over the leadership, or has done so and knows no leader yet.
     pub fn is_handing_over(&self) -> bool {
-        self.handover.is_some()
+        self.pending_transfer.is_some()
     }
 
     /// Ends the transfer of the leadership if its outcome is known. What waited for it then begins with
     /// the next [`advance`](Self::advance).
-    pub(super) fn end_handover(&mut self, now: Duration) {
-        let Some(handover) = &self.handover else { return };
-        let Some(outcome) = handover.outcome(now, self.stepper.node()) else { return };
-        let (to, requests) = (handover.to, handover.requests.clone());
-        self.handover = None;
+    pub(super) fn end_transfer(&mut self, now: Duration) {
+        let Some(pending_transfer) = &self.pending_transfer else { return };
+        let Some(outcome) = pending_transfer.outcome(now, self.stepper.node()) else { return };
+        let (to, requests) = (pending_transfer.to, pending_transfer.requests.clone());
+        self.pending_transfer = None;
         transfer_ended(outcome);
         match outcome {
             Ok(()) => tracing::info!(%to, "the leadership was handed over"),
@@ -168,7 +169,7 @@ impl Replica {
     }
 
     pub(super) fn begin_commands(&mut self, now: Duration) {
-        if self.commands.is_empty() || self.handover.is_some() {
+        if self.commands.is_empty() || self.pending_transfer.is_some() {
             return;
         }
         let commands = std::mem::take(&mut self.commands);
@@ -186,7 +187,7 @@ impl Replica {
     /// Combines all waiting reads into one read of raft-core. Its proof of leadership begins after
     /// all of them have arrived.
     pub(super) fn begin_reads(&mut self, now: Duration) {
-        let waits = self.handover.is_some() && !self.leads();
+        let waits = self.pending_transfer.is_some() && !self.leads();
         if waits || self.waiting_reads.is_empty() || self.readers.len() >= READ_GROUPS {
             return;
         }
@@ -258,7 +259,7 @@ impl Replica {
         effects: &mut Vec<ReplicaEffect>,
     ) {
         let mut readers = self.readers.remove(&id).unwrap_or_default();
-        if self.handover.is_some() && result == Err(ReadError::NotLeader { leader: None }) {
+        if self.pending_transfer.is_some() && result == Err(ReadError::NotLeader { leader: None }) {
             readers.retain(|reader| self.open.contains_key(&reader.0));
             self.waiting_reads.extend(readers);
             return;

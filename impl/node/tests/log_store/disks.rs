@@ -4,7 +4,7 @@ use raft_core::{
     Bytes, Entry, Index, LogWrite, NodeId, Payload, PersistentState, Snapshot, Term, TermAt,
     VoteRecord, Write,
 };
-use raft_node::log_store::{Files, Identity, LogStore, LogStoreError, Sizes};
+use raft_node::storage::log_store::{Files, Identity, LogStore, LogStoreError, Sizes};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
@@ -15,7 +15,7 @@ pub(crate) fn identity() -> Identity {
     Identity { cluster: "test".to_owned(), node: NodeId(1), founders, backup: None, disk: 7 }
 }
 
-/// The two log files and the witness, on one disk.
+/// The two log files and the file `acknowledged`, on one disk.
 #[derive(Clone)]
 pub(crate) struct Disks {
     pub(crate) files: [Disk; 3],

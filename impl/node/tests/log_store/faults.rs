@@ -2,7 +2,7 @@
 //! a power loss. All data that was reported durable, or that a start has returned, must survive.
 
 use raft_core::PersistentState;
-use raft_node::log_store::{LogStore, Sizes};
+use raft_node::storage::log_store::{LogStore, Sizes};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -43,7 +43,7 @@ fn fails_in_the_transaction_that_changes_files(
         store.commit(vec![append(&mut found, size)]).unwrap();
     }
     drop(store);
-    // The witness is not synced, so its last write may be kept or lost.
+    // The file `acknowledged` is not synced, so its last write may be kept or lost.
     for kept in [true, false] {
         let (_, left) = disks.after_power_loss(|| kept).open_with(3).unwrap();
         assert!(left == found, "operation {operation}: {} is left", left.log.last_index());
@@ -170,7 +170,7 @@ impl Run {
             self.expected.state = next;
             let idle_steps =
                 if self.random.random_ratio(1, 8) { self.random.random_range(1..12) } else { 0 };
-            if (0..idle_steps).any(|_| store.tidy().is_err()) {
+            if (0..idle_steps).any(|_| store.reclaim_space().is_err()) {
                 assert!(store.commit(Vec::new()).is_err(), "it writes on after a failure");
                 return;
             }

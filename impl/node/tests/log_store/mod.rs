@@ -9,7 +9,7 @@ use disk::Disk;
 use disks::{Disks, append, compact, identity, some_write};
 use proptest::prelude::*;
 use raft_core::{Bytes, Entry, LogWrite, NodeId, Payload, PersistentState, Term, Write};
-use raft_node::log_store::{Identity, LogStore, LogStoreError, Sizes};
+use raft_node::storage::log_store::{Identity, LogStore, LogStoreError, Sizes};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -130,8 +130,8 @@ fn an_idle_log_gives_its_room_back_also_after_a_start() {
         if restarts {
             store = disks.open_with(2).unwrap().0;
         }
-        assert!(!store.tidy().unwrap(), "it is not known to be idle yet");
-        assert!((0..100).any(|_| !store.tidy().unwrap()), "it comes to an end");
+        assert!(!store.reclaim_space().unwrap(), "it is not known to be idle yet");
+        assert!((0..100).any(|_| !store.reclaim_space().unwrap()), "it comes to an end");
         let bytes: usize = disks.files.iter().map(|file| file.contents().len()).sum();
         assert!(bytes < 5 << 20, "{bytes} bytes");
         assert!(disks.after_power_loss(|| false).open().unwrap().1 == state);
@@ -144,7 +144,7 @@ fn a_change_of_files_that_finds_no_room_is_given_up_and_the_log_goes_on() {
     let (mut store, mut state) = about_to_change_files(&disks);
     disks.faults.for_lack_of_room();
     disks.faults.fail_once(2);
-    assert!((0..5).all(|_| !store.tidy().unwrap()));
+    assert!((0..5).all(|_| !store.reclaim_space().unwrap()));
     assert_eq!(disks.files[1].contents().len(), 512);
     store.commit(vec![append(&mut state, 100)]).unwrap();
     assert!(disks.after_power_loss(|| false).open().unwrap().1 == state);

@@ -6,7 +6,7 @@ use raft_core::{
     AppendEntries, Index, LeaderStability, LogPosition, Message, PreVote, ReadRound, Term,
 };
 use raft_node::Bounds;
-use raft_node::peer_message::PeerMessage;
+use raft_node::protocol::peer_message::PeerMessage;
 
 use super::{SECOND, Server, THREE, TWO};
 

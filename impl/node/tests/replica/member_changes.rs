@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use raft_core::{Index, LogPosition, Message, NodeId, PreVote, RequestVoteReply, Term};
-use raft_node::peer_message::PeerMessage;
-use raft_node::pending_requests::Waiting;
-use raft_node::replica_effect::{MemberChangeId, ReplicaEffect};
-use raft_node::timers::Timing;
+use raft_node::protocol::peer_message::PeerMessage;
+use raft_node::replica::effect::{MemberChangeId, ReplicaEffect};
+use raft_node::replica::pending_requests::Waiting;
+use raft_node::replica::timers::Timing;
 use raft_node::{Address, MemberChange, MemberChangeError};
 
 use super::{ONE, SECOND, Server, THREE, TWO};

@@ -19,12 +19,12 @@ use raft_core::{
 };
 use raft_node::Bounds;
 use raft_node::applier::Done;
-use raft_node::log_store::{Files, Identity, LogStore, Sizes};
 use raft_node::node_stepper::Task;
-use raft_node::peer_message::PeerMessage;
+use raft_node::protocol::peer_message::PeerMessage;
 use raft_node::replica::Replica;
-use raft_node::replica_effect::{IdleWorkers, ReplicaEffect};
-use raft_node::timers::Timing;
+use raft_node::replica::effect::{IdleWorkers, ReplicaEffect};
+use raft_node::replica::timers::Timing;
+use raft_node::storage::log_store::{Files, Identity, LogStore, Sizes};
 use redb::StorageBackend;
 use redb::backends::InMemoryBackend;
 

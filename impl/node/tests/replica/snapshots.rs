@@ -6,11 +6,11 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, InstallSnapshot,
     LeaderStability, LogPosition, Message, Payload, ReadRound, Snapshot, Term,
 };
-use raft_node::peer_message::PeerMessage;
+use raft_node::protocol::peer_message::PeerMessage;
 use raft_node::replica::HOUSEKEEPING;
-use raft_node::replica_effect::ReplicaEffect;
-use raft_node::snapshot_store::SnapshotName;
-use raft_node::timers::Timer;
+use raft_node::replica::effect::ReplicaEffect;
+use raft_node::replica::timers::Timer;
+use raft_node::storage::snapshot_store::SnapshotName;
 use raft_node::{Bounds, PASSED_OVER};
 
 use super::{IDLE, SECOND, Server, THREE};

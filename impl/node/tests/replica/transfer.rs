@@ -6,9 +6,9 @@ use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Index, LeaderStability, LogPosition,
     Message, NodeId, ReadRound, RequestVote, Term,
 };
-use raft_node::peer_message::PeerMessage;
-use raft_node::replica_effect::{IdleWorkers, ReplicaEffect};
-use raft_node::timers::Timing;
+use raft_node::protocol::peer_message::PeerMessage;
+use raft_node::replica::effect::{IdleWorkers, ReplicaEffect};
+use raft_node::replica::timers::Timing;
 use raft_node::{Bounds, PASSED_OVER, ProposeError, ReadError, TransferError};
 
 use super::{IDLE, ONE, SECOND, Server, THREE, TWO};

@@ -7,8 +7,8 @@ use std::time::Duration;
 use raft_cli::progress::{Progress, Share};
 use raft_kv::api::StoredSnapshot;
 use raft_kv::client::{Client, Error};
-use raft_node::directory::OsDirectory;
-use raft_node::snapshot_store::SnapshotStore;
+use raft_node::storage::directory::OsDirectory;
+use raft_node::storage::snapshot_store::SnapshotStore;
 
 use crate::args::BackupArgs;
 use crate::cluster::{Cluster, leader};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use raft_kv::api::{Comparison, Finding, FindingKind, Member, Replication, Report, Status, Vote};
+use raft_kv::api::{Alarm, AlarmKind, Comparison, Member, Replication, Status, StatusReport, Vote};
 use raft_kv::client::{Address, Client, Error, Options, Tls};
 use tokio::task::JoinSet;
 
@@ -61,11 +61,11 @@ impl Cluster {
 
     /// Asks all servers, including those that only other servers list. Takes at most twice
     /// `patience`, and not longer than the timeout.
-    pub(crate) async fn survey(&self, patience: Duration) -> Vec<Seen> {
-        let mut observer = Observer::new(self, patience.min(self.options.deadline / 2));
-        let mut seen = observer.look().await;
-        if observer.add_members(&seen) {
-            seen = observer.look().await;
+    pub(crate) async fn survey(&self, patience: Duration) -> Vec<ServerReply> {
+        let mut poller = StatusPoller::new(self, patience.min(self.options.deadline / 2));
+        let mut seen = poller.look().await;
+        if poller.add_members(&seen) {
+            seen = poller.look().await;
         }
         seen
     }
@@ -101,22 +101,26 @@ fn servers_by_default() -> Result<Vec<Address>, Failure> {
 
 /// The answer of one server.
 #[derive(Debug)]
-pub(crate) struct Seen {
+pub(crate) struct ServerReply {
     pub(crate) address: Address,
     /// The id of the server, from its own answer or from that of another server.
     pub(crate) id: Option<u64>,
     pub(crate) status: Result<Status, Error>,
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) findings: Vec<Alarm>,
     pub(crate) comparison: Option<Comparison>,
 }
 
-impl Seen {
-    pub(crate) fn new(address: Address, report: Result<Report, Error>) -> Seen {
+impl ServerReply {
+    pub(crate) fn new(address: Address, report: Result<StatusReport, Error>) -> ServerReply {
         match report {
-            Ok(Report { status, findings, comparison, .. }) => {
-                Seen { address, id: Some(status.id), status: Ok(status), findings, comparison }
-            }
-            Err(error) => Seen {
+            Ok(StatusReport { status, findings, comparison, .. }) => ServerReply {
+                address,
+                id: Some(status.id),
+                status: Ok(status),
+                findings,
+                comparison,
+            },
+            Err(error) => ServerReply {
                 address,
                 id: None,
                 status: Err(error),
@@ -136,23 +140,23 @@ impl Seen {
     }
 }
 
-/// An observer that asks servers repeatedly, on connections that it keeps open.
-pub(crate) struct Observer {
+/// Asks servers repeatedly, on connections that it keeps open.
+pub(crate) struct StatusPoller {
     clients: Vec<(Address, Client)>,
     options: Options,
 }
 
-impl Observer {
-    pub(crate) fn new(cluster: &Cluster, patience: Duration) -> Observer {
+impl StatusPoller {
+    pub(crate) fn new(cluster: &Cluster, patience: Duration) -> StatusPoller {
         let request_timeout = patience.min(cluster.options.request_timeout);
         let tls = cluster.options.tls.clone();
-        // There is only one attempt, because the observer must show that a server is unreachable.
+        // There is only one attempt, because the poller must show that a server is unreachable.
         let options = Options { request_timeout, deadline: Duration::ZERO, tls };
-        let mut observer = Observer { clients: Vec::new(), options };
+        let mut poller = StatusPoller { clients: Vec::new(), options };
         for server in &cluster.servers {
-            observer.add(server.clone());
+            poller.add(server.clone());
         }
-        observer
+        poller
     }
 
     fn add(&mut self, server: Address) {
@@ -165,7 +169,7 @@ impl Observer {
 
     /// Adds the servers that did not answer, but that other servers list. Returns whether any
     /// server was added.
-    pub(crate) fn add_members(&mut self, seen: &[Seen]) -> bool {
+    pub(crate) fn add_members(&mut self, seen: &[ServerReply]) -> bool {
         let before = self.clients.len();
         let answered: Vec<u64> = statuses(seen).map(|status| status.id).collect();
         for (status, address) in
@@ -182,7 +186,7 @@ impl Observer {
     }
 
     /// Asks all servers at the same time.
-    pub(crate) async fn look(&mut self) -> Vec<Seen> {
+    pub(crate) async fn look(&mut self) -> Vec<ServerReply> {
         let mut asking = JoinSet::new();
         for (place, (address, mut client)) in self.clients.drain(..).enumerate() {
             asking.spawn(async move {
@@ -195,7 +199,7 @@ impl Observer {
         let mut seen = Vec::new();
         for (_, address, client, status) in answers {
             self.clients.push((address.clone(), client));
-            seen.push(Seen::new(address, status));
+            seen.push(ServerReply::new(address, status));
         }
         set_other_clusters_aside(&mut seen);
         name_the_silent(&mut seen);
@@ -206,7 +210,7 @@ impl Observer {
 
 /// Discards the answers from other clusters than the one that most servers belong to, or else the first server.
 /// Their ids and terms would pass for those of members.
-pub(crate) fn set_other_clusters_aside(seen: &mut [Seen]) {
+pub(crate) fn set_other_clusters_aside(seen: &mut [ServerReply]) {
     let names: Vec<String> = statuses(seen).map(|status| status.cluster.clone()).collect();
     let servers = |name: &&String| names.iter().filter(|other| other == name).count();
     let Some(ours) = names.iter().rev().max_by_key(servers) else { return };
@@ -216,7 +220,7 @@ pub(crate) fn set_other_clusters_aside(seen: &mut [Seen]) {
         {
             let reason =
                 format!("the server there is n{id} of cluster \"{cluster}\", not of \"{ours}\"");
-            *server = Seen::new(
+            *server = ServerReply::new(
                 server.address.clone(),
                 Err(Error::Unavailable { waited: Duration::ZERO, reason }),
             );
@@ -224,16 +228,14 @@ pub(crate) fn set_other_clusters_aside(seen: &mut [Seen]) {
     }
 }
 
-/// Returns what the servers have noticed, each thing once.
-pub(crate) fn findings(seen: &[Seen]) -> impl Iterator<Item = &Finding> {
+/// Returns the alarms of all servers, without duplicates.
+pub(crate) fn alarms(seen: &[ServerReply]) -> impl Iterator<Item = &Alarm> {
     let all = seen.iter().flat_map(|server| &server.findings);
-    all.map(|finding| ((finding.server, finding.kind), finding))
-        .collect::<BTreeMap<_, _>>()
-        .into_values()
+    all.map(|alarm| ((alarm.server, alarm.kind), alarm)).collect::<BTreeMap<_, _>>().into_values()
 }
 
 /// Sets the ids of servers that did not answer, from the answers of the others.
-fn name_the_silent(seen: &mut [Seen]) {
+fn name_the_silent(seen: &mut [ServerReply]) {
     let named = |address: &Address| {
         let members = statuses(seen).flat_map(|status| &status.members);
         let mut ids = members.filter_map(|member| {
@@ -257,7 +259,7 @@ fn as_address(text: &str, like: &Address) -> Option<Address> {
 }
 
 /// Returns the statuses of the servers that answered.
-pub(crate) fn statuses(seen: &[Seen]) -> impl Iterator<Item = &Status> {
+pub(crate) fn statuses(seen: &[ServerReply]) -> impl Iterator<Item = &Status> {
     seen.iter().filter_map(|server| server.status.as_ref().ok())
 }
 
@@ -272,7 +274,7 @@ pub(crate) struct Agreement {
 
 impl Agreement {
     /// Returns the leader of the latest term, and the number of servers that agree on it.
-    pub(crate) fn of(seen: &[Seen]) -> Option<Agreement> {
+    pub(crate) fn of(seen: &[ServerReply]) -> Option<Agreement> {
         let leaders = statuses(seen).filter(|status| status.role == "leader");
         let leader = leaders.max_by_key(|status| status.term)?;
         let voters: Vec<u64> =
@@ -301,7 +303,7 @@ impl Agreement {
 
 impl Agreement {
     /// Returns the status of the leader.
-    pub(crate) fn leader_of<'s>(&self, seen: &'s [Seen]) -> Option<&'s Status> {
+    pub(crate) fn leader_of<'s>(&self, seen: &'s [ServerReply]) -> Option<&'s Status> {
         statuses(seen).find(|status| {
             (status.id, status.term) == (self.leader, self.term) && status.role == "leader"
         })
@@ -317,7 +319,7 @@ pub(crate) struct Refused {
 }
 
 /// Returns the refusals between servers, each once, according to the servers that answered.
-pub(crate) fn refusals(seen: &[Seen]) -> Vec<Refused> {
+pub(crate) fn refusals(seen: &[ServerReply]) -> Vec<Refused> {
     let mut found: Vec<Refused> = Vec::new();
     for status in statuses(seen) {
         for member in &status.members {
@@ -338,7 +340,7 @@ pub(crate) fn refusals(seen: &[Seen]) -> Vec<Refused> {
 /// report as current, those that did not answer, the members that refuse the leader, and the members that
 /// are refused by a member outside this list. If a server in this list refuses another member, that
 /// does not count, and neither does a refusal of or by a server that is no member any more.
-pub(crate) fn deficient(seen: &[Seen], leader: &Status) -> BTreeMap<u64, &'static str> {
+pub(crate) fn deficient(seen: &[ServerReply], leader: &Status) -> BTreeMap<u64, &'static str> {
     let votes = |member: &&Member| member.vote == Vote::Votes;
     let others = leader.members.iter().filter(votes).filter(|member| member.id != leader.id);
     // A server that has moved may have been asked at its former address as well.
@@ -355,8 +357,8 @@ pub(crate) fn deficient(seen: &[Seen], leader: &Status) -> BTreeMap<u64, &'stati
         .collect();
     let restoring = statuses(seen).filter(|status| status.applied_index < status.snapshot_index);
     found.extend(restoring.map(|status| (status.id, "restoring a snapshot")));
-    let differing = findings(seen).filter(|finding| finding.kind == FindingKind::Differs);
-    found.extend(differing.map(|finding| (finding.server, "diverged")));
+    let differing = alarms(seen).filter(|alarm| alarm.kind == AlarmKind::Differs);
+    found.extend(differing.map(|alarm| (alarm.server, "diverged")));
     let is_member = |id| leader.members.iter().any(|member| member.id == id);
     let (leaders, others): (Vec<_>, Vec<_>) = refusals(seen)
         .into_iter()
@@ -374,10 +376,10 @@ pub(crate) fn deficient(seen: &[Seen], leader: &Status) -> BTreeMap<u64, &'stati
     let is_voter = |id| leader.members.iter().filter(votes).any(|member| member.id == id);
     for server in seen {
         let is_sound = server.id.is_some_and(|id| is_voter(id) && !found.contains_key(&id));
-        for finding in
-            server.findings.iter().filter(|it| is_sound && it.kind == FindingKind::NotReached)
+        for alarm in
+            server.findings.iter().filter(|it| is_sound && it.kind == AlarmKind::NotReached)
         {
-            found.entry(finding.server).or_insert("not reached by all");
+            found.entry(alarm.server).or_insert("not reached by all");
         }
     }
     found.retain(|id, _| is_voter(*id));
@@ -403,7 +405,7 @@ pub(crate) fn in_words(deficient: &BTreeMap<u64, &'static str>) -> String {
 }
 
 /// Returns the answer of the leader on which a majority agrees.
-pub(crate) fn leader(seen: &[Seen]) -> Option<&Seen> {
+pub(crate) fn leader(seen: &[ServerReply]) -> Option<&ServerReply> {
     let agreement = Agreement::of(seen).filter(Agreement::is_majority)?;
     seen.iter().find(|server| server.status.is_ok() && server.id == Some(agreement.leader))
 }

@@ -8,12 +8,12 @@ use crate::failure::{Exit, Failure};
 use crate::output;
 
 /// What shows whether a command has taken effect.
-const LOOK: &str =
+const HOW_TO_CHECK: &str =
     "`raftctl status` shows who leads and who drains; the same command can be run again";
 
 pub(crate) async fn transfer(cluster: &Cluster, args: &TransferArgs) -> Result<Exit, Failure> {
     let transferred = cluster.client()?.transfer(args.to).await;
-    let leader = transferred.map_err(|error| Failure::of_operator(error, LOOK))?.leader;
+    let leader = transferred.map_err(|error| Failure::of_operator(error, HOW_TO_CHECK))?.leader;
     output::print(&format!("n{leader} leads\n"))?;
     Ok(Exit::Fine)
 }
@@ -27,7 +27,7 @@ pub(crate) async fn drain(cluster: &Cluster, args: &DrainArgs) -> Result<Exit, F
     let mut client = cluster.client_of(&server.address)?;
     client.set_deadline(rest(cluster.options.deadline, began));
     let drained = client.drain(!args.undo).await;
-    let leader = drained.map_err(|error| Failure::of_operator(error, LOOK))?.leader;
+    let leader = drained.map_err(|error| Failure::of_operator(error, HOW_TO_CHECK))?.leader;
     let leader =
         leader.map_or_else(|| "no leader is known".to_owned(), |id| format!("n{id} leads"));
     let state = if args.undo { "may lead again" } else { "leaves the leadership to the others" };

@@ -17,7 +17,7 @@ use crate::output;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// What shows whether a change has taken effect.
-const LOOK: &str = "`raftctl member list` shows the members; the same command can be run again, and changes \
+const HOW_TO_CHECK: &str = "`raftctl member list` shows the members; the same command can be run again, and changes \
                     nothing if they are as it asks";
 
 /// The JSON report of `member list`.
@@ -79,7 +79,7 @@ impl From<AddressArgs> for NewMember {
 }
 
 fn failed(error: Error) -> Failure {
-    Failure::of_operator(error, LOOK)
+    Failure::of_operator(error, HOW_TO_CHECK)
 }
 
 fn voters(members: &Members) -> String {

@@ -9,7 +9,7 @@ use crate::output;
 use crate::status::reason;
 
 /// What shows whether a snapshot was taken.
-const LOOK: &str =
+const HOW_TO_CHECK: &str =
     "`raftctl status` shows the snapshot of each server; the same command can be run again";
 
 pub(crate) async fn run(cluster: &Cluster, args: &SnapshotArgs) -> Result<Exit, Failure> {
@@ -28,7 +28,8 @@ pub(crate) async fn run(cluster: &Cluster, args: &SnapshotArgs) -> Result<Exit, 
         }
         let mut client = cluster.client_of(&server.address)?;
         client.set_deadline(rest(cluster.options.deadline, began));
-        let started = client.snapshot().await.map_err(|error| Failure::of_operator(error, LOOK))?;
+        let started =
+            client.snapshot().await.map_err(|error| Failure::of_operator(error, HOW_TO_CHECK))?;
         let name = server.name();
         output::print(&format!("{name} takes a snapshot up to index {}\n", started.index))?;
     }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use raft_kv::api::{Comparison, Finding, Status, Vote};
+use raft_kv::api::{Alarm, Comparison, Status, Vote};
 use raft_kv::client::Error;
 use serde::Serialize;
 
 use crate::args::StatusArgs;
 use crate::cluster::{
-    Agreement, Cluster, Refused, Seen, deficient, findings, in_words, refusals, statuses, word,
+    Agreement, Cluster, Refused, ServerReply, alarms, deficient, in_words, refusals, statuses, word,
 };
 use crate::failure::{Exit, Failure};
 use crate::output;
@@ -25,7 +25,7 @@ struct Json<'a> {
     redundant: bool,
     /// The members of which any one can be stopped now.
     may_restart: Vec<u64>,
-    findings: Vec<&'a Finding>,
+    findings: Vec<&'a Alarm>,
     servers: Vec<JsonServer<'a>>,
 }
 
@@ -48,21 +48,21 @@ pub(crate) async fn run(cluster: &Cluster, args: &StatusArgs) -> Result<Exit, Fa
 }
 
 /// Returns whether a majority agrees on a leader, and no member reduces the redundancy.
-fn is_redundant(seen: &[Seen], agreement: Option<Agreement>) -> bool {
+fn is_redundant(seen: &[ServerReply], agreement: Option<Agreement>) -> bool {
     agreement.is_some_and(|agreement| {
         let leader = agreement.leader_of(seen);
         agreement.is_majority() && leader.is_some_and(|leader| deficient(seen, leader).is_empty())
     })
 }
 
-fn report(seen: &[Seen], agreement: Option<Agreement>) -> String {
+fn report(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
     let leader = agreement.and_then(|agreement| agreement.leader_of(seen));
     let followers = leader.map(|leader| followers(seen, leader)).unwrap_or_default();
     table(seen) + &followers + &summary(seen, agreement) + &advice(seen, agreement)
 }
 
 /// Returns the members without which a majority of the voters still does its part.
-fn may_restart(seen: &[Seen], agreement: Option<Agreement>) -> Vec<u64> {
+fn may_restart(seen: &[ServerReply], agreement: Option<Agreement>) -> Vec<u64> {
     let Some(agreement) = agreement.filter(Agreement::is_majority) else { return Vec::new() };
     let Some(leader) = agreement.leader_of(seen).filter(|leader| !leader.changing_members) else {
         return Vec::new();
@@ -78,7 +78,7 @@ fn may_restart(seen: &[Seen], agreement: Option<Agreement>) -> Vec<u64> {
 }
 
 /// Says which servers may be restarted now.
-fn advice(seen: &[Seen], agreement: Option<Agreement>) -> String {
+fn advice(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
     let Some(leader) =
         agreement.filter(Agreement::is_majority).and_then(|agreement| agreement.leader_of(seen))
     else {
@@ -101,14 +101,14 @@ fn wrapped(text: &str) -> String {
 }
 
 /// Tells of a server's latest comparison, if it has found all states equal.
-fn equal_states(server: &Seen) -> Option<String> {
+fn equal_states(server: &ServerReply) -> Option<String> {
     let Comparison { index, servers, .. } = server.comparison.as_ref()?;
     let are_equal = servers.iter().all(|server| server.digest.is_some() && !server.differs);
     are_equal.then(|| format!("All servers had the same state at index {index}.\n"))
 }
 
 /// Returns a table of the other members, as the leader sees them.
-fn followers(seen: &[Seen], leader: &Status) -> String {
+fn followers(seen: &[ServerReply], leader: &Status) -> String {
     let others: Vec<_> = leader.members.iter().filter(|member| member.id != leader.id).collect();
     if others.is_empty() {
         return String::new();
@@ -144,7 +144,7 @@ fn ago(milliseconds: u64) -> String {
     }
 }
 
-fn table(seen: &[Seen]) -> String {
+fn table(seen: &[ServerReply]) -> String {
     let columns =
         ["id", "address", "role", "term", "leader", "last", "commit", "applied", "snapshot", "log"];
     let mut table = output::table(&columns, &[3, 5, 6, 7, 8, 9]);
@@ -178,7 +178,7 @@ pub(crate) fn indexes(status: &Status) -> [u64; 4] {
 }
 
 /// Says which versions the servers run that have answered.
-fn versions(seen: &[Seen]) -> String {
+fn versions(seen: &[ServerReply]) -> String {
     let mut servers = BTreeMap::<_, Vec<_>>::new();
     for status in statuses(seen) {
         servers.entry(&status.program_version).or_default().push(format!("n{}", status.id));
@@ -189,7 +189,7 @@ fn versions(seen: &[Seen]) -> String {
     servers.into_iter().map(line).collect()
 }
 
-fn summary(seen: &[Seen], agreement: Option<Agreement>) -> String {
+fn summary(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
     let mut out = "\n".to_owned() + &versions(seen);
     for server in seen {
         if let Err(error) = &server.status {
@@ -199,7 +199,7 @@ fn summary(seen: &[Seen], agreement: Option<Agreement>) -> String {
     for Refused { server, by, reason } in refusals(seen) {
         out += &wrapped(&format!("n{by} refuses n{server}: {reason}"));
     }
-    out.extend(findings(seen).map(|finding| wrapped(&finding.message)));
+    out.extend(alarms(seen).map(|alarm| wrapped(&alarm.message)));
     out.extend(crate::cluster::leader(seen).and_then(equal_states));
     let Some(Agreement { leader, term, agreeing, servers }) = agreement else {
         return out + "NO LEADER: no server that answers leads.\n";
@@ -236,7 +236,7 @@ fn summary(seen: &[Seen], agreement: Option<Agreement>) -> String {
 
 /// Returns the reason why a server did not answer, without the server's address, which the reader
 /// already knows.
-pub(crate) fn reason(server: &Seen, error: &Error) -> String {
+pub(crate) fn reason(server: &ServerReply, error: &Error) -> String {
     let text = match error {
         Error::Unavailable { reason, .. } => reason.clone(),
         error => error.to_string(),
@@ -245,7 +245,7 @@ pub(crate) fn reason(server: &Seen, error: &Error) -> String {
     text.strip_prefix(&address).unwrap_or(&text).to_owned()
 }
 
-fn json(seen: &[Seen], agreement: Option<Agreement>) -> Json<'_> {
+fn json(seen: &[ServerReply], agreement: Option<Agreement>) -> Json<'_> {
     let servers = seen.iter().map(|server| JsonServer {
         address: server.address.to_string(),
         id: server.id,
@@ -257,7 +257,7 @@ fn json(seen: &[Seen], agreement: Option<Agreement>) -> Json<'_> {
         term: agreement.map(|agreement| agreement.term),
         redundant: is_redundant(seen, agreement),
         may_restart: may_restart(seen, agreement),
-        findings: findings(seen).collect(),
+        findings: alarms(seen).collect(),
         majority_agrees: agreement.is_some_and(|agreement| agreement.is_majority()),
         servers: servers.collect(),
     }
@@ -266,9 +266,9 @@ fn json(seen: &[Seen], agreement: Option<Agreement>) -> Json<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use raft_kv::api::{FindingKind, Member, Replication};
+    use raft_kv::api::{AlarmKind, Member, Replication};
 
-    fn server(id: u64, role: &str, term: u64, leader: Option<u64>) -> Seen {
+    fn server(id: u64, role: &str, term: u64, leader: Option<u64>) -> ServerReply {
         let leads = role == "leader";
         let member = |other: u64| {
             let followed = leads && other != id;
@@ -307,27 +307,33 @@ mod tests {
             members: (1..=3).map(member).collect(),
         };
         let address = format!("http://127.0.0.1:710{id}").parse().expect("an address");
-        Seen { address, id: Some(id), status: Ok(status), findings: Vec::new(), comparison: None }
+        ServerReply {
+            address,
+            id: Some(id),
+            status: Ok(status),
+            findings: Vec::new(),
+            comparison: None,
+        }
     }
 
-    fn silent(id: u64) -> Seen {
+    fn silent(id: u64) -> ServerReply {
         let reason = "connection refused".to_owned();
         let error = Error::Unavailable { waited: Duration::ZERO, reason };
-        Seen { status: Err(error), ..server(id, "", 0, None) }
+        ServerReply { status: Err(error), ..server(id, "", 0, None) }
     }
 
     /// Returns the answers of three servers without any failure.
-    fn sound() -> [Seen; 3] {
+    fn sound() -> [ServerReply; 3] {
         let follower = |id| server(id, "follower", 3, Some(1));
         [server(1, "leader", 3, Some(1)), follower(2), follower(3)]
     }
 
     /// Returns the entry for `member` in the answer of server `of`.
-    fn member(seen: &mut [Seen], of: usize, member: usize) -> &mut Member {
+    fn member(seen: &mut [ServerReply], of: usize, member: usize) -> &mut Member {
         &mut seen[of - 1].status.as_mut().expect("it answers").members[member - 1]
     }
 
-    fn told(seen: &[Seen]) -> (String, bool) {
+    fn told(seen: &[ServerReply]) -> (String, bool) {
         let agreement = Agreement::of(seen);
         (report(seen, agreement), is_redundant(seen, agreement))
     }
@@ -516,14 +522,14 @@ Only n3 may be restarted now: the others are needed for a majority.
 
     #[test]
     fn a_server_may_be_restarted_if_a_majority_does_its_part_without_it() {
-        let spare = |seen: &[Seen]| may_restart(seen, Agreement::of(seen));
+        let spare = |seen: &[ServerReply]| may_restart(seen, Agreement::of(seen));
         let mut seen = sound();
         assert_eq!(spare(&seen), [1, 2, 3]);
         seen[1].status.as_mut().expect("it answers").applied_index = 0;
         assert_eq!(spare(&seen), [2], "it restores");
-        seen[2].findings.push(Finding {
+        seen[2].findings.push(Alarm {
             server: 1,
-            kind: FindingKind::Differs,
+            kind: AlarmKind::Differs,
             message: String::new(),
         });
         assert!(spare(&seen).is_empty());

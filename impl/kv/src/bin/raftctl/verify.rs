@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use raft_cli::progress::Progress;
-use raft_kv::api::{Comparison, Report, StateDigest};
+use raft_kv::api::{Comparison, StateDigest, StatusReport};
 use raft_kv::client::Error;
 
 use crate::args::VerifyArgs;
@@ -66,7 +66,7 @@ async fn compare(
         let mut leader = cluster.client_of(client.target())?;
         loop {
             tokio::time::sleep(PAUSE).await;
-            let Report { status, comparison, .. } = leader.report().await?;
+            let StatusReport { status, comparison, .. } = leader.report().await?;
             let is_late = began.elapsed() >= patience;
             match comparison.filter(|comparison| comparison.index >= started.index) {
                 Some(comparison) if comparison.complete || is_late => return Ok(comparison),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::time::MissedTickBehavior;
 
 use crate::args::WatchArgs;
-use crate::cluster::{Agreement, Cluster, Observer, Seen, deficient, in_words};
+use crate::cluster::{Agreement, Cluster, ServerReply, StatusPoller, deficient, in_words};
 use crate::failure::{Exit, Failure};
 use crate::output;
 use crate::status::indexes;
@@ -18,39 +18,39 @@ const PATIENCE: Duration = Duration::from_secs(1);
 pub(crate) async fn run(cluster: &Cluster, args: &WatchArgs) -> Result<Exit, Failure> {
     let mut ticks = tokio::time::interval(args.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut view = View::new();
-    let mut observer = Observer::new(cluster, PATIENCE);
+    let mut view = Screen::new();
+    let mut poller = StatusPoller::new(cluster, PATIENCE);
     let interrupted = tokio::signal::ctrl_c();
     tokio::pin!(interrupted);
     loop {
         let look = async {
             ticks.tick().await;
-            observer.look().await
+            poller.look().await
         };
         let seen = tokio::select! {
             seen = look => seen,
             _ = &mut interrupted => return Ok(Exit::Fine),
         };
-        observer.add_members(&seen);
+        poller.add_members(&seen);
         view.show(&seen)?;
     }
 }
 
 /// The state of the display: the height of the text on the screen, or the last printed line.
-struct View {
+struct Screen {
     started: Instant,
     redraw: bool,
     height: usize,
     last: String,
 }
 
-impl View {
-    fn new() -> View {
+impl Screen {
+    fn new() -> Screen {
         let redraw = std::io::stdout().is_terminal();
-        View { started: Instant::now(), redraw, height: 0, last: String::new() }
+        Screen { started: Instant::now(), redraw, height: 0, last: String::new() }
     }
 
-    fn show(&mut self, seen: &[Seen]) -> Result<(), Failure> {
+    fn show(&mut self, seen: &[ServerReply]) -> Result<(), Failure> {
         if self.redraw {
             let text = screen(seen);
             let mut out = String::new();
@@ -77,13 +77,13 @@ impl View {
 }
 
 /// Returns a table with a column for each server.
-fn screen(seen: &[Seen]) -> String {
-    let names: Vec<String> = seen.iter().map(Seen::name).collect();
+fn screen(seen: &[ServerReply]) -> String {
+    let names: Vec<String> = seen.iter().map(ServerReply::name).collect();
     let mut columns = vec![""];
     columns.extend(names.iter().map(String::as_str));
     let numbers: Vec<usize> = (1..columns.len()).collect();
     let mut table = output::table(&columns, &numbers);
-    let mut row = |name: &str, cell: &dyn Fn(&Seen) -> String| {
+    let mut row = |name: &str, cell: &dyn Fn(&ServerReply) -> String| {
         let mut cells = vec![name.to_owned()];
         cells.extend(seen.iter().map(cell));
         table.add_row(cells);
@@ -113,8 +113,8 @@ fn screen(seen: &[Seen]) -> String {
 /// Returns one line for all servers. The part of a server, such as `n1 leader t3 9/9/9 s0`,
 /// contains its name, role and term, its last, committed and applied index, and the index of its
 /// snapshot.
-fn line(seen: &[Seen]) -> String {
-    let server = |server: &Seen| match &server.status {
+fn line(seen: &[ServerReply]) -> String {
+    let server = |server: &ServerReply| match &server.status {
         Err(_) => format!("{} unreachable", server.name()),
         Ok(status) => {
             let [last, commit, applied, snapshot] = indexes(status);
@@ -125,6 +125,6 @@ fn line(seen: &[Seen]) -> String {
     seen.iter().map(server).collect::<Vec<_>>().join(" | ")
 }
 
-fn known(server: &Seen, text: impl Fn(&raft_kv::api::Status) -> String) -> String {
+fn known(server: &ServerReply, text: impl Fn(&raft_kv::api::Status) -> String) -> String {
     server.status.as_ref().map_or_else(|_| "-".to_owned(), text)
 }

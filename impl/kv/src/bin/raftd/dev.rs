@@ -20,7 +20,7 @@ use crate::LogFormat;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// The time that servers have to stop before they are killed.
-const GOODBYE: Duration = Duration::from_secs(10);
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Starts three servers on this machine.
 #[derive(clap::Args)]
@@ -323,7 +323,7 @@ impl Server {
     async fn stop(&mut self, out: &mut Output) -> io::Result<()> {
         let Some(mut child) = self.child.take() else { return Ok(()) };
         drop(child.stdin.take());
-        if tokio::time::timeout(GOODBYE, child.wait()).await.is_err() {
+        if tokio::time::timeout(STOP_TIMEOUT, child.wait()).await.is_err() {
             writeln!(out, "a server does not stop; killing it");
             child.kill().await?;
         }

@@ -16,7 +16,7 @@ use raft_cli::output::{Output, complain};
 use raft_core::NodeId;
 use raft_kv::config::{self, Config, ConfigError, Settings};
 use raft_kv::server::{self, Server, ServerError};
-use raft_node::wire::MAX_ADDRESS;
+use raft_node::protocol::wire::MAX_ADDRESS;
 use raft_node::{AddressBook, Recovery};
 use tracing_subscriber::EnvFilter;
 

@@ -9,7 +9,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::{sleep, timeout};
 
 use super::client_threads::{Operation, Target, Worker, spread};
-use super::report::Run;
+use super::report::Measurement;
 use super::tally::{Tally, per_second};
 use super::{INTERVAL, PATIENCE, PAUSE, cpu, progress_bar};
 use crate::args::BenchArgs;
@@ -45,7 +45,11 @@ impl Shared {
 }
 
 /// Measures a target under the load of this many clients.
-pub(super) fn run<T: Target>(target: &T, args: &BenchArgs, clients: usize) -> Result<Run, Failure> {
+pub(super) fn run<T: Target>(
+    target: &T,
+    args: &BenchArgs,
+    clients: usize,
+) -> Result<Measurement, Failure> {
     let shared = Arc::new(Shared {
         warm_up: args.warm_up,
         duration: args.duration,
@@ -66,7 +70,7 @@ pub(super) fn run<T: Target>(target: &T, args: &BenchArgs, clients: usize) -> Re
     for tally in tallies {
         total.add(tally);
     }
-    Ok(Run::new(clients, args, &total, cost))
+    Ok(Measurement::new(clients, args, &total, cost))
 }
 
 /// Runs one client, which sends its next request when its last one is answered.

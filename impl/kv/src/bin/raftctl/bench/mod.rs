@@ -21,7 +21,7 @@ use crate::cluster::{Cluster, leader};
 use crate::failure::{Exit, Failure, complain};
 
 use client_threads::Target;
-use report::Report;
+use report::BenchReport;
 
 /// A request without an answer after this time is an error.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -60,14 +60,18 @@ fn http_target(cluster: &Cluster, args: &BenchArgs) -> Result<http::HttpTarget, 
     Ok(http::HttpTarget { servers, tls, leader, value_size: args.value_size })
 }
 
-fn measure<T: Target>(target: &T, args: &BenchArgs, out: &mut Output) -> Result<Report, Failure> {
+fn measure<T: Target>(
+    target: &T,
+    args: &BenchArgs,
+    out: &mut Output,
+) -> Result<BenchReport, Failure> {
     // This is printed before the first write, because the user may have named the wrong cluster.
     complain(format_args!("Writing keys named bench-.. to {}.", target.name()));
     if let Some(bytes) = args.fill {
         let filled = fill::fill(target, args, bytes)?;
         writeln!(out, "{filled}");
     }
-    let mut report = Report::new(target.name(), args);
+    let mut report = BenchReport::new(target.name(), args);
     for clients in &args.clients {
         report.runs.push(closed_loop::run(target, args, usize::from(*clients))?);
     }

@@ -13,7 +13,7 @@ use crate::output;
 
 /// The JSON report.
 #[derive(Serialize)]
-pub(super) struct Report {
+pub(super) struct BenchReport {
     target: String,
     program_version: &'static str,
     value_size: usize,
@@ -22,12 +22,12 @@ pub(super) struct Report {
     seconds: f64,
     warm_up_seconds: f64,
     threads: u16,
-    pub(super) runs: Vec<Run>,
+    pub(super) runs: Vec<Measurement>,
 }
 
 /// A measurement with one number of clients.
 #[derive(Serialize)]
-pub(super) struct Run {
+pub(super) struct Measurement {
     clients: usize,
     pub(super) operations: u64,
     operations_per_second: f64,
@@ -83,13 +83,13 @@ impl Latency {
     }
 }
 
-impl Run {
+impl Measurement {
     pub(super) fn new(
         clients: usize,
         args: &BenchArgs,
         tally: &Tally,
         client_cpu: Option<Cost>,
-    ) -> Run {
+    ) -> Measurement {
         let mut all = Latencies::new();
         let mut kinds = Vec::new();
         for (name, latencies) in [("puts", &tally.puts), ("gets", &tally.gets)] {
@@ -104,7 +104,7 @@ impl Run {
         if matches!(args.reads, 0 | 100) {
             kinds.clear();
         }
-        Run {
+        Measurement {
             clients,
             operations: all.completed,
             operations_per_second: per_second(all.completed, args.duration),
@@ -121,9 +121,9 @@ impl Run {
     }
 }
 
-impl Report {
-    pub(super) fn new(target: String, args: &BenchArgs) -> Report {
-        Report {
+impl BenchReport {
+    pub(super) fn new(target: String, args: &BenchArgs) -> BenchReport {
+        BenchReport {
             target,
             program_version: env!("CARGO_PKG_VERSION"),
             value_size: args.value_size,
@@ -192,7 +192,7 @@ impl Report {
     }
 }
 
-impl Run {
+impl Measurement {
     /// Returns the results that are not in the table.
     fn remarks(&self) -> String {
         let mut out = String::new();

@@ -1,0 +1,112 @@
+//! Requests of web pages, which a server passes on to the leader.
+//!
+//! A browser that follows a redirection to another server sends `Origin: null`. Any page can make it send that, so
+//! the leader has to refuse it. Therefore the server follows its own redirection in the place of the page.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::Response;
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::StatusCode;
+use hyper::header::{CONNECTION, HOST, LOCATION, ORIGIN, TRANSFER_ENCODING};
+use hyper::http::request::Parts;
+
+use super::bodies::Bodies;
+use super::reply::Refusal;
+use crate::api::Failure;
+use crate::client::connection::{Connection, NoReply};
+use crate::client::{Address, Tls};
+
+/// The headers that say what a request means. Without `Origin`, the next server passes nothing on.
+const MEANINGFUL: [&str; 4] = ["if-match", "if-none-match", "raft-client", "raft-serial"];
+
+/// The number of redirections that are followed. The leader may have changed just now.
+const HOPS: usize = 2;
+
+/// What a connection to the leader counts for among the bodies. That limits the number of connections too.
+const BUFFERS: usize = 64 << 10;
+
+#[derive(Debug)]
+pub(crate) struct Forwarder {
+    pub(crate) bodies: Arc<Bodies>,
+    pub(crate) tls: Option<Tls>,
+    pub(crate) timeout: Duration,
+}
+
+/// Answers a request with an `Origin`, which has been found allowed, without a redirection.
+pub(crate) async fn for_pages(
+    State(forwarder): State<Arc<Forwarder>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Refusal> {
+    if !request.headers().contains_key(ORIGIN) {
+        return Ok(next.run(request).await);
+    }
+    let (head, body) = request.into_parts();
+    let body = Bytes::from(forwarder.bodies.read(&head.headers, body).await?);
+    let end = Instant::now() + forwarder.timeout;
+    let mut answer = next.run(Request::from_parts(head.clone(), Body::from(body.clone()))).await;
+    for _ in 0..HOPS {
+        let Some(leader) = redirection(&answer) else { break };
+        let _room = forwarder.bodies.room(body.len() + BUFFERS)?;
+        answer =
+            Box::pin(forwarder.ask(&leader, &head, body.clone(), end)).await.map_err(|lost| {
+                match lost {
+                    NoReply::Sent(why) if !head.method.is_safe() => Refusal::unknown(&why),
+                    NoReply::Sent(why) | NoReply::NotSent(why) => {
+                        Refusal::overloaded(&format!("the leader is not reached: {why}"))
+                    }
+                    NoReply::NotTls => Refusal::overloaded("the leader does not speak TLS"),
+                }
+            })?;
+    }
+    if answer.status() == StatusCode::TEMPORARY_REDIRECT {
+        Err(Refusal::no_leader())
+    } else {
+        Ok(answer)
+    }
+}
+
+fn redirection(answer: &Response) -> Option<Address> {
+    Address::of_location(answer.headers().get(LOCATION)?.to_str().ok()?).ok()
+}
+
+impl Forwarder {
+    async fn ask(
+        &self,
+        leader: &Address,
+        head: &Parts,
+        body: Bytes,
+        end: Instant,
+    ) -> Result<Response, NoReply> {
+        let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
+        let mut request =
+            Request::builder().method(&head.method).uri(path).header(HOST, leader.authority());
+        for (name, value) in
+            head.headers.iter().filter(|(name, _)| MEANINGFUL.contains(&name.as_str()))
+        {
+            request = request.header(name, value);
+        }
+        let request =
+            request.body(Full::new(body)).map_err(|error| NoReply::NotSent(error.to_string()))?;
+        let reply =
+            Connection::open(leader, self.tls.as_ref(), end).await?.exchange(request, end).await?;
+        let mut answer = Response::new(Body::from(reply.body.clone()));
+        (*answer.status_mut(), *answer.headers_mut()) = (reply.status, reply.headers);
+        for of_connection in [CONNECTION, TRANSFER_ENCODING] {
+            answer.headers_mut().remove(of_connection);
+        }
+        if !reply.status.is_success()
+            && let Ok(Failure { outcome, .. }) = serde_json::from_slice(&reply.body)
+        {
+            // For the metrics.
+            answer.extensions_mut().insert(outcome);
+        }
+        Ok(answer)
+    }
+}

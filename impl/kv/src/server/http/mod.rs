@@ -1,0 +1,15 @@
+//! The HTTP interface of a server: the listener, the checks of a request, the routes and the answers.
+
+mod backup;
+pub(super) mod bodies;
+pub(super) mod connections;
+mod forward;
+mod headers;
+pub(super) mod health;
+pub(super) mod listener;
+pub(super) mod origin_check;
+mod read_pool;
+mod reply;
+pub(super) mod routes;
+mod status;
+mod version_gate;

@@ -1,0 +1,145 @@
+//! The status of the node and its alarms, for clients.
+
+use std::time::Duration;
+
+use raft_core::NodeId;
+use raft_node::{Address, Alarm, NodeStatus, Replication, Space};
+
+use crate::api::{self, AlarmKind, Vote};
+use crate::config::Config;
+
+pub(crate) fn describe(
+    config: &Config,
+    node: &NodeStatus,
+    uptime: Duration,
+    address: impl Fn(NodeId) -> Option<Address>,
+) -> api::Status {
+    let member = |id: NodeId| {
+        let peer = node.peers.get(&id).cloned().unwrap_or_default();
+        let progress = peer.progress;
+        let address = address(id);
+        let (peer_address, client_address) =
+            address.map(|address| (address.peer, address.client)).unwrap_or_default();
+        api::Member {
+            id: id.0,
+            peer_address,
+            client_address,
+            vote: if node.membership.voters.contains(&id) {
+                Vote::Votes
+            } else if node.membership.learners.contains(&id) {
+                Vote::Learns
+            } else {
+                Vote::Leaves
+            },
+            match_index: progress.map(|progress| progress.match_index.0),
+            next_index: progress.map(|progress| progress.next_index.0),
+            lag: progress.map(|progress| node.last_index.since(progress.match_index)),
+            last_heard_ms: peer.last_heard.map(milliseconds),
+            refused: peer.refused,
+            refuses: peer.refuses,
+            replication: peer.replication.map(replication),
+        }
+    };
+    api::Status {
+        id: config.id,
+        cluster: config.cluster.clone(),
+        role: node.role.to_owned(),
+        term: node.term.0,
+        leader: node.leader.map(|leader| leader.0),
+        in_contact: node.in_contact,
+        transfer_to: node.transfer.map(|target| target.0),
+        draining: node.draining,
+        last_index: node.last_index.0,
+        durable_index: node.durable_index.0,
+        commit_index: node.commit_index.0,
+        applied_index: node.applied_index.0,
+        snapshot_index: node.snapshot_index.0,
+        log_bytes: node.log_bytes,
+        uptime_ms: milliseconds(uptime),
+        program_version: env!("CARGO_PKG_VERSION").to_owned(),
+        changing_members: node.is_changing_members,
+        members: node.membership.members().into_iter().map(member).collect(),
+    }
+}
+
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn replication(replication: Replication) -> api::Replication {
+    match replication {
+        Replication::Current => api::Replication::Current,
+        Replication::Behind => api::Replication::Behind,
+        Replication::Snapshot => api::Replication::Snapshot,
+        Replication::Silent => api::Replication::Silent,
+        Replication::Refused => api::Replication::Refused,
+    }
+}
+
+/// Puts an alarm of server `here` into words, with what to do about it.
+pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
+    let (kind, message) = match alarm {
+        Alarm::WentBack => (
+            AlarmKind::WentBack,
+            format!(
+                "{id} has come back with an older copy of its data. The leader sends it what it has lost. A disk \
+             that goes back can lose acknowledged writes: replace {id}, unless the cause is gone."
+            ),
+        ),
+        Alarm::Differs(index) => (
+            AlarmKind::Differs,
+            format!(
+                "{id} has another state than the majority at index {index}, and serves no clients. Keep its data \
+             for an investigation, and replace {id}."
+            ),
+        ),
+        Alarm::Disputed(index) => (
+            AlarmKind::Differs,
+            format!(
+                "{id} has another state than another server at index {index}, and no majority agrees on one. \
+             Start all servers, and run `raftctl verify`."
+            ),
+        ),
+        Alarm::NotReached(address) => {
+            (AlarmKind::NotReached, format!("n{here} cannot connect to {id} at {address}."))
+        }
+        Alarm::Refused(origin) => (AlarmKind::Refused, format!("The refused {id} is at {origin}.")),
+        Alarm::Stranger { origin, reason } => {
+            // The advice after the reason is meant for the operators of that server.
+            let reason = [": ", ". ", "; "]
+                .into_iter()
+                .fold(reason.as_str(), |text, end| text.split(end).next().unwrap_or(text));
+            (
+                AlarmKind::Stranger,
+                format!(
+                    "A stranger at {origin} calls itself {id}, and is refused ({reason}). It is not the member \
+                 {id}, and does no harm. Stop it, or correct its configuration."
+                ),
+            )
+        }
+        Alarm::Moved(Address { peer, client }) => (
+            AlarmKind::Moved,
+            format!(
+                "{id} has moved, and the log has its former address. To correct that:\n\
+             raftctl member add {} --peer {peer} --client {client}",
+                id.0
+            ),
+        ),
+        Alarm::LowSpace(space) => (AlarmKind::LowSpace, low_space(id, space)),
+        Alarm::Slow => (
+            AlarmKind::Slow,
+            format!("{id} applies entries too slowly, and gets no more for now. Look at its disk."),
+        ),
+        _ => return None,
+    };
+    Some(api::Alarm { server: id.0, kind, message })
+}
+
+fn low_space(id: NodeId, space: Space) -> String {
+    let (free, reserve) = (space.free / 1_000_000, space.reserve / 1_000_000);
+    let state = if space.is_short() { "is full" } else { "is nearly full" };
+    format!(
+        "The disk of {id} {state}: {free} MB are free, and its reserve is {reserve} MB. Writes are refused \
+         unless a majority has more than its reserve. Delete keys, or enlarge the disk."
+    )
+}

@@ -1,0 +1,97 @@
+//! The ways back from a disaster: a new cluster from a backup, or from the last server of a lost one.
+
+mod force_new_cluster;
+mod gap_agreement;
+mod restore;
+
+use std::path::Path;
+
+use crate::error::NodeError;
+use crate::options::Options;
+use crate::runtime::running_node::{
+    RunningNode, check, config, directory, existing_directory, identity,
+};
+use crate::state_machine::StateMachine;
+use crate::storage::index_gap::Renumber;
+use force_new_cluster::Mode;
+pub use force_new_cluster::Recovery;
+
+impl RunningNode {
+    /// Creates the data of a new server whose log begins with a snapshot of another cluster. Every server of
+    /// the new cluster has to begin with the same one.
+    ///
+    /// # Errors
+    ///
+    /// As for [`create_data`](RunningNode::create_data). Or the file is not a snapshot under the name that the
+    /// other cluster gave it, or is damaged.
+    pub fn create_data_from(options: &Options, backup: &Path) -> Result<(), NodeError> {
+        create_from(options, backup, None)
+    }
+
+    /// As [`create_data_from`](RunningNode::create_data_from), for a state machine whose clients see indexes. The
+    /// log goes on at least 10^12 indexes later, so those that the other cluster has used since are not used
+    /// again. Call [`agree_on_gap`](RunningNode::agree_on_gap) before each start. Otherwise two clusters of one
+    /// name that begin with one backup use the same indexes.
+    ///
+    /// # Errors
+    ///
+    /// As for [`create_data_from`](RunningNode::create_data_from).
+    pub fn create_data_behind_gap(
+        options: &Options,
+        backup: &Path,
+        renumber: Renumber,
+    ) -> Result<(), NodeError> {
+        create_from(options, backup, Some(renumber))
+    }
+
+    /// Reads what it would mean to make this server the only member of its cluster, and does it if `perform`
+    /// is set. The server must not run. This is for a cluster that has lost a majority for good, and loses
+    /// whatever this server's log lacks.
+    ///
+    /// # Errors
+    ///
+    /// The options are invalid, or the data is in use, belongs to another server, or is damaged.
+    pub fn recover(options: &Options, perform: bool) -> Result<Recovery, NodeError> {
+        recover(options, if perform { Mode::NextIndex } else { Mode::Look })
+    }
+
+    /// Performs a [recovery](RunningNode::recover) for a state machine whose clients see indexes. The log goes on
+    /// at least 10^12 indexes later, at a random place, so those of the lost entries are not used again. `empty` is
+    /// a new state machine, which is of no use afterwards.
+    ///
+    /// # Errors
+    ///
+    /// As for [`recover`](RunningNode::recover), or the state machine fails. The call can be repeated.
+    pub fn recover_behind_gap(
+        options: &Options,
+        empty: Box<dyn StateMachine>,
+        renumber: Renumber,
+    ) -> Result<Recovery, NodeError> {
+        recover(options, Mode::BehindGap(empty, renumber))
+    }
+}
+
+fn create_from(
+    options: &Options,
+    backup: &Path,
+    renumber: Option<Renumber>,
+) -> Result<(), NodeError> {
+    check(options)?;
+    if !options.founders.contains_key(&options.id) {
+        let why = "a server that joins a cluster begins empty, and not with a backup";
+        return Err(NodeError::Config(why.to_owned()));
+    }
+    restore::create_from(&directory(options)?, &identity(options), backup, renumber, rand::random())
+}
+
+fn recover(options: &Options, mode: Mode) -> Result<Recovery, NodeError> {
+    check(options)?;
+    let directory = existing_directory(options)?;
+    force_new_cluster::recover(
+        &directory,
+        &identity(options),
+        &config(options),
+        rand::random(),
+        mode,
+    )
+}

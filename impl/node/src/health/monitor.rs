@@ -1,0 +1,245 @@
+//! What a server knows of the others from their connections and their [health reports](crate::health::report). The listener,
+//! the event loop and the handles share it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use raft_core::{Index, Membership, NodeId};
+
+use super::alarm::Alarm;
+use super::consistency_check::{Comparison, ComparisonId, Digest};
+use super::report::HealthReport;
+use super::server_health::ServerHealth;
+use super::space::{Headroom, Space};
+use super::stored_alarms::StoredAlarms;
+use crate::membership::Address;
+use crate::storage::snapshot_store::SnapshotName;
+
+/// The time for which a health report is valid.
+const FRESH: Duration = Duration::from_secs(3);
+
+/// The time that a server has to learn of a comparison and to reach its index.
+pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SharedMonitor(Arc<Mutex<Monitor>>);
+
+#[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
+pub(crate) struct Monitor {
+    /// This server's next health report.
+    pub(crate) own: HealthReport,
+    /// Whether it should be sent before its time.
+    pub(crate) is_urgent: bool,
+    /// The servers whose greetings were accepted. The greetings limit their number.
+    peers: BTreeMap<NodeId, PeerReports>,
+    /// Whether a handle has asked for a comparison that has not begun.
+    pub(crate) wants_comparison: bool,
+    pub(crate) comparison: Option<Comparison>,
+    pub(crate) stored_alarms: StoredAlarms,
+    /// The backups in the greetings of members that were refused.
+    pub(crate) refused_backups: BTreeMap<NodeId, SnapshotName>,
+    /// Addresses of other servers that an operator has named.
+    pub(crate) suggested: BTreeMap<NodeId, String>,
+    /// The members that are elsewhere than the log says.
+    pub(crate) moved: BTreeMap<NodeId, Address>,
+    /// The alarms of the latest status.
+    pub(crate) alarms: Vec<(NodeId, Alarm)>,
+    /// The health of other servers that the replica has not been given yet.
+    pub(crate) peer_health: BTreeMap<NodeId, ServerHealth>,
+    /// The same for the space on the disk, with an index that was applied before it was measured.
+    pub(crate) measured: Option<(Space, Index)>,
+    pub(crate) needed_space: u64,
+    pub(crate) adjustment: Option<Adjustment>,
+    /// The space of each member that has reported it lately.
+    pub(crate) spaces: BTreeMap<NodeId, Space>,
+    /// On a leader, the space that is not claimed yet.
+    pub(crate) headroom: Option<Headroom>,
+    pub(crate) has_caught_up: bool,
+    pub(crate) awaits_space: bool,
+    /// Whether a handle has asked for a sync of the state machine.
+    pub(crate) wants_sync: bool,
+}
+
+/// A program's correction of the measured space.
+#[derive(Clone)]
+pub(crate) struct Adjustment(pub(crate) Arc<dyn Fn(Space) -> Space + Send + Sync>);
+
+impl fmt::Debug for Adjustment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Adjustment")
+    }
+}
+
+#[derive(Debug, Default)]
+struct PeerReports {
+    connections: usize,
+    wants_reports: bool,
+    latest: Option<HealthReport>,
+    /// When that health report arrived, if it did on the present connection.
+    arrived: Option<Instant>,
+}
+
+/// A connection for messages from another server. It counts as open until this is dropped.
+pub(crate) struct Connected(SharedMonitor, NodeId);
+
+impl SharedMonitor {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Monitor> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn connected(&self, from: NodeId) -> Connected {
+        let mut monitor = self.lock();
+        let heard = monitor.peers.entry(from).or_default();
+        heard.connections += 1;
+        // It may have been started again, also with another release.
+        (heard.wants_reports, heard.arrived) = (false, None);
+        Connected(self.clone(), from)
+    }
+}
+
+impl Connected {
+    pub(crate) fn asks_for_reports(&self) {
+        let mut monitor = self.0.lock();
+        monitor.peers.entry(self.1).or_default().wants_reports = true;
+        monitor.is_urgent = true;
+    }
+
+    pub(crate) fn receive_report(&self, report: HealthReport) {
+        let Monitor { peers, stored_alarms, peer_health, .. } = &mut *self.0.lock();
+        peer_health.extend(report.health.map(|health| (self.1, health)));
+        let heard = peers.entry(self.1).or_default();
+        // What a server has applied is committed and on its disk, so it stays in its log.
+        let had_more = |former: &HealthReport| {
+            former.start != report.start && former.applied > report.started_with
+        };
+        if heard.latest.as_ref().is_some_and(had_more) {
+            stored_alarms.note_went_back(self.1);
+            tracing::error!(server = %self.1, "it has come back with an older copy of its data");
+        }
+        (heard.latest, heard.arrived) = (Some(report), Some(Instant::now()));
+    }
+}
+
+impl Drop for Connected {
+    fn drop(&mut self) {
+        self.0.lock().peers.entry(self.1).or_default().connections -= 1;
+    }
+}
+
+impl Monitor {
+    fn connected(&self, server: NodeId) -> Option<&PeerReports> {
+        self.peers.get(&server).filter(|heard| heard.connections > 0)
+    }
+
+    pub(crate) fn is_connected(&self, server: NodeId) -> bool {
+        self.connected(server).is_some()
+    }
+
+    pub(crate) fn wants_reports(&self, server: NodeId) -> bool {
+        self.connected(server).is_some_and(|heard| heard.wants_reports)
+    }
+
+    /// Returns the latest health report of a server, if it is fresh.
+    pub(crate) fn report(&self, server: NodeId) -> Option<&HealthReport> {
+        let heard = self.connected(server)?;
+        heard.latest.as_ref().filter(|_| heard.arrived.is_some_and(|time| time.elapsed() < FRESH))
+    }
+
+    /// Returns whether a server has applied the log up to `due`. A release without health reports is believed to have.
+    pub(crate) fn has_applied(&self, server: NodeId, due: Index) -> bool {
+        !self.wants_reports(server)
+            || self.report(server).is_some_and(|report| report.applied >= due && !report.restores)
+    }
+
+    /// Returns whether this server works on its digest for a comparison.
+    pub(crate) fn awaits(&self, round: ComparisonId) -> bool {
+        self.own.digest == Some((round, Digest::Pending))
+    }
+
+    /// Notes this server's digest, unless another comparison has begun.
+    pub(crate) fn digested(&mut self, round: ComparisonId, digest: Digest) {
+        if self.awaits(round) {
+            (self.own.digest, self.is_urgent) = (Some((round, digest)), true);
+        }
+    }
+
+    /// Compares the digests that are known by now, for a comparison of this `age`.
+    pub(crate) fn compare(&mut self, own: NodeId, members: &Membership, age: Duration) {
+        let Some((round, own_digest)) = self.own.digest else { return };
+        let digest = |id| match self.report(id).map(|report| report.digest) {
+            _ if id == own => own_digest,
+            Some(Some((of, digest))) if of == round => digest,
+            Some(_) if age < DIGEST_TIMEOUT => Digest::Pending,
+            _ => Digest::Missing,
+        };
+        let digests = members.members().into_iter().map(|id| (id, digest(id))).collect();
+        let comparison = Comparison::new(round.index, digests, members);
+        self.stored_alarms.differing.retain(|id, _| {
+            comparison.digests.get(id).is_some_and(|digest| Some(*digest) != comparison.agreed)
+        });
+        for server in comparison.differing() {
+            if !self.stored_alarms.differing.contains_key(&server) {
+                tracing::error!(%server, index = %round.index, "its state differs from that of others");
+            }
+            let alarm =
+                self.stored_alarms.differing.entry(server).or_insert(Alarm::Disputed(round.index));
+            if comparison.agreed.is_some() {
+                *alarm = Alarm::Differs(round.index);
+            }
+        }
+        self.comparison = Some(comparison);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TWO: NodeId = NodeId(2);
+
+    fn report(start: u64, started_with: u64, applied: u64) -> HealthReport {
+        HealthReport {
+            start,
+            started_with: Index(started_with),
+            applied: Index(applied),
+            ..HealthReport::default()
+        }
+    }
+
+    #[test]
+    fn a_server_that_comes_back_with_an_earlier_release_gets_no_bulletins() {
+        let monitor = SharedMonitor::default();
+        let former = monitor.connected(TWO);
+        former.asks_for_reports();
+        assert!(monitor.lock().wants_reports(TWO));
+        let _present = monitor.connected(TWO);
+        assert!(!monitor.lock().wants_reports(TWO));
+    }
+
+    #[test]
+    fn a_state_may_go_back_at_a_start_and_a_log_may_not() {
+        let monitor = SharedMonitor::default();
+        for told in [report(1, 0, 40), report(1, 0, 50), report(2, 50, 10)] {
+            monitor.connected(TWO).receive_report(told);
+        }
+        assert!(!monitor.lock().stored_alarms.went_back(TWO));
+        monitor.connected(TWO).receive_report(report(3, 9, 60));
+        assert!(monitor.lock().stored_alarms.went_back(TWO));
+    }
+
+    #[test]
+    fn a_server_has_applied_what_it_says_unless_it_restores() {
+        let monitor = SharedMonitor::default();
+        let two = monitor.connected(TWO);
+        two.asks_for_reports();
+        let has = |index| monitor.lock().has_applied(TWO, Index(index));
+        assert!(!has(1));
+        two.receive_report(report(1, 0, 50));
+        assert!(has(50) && !has(51));
+        two.receive_report(HealthReport { restores: true, ..report(1, 0, 50) });
+        assert!(!has(50));
+    }
+}

@@ -1,0 +1,61 @@
+//! The health report, which a server sends to all others several times a second.
+//!
+//! Earlier releases of the same wire format end a connection at a frame that they do not know. So a server gets
+//! health reports only while its own connection has begun with [`WANTS_REPORTS`], which those releases ignore.
+
+use std::collections::BTreeMap;
+
+use raft_core::{Index, NodeId, Term};
+use serde::{Deserialize, Serialize};
+
+use super::consistency_check::{ComparisonId, Digest};
+use super::release::Release;
+use super::server_health::ServerHealth;
+use crate::protocol::wire::{self, Frame, MAX_ADDRESS, MAX_VOTERS};
+
+/// The frame by which a server asks for health reports. Nobody leads term 0.
+pub(crate) const WANTS_REPORTS: Frame = Frame::LeaderAlive(Term::ZERO);
+
+/// The first byte of the body. No [`Frame`] begins with it.
+const TAG: u8 = 0x7f;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HealthReport {
+    /// A random number, which changes at each start of the server.
+    pub(crate) start: u64,
+    /// The last index of its log at that start.
+    pub(crate) started_with: Index,
+    pub(crate) applied: Index,
+    pub(crate) restores: bool,
+    /// Its part in the latest comparison. A leader begins one by naming it here.
+    pub(crate) digest: Option<(ComparisonId, Digest)>,
+    /// Where clients reach it, by its own configuration.
+    pub(crate) client_address: Option<String>,
+    /// The members that it reaches at another address than the one in the log.
+    pub(crate) reached: BTreeMap<NodeId, String>,
+    /// Encoded after the other fields, because earlier releases do not send it.
+    #[serde(skip)]
+    pub(crate) health: Option<ServerHealth>,
+    /// Encoded after `health`, for the same reason.
+    #[serde(skip)]
+    pub(crate) release: Option<Release>,
+}
+
+impl HealthReport {
+    /// Appends the health report to `out`, as a frame.
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        wire::encode_body(&(TAG, self, self.health, &self.release), out);
+    }
+
+    /// Reads the body of a frame. Later releases may add fields at the end.
+    pub(crate) fn decode(body: &[u8]) -> Option<HealthReport> {
+        let (report, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        let (health, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let release = postcard::from_bytes(rest).unwrap_or(None).filter(Release::is_sound);
+        let report = HealthReport { health, release, ..report };
+        let mut addresses = report.reached.values().chain(&report.client_address);
+        let fits = addresses
+            .all(|address| address.len() <= MAX_ADDRESS && !address.contains(char::is_control));
+        (fits && report.reached.len() <= 2 * MAX_VOTERS).then_some(report)
+    }
+}

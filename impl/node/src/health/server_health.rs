@@ -1,0 +1,43 @@
+//! The part of a health report that the replica uses: fitness to lead, backlog and free space.
+
+use raft_core::Index;
+use serde::{Deserialize, Serialize};
+
+use super::space::Space;
+
+/// How well a server could lead, from worst to best.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Fitness {
+    /// It could answer no client for now.
+    Unable,
+    /// It leaves the leadership to others.
+    Drains,
+    /// It has to catch up first.
+    Behind,
+    /// It would refuse commands that make the state grow.
+    ShortOfSpace,
+    #[default]
+    Fit,
+}
+
+/// The health of a server. The caller of a [`Replica`](crate::replica::Replica) carries it to the other servers
+/// several times a second.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerHealth {
+    pub(crate) fitness: Fitness,
+    pub(crate) applied: Index,
+    /// The size of the entries that it knows to be committed and has not applied.
+    pub(crate) backlog_bytes: u64,
+    pub(crate) refuses_entries: bool,
+    pub(crate) takes_snapshot: bool,
+    /// The space on its disk, and an index that it had applied before that was measured.
+    pub(crate) space: Option<(Space, Index)>,
+}
+
+impl ServerHealth {
+    /// Returns whether servers that know the `former` health should be told at once.
+    pub fn is_news(&self, former: &ServerHealth) -> bool {
+        let urgent = |it: &ServerHealth| (it.fitness, it.refuses_entries, it.takes_snapshot);
+        urgent(self) != urgent(former)
+    }
+}

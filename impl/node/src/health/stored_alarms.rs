@@ -1,0 +1,109 @@
+//! The alarms that outlast a restart. A server whose state differs would otherwise serve clients again.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::time::{Duration, SystemTime};
+
+use raft_core::{Index, NodeId};
+
+use super::alarm::Alarm;
+use crate::storage::directory::Directory;
+
+/// The file in the data directory. Each line has a kind, the id of a server, and an index or a time.
+pub(crate) const FILE: &str = "findings";
+
+/// The file that replaces it.
+const NEW_FILE: &str = "findings-new";
+
+/// The greatest length of the file that is read.
+const LONGEST: u64 = 1 << 20;
+
+/// The time for which a server that went back is named. Nothing shows that the cause is gone.
+const WEEK: Duration = Duration::from_hours(7 * 24);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StoredAlarms {
+    /// The servers whose state has differed, and was not found equal since.
+    pub(crate) differing: BTreeMap<NodeId, Alarm>,
+    /// The servers that have lost entries, each with the time at which that was noticed, in seconds since 1970.
+    went_back: BTreeMap<NodeId, u64>,
+}
+
+fn seconds() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
+}
+
+impl StoredAlarms {
+    pub(crate) fn note_went_back(&mut self, server: NodeId) {
+        self.went_back.insert(server, seconds());
+    }
+
+    pub(crate) fn went_back(&self, server: NodeId) -> bool {
+        self.went_back
+            .get(&server)
+            .is_some_and(|time| seconds().saturating_sub(*time) < WEEK.as_secs())
+    }
+
+    pub(crate) fn read(directory: &dyn Directory) -> io::Result<StoredAlarms> {
+        if !directory.contains(FILE)? {
+            return Ok(StoredAlarms::default());
+        }
+        let file = directory.open(FILE)?;
+        let mut bytes =
+            vec![0; usize::try_from(file.len()?.min(LONGEST)).map_err(io::Error::other)?];
+        file.read(0, &mut bytes)?;
+        let why =
+            "damaged. It names servers whose data were wrong. Remove it, and compare the states";
+        parse(&bytes).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, why))
+    }
+
+    pub(crate) fn write(&self, directory: &dyn Directory) -> io::Result<()> {
+        let differing = self.differing.iter().filter_map(|(id, alarm)| match alarm {
+            Alarm::Differs(index) => Some(format!("differs {} {index}\n", id.0)),
+            Alarm::Disputed(index) => Some(format!("disputed {} {index}\n", id.0)),
+            _ => None,
+        });
+        let went_back =
+            self.went_back.iter().map(|(id, time)| format!("went-back {} {time}\n", id.0));
+        let file = directory.create(NEW_FILE)?;
+        file.write(0, differing.chain(went_back).collect::<String>().as_bytes())?;
+        file.sync_data()?;
+        directory.rename(NEW_FILE, FILE)?;
+        directory.sync()
+    }
+}
+
+fn parse(bytes: &[u8]) -> Option<StoredAlarms> {
+    let mut kept = StoredAlarms::default();
+    for line in std::str::from_utf8(bytes).ok()?.lines() {
+        let (kind, rest) = line.split_once(' ')?;
+        let (id, number) = rest.split_once(' ')?;
+        let (id, number) = (NodeId(id.parse().ok()?), number.parse().ok()?);
+        match kind {
+            "differs" => kept.differing.extend([(id, Alarm::Differs(Index(number)))]),
+            "disputed" => kept.differing.extend([(id, Alarm::Disputed(Index(number)))]),
+            "went-back" => kept.went_back.extend([(id, number)]),
+            _ => return None,
+        }
+    }
+    Some(kept)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::directory::OsDirectory;
+
+    #[test]
+    fn findings_are_read_as_they_were_written_and_a_damaged_file_is_not_an_empty_one() {
+        let home = tempfile::tempdir().unwrap();
+        let directory = OsDirectory::at(home.path()).unwrap();
+        let mut kept = parse(b"differs 1 7\ndisputed 2 8\nwent-back 3 9\n").unwrap();
+        kept.note_went_back(NodeId(4));
+        assert!(kept.went_back(NodeId(4)) && !kept.went_back(NodeId(3)), "3 did so in 1970");
+        kept.write(&*directory).unwrap();
+        assert_eq!(StoredAlarms::read(&*directory).unwrap(), kept);
+        std::fs::write(home.path().join(FILE), "differs 1").unwrap();
+        assert!(StoredAlarms::read(&*directory).is_err());
+    }
+}

@@ -1,0 +1,121 @@
+//! The peers that this server has accepted, with the disk and the address that each named in its greeting.
+//!
+//! A server whose data is gone has forgotten its votes, and could vote twice. It comes back with another disk
+//! and is refused. So the disks are kept in a file: this server may be restarted in the meantime.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use raft_core::NodeId;
+
+use crate::error::NodeError;
+use crate::protocol::wire::Hello;
+use crate::storage::directory::Directory;
+
+/// The maximum number of servers that are remembered. Without certificates, anybody can greet under any id.
+const SERVERS: usize = 1024;
+
+/// The name of the file in the data directory that holds the disks of the other servers.
+const PEERS_FILE: &str = "peers";
+
+/// The file that replaces it.
+const NEW_FILE: &str = "peers-new";
+
+/// The peers whose greetings were accepted.
+#[derive(Debug)]
+pub(crate) struct KnownPeers {
+    directory: Arc<dyn Directory>,
+    known: Mutex<Peers>,
+    /// Held while the file is written. `known` is not, because the event loop reads it.
+    writing: Mutex<()>,
+}
+
+#[derive(Debug, Default)]
+struct Peers {
+    /// The name of each server's disk, as in the file.
+    disks: BTreeMap<NodeId, u64>,
+    /// The address at which each server says that others reach it, since this server was started.
+    addresses: BTreeMap<NodeId, String>,
+}
+
+impl KnownPeers {
+    /// Reads the disks that this server has met before.
+    ///
+    /// # Errors
+    ///
+    /// The file cannot be read, or is damaged.
+    pub(crate) fn open(directory: Arc<dyn Directory>) -> Result<KnownPeers, NodeError> {
+        let disks = read(&*directory)
+            .map_err(|error| NodeError::File { path: directory.path(PEERS_FILE), error })?;
+        let known = Mutex::new(Peers { disks, addresses: BTreeMap::new() });
+        Ok(KnownPeers { directory, known, writing: Mutex::default() })
+    }
+
+    /// Stores the greeting of a server, unless that server has greeted with another disk before. Returns
+    /// whether it is stored. The first greeting of a server is on this server's disk before it is accepted.
+    ///
+    /// # Errors
+    ///
+    /// The file cannot be written. Nothing is stored.
+    pub(super) fn store(&self, hello: &Hello) -> io::Result<bool> {
+        let known = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.disk(hello.from).is_none() {
+            let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut disks = known().disks.clone();
+            if disks.len() < SERVERS && disks.insert(hello.from, hello.disk).is_none() {
+                write(&*self.directory, &disks)?;
+                known().disks = disks;
+            }
+        }
+        let is_stored = self.disk(hello.from) == Some(hello.disk);
+        if is_stored {
+            known().addresses.insert(hello.from, hello.address.clone());
+        }
+        Ok(is_stored)
+    }
+
+    /// Returns the name of the disk with which a server is accepted.
+    pub(crate) fn disk(&self, server: NodeId) -> Option<u64> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner).disks.get(&server).copied()
+    }
+
+    /// Returns the address at which a server says that others reach it.
+    pub(crate) fn address(&self, server: NodeId) -> Option<String> {
+        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        known.addresses.get(&server).cloned()
+    }
+}
+
+/// Reads a line for each server: its id, and the name of its disk in hexadecimal digits.
+fn read(directory: &dyn Directory) -> io::Result<BTreeMap<NodeId, u64>> {
+    if !directory.contains(PEERS_FILE)? {
+        return Ok(BTreeMap::new());
+    }
+    let file = directory.open(PEERS_FILE)?;
+    let length = usize::try_from(file.len()?).map_err(io::Error::other)?;
+    let mut bytes = vec![0; length];
+    file.read(0, &mut bytes)?;
+    let line = |line: &str| {
+        let (id, disk) = line.split_once(' ')?;
+        Some((NodeId(id.parse().ok()?), u64::from_str_radix(disk, 16).ok()?))
+    };
+    let disks = std::str::from_utf8(&bytes).ok().and_then(|text| text.lines().map(line).collect());
+    disks.ok_or_else(|| {
+        let why = "damaged. It names the disks of the other servers. If none of them has lost its data, \
+                   remove the file";
+        io::Error::new(io::ErrorKind::InvalidData, why)
+    })
+}
+
+fn write(directory: &dyn Directory, disks: &BTreeMap<NodeId, u64>) -> io::Result<()> {
+    let line = |(id, disk): (&NodeId, &u64)| format!("{} {disk:016x}\n", id.0);
+    let lines = disks.iter().map(line).collect::<Vec<_>>().concat();
+    let file = directory.create(NEW_FILE)?;
+    file.set_len(lines.len() as u64)?;
+    file.write(0, lines.as_bytes())?;
+    file.sync_data()?;
+    drop(file);
+    directory.rename(NEW_FILE, PEERS_FILE)?;
+    directory.sync()
+}

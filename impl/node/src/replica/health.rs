@@ -1,0 +1,236 @@
+//! The health of the servers, and what follows from it: who should lead, and whether the state may grow.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use raft_core::{Index, Message, NodeId, Progress, Role};
+
+use super::backlog::bytes_between;
+use super::compaction::PAUSE;
+use super::{Replica, Snapshotting};
+use crate::handle::NodeHandle;
+use crate::health::{COST, Fitness, Headroom, Monitor, ServerHealth, Space};
+
+/// The time for which a reported health is valid.
+const FRESH: Duration = Duration::from_secs(3);
+
+/// The entries that wait for the state machine may take [`Bounds::log_bytes`](crate::Bounds::log_bytes), divided by
+/// this.
+const BACKLOG_SHARE: u64 = 8;
+
+impl Replica {
+    /// Returns whether this server has applied what the leader had committed when it was first heard after the
+    /// start. That stays so.
+    pub fn has_caught_up(&self) -> bool {
+        self.backlog.has_caught_up
+    }
+
+    /// Brings up to date what a handle answers without a request: [`NodeHandle::has_caught_up`],
+    /// [`NodeHandle::awaits_space`], [`NodeHandle::space`] and [`NodeHandle::claim_space`].
+    pub fn inform(&self, now: Duration, handle: &NodeHandle) {
+        self.publish(now, &mut handle.monitor.lock());
+    }
+
+    pub(crate) fn publish(&self, now: Duration, monitor: &mut Monitor) {
+        let space = |id| Some((id, self.health_of(now, id)?.space?.0));
+        let node = self.stepper.node();
+        monitor.spaces = node.peers().chain([node.id()]).filter_map(space).collect();
+        monitor.headroom = self.headroom(now);
+        monitor.needed_space = self.needed_space();
+        monitor.has_caught_up = self.has_caught_up();
+        monitor.awaits_space = self.awaits_space();
+    }
+
+    /// Returns the health of this server, for the others.
+    pub fn health(&self, now: Duration) -> ServerHealth {
+        ServerHealth {
+            fitness: self.fitness(now),
+            applied: self.stepper.node().last_applied,
+            backlog_bytes: self.backlog.bytes,
+            refuses_entries: self.refuses_entries(),
+            takes_snapshot: self.snapshotting == Snapshotting::Taking,
+            space: self.space,
+        }
+    }
+
+    /// Takes the health of another server. One that reports none is judged by its log alone.
+    pub fn note_health(&mut self, now: Duration, from: NodeId, health: ServerHealth) {
+        // The entries that the latest one names may still be on their way.
+        if let Some((_, former)) = self.peer_health.insert(from, (now, health)) {
+            self.applied_elsewhere = self.applied_elsewhere.max(former.applied);
+        }
+    }
+
+    pub(crate) fn health_of(&self, now: Duration, server: NodeId) -> Option<ServerHealth> {
+        if server == self.stepper.node().id() {
+            return Some(self.health(now));
+        }
+        let (time, health) = self.peer_health.get(&server)?;
+        (now.saturating_sub(*time) < FRESH).then_some(*health)
+    }
+
+    /// Returns whether too many entries, or too many bytes, wait for the state machine.
+    pub(super) fn is_backlogged(&self) -> bool {
+        let node = self.stepper.node();
+        node.commit_index.since(node.last_applied) > self.bounds.apply_backlog
+            || self.backlog.bytes > self.bounds.log_bytes / BACKLOG_SHARE
+    }
+
+    /// Returns whether the state machine is too far behind for more entries from the leader. While it restores
+    /// a snapshot, which can take long, only the size of the log counts: a follower that accepted no entries
+    /// would not count for any majority.
+    pub(super) fn refuses_entries(&self) -> bool {
+        let log_is_full = self.log_bytes >= self.bounds.log_bytes;
+        if self.restores() {
+            return log_is_full;
+        }
+        // Without a snapshot, a full log may need the next entry before any of it is committed.
+        self.is_backlogged() || (log_is_full && self.snapshotting == Snapshotting::Taking)
+    }
+
+    /// Returns whether a follower would drop this message. It would get all that it lacks after each heartbeat.
+    pub(super) fn is_unwanted(&self, now: Duration, to: NodeId, message: &Message) -> bool {
+        matches!(message, Message::AppendEntries(request) if !request.entries.is_empty())
+            && self.health_of(now, to).is_some_and(|it| it.refuses_entries)
+    }
+
+    /// Says whether the state of this server differs from that of the majority. Such a server does not lead.
+    pub(crate) fn set_differs(&mut self, differs: bool) {
+        self.differs = differs;
+    }
+
+    pub(crate) fn differs(&self) -> bool {
+        self.differs
+    }
+
+    fn cannot_serve(&self, now: Duration) -> bool {
+        self.differs || self.restores() || self.disk_hangs(now)
+    }
+
+    pub(super) fn fitness(&self, now: Duration) -> Fitness {
+        let machine_hangs =
+            self.applies && now.saturating_sub(self.applied_at) >= self.bounds.disk_timeout;
+        if self.cannot_serve(now) || machine_hangs || self.is_backlogged() {
+            Fitness::Unable
+        } else if self.draining {
+            Fitness::Drains
+        } else if self.is_short_of_space() {
+            Fitness::ShortOfSpace
+        } else {
+            Fitness::Fit
+        }
+    }
+
+    /// Returns whether a voter that follows this leader says that it could answer no client.
+    pub(super) fn is_unable_successor(&self, now: Duration, server: NodeId) -> bool {
+        let node = self.stepper.node();
+        node.is_leader()
+            && server != node.id()
+            && node.membership.is_voter(server)
+            && self.health_of(now, server).is_some_and(|it| it.fitness == Fitness::Unable)
+    }
+
+    pub(super) fn has_answered(&self, follower: NodeId, now: Duration, within: Duration) -> bool {
+        self.answered.get(&follower).is_some_and(|time| now.saturating_sub(*time) <= within)
+    }
+
+    /// Returns the voter that should take over: the fittest that answers, and of several the one that has least to
+    /// fetch and to apply.
+    pub(super) fn successor(&self, now: Duration) -> Option<(NodeId, Fitness)> {
+        let node = self.stepper.node();
+        let Role::Leader(leadership) = &node.role else { return None };
+        let rank = |(id, progress): (&NodeId, &Progress)| {
+            let (matched, told) = (progress.match_index, self.health_of(now, *id));
+            let has = told.map_or(matched, |it| it.applied.min(matched));
+            let seen = if matched < node.log.base().index {
+                Fitness::Unable
+            } else if has < self.due_index().min(node.commit_index) {
+                Fitness::Behind
+            } else {
+                Fitness::Fit
+            };
+            let ServerHealth { fitness, backlog_bytes, .. } = told.unwrap_or_default();
+            let lacks = bytes_between(&node.log, matched, node.log.last_index());
+            (Reverse(fitness.min(seen)), lacks.saturating_add(backlog_bytes), *id)
+        };
+        let within = self.timers.longest_election();
+        let can = |id| node.membership.voters.contains(&id) && self.has_answered(id, now, within);
+        let (Reverse(fitness), _, id) =
+            leadership.followers.iter().filter(|(id, _)| can(**id)).map(rank).min()?;
+        (fitness > Fitness::Unable).then_some((id, fitness))
+    }
+
+    /// Returns whether the clients gain if this leader hands over now.
+    pub(super) fn has_better_successor(&self, now: Duration) -> bool {
+        let is_at_least = |least| self.successor(now).is_some_and(|(_, fitness)| fitness >= least);
+        match self.fitness(now) {
+            _ if self.cannot_serve(now) => is_at_least(Fitness::Drains),
+            // Under a load that is too much for all, another leader would do no better.
+            Fitness::Unable | Fitness::Drains | Fitness::Behind => {
+                is_at_least(Fitness::ShortOfSpace)
+            }
+            Fitness::ShortOfSpace => {
+                is_at_least(Fitness::Fit)
+                    && self.headroom_of_majority(now).is_some_and(|it| it.bytes > 0)
+            }
+            Fitness::Fit => false,
+        }
+    }
+
+    /// Reports the space on the disk, as it was after the entries up to `applied` were applied.
+    pub fn space_measured(&mut self, space: Space, applied: Index) {
+        let Space { free, reserve } = space;
+        match (self.is_short_of_space(), space.is_short()) {
+            (false, true) => tracing::warn!(free, reserve, "the disk is nearly full"),
+            (true, false) => {
+                tracing::info!(free, reserve, "the disk has space again");
+                self.next_snapshot = self.next_snapshot.min(self.last_housekeeping + PAUSE);
+            }
+            _ => {}
+        }
+        self.space = Some((space, applied));
+    }
+
+    pub(super) fn is_short_of_space(&self) -> bool {
+        self.space.is_some_and(|(space, _)| space.is_short())
+    }
+
+    /// Returns the space for the last snapshot, for the next one, which is longer by the log at most, and for the
+    /// copy of the log that a compaction makes.
+    pub fn needed_space(&self) -> u64 {
+        2 * (self.metrics.snapshot_bytes + self.log_bytes)
+    }
+
+    /// Returns the space that a leader has for further commands, on its own disk and on those of a majority. So one
+    /// full disk of three stops no client.
+    fn headroom(&self, now: Duration) -> Option<Headroom> {
+        let own = self.leads().then(|| self.headroom_of(now, self.stepper.node().id()))?;
+        Some(self.headroom_of_majority(now).filter(|it| it.bytes < own.bytes).unwrap_or(own))
+    }
+
+    fn headroom_of_majority(&self, now: Duration) -> Option<Headroom> {
+        let node = self.stepper.node();
+        let answering = node.peers().filter(|id| self.has_answered(*id, now, FRESH));
+        let all: BTreeMap<NodeId, Headroom> =
+            answering.chain([node.id()]).map(|id| (id, self.headroom_of(now, id))).collect();
+        let is_common = |least: &&Headroom| {
+            node.membership
+                .has_majority(|id| all.get(&id).is_some_and(|it| it.bytes >= least.bytes))
+        };
+        all.values().filter(is_common).max_by_key(|it| it.bytes).copied()
+    }
+
+    fn headroom_of(&self, now: Duration, server: NodeId) -> Headroom {
+        let log = &self.stepper.node().log;
+        let unlimited = (Space { free: u64::MAX, reserve: 0 }, log.last_index());
+        let (space, applied) =
+            self.health_of(now, server).and_then(|it| it.space).unwrap_or(unlimited);
+        let since = COST * bytes_between(log, applied, log.last_index());
+        Headroom {
+            bytes: space.free.saturating_sub(space.reserve).saturating_sub(since),
+            server,
+            space,
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! The thread that maintains the data directory: it measures the space, removes abandoned snapshots, and stores
+//! the alarms. Each of these can block for any time.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
+use std::time::Duration;
+
+use crate::health::{SharedMonitor, Space};
+use crate::replica::HOUSEKEEPING;
+use crate::storage::directory::Directory;
+use crate::storage::snapshot_store::SnapshotStore;
+use crate::threads::panic_supervisor::Supervisor;
+
+/// The reserve of a server without data. Snapshots leave half of it to the log and the state machine.
+const LEAST_RESERVE: u64 = 16 << 20;
+
+/// The time after which the part of a snapshot is removed if no leader has continued it.
+const ABANDONED: Duration = Duration::from_mins(10);
+
+/// Works until this is dropped.
+pub(crate) struct DiskMaintenance {
+    _goes_on: SyncSender<()>,
+}
+
+impl DiskMaintenance {
+    pub(crate) fn start(
+        data: Arc<dyn Directory>,
+        snapshots: SnapshotStore,
+        monitor: SharedMonitor,
+        supervisor: &Supervisor,
+    ) -> DiskMaintenance {
+        let (goes_on, ended) = sync_channel(0);
+        let mut stored = monitor.lock().stored_alarms.clone();
+        let watch = move || {
+            loop {
+                if let Err(error) = measure(&data.path(""), &snapshots, &monitor) {
+                    tracing::debug!(%error, "the space on the disk is not known");
+                }
+                let applied = monitor.lock().own.applied;
+                if let Err(error) = snapshots.remove_abandoned(applied, ABANDONED) {
+                    tracing::debug!(%error, "the part of a snapshot stays on the disk");
+                }
+                let stored_alarms = monitor.lock().stored_alarms.clone();
+                // After a failure, the next round tries again.
+                if stored_alarms != stored && stored_alarms.write(&*data).is_ok() {
+                    stored = stored_alarms;
+                }
+                if ended.recv_timeout(HOUSEKEEPING) != Err(RecvTimeoutError::Timeout) {
+                    return;
+                }
+            }
+        };
+        supervisor.thread("raft-maintain", watch).expect("the system has room for a thread");
+        DiskMaintenance { _goes_on: goes_on }
+    }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "a gauge's values are floating point")]
+fn measure(data: &Path, snapshots: &SnapshotStore, monitor: &SharedMonitor) -> io::Result<()> {
+    let (applied, needed, adjustment) = {
+        let monitor = monitor.lock();
+        (monitor.own.applied, monitor.needed_space, monitor.adjustment.clone())
+    };
+    let free = free_bytes(data)?;
+    snapshots.allow(free.saturating_sub(LEAST_RESERVE / 2));
+    // A snapshot that is being written uses the reserve, so that part is not reserved once more.
+    let reserve = LEAST_RESERVE + needed.saturating_sub(snapshots.bytes()?);
+    let space = Space { free, reserve };
+    let space = adjustment.map_or(space, |adjustment| adjustment.0(space));
+    metrics::gauge!("raft_disk_free_bytes").set(space.free as f64);
+    metrics::gauge!("raft_disk_reserve_bytes").set(space.reserve as f64);
+    monitor.lock().measured = Some((space, applied));
+    Ok(())
+}
+
+#[cfg(unix)]
+fn free_bytes(path: &Path) -> io::Result<u64> {
+    let found = rustix::fs::statvfs(path)?;
+    // Some file systems, such as ramfs, have no size.
+    if found.f_blocks == 0 {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    Ok(found.f_bavail.saturating_mul(found.f_frsize))
+}
+
+#[cfg(not(unix))]
+fn free_bytes(_: &Path) -> io::Result<u64> {
+    Err(io::ErrorKind::Unsupported.into())
+}

@@ -1,0 +1,205 @@
+//! The part of the event loop that monitors the other servers: health reports, consistency checks, new addresses, and the status.
+
+use std::time::{Duration, Instant};
+
+use raft_core::NodeId;
+
+use super::EventLoop;
+use crate::handle::{NodeStatus, PeerStatus, Replication};
+use crate::health::{Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, consistency_check};
+use crate::membership::Address;
+use crate::net::By;
+use crate::state_machine::SnapshotView;
+
+/// The time between two health reports.
+const REPORT_INTERVAL: Duration = Duration::from_millis(200);
+
+impl EventLoop {
+    /// Does what is due. This comes before the effects of the replica: a leader names the index of a comparison
+    /// before it sends later entries, and a follower heeds it before it applies them.
+    pub(super) fn monitor(&mut self) {
+        let shared = self.monitor.clone();
+        let monitor = &mut *shared.lock();
+        let now = self.now();
+        self.exchange_health(now, monitor);
+        if std::mem::take(&mut monitor.wants_sync) {
+            self.workers.machine.sync_anyway();
+        }
+        if let Some(round) = self.next_round(monitor) {
+            (monitor.own.digest, monitor.is_urgent) = (Some((round, Digest::Pending)), true);
+            self.round_began = now;
+            self.workers.machine.view_for(round);
+        }
+        if !std::mem::take(&mut monitor.is_urgent) && now < self.next_report {
+            return;
+        }
+        self.next_report = now + REPORT_INTERVAL;
+        self.compare(monitor, now.saturating_sub(self.round_began));
+        for server in self.replica.take_went_back() {
+            monitor.stored_alarms.note_went_back(server);
+        }
+        self.follow_moves(monitor);
+        monitor.own.restores = self.replica.restores();
+        for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.wants_reports(**id)) {
+            peer.link.send_report(monitor.own.clone());
+        }
+    }
+
+    /// Passes the free space and the health of other servers to the replica, and its conclusions to the monitor.
+    fn exchange_health(&mut self, now: Duration, monitor: &mut Monitor) {
+        for (from, health) in std::mem::take(&mut monitor.peer_health) {
+            self.replica.note_health(now, from, health);
+        }
+        let measured = monitor.measured.take();
+        if let Some((space, applied)) = measured {
+            self.replica.space_measured(space, applied);
+        }
+        let health = self.replica.health(now);
+        monitor.own.applied = health.applied;
+        let former = monitor.own.health.replace(health);
+        monitor.is_urgent |= former.is_none_or(|former| health.is_news(&former))
+            || monitor.has_caught_up != self.replica.has_caught_up()
+            || monitor.headroom.is_some() != self.replica.leads();
+        if measured.is_some() || monitor.is_urgent || now >= self.next_report {
+            self.replica.publish(now, monitor);
+        }
+    }
+
+    /// Returns the comparison that begins now, if one does.
+    fn next_round(&self, monitor: &mut Monitor) -> Option<ComparisonId> {
+        let node = self.replica.stepper().node();
+        if node.is_leader() {
+            let is_busy = matches!(monitor.own.digest, Some((_, Digest::Pending)));
+            let begins = !is_busy && std::mem::take(&mut monitor.wants_comparison);
+            return begins
+                .then(|| ComparisonId { index: node.log.last_index(), id: rand::random() });
+        }
+        if std::mem::take(&mut monitor.wants_comparison) {
+            // An earlier result must not pass for the one that was asked for.
+            (monitor.own.digest, monitor.comparison) = (None, None);
+        }
+        let (round, _) = monitor.report(node.known_leader()?)?.digest?;
+        monitor.own.digest.is_none_or(|(own, _)| own != round).then_some(round)
+    }
+
+    fn compare(&mut self, monitor: &mut Monitor, age: Duration) {
+        if age >= DIGEST_TIMEOUT
+            && let Some(round) = self.workers.machine.give_up_view()
+        {
+            monitor.digested(round, Digest::Missing);
+        }
+        let node = self.replica.stepper().node();
+        monitor.compare(node.id(), &node.membership, age);
+        let differs =
+            matches!(monitor.stored_alarms.differing.get(&node.id()), Some(Alarm::Differs(_)));
+        self.replica.set_differs(differs);
+    }
+
+    /// Computes the digest of a view on a new thread, which ends early if another comparison begins.
+    pub(super) fn digest(&self, round: ComparisonId, view: Option<Box<dyn SnapshotView>>) {
+        let (monitor, rate) = (self.monitor.clone(), self.snapshot_rate);
+        let thread = view.map(|view| {
+            self.workers.supervisor.thread("raft-digest", move || {
+                let digest =
+                    consistency_check::digest(&*view, rate, &|| monitor.lock().awaits(round));
+                monitor.lock().digested(round, digest);
+            })
+        });
+        if !matches!(thread, Some(Ok(_))) {
+            self.monitor.lock().digested(round, Digest::Missing);
+        }
+    }
+
+    /// Tells the diallers where else to look for their servers, and notes who was found elsewhere.
+    fn follow_moves(&self, monitor: &mut Monitor) {
+        let members = self.members.borrow();
+        let reached_by_others = |id: NodeId| {
+            self.peers.keys().find_map(|other| monitor.report(*other)?.reached.get(&id).cloned())
+        };
+        for (id, peer) in &self.peers {
+            let mut others = vec![monitor.suggested.get(id).cloned()];
+            // An address in the log cannot be changed without a majority. One in the file can, and is obeyed.
+            if members.address(*id).is_some() || !self.founders.contains_key(id) {
+                others.extend([
+                    self.known_peers.address(*id),
+                    self.founders.get(id).cloned(),
+                    reached_by_others(*id),
+                ]);
+            }
+            peer.dialler.fallbacks.offer(others.into_iter().flatten().collect());
+        }
+        let own = self.dial_context.identity.node;
+        let own =
+            reached_by_others(own).map(|peer| (own, peer, monitor.own.client_address.clone()));
+        let reached = || {
+            self.peers.iter().filter_map(|(id, peer)| Some((*id, peer.dialler.fallbacks.taken()?)))
+        };
+        let client = |id| monitor.report(id)?.client_address.clone();
+        let moved = reached().map(|(id, peer)| (id, peer, client(id))).chain(own);
+        monitor.moved = moved
+            .filter_map(|(id, peer, client)| Some((id, Address { peer, client: client? })))
+            .collect();
+        monitor.own.reached = reached().collect();
+    }
+
+    /// Returns the status, and leaves its alarms in the monitor.
+    pub(super) fn status(&self) -> NodeStatus {
+        let mut status = self.replica.status(self.now());
+        let mut monitor = self.monitor.lock();
+        let due = self.replica.due_index().min(status.commit_index);
+        let mut alarms = Vec::from_iter(monitor.stored_alarms.differing.clone());
+        alarms
+            .extend(monitor.moved.iter().map(|(id, address)| (*id, Alarm::Moved(address.clone()))));
+        alarms.extend(self.shortages(&monitor));
+        for (&id, peer) in &mut status.peers {
+            if monitor.stored_alarms.went_back(id) {
+                alarms.push((id, Alarm::WentBack));
+            }
+            alarms.extend(self.add_refusals(&monitor, id, peer).map(|alarm| (id, alarm)));
+            let failing =
+                self.peers.get(&id).filter(|it| it.link.fails() && peer.refuses.is_none());
+            alarms.extend(failing.map(|it| (id, Alarm::NotReached(it.address.clone()))));
+            peer.receives_snapshot =
+                self.peers.get(&id).is_some_and(|link| link.snapshot.is_receiving());
+            let has_state =
+                monitor.has_applied(id, due) && !monitor.stored_alarms.differing.contains_key(&id);
+            peer.replication = peer.replication.map(|by_answers| match by_answers {
+                _ if peer.refused.is_some() || peer.refuses.is_some() => Replication::Refused,
+                _ if peer.receives_snapshot => Replication::Snapshot,
+                Replication::Current if !monitor.is_connected(id) => Replication::Silent,
+                Replication::Current if !has_state => Replication::Behind,
+                by_answers => by_answers,
+            });
+        }
+        monitor.alarms = alarms;
+        status
+    }
+
+    /// Returns the members that lack space or will soon, and those whose state machines do not keep up.
+    fn shortages(&self, monitor: &Monitor) -> Vec<(NodeId, Alarm)> {
+        let low = monitor.spaces.iter().filter(|(_, space)| space.free / 2 <= space.reserve);
+        let is_slow = |id: &&NodeId| {
+            self.replica.health_of(self.now(), **id).is_some_and(|it| it.refuses_entries)
+        };
+        let slow = self.peers.keys().filter(is_slow).map(|id| (*id, Alarm::Slow));
+        low.map(|(id, space)| (*id, Alarm::LowSpace(*space))).chain(slow).collect()
+    }
+
+    /// Adds the refusals to the status of a member. A server with its id is not that member if the member is
+    /// connected meanwhile, or if it has other data and another address.
+    fn add_refusals(&self, monitor: &Monitor, id: NodeId, peer: &mut PeerStatus) -> Option<Alarm> {
+        let (refusals, now) = (&self.dial_context.refusals, Instant::now());
+        peer.refuses = refusals.lately(id, By::Them, now);
+        let (reason, origin) = (refusals.lately(id, By::Us, now)?, refusals.origin(id)?);
+        let works = monitor.is_connected(id) && peer.replication != Some(Replication::Silent);
+        let has_its_data = self.known_peers.disk(id) == Some(origin.disk);
+        let addresses =
+            [self.peers.get(&id).map(|peer| peer.address.clone()), self.known_peers.address(id)];
+        let has_its_address = addresses.iter().flatten().any(|address| *address == origin.address);
+        if !has_its_data && (works || !has_its_address) {
+            return Some(Alarm::Stranger { origin: origin.to_string(), reason });
+        }
+        peer.refused = Some(reason);
+        Some(Alarm::Refused(origin.to_string()))
+    }
+}

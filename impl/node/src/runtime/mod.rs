@@ -1,0 +1,10 @@
+//! The threads that run a replica in production: the event loop, and the workers that wait for the disk.
+
+mod busy_poll;
+mod disk_maintenance;
+mod event_loop;
+mod follower_batching;
+pub(crate) mod running_node;
+mod standby;
+mod trace_log;
+mod workers;

@@ -1,0 +1,240 @@
+//! Starting and stopping a node.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+use std::thread::JoinHandle;
+
+use raft_core::Config;
+use tokio::sync::{mpsc, watch};
+
+use super::disk_maintenance::DiskMaintenance;
+use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
+use super::trace_log::TraceLog;
+use super::workers::{Disk, Machine};
+use crate::error::NodeError;
+use crate::handle::NodeHandle;
+use crate::health::{StoredAlarms, stored_alarms};
+use crate::membership::Members;
+use crate::net::{DialContext, KnownPeers, Listener, Reception, Refusals};
+use crate::options::Options;
+use crate::protocol::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
+use crate::startup::{self, Started, Startup, start};
+use crate::state_machine::StateMachine;
+use crate::storage::directory::{Directory, OsDirectory};
+use crate::storage::index_gap;
+use crate::storage::log_store::{Identity, Sizes};
+use crate::threads::panic_supervisor::{self, Supervisor};
+
+/// The lengths of the event loop's queues: for messages of other servers, and for requests of clients.
+const INBOX: usize = 128;
+const REQUESTS: usize = 8192;
+
+/// A node that runs on its own threads.
+#[derive(Debug)]
+pub struct RunningNode {
+    /// The handle for using the node.
+    pub handle: NodeHandle,
+    /// The address on which the node listens for other servers.
+    pub address: SocketAddr,
+    thread: JoinHandle<Result<(), NodeError>>,
+}
+
+impl RunningNode {
+    /// Checks that there is data, and that it belongs to the server that the options describe. Must be
+    /// called before the files of the state machine are opened, because opening may change them.
+    ///
+    /// # Errors
+    ///
+    /// The options are invalid, there is no data, or it belongs to another server or to a cluster of other
+    /// founders. Nothing was changed.
+    pub fn check_identity(options: &Options) -> Result<(), NodeError> {
+        check(options)?;
+        startup::check_identity(&existing_directory(options)?, &identity(options))
+    }
+
+    /// Returns the identity in the data, so that the files of a state machine can bear it too. Returns none if the
+    /// creation of the data was interrupted before it had one, and before the start that converts a log of layout 2.
+    ///
+    /// # Errors
+    ///
+    /// There is no data, or it cannot be read.
+    pub fn stored_identity(options: &Options) -> Result<Option<Identity>, NodeError> {
+        startup::stored_identity(&*existing_directory(options)?)
+    }
+
+    /// Creates the data of a new server. This is a step of its own: a server whose data is gone has forgotten
+    /// its vote and what it has acknowledged, and must not start as if it were new.
+    ///
+    /// # Errors
+    ///
+    /// The options are invalid, or there is data already. Then nothing was changed.
+    pub fn create_data(options: &Options) -> Result<(), NodeError> {
+        check(options)?;
+        startup::create(&directory(options)?, &identity(options), rand::random())
+    }
+
+    /// Opens the data, which [`create_data`](RunningNode::create_data) has created once, and starts the
+    /// node. The state machine must be the one that belongs to the data directory.
+    ///
+    /// # Errors
+    ///
+    /// [`NodeError`] describes the problem with the options, the data or the network.
+    pub fn start(
+        options: Options,
+        machine: Box<dyn StateMachine>,
+    ) -> Result<RunningNode, NodeError> {
+        check(&options)?;
+        RunningNode::start_in(&existing_directory(&options)?, options, machine)
+    }
+
+    /// Starts the node as [`start`](RunningNode::start) does, with the data in any implementation
+    /// of [`Directory`].
+    ///
+    /// # Errors
+    ///
+    /// As for [`start`](RunningNode::start).
+    pub fn start_in(
+        directory: &Arc<dyn Directory>,
+        options: Options,
+        machine: Box<dyn StateMachine>,
+    ) -> Result<RunningNode, NodeError> {
+        check(&options)?;
+        let identity = identity(&options);
+        startup::check_identity(directory, &identity)?;
+        let startup = Startup {
+            identity,
+            config: config(&options),
+            snapshot_rate: options.bounds.snapshot_rate,
+            log_sizes: Sizes::default(),
+            seed: rand::random(),
+        };
+        let Started { node, log, snapshots, applier, state } = start(directory, &startup, machine)?;
+        let known_peers = Arc::new(KnownPeers::open(directory.clone())?);
+        let trace = options.trace_log.clone().map(|path| {
+            let log = index_gap::set_trace_log_aside(&**directory, &path)
+                .and_then(|()| TraceLog::open(&path, &startup.config, &state, applier.applied()));
+            log.map_err(|error| NodeError::File { path, error })
+        });
+        let trace = trace.transpose()?.map(|log| Arc::new(Mutex::new(log)));
+
+        let listen_on = options.listen;
+        let listen = move |error| NodeError::Listen { address: listen_on, error };
+        let socket = std::net::TcpListener::bind(options.listen).map_err(listen)?;
+        socket.set_nonblocking(true).map_err(listen)?;
+        let address = socket.local_addr().map_err(listen)?;
+
+        let (requests, request_queue) = mpsc::channel(REQUESTS);
+        let (members, known_members) = watch::channel(Members::of(&node));
+        let handle = NodeHandle::new(requests, known_members.clone());
+        let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
+        monitor.lock().stored_alarms = StoredAlarms::read(&**directory).map_err(|error| {
+            NodeError::File { path: directory.path(stored_alarms::FILE), error }
+        })?;
+        let data = directory.clone();
+        let run = move || {
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .map_err(|error| NodeError::File { path: PathBuf::from("runtime"), error })?;
+            let entered = runtime.enter();
+            let (inbox, from_peers) = mpsc::channel(INBOX);
+            let (events, from_workers) = mpsc::channel(16);
+            let (supervisor, panics) = Supervisor::new();
+            let refusals = Arc::new(Refusals::default());
+            let listener = Arc::new(Listener {
+                identity: identity.clone(),
+                security: options.security.clone(),
+                snapshots: snapshots.clone(),
+                inbox,
+                refusals: refusals.clone(),
+                live: std::sync::Mutex::default(),
+                reception: Reception::default(),
+                known_peers: known_peers.clone(),
+                members: known_members,
+                monitor: monitor.clone(),
+                supervisor: supervisor.clone(),
+            });
+            let socket = tokio::net::TcpListener::from_std(socket).map_err(listen)?;
+            supervisor.task("raft-listener", listener.run(socket));
+            let disk = Disk::start(log, &supervisor, events.clone());
+            let machine = Machine::start(applier, &supervisor, events.clone());
+            let _maintenance =
+                DiskMaintenance::start(data, snapshots.clone(), monitor.clone(), &supervisor);
+            let workers = Workers { disk, machine, snapshots, supervisor, events };
+            let (address, security) = (options.address.clone(), options.security.clone());
+            let dial_context = DialContext { identity, address, security, refusals };
+            let others = OtherServers { dial_context, known_peers, members, monitor };
+            let event_loop = EventLoop::new(&options, node, others, workers, trace);
+            let inboxes = Inboxes { panics, from_workers, from_peers, requests: request_queue };
+            drop(entered);
+            event_loop.run(&runtime, inboxes)
+        };
+        let thread = std::thread::Builder::new()
+            .name("raft-event-loop".to_owned())
+            .spawn(run)
+            .map_err(|error| NodeError::File { path: PathBuf::from("thread"), error })?;
+        Ok(RunningNode { handle, address, thread })
+    }
+
+    /// Waits until the node has stopped, on request or because of an error.
+    ///
+    /// # Errors
+    ///
+    /// The error that stopped the node.
+    pub fn join(self) -> Result<(), NodeError> {
+        drop(self.handle);
+        match self.thread.join() {
+            Ok(end) => end,
+            Err(panic) => {
+                Err(NodeError::Panicked(panic_supervisor::describe("raft-event-loop", &*panic)))
+            }
+        }
+    }
+}
+
+/// Opens the data directory without creating it.
+pub(crate) fn existing_directory(options: &Options) -> Result<Arc<dyn Directory>, NodeError> {
+    if !options.data.is_dir() {
+        return Err(NodeError::NoData { path: options.data.clone() });
+    }
+    directory(options)
+}
+
+pub(crate) fn directory(options: &Options) -> Result<Arc<dyn Directory>, NodeError> {
+    let directory = OsDirectory::at(&options.data);
+    Ok(directory.map_err(|error| NodeError::File { path: options.data.clone(), error })?)
+}
+
+pub(crate) fn config(options: &Options) -> Config {
+    let founders = options.founders.keys().copied().collect();
+    Config::new(options.id, founders, options.limits, options.stability)
+}
+
+/// Returns the identity that the disk must have, with what a new disk needs besides: a random name, and no
+/// backup.
+pub(crate) fn identity(options: &Options) -> Identity {
+    Identity {
+        cluster: options.cluster.clone(),
+        node: options.id,
+        founders: options.founders.keys().copied().collect(),
+        backup: None,
+        disk: rand::random(),
+    }
+}
+
+pub(crate) fn check(options: &Options) -> Result<(), NodeError> {
+    let Options { cluster, founders, timing, .. } = options;
+    let complaint = if cluster.is_empty() || cluster.len() > MAX_CLUSTER_NAME {
+        format!("the cluster's name must have 1 to {MAX_CLUSTER_NAME} bytes")
+    } else if !(1..=MAX_VOTERS).contains(&founders.len()) {
+        format!("1 to {MAX_VOTERS} servers form a cluster, not {}", founders.len())
+    } else if timing.heartbeat.is_zero() || timing.heartbeat * 2 > timing.election_min {
+        "the heartbeat must be above 0 and at most half of the shortest election timeout".to_owned()
+    } else if timing.election_min >= timing.election_max {
+        "the longest election timeout must be above the shortest".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(NodeError::Config(complaint))
+}

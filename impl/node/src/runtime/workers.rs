@@ -1,0 +1,496 @@
+//! The two threads that work for the event loop: one for the disk, one for the state
+//! machine. Each executes one job at a time, and reports the result.
+
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use metrics::Histogram;
+use raft_core::{Mark, Write};
+use tokio::sync::mpsc;
+
+use crate::applier::{Applier, ApplyError, Done};
+use crate::error::NodeError;
+use crate::health::ComparisonId;
+use crate::metrics::{SnapshotOperation, disk_commits};
+use crate::node_stepper::Task;
+use crate::replica::effect::MemberChangeId;
+use crate::state_machine::SnapshotView;
+use crate::storage::log_store::{Durable, LogStore};
+use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::threads::panic_supervisor::Supervisor;
+
+/// A result that a worker thread sends to the event loop.
+pub(crate) enum WorkerEvent {
+    Durable(Durable),
+    Applied(Done),
+    View(Box<dyn SnapshotView>),
+    /// The state at the index of a comparison, or none if the state machine has none to show.
+    ViewFor(ComparisonId, Option<Box<dyn SnapshotView>>),
+    SnapshotStored(SnapshotName),
+    SnapshotLacksSpace,
+    /// Whether the right server answers at the new address of a member, or why not.
+    AddressChecked(MemberChangeId, Result<(), String>),
+    Failed(NodeError),
+}
+
+/// A job of the event loop for the state machine's thread.
+pub(crate) enum MachineJob {
+    Run(Task),
+    View,
+    Sync,
+    /// Sync even if nothing new is applied. The number of clones tells whether such a job is unfinished.
+    SyncAnyway {
+        _unfinished: Arc<()>,
+    },
+    /// Look whether the state is the one that a comparison waits for.
+    Compare,
+}
+
+/// The comparison that waits for a view of the state.
+#[derive(Debug, Default)]
+struct DueView {
+    round: Option<ComparisonId>,
+    /// Whether a [`MachineJob::Compare`] is in the queue of the thread.
+    is_queued: bool,
+}
+
+fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A thread that executes jobs. When this is dropped, the thread finishes the jobs that it has,
+/// and ends.
+pub(crate) struct Worker<Job> {
+    jobs: SyncSender<Job>,
+    thread: JoinHandle<()>,
+}
+
+impl<Job: Send + 'static> Worker<Job> {
+    fn start(
+        name: &'static str,
+        supervisor: &Supervisor,
+        run: impl FnOnce(Receiver<Job>) + Send + 'static,
+    ) -> Worker<Job> {
+        // The event loop has at most one unfinished job of each kind.
+        let (jobs, inbox) = sync_channel(8);
+        let thread = supervisor.thread(name, || run(inbox));
+        let thread = thread.expect("the system has room for a thread");
+        Worker { jobs, thread }
+    }
+
+    /// Sends a job to the thread. A thread that has failed has reported its failure, and takes
+    /// no more jobs.
+    pub(crate) fn submit(&self, job: Job) {
+        let _ = self.jobs.send(job);
+    }
+
+    /// Waits until the thread has executed all of its jobs.
+    pub(crate) fn finish(self) {
+        drop(self.jobs);
+        let _ = self.thread.join();
+    }
+}
+
+/// The time without a job after which the disk's thread reclaims space in the log, and the pause between two steps of that.
+const LOG_IDLE: Duration = Duration::from_millis(500);
+const RECLAIM_PAUSE: Duration = Duration::from_millis(5);
+
+/// The log, and a thread that makes writes durable in it, one transaction after the other.
+pub(crate) struct Disk {
+    store: Arc<Mutex<LogStore>>,
+    worker: Worker<(Mark, Vec<Write>)>,
+    commits: Histogram,
+}
+
+impl Disk {
+    pub(crate) fn start(
+        store: LogStore,
+        supervisor: &Supervisor,
+        events: mpsc::Sender<WorkerEvent>,
+    ) -> Disk {
+        let commits = disk_commits();
+        let store = Arc::new(Mutex::new(store));
+        let (shared, recorded) = (store.clone(), commits.clone());
+        let worker = Worker::start("raft-disk", supervisor, move |jobs| {
+            let mut pause = LOG_IDLE;
+            loop {
+                let event = match jobs.recv_timeout(std::mem::replace(&mut pause, LOG_IDLE)) {
+                    Ok((mark, writes)) => commit(&shared, mark, writes, &recorded)
+                        .map_or_else(WorkerEvent::Failed, WorkerEvent::Durable),
+                    Err(RecvTimeoutError::Timeout) => match locked(&shared).reclaim_space() {
+                        Ok(has_more) => {
+                            pause = if has_more { RECLAIM_PAUSE } else { LOG_IDLE };
+                            continue;
+                        }
+                        Err(error) => WorkerEvent::Failed(NodeError::Disk(error)),
+                    },
+                    Err(RecvTimeoutError::Disconnected) => {
+                        if let Err(error) = locked(&shared).finish_checkpoint() {
+                            tracing::warn!(%error, "the log was not shortened; the next start takes longer");
+                        }
+                        return;
+                    }
+                };
+                let failed = matches!(event, WorkerEvent::Failed(_));
+                if events.blocking_send(event).is_err() || failed {
+                    return;
+                }
+            }
+        });
+        Disk { store, worker, commits }
+    }
+
+    /// Asks the thread to make writes durable and to report that.
+    pub(crate) fn submit(&self, mark: Mark, writes: Vec<Write>) {
+        self.worker.submit((mark, writes));
+    }
+
+    /// Returns the same work for another thread. The disk's thread must not have an unfinished job.
+    pub(crate) fn inline_job(
+        &self,
+        mark: Mark,
+        writes: Vec<Write>,
+        events: mpsc::Sender<WorkerEvent>,
+    ) -> impl FnOnce() + Send + use<> {
+        let (store, commits) = (self.store.clone(), self.commits.clone());
+        move || {
+            let durable = commit(&store, mark, writes, &commits);
+            // The send fails only if the node has stopped.
+            let _ = events
+                .blocking_send(durable.map_or_else(WorkerEvent::Failed, WorkerEvent::Durable));
+        }
+    }
+
+    pub(crate) fn finish(self) {
+        self.worker.finish();
+    }
+}
+
+fn commit(
+    store: &Mutex<LogStore>,
+    mark: Mark,
+    writes: Vec<Write>,
+    commits: &Histogram,
+) -> Result<Durable, NodeError> {
+    let began = Instant::now();
+    // If a thread panicked while it held the lock, the node stops.
+    let mut store = store.lock().unwrap_or_else(PoisonError::into_inner);
+    let durable = store.commit_up_to(mark, writes).map_err(NodeError::Disk)?;
+    commits.record(began.elapsed());
+    Ok(durable)
+}
+
+/// The time for which the state machine must have been idle before it is made durable. The sync can
+/// take seconds. During the sync nothing is applied, and the disk is slow for all other users. The
+/// log and the snapshot make everything durable anyway, so a leader defers the sync while there is
+/// other work.
+const IDLE: Duration = Duration::from_secs(10);
+
+/// The number of applied entries after which the state machine is made durable in any case.
+const UNSYNCED: u64 = 5_000_000;
+
+/// The state machine, and a thread that runs its tasks.
+pub(crate) struct Machine {
+    applier: Arc<Mutex<Applier>>,
+    worker: Worker<MachineJob>,
+    due: Arc<Mutex<DueView>>,
+    syncs: Arc<()>,
+}
+
+impl Machine {
+    pub(crate) fn start(
+        applier: Applier,
+        supervisor: &Supervisor,
+        events: mpsc::Sender<WorkerEvent>,
+    ) -> Machine {
+        let applier = Arc::new(Mutex::new(applier));
+        let due = Arc::new(Mutex::default());
+        let (shared, awaited) = (applier.clone(), due.clone());
+        let worker = Worker::start("raft-apply", supervisor, move |jobs| {
+            do_tasks(&shared, &awaited, &jobs, &events);
+        });
+        Machine { applier, worker, due, syncs: Arc::default() }
+    }
+
+    /// Has the thread report a view of the state at the index of a comparison, in the place of an earlier one.
+    pub(crate) fn view_for(&self, round: ComparisonId) {
+        let due = DueView { round: Some(round), is_queued: true };
+        let former = std::mem::replace(&mut *locked(&self.due), due);
+        if !former.is_queued {
+            self.submit(MachineJob::Compare);
+        }
+    }
+
+    pub(crate) fn sync_anyway(&self) {
+        if Arc::strong_count(&self.syncs) == 1 {
+            self.submit(MachineJob::SyncAnyway { _unfinished: self.syncs.clone() });
+        }
+    }
+
+    /// Ends the wait for that index. Returns the comparison, if it still waited.
+    pub(crate) fn give_up_view(&self) -> Option<ComparisonId> {
+        locked(&self.due).round.take()
+    }
+
+    /// Sends a job to the thread.
+    pub(crate) fn submit(&self, job: MachineJob) {
+        self.worker.submit(job);
+    }
+
+    /// Returns a task as work for another thread. The state machine's thread must not have an unfinished task.
+    pub(crate) fn inline_job(
+        &self,
+        task: Task,
+        events: mpsc::Sender<WorkerEvent>,
+    ) -> impl FnOnce() + Send + use<> {
+        let (applier, due) = (self.applier.clone(), self.due.clone());
+        move || {
+            // The lock is kept for the report, so that no view of the new state is reported before it.
+            let mut applier = locked(&applier);
+            let done = run_task(&mut applier, task, &due, &events);
+            deliver(&events, done.map(WorkerEvent::Applied).map(Some));
+        }
+    }
+
+    pub(crate) fn finish(self) {
+        self.worker.finish();
+    }
+}
+
+/// Runs a task. If the index of a comparison is among its entries, it pauses there for a view.
+fn run_task(
+    applier: &mut Applier,
+    mut task: Task,
+    due: &Mutex<DueView>,
+    events: &mpsc::Sender<WorkerEvent>,
+) -> Result<Done, ApplyError> {
+    let round = locked(due).round;
+    let mut answers = Vec::new();
+    if let (Some(round), Task::Apply { first, entries }) = (round, &mut task)
+        && let Ok(before) = usize::try_from(round.index.since(first.prev()))
+        && (1..entries.len()).contains(&before)
+    {
+        let entries = entries.drain(..before).collect();
+        answers = applier.run(Task::Apply { first: *first, entries })?.answers;
+        *first = first.plus(before);
+    }
+    report_due_view(applier, due, events);
+    let mut done = applier.run(task)?;
+    report_due_view(applier, due, events);
+    done.answers.splice(..0, answers);
+    Ok(done)
+}
+
+/// Reports a view if the state has reached the index of a comparison, and none if it has passed it.
+fn report_due_view(applier: &Applier, due: &Mutex<DueView>, events: &mpsc::Sender<WorkerEvent>) {
+    let reached = applier.applied();
+    let Some(round) = locked(due).round.take_if(|round| round.index <= reached) else { return };
+    let view = (round.index == reached).then(|| applier.view());
+    let view = view.and_then(|view| {
+        view.inspect_err(|error| tracing::warn!(%error, "the state is not compared")).ok()
+    });
+    // The send fails only if the node has stopped.
+    let _ = events.blocking_send(WorkerEvent::ViewFor(round, view));
+}
+
+fn do_tasks(
+    applier: &Mutex<Applier>,
+    due: &Mutex<DueView>,
+    jobs: &Receiver<MachineJob>,
+    events: &mpsc::Sender<WorkerEvent>,
+) {
+    let lock = || locked(applier);
+    let mut synced = lock().applied();
+    let (mut seen, mut idle_at) = (synced, Instant::now() + IDLE);
+    loop {
+        let job = jobs.recv_timeout(idle_at.saturating_duration_since(Instant::now()));
+        // Regular comparisons must not keep an idle state machine from being synced.
+        let compares = matches!(job, Ok(MachineJob::Compare));
+        let (timeout, asked) = (job.is_err(), matches!(job, Ok(MachineJob::Sync)));
+        let event = match job {
+            Ok(MachineJob::Run(task)) => {
+                run_task(&mut lock(), task, due, events).map(WorkerEvent::Applied).map(Some)
+            }
+            Ok(MachineJob::Compare) => {
+                locked(due).is_queued = false;
+                report_due_view(&lock(), due, events);
+                Ok(None)
+            }
+            Ok(MachineJob::View) => lock().view().map(WorkerEvent::View).map(Some),
+            Ok(MachineJob::SyncAnyway { _unfinished }) => lock().sync().map(|()| None),
+            Ok(MachineJob::Sync) | Err(RecvTimeoutError::Timeout) => Ok(None),
+            Err(RecvTimeoutError::Disconnected) => break,
+        };
+        if !deliver(events, event) {
+            return;
+        }
+        if compares {
+            continue;
+        }
+        idle_at = Instant::now() + IDLE;
+        let reached = lock().applied();
+        let idle = timeout && reached == seen;
+        seen = reached;
+        if ((idle || asked) && reached > synced) || reached.since(synced) > UNSYNCED {
+            if !deliver(events, lock().sync().map(|()| None)) {
+                return;
+            }
+            synced = reached;
+        }
+    }
+    let mut applier = lock();
+    if applier.applied() > synced
+        && let Err(error) = applier.sync()
+    {
+        tracing::warn!(%error, "the state machine was not synced; the next start takes longer");
+    }
+}
+
+/// Sends an event to the event loop, if there is one. Returns false if the thread must end.
+fn deliver(
+    events: &mpsc::Sender<WorkerEvent>,
+    event: Result<Option<WorkerEvent>, ApplyError>,
+) -> bool {
+    match event {
+        Ok(None) => true,
+        Ok(Some(event)) => {
+            // If the node has stopped meanwhile, the state still has to be synced.
+            let _ = events.blocking_send(event);
+            true
+        }
+        Err(error) => {
+            let _ = events.blocking_send(WorkerEvent::Failed(NodeError::Apply(error)));
+            false
+        }
+    }
+}
+
+/// Writes a snapshot on a new thread.
+pub(crate) fn store_snapshot(
+    view: Box<dyn SnapshotView>,
+    term: raft_core::Term,
+    store: SnapshotStore,
+    supervisor: &Supervisor,
+    events: mpsc::Sender<WorkerEvent>,
+) {
+    let work = move || {
+        let began = Instant::now();
+        let event = match store.store(view.as_ref(), term) {
+            Ok(name) => {
+                SnapshotOperation::Take.done(began, name.length);
+                WorkerEvent::SnapshotStored(name)
+            }
+            Err(error) if error.is_lack_of_space() => {
+                tracing::warn!(%error, "the disk has no space for a snapshot; it is tried again");
+                WorkerEvent::SnapshotLacksSpace
+            }
+            Err(error) => WorkerEvent::Failed(NodeError::Snapshot(error)),
+        };
+        let _ = events.blocking_send(event);
+    };
+    supervisor.thread("raft-snapshot", work).expect("the system has room for a thread");
+}
+
+/// Removes snapshots that are no longer needed, on a new thread. This may take long for large
+/// files.
+pub(crate) fn remove_snapshots(store: SnapshotStore, keep: SnapshotName, supervisor: &Supervisor) {
+    let work = move || {
+        if let Err(error) = store.keep_only(keep) {
+            tracing::warn!(%error, "an old snapshot cannot be removed");
+        }
+    };
+    if let Err(error) = supervisor.thread("raft-remove", work) {
+        tracing::warn!(%error, "old snapshots were not removed");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use raft_core::{Bytes, Entry, Index, Payload, Term};
+
+    use super::*;
+    use crate::state_machine::{StateMachine, StateMachineError};
+    use crate::storage::directory::OsDirectory;
+
+    /// A state machine that counts how often it is made durable.
+    struct Counting {
+        applied: Index,
+        syncs: Arc<AtomicU64>,
+    }
+
+    impl StateMachine for Counting {
+        fn applied(&self) -> Index {
+            self.applied
+        }
+
+        fn apply(
+            &mut self,
+            first: Index,
+            entries: &[Entry],
+        ) -> Result<Vec<Bytes>, StateMachineError> {
+            self.applied = first.prev().plus(entries.len());
+            Ok(vec![Bytes::empty(); entries.len()])
+        }
+
+        fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
+            Err("it has no views".into())
+        }
+
+        fn restore(&mut self, _: Index, _: &mut dyn Read) -> Result<(), StateMachineError> {
+            Err("it has no views".into())
+        }
+
+        fn sync(&mut self) -> Result<(), StateMachineError> {
+            self.syncs.fetch_add(1, Ordering::Relaxed);
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_stop_in_the_middle_of_a_task_syncs_the_state_machine_too() {
+        let home = tempfile::tempdir().unwrap();
+        let snapshots = SnapshotStore::new(OsDirectory::at(home.path()).unwrap(), u64::MAX);
+        let syncs = Arc::new(AtomicU64::new(0));
+        let counting = Counting { applied: Index(0), syncs: syncs.clone() };
+        let ((supervisor, _panics), (closed, _)) = (Supervisor::new(), mpsc::channel(1));
+        let applier = Applier::new(Box::new(counting), snapshots);
+        let machine = Machine::start(applier, &supervisor, closed);
+        let entries = vec![Entry { term: Term(1), payload: Payload::Noop }];
+        machine.submit(MachineJob::Run(Task::Apply { first: Index(1), entries }));
+        machine.finish();
+        assert_eq!(syncs.load(Ordering::Relaxed), 1);
+    }
+
+    #[test]
+    fn the_state_machine_is_made_durable_when_that_is_ordered_and_at_the_end() {
+        let home = tempfile::tempdir().unwrap();
+        let snapshots = SnapshotStore::new(OsDirectory::at(home.path()).unwrap(), u64::MAX);
+        let syncs = Arc::new(AtomicU64::new(0));
+        let counting = Counting { applied: Index(0), syncs: syncs.clone() };
+        let (supervisor, _panics) = Supervisor::new();
+        let (events, mut inbox) = mpsc::channel(8);
+        let applier = Applier::new(Box::new(counting), snapshots);
+        let machine = Machine::start(applier, &supervisor, events);
+        let apply = |index| {
+            let entries = vec![Entry { term: Term(1), payload: Payload::Noop }];
+            MachineJob::Run(Task::Apply { first: Index(index), entries })
+        };
+        for job in [MachineJob::Sync, apply(1), MachineJob::Sync, MachineJob::Sync, apply(2)] {
+            machine.submit(job);
+        }
+        machine.finish();
+        assert_eq!(syncs.load(Ordering::Relaxed), 2, "once for each entry, and not for nothing");
+        for expected in [1, 2] {
+            let event = inbox.try_recv();
+            assert!(
+                matches!(event, Ok(WorkerEvent::Applied(done)) if done.index == Index(expected))
+            );
+        }
+        assert!(inbox.try_recv().is_err(), "nobody waits for a sync");
+    }
+}

@@ -1,0 +1,259 @@
+//! Starts a node from the data on its disk.
+
+use std::io;
+use std::sync::Arc;
+
+use raft_core::{Config, Entry, Node, Paper, PersistentState};
+
+use crate::applier::{Applier, ApplyError};
+use crate::error::NodeError;
+use crate::membership::AddressBook;
+use crate::state_machine::StateMachine;
+use crate::storage::directory::Directory;
+use crate::storage::log_store::{self, Files, Identity, LogStore, LogStoreError, Sizes};
+use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE};
+
+/// The parameters for starting a server.
+#[derive(Clone, Debug)]
+pub struct Startup {
+    /// The identity that the disk must have. The disk name in it is used only for a new disk.
+    pub identity: Identity,
+    /// The configuration of the node.
+    pub config: Config,
+    /// The rate at which snapshots are written, in bytes per second.
+    pub snapshot_rate: u64,
+    /// The sizes of the log's files.
+    pub log_sizes: Sizes,
+    /// A fresh random number.
+    pub seed: u64,
+}
+
+/// The parts of a server that has read its disk.
+pub struct Started {
+    /// The node.
+    pub node: Node,
+    /// Its log on the disk.
+    pub log: LogStore,
+    /// Its snapshots.
+    pub snapshots: SnapshotStore,
+    /// Its state machine.
+    pub applier: Applier,
+    /// The persistent state that was on the disk.
+    pub state: PersistentState,
+}
+
+/// Returns whether there is data of a server in a directory. An interrupted [`create`] counts: the next
+/// [`start`] completes it.
+fn has_data(directory: &dyn Directory) -> Result<bool, NodeError> {
+    let files =
+        [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE, SNAPSHOT_DIRECTORY, UNFINISHED_FILE];
+    let mut names = files.into_iter();
+    let found = names.try_fold(false, |found, name| Ok(found || directory.contains(name)?));
+    found.map_err(|error| NodeError::File { path: directory.path(""), error })
+}
+
+/// Creates the data of a new server. `seed` is a fresh random number.
+///
+/// # Errors
+///
+/// There is data already, which is not changed. Or the files cannot be created.
+pub fn create(
+    directory: &Arc<dyn Directory>,
+    identity: &Identity,
+    seed: u64,
+) -> Result<(), NodeError> {
+    refuse_existing(&**directory)?;
+    create_log(directory, identity, seed).map(drop)
+}
+
+pub(crate) fn refuse_existing(directory: &dyn Directory) -> Result<(), NodeError> {
+    if has_data(directory)? {
+        return Err(NodeError::DataExists { path: directory.path("") });
+    }
+    Ok(())
+}
+
+/// Creates an empty log.
+pub(crate) fn create_log(
+    directory: &Arc<dyn Directory>,
+    identity: &Identity,
+    seed: u64,
+) -> Result<(LogStore, PersistentState), NodeError> {
+    let path = directory.path(LOG_FILES[0]);
+    let opened = open_files(&**directory).map_err(LogStoreError::from);
+    let opened = opened.and_then(|files| LogStore::open(files, identity, seed, Sizes::default()));
+    opened.map_err(|error| NodeError::OpenLog { path, error })
+}
+
+/// Checks that there is data in a directory and that it belongs to the wanted server, and changes nothing.
+/// [`start`] detects all other faults of the data.
+///
+/// # Errors
+///
+/// There is no data, or it belongs to another server, or cannot be read.
+pub fn check_identity(directory: &Arc<dyn Directory>, wanted: &Identity) -> Result<(), NodeError> {
+    if !has_data(&**directory)? {
+        return Err(NodeError::NoData { path: directory.path("") });
+    }
+    for name in LOG_FILES {
+        let checked = match directory.open(name) {
+            Ok(file) => log_store::check_identity(file.as_ref(), wanted),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(error.into()),
+        };
+        checked.map_err(|error| NodeError::OpenLog { path: directory.path(name), error })?;
+    }
+    Ok(())
+}
+
+/// Returns the identity in the files of the log, if one of them has been begun.
+pub(crate) fn stored_identity(directory: &dyn Directory) -> Result<Option<Identity>, NodeError> {
+    for name in LOG_FILES {
+        match directory.open(name).and_then(|file| log_store::owner(file.as_ref())) {
+            Ok(Some(identity)) => return Ok(Some(identity)),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                return Err(NodeError::File { path: directory.path(name), error });
+            }
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
+/// Opens a data directory. Restores the state machine from the snapshot at the base of the log, if
+/// it has not reached that index. The state machine must be the one that belongs to the data
+/// directory.
+///
+/// # Errors
+///
+/// [`NodeError`] describes the problem with the data.
+pub fn start(
+    directory: &Arc<dyn Directory>,
+    startup: &Startup,
+    machine: Box<dyn StateMachine>,
+) -> Result<Started, NodeError> {
+    let Startup { identity, seed, log_sizes, .. } = startup;
+    let (log, state) = open_log(directory, identity, *seed, *log_sizes)?;
+    let inside = directory.directory(SNAPSHOT_DIRECTORY);
+    let inside = inside
+        .map_err(|error| NodeError::File { path: directory.path(SNAPSHOT_DIRECTORY), error })?;
+    let snapshots = SnapshotStore::new(inside, startup.snapshot_rate);
+    let mut applier = Applier::new(machine, snapshots.clone());
+    restore(&mut applier, &snapshots, &state)?;
+    let config = startup.config.clone();
+    let node = Node::restart(&Paper, config, state.clone(), applier.applied());
+    Ok(Started { node: node.map_err(NodeError::Halt)?, log, snapshots, applier, state })
+}
+
+/// Opens the log of a server that has run.
+pub(crate) fn open_log(
+    directory: &Arc<dyn Directory>,
+    identity: &Identity,
+    seed: u64,
+    sizes: Sizes,
+) -> Result<(LogStore, PersistentState), NodeError> {
+    let path = directory.path(LOG_FILES[0]);
+    let unfinished = directory.contains(UNFINISHED_FILE);
+    if unfinished.map_err(|error| NodeError::File { path: directory.path(""), error })? {
+        return Err(NodeError::UnfinishedData { path: directory.path("") });
+    }
+    let open_all = || -> Result<_, LogStoreError> {
+        // The directory of snapshots is created after the log.
+        if !directory.contains(LOG_FILES[0])? && directory.contains(SNAPSHOT_DIRECTORY)? {
+            let what = "the log is gone, and there was one: the directory of snapshots is there";
+            return Err(LogStoreError::Damaged(what.to_owned()));
+        }
+        Ok(open_files(&**directory)?)
+    };
+    let opened = open_all().and_then(|files| LogStore::open(files, identity, seed, sizes));
+    let (store, state) = opened.map_err(|error| NodeError::OpenLog { path, error })?;
+    let entries = state.log.entries().iter().filter_map(Entry::membership);
+    let mut configurations = state.log.snapshot().membership.iter().chain(entries);
+    if configurations.any(|configuration| AddressBook::read(configuration).is_none()) {
+        return Err(NodeError::UnknownMembers);
+    }
+    Ok((store, state))
+}
+
+/// Opens the files of the log, and durably creates the files that do not exist.
+///
+/// # Errors
+///
+/// [`ResourceBusy`](io::ErrorKind::ResourceBusy) if another process has locked the files, and any
+/// error of the file system.
+pub fn open_files(directory: &dyn Directory) -> io::Result<Files> {
+    let [first, second, witness] =
+        [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE].map(|name| directory.open_alone(name));
+    // A new file must not vanish in a power loss after the server has relied on it.
+    directory.sync()?;
+    Ok(Files { logs: [first?, second?], witness: witness? })
+}
+
+/// Restores the state machine from the snapshot at the base of the log, if it has not reached that
+/// index.
+fn restore(
+    applier: &mut Applier,
+    snapshots: &SnapshotStore,
+    state: &PersistentState,
+) -> Result<(), NodeError> {
+    let snapshot = state.log.snapshot();
+    if snapshot.last_included_index.0 == 0 {
+        snapshots.clean_in_background(None)?;
+        return Ok(());
+    }
+    let name = SnapshotName::of(snapshot).map_err(NodeError::OpenSnapshot)?;
+    snapshots.open(name).map_err(NodeError::OpenSnapshot)?;
+    if applier.applied() < snapshot.last_included_index {
+        // The restored state may need the space.
+        snapshots.clean(Some(name))?;
+        tracing::info!(index = %snapshot.last_included_index, "loading the snapshot");
+        applier.restore(name).map_err(|error| match error {
+            ApplyError::Snapshot(error) => NodeError::OpenSnapshot(error),
+            error => NodeError::Apply(error),
+        })?;
+    } else {
+        snapshots.clean_in_background(Some(name))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{Bytes, Index, LogWrite, Membership, NodeId, Payload, Term, VoteRecord, Write};
+
+    use super::*;
+    use crate::storage::directory::OsDirectory;
+
+    fn identity() -> Identity {
+        let (cluster, node) = ("test".to_owned(), NodeId(1));
+        Identity { cluster, node, founders: [node].into(), backup: None, disk: 1 }
+    }
+
+    #[test]
+    fn a_log_that_cannot_be_opened_is_not_taken_for_a_missing_one() {
+        let home = tempfile::tempdir().unwrap();
+        let directory: Arc<dyn Directory> = OsDirectory::at(home.path()).unwrap();
+        std::fs::create_dir(home.path().join(LOG_FILES[0])).unwrap();
+        let checked = check_identity(&directory, &identity());
+        assert!(matches!(checked, Err(NodeError::OpenLog { .. })));
+    }
+
+    #[test]
+    fn a_server_does_not_start_from_a_log_whose_members_it_cannot_read() {
+        let home = tempfile::tempdir().unwrap();
+        let directory: Arc<dyn Directory> = OsDirectory::at(home.path()).unwrap();
+        let identity = identity();
+        let (mut log, _) = create_log(&directory, &identity, 1).unwrap();
+        let context = Bytes::from("of a later release");
+        let membership = Membership { context, ..Membership::of_voters([NodeId(1)].into()) };
+        let payload = Payload::Membership(Arc::new(membership));
+        let entries = vec![Entry { term: Term(1), payload }];
+        let vote = Some(VoteRecord { current_term: Term(1), voted_for: None });
+        let append = LogWrite::Append { first: Index(1), entries };
+        log.commit(vec![Write { vote, log: Some(append) }]).unwrap();
+        drop(log);
+        let opened = open_log(&directory, &identity, 1, Sizes::default());
+        assert!(matches!(opened, Err(NodeError::UnknownMembers)));
+    }
+}

@@ -1,0 +1,125 @@
+//! The index gap of a cluster that goes on from a backup, or after a recovery (in etcd, a *revision bump*).
+//!
+//! The former cluster has used indexes that the backup, or the recovered server, knows nothing of, and it may still
+//! run. Its clients hold them, for example as versions. So the new history leaves a gap: it begins with a snapshot
+//! of the same state at a much later index. For Raft, the gap consists of blank entries that are compacted.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+
+use raft_core::{Index, Log, Message};
+
+use super::directory::Directory;
+use super::snapshot_store::SnapshotName;
+use crate::state_machine::SnapshotView;
+
+/// Returns a view of the same state at a later index, as if blank entries had been applied up to there.
+pub type Renumber = fn(Box<dyn SnapshotView>, Index) -> Box<dyn SnapshotView>;
+
+/// The smallest gap. A cluster that writes 10,000 entries a second needs three years for it.
+const GAP: u64 = 1_000_000_000_000;
+
+/// A new history begins at a multiple of this, so that people can read its indexes.
+const ROUND: u64 = 1_000_000;
+
+/// The number of such places behind the gap. There are many, so that two histories that follow the same one are
+/// far from each other. Indexes stay below 2^53, which every reader of JSON keeps exact, for 89 gaps at least.
+const PLACES: u64 = 100_000_000;
+
+/// The name of the file that is in the data directory until the new history has a trace log of its own.
+const MARK_FILE: &str = "new-history";
+
+/// Returns the index at which a history begins that follows index `last`. `choice` selects one of many.
+pub(crate) fn first_index(last: Index, choice: u64) -> Index {
+    let place = last.0.div_ceil(ROUND) + GAP / ROUND + choice % PLACES;
+    Index(place.saturating_mul(ROUND))
+}
+
+/// Returns whether a message is from a leader or a candidate of another history than that of `log`, which may have
+/// begun with a `backup`. Earlier entries would be acknowledged here, because their indexes count as compacted. A later
+/// snapshot would replace the state.
+///
+/// A server that has joined does not know where its history began. But no server of it is half a gap away.
+pub(crate) fn is_foreign(message: &Message, log: &Log, backup: Option<SnapshotName>) -> bool {
+    let index = match message {
+        Message::AppendEntries(request) => request.leader_commit,
+        Message::InstallSnapshot(request) => request.snapshot.last_included_index,
+        Message::RequestVote(request) => request.last_log.index,
+        Message::PreVote(request) => request.last_log.index,
+        _ => return false,
+    };
+    let last = log.last_index();
+    backup.is_some_and(|first| index < first.last_included.index)
+        || (last > Index::ZERO && index.0.abs_diff(last.0) > GAP / 2)
+}
+
+/// Notes durably that a new history begins in a data directory.
+pub(crate) fn mark(directory: &dyn Directory) -> io::Result<()> {
+    directory.create(MARK_FILE).and_then(|_| directory.sync())
+}
+
+/// Renames the trace log of the former history, if there is one, to `FILE.former-1` or the next free number. No
+/// steps lead from its end to the new history, so one file with both could not be validated.
+pub(crate) fn set_trace_log_aside(directory: &dyn Directory, trace_log: &Path) -> io::Result<()> {
+    if !directory.contains(MARK_FILE)? {
+        return Ok(());
+    }
+    if fs::symlink_metadata(trace_log).is_ok_and(|file| file.is_file() && file.len() > 0) {
+        for number in 1..u32::MAX {
+            let mut former = trace_log.as_os_str().to_owned();
+            former.push(format!(".former-{number}"));
+            if !fs::exists(&former)? {
+                fs::rename(trace_log, former)?;
+                break;
+            }
+        }
+    }
+    directory.remove(MARK_FILE).and_then(|()| directory.sync())
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{LogPosition, PreVote, Snapshot, Term};
+
+    use super::*;
+    use crate::storage::directory::OsDirectory;
+
+    #[test]
+    fn gaps_are_wide_and_many_of_them_fit_into_the_numbers_of_json() {
+        assert!(first_index(Index(1200), 0).since(Index(1200)) >= GAP);
+        let last = (0..89).fold(Index(1200), |last, _| first_index(last, PLACES - 1));
+        assert!(last.0 < 1 << 53);
+    }
+
+    #[test]
+    fn a_server_that_has_joined_ignores_other_histories_as_soon_as_it_has_one() {
+        let ignores = |own, theirs| {
+            let base = Snapshot { last_included_index: Index(own), ..Snapshot::none() };
+            let last_log = LogPosition { term: Term(9), index: Index(theirs) };
+            let message = Message::PreVote(PreVote { term: Term(9), last_log });
+            is_foreign(&message, &Log::new(base, Vec::new()), None)
+        };
+        assert!(ignores(GAP, 1200) && ignores(GAP, 2 * GAP));
+        assert!(!ignores(0, GAP) && !ignores(GAP + ROUND, GAP) && !ignores(GAP, GAP + ROUND));
+    }
+
+    #[test]
+    fn each_history_has_one_trace_log() {
+        let home = tempfile::tempdir().unwrap();
+        let directory = OsDirectory::at(home.path()).unwrap();
+        let log = home.path().join("trace");
+        for (text, begins_anew) in [("first", true), ("second", true), ("third", false)] {
+            fs::write(&log, text).unwrap();
+            if begins_anew {
+                mark(&*directory).unwrap();
+            }
+            set_trace_log_aside(&*directory, &log).unwrap();
+        }
+        let read = |name| fs::read_to_string(home.path().join(name)).unwrap();
+        assert_eq!(
+            ["trace.former-1", "trace.former-2", "trace"].map(read),
+            ["first", "second", "third"]
+        );
+    }
+}

@@ -1,0 +1,26 @@
+//! The data directory of a server: the log, the snapshots, and the names of their files.
+
+pub mod directory;
+pub(crate) mod index_gap;
+pub mod log_store;
+mod partial_snapshots;
+pub(crate) mod rate_limit;
+pub mod snapshot_store;
+
+/// The names of the two files in the data directory that hold term, vote and log. The store
+/// switches between them.
+pub const LOG_FILES: [&str; 2] = ["log-a", "log-b"];
+
+/// The name of the file beside them that holds the number of the last acknowledged transaction: see
+/// [`log_store`].
+pub const ACKNOWLEDGED_FILE: &str = "acknowledged";
+
+/// The name of the directory of snapshots inside the data directory.
+pub const SNAPSHOT_DIRECTORY: &str = "snapshots";
+
+/// The name of the file that is there while the data is created from a backup.
+pub(crate) const UNFINISHED_FILE: &str = "unfinished";
+
+/// The name of the directory that exists until the founders of a restored cluster have agreed on their index gap.
+/// The name of the temporary cluster in which they agree begins with it.
+pub(crate) const GAP_AGREEMENT: &str = "founding-after-restore";

@@ -1,0 +1,54 @@
+//! Closes files on a background thread. Closing a large file that was removed blocks until its space is freed.
+
+use std::io::Write;
+use std::ops::{Deref, DerefMut};
+
+use raft_core::Index;
+use tokio::runtime::Handle;
+
+use crate::state_machine::{SnapshotView, StateMachineError};
+
+/// A value with open files. If a task drops it, another thread closes them.
+pub(crate) struct BackgroundDrop<T: Send + 'static>(Option<T>);
+
+impl<T: Send> BackgroundDrop<T> {
+    pub(crate) fn new(value: T) -> Self {
+        BackgroundDrop(Some(value))
+    }
+
+    pub(crate) fn into_inner(mut self) -> T {
+        self.0.take().expect("it is there until the end")
+    }
+}
+
+impl<T: Send> Deref for BackgroundDrop<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.0.as_ref().expect("it is there until the end")
+    }
+}
+
+impl<T: Send> DerefMut for BackgroundDrop<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        self.0.as_mut().expect("it is there until the end")
+    }
+}
+
+impl<T: Send> Drop for BackgroundDrop<T> {
+    fn drop(&mut self) {
+        if let (Some(value), Ok(runtime)) = (self.0.take(), Handle::try_current()) {
+            runtime.spawn_blocking(move || drop(value));
+        }
+    }
+}
+
+impl SnapshotView for BackgroundDrop<Box<dyn SnapshotView>> {
+    fn index(&self) -> Index {
+        (**self).index()
+    }
+
+    fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        (**self).write_to(out)
+    }
+}

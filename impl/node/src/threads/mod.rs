@@ -1,0 +1,4 @@
+//! Tools for threads, which know nothing of Raft.
+
+pub(crate) mod background_drop;
+pub(crate) mod panic_supervisor;
