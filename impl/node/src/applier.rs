@@ -101,7 +101,7 @@ impl Applier {
         let mut data = if paced { data.paced(&self.snapshots) } else { data };
         let index = name.last_included.index;
         self.machine.restore(index, &mut data).map_err(ApplyError::StateMachine)?;
-        SnapshotOperation::Restore.done(began, name.length);
+        SnapshotOperation::RESTORE.done(began, name.length);
         Ok(())
     }
 

@@ -97,3 +97,10 @@ pub enum NodeError {
     )]
     Halt(HaltReason),
 }
+
+impl NodeError {
+    /// Returns a function that adds a path to an error of the operating system.
+    pub(crate) fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> NodeError {
+        |error| NodeError::File { path: path.into(), error }
+    }
+}

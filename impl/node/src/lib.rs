@@ -145,3 +145,6 @@ pub use replica::{Bounds, PASSED_OVER};
 pub use runtime::running_node::RunningNode;
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
 pub use storage::index_gap::Renumber;
+// For raft-kv. It is not part of the interface.
+#[doc(hidden)]
+pub use threads::lock::Locked;

@@ -208,38 +208,23 @@ pub fn describe<'m>(metrics: impl IntoIterator<Item = &'m Metric>) {
     }
 }
 
-/// An operation on a snapshot.
+/// An operation on a snapshot, as the value of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SnapshotOperation {
-    Take,
-    Send,
-    Receive,
-    Restore,
-}
+pub(crate) struct SnapshotOperation(&'static str);
 
 impl SnapshotOperation {
-    const ALL: [SnapshotOperation; 4] = [
-        SnapshotOperation::Take,
-        SnapshotOperation::Send,
-        SnapshotOperation::Receive,
-        SnapshotOperation::Restore,
-    ];
-
-    fn label(self) -> &'static str {
-        match self {
-            SnapshotOperation::Take => "take",
-            SnapshotOperation::Send => "send",
-            SnapshotOperation::Receive => "receive",
-            SnapshotOperation::Restore => "restore",
-        }
-    }
+    pub(crate) const TAKE: Self = Self("take");
+    pub(crate) const SEND: Self = Self("send");
+    pub(crate) const RECEIVE: Self = Self("receive");
+    pub(crate) const RESTORE: Self = Self("restore");
+    const ALL: [Self; 4] = [Self::TAKE, Self::SEND, Self::RECEIVE, Self::RESTORE];
 
     fn duration(self) -> metrics::Histogram {
-        metrics::histogram!("raft_snapshot_duration_seconds", "operation" => self.label())
+        metrics::histogram!("raft_snapshot_duration_seconds", "operation" => self.0)
     }
 
     fn size(self) -> metrics::Histogram {
-        metrics::histogram!("raft_snapshot_size_bytes", "operation" => self.label())
+        metrics::histogram!("raft_snapshot_size_bytes", "operation" => self.0)
     }
 
     /// Records a success of the operation, with a snapshot of `length` bytes.
@@ -255,15 +240,8 @@ impl SnapshotOperation {
     }
 
     fn failures(self) -> Counter {
-        metrics::counter!("raft_snapshot_failures_total", "operation" => self.label())
+        metrics::counter!("raft_snapshot_failures_total", "operation" => self.0)
     }
-}
-
-/// The direction of a connection between servers. The server that dialled sees it as outgoing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Direction {
-    Incoming,
-    Outgoing,
 }
 
 /// A guard that counts a connection as open for as long as the guard exists.
@@ -271,7 +249,7 @@ pub(crate) enum Direction {
 pub(crate) struct OpenConnection(Gauge);
 
 impl OpenConnection {
-    pub(crate) fn new(direction: Direction) -> OpenConnection {
+    pub(crate) fn new(direction: &'static str) -> OpenConnection {
         let gauge = peer_connections(direction);
         gauge.increment(1);
         OpenConnection(gauge)
@@ -284,12 +262,9 @@ impl Drop for OpenConnection {
     }
 }
 
-fn peer_connections(direction: Direction) -> Gauge {
-    let label = match direction {
-        Direction::Incoming => "incoming",
-        Direction::Outgoing => "outgoing",
-    };
-    metrics::gauge!("raft_peer_connections", "direction" => label)
+/// Returns the gauge of the connections that this server has dialled (`outgoing`), or accepted (`incoming`).
+fn peer_connections(direction: &'static str) -> Gauge {
+    metrics::gauge!("raft_peer_connections", "direction" => direction)
 }
 
 /// The reason why a server ceased to lead.
@@ -425,8 +400,8 @@ impl NodeMetrics {
         for operation in SnapshotOperation::ALL {
             drop((operation.duration(), operation.size()));
         }
-        drop((SnapshotOperation::Send.failures(), SnapshotOperation::Receive.failures()));
-        drop([Direction::Incoming, Direction::Outgoing].map(peer_connections));
+        drop((SnapshotOperation::SEND.failures(), SnapshotOperation::RECEIVE.failures()));
+        drop(["incoming", "outgoing"].map(peer_connections));
         for rejection in [
             Rejection::OwnMessage,
             Rejection::Malformed,

@@ -50,7 +50,7 @@ fn has_data(directory: &dyn Directory) -> Result<bool, NodeError> {
         [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE, SNAPSHOT_DIRECTORY, UNFINISHED_FILE];
     let mut names = files.into_iter();
     let found = names.try_fold(false, |found, name| Ok(found || directory.contains(name)?));
-    found.map_err(|error| NodeError::File { path: directory.path(""), error })
+    found.map_err(NodeError::file(directory.path("")))
 }
 
 /// Creates the data of a new server. `seed` is a fresh random number.
@@ -135,9 +135,9 @@ pub fn start(
 ) -> Result<Started, NodeError> {
     let Startup { identity, seed, log_sizes, .. } = startup;
     let (log, state) = open_log(directory, identity, *seed, *log_sizes)?;
-    let inside = directory.directory(SNAPSHOT_DIRECTORY);
-    let inside = inside
-        .map_err(|error| NodeError::File { path: directory.path(SNAPSHOT_DIRECTORY), error })?;
+    let inside = directory
+        .directory(SNAPSHOT_DIRECTORY)
+        .map_err(NodeError::file(directory.path(SNAPSHOT_DIRECTORY)))?;
     let snapshots = SnapshotStore::new(inside, startup.snapshot_rate);
     let mut applier = Applier::new(machine, snapshots.clone());
     restore(&mut applier, &snapshots, &state)?;
@@ -155,7 +155,7 @@ pub(crate) fn open_log(
 ) -> Result<(LogStore, PersistentState), NodeError> {
     let path = directory.path(LOG_FILES[0]);
     let unfinished = directory.contains(UNFINISHED_FILE);
-    if unfinished.map_err(|error| NodeError::File { path: directory.path(""), error })? {
+    if unfinished.map_err(NodeError::file(directory.path("")))? {
         return Err(NodeError::UnfinishedData { path: directory.path("") });
     }
     let open_all = || -> Result<_, LogStoreError> {

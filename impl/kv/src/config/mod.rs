@@ -78,18 +78,18 @@ pub struct Config {
     #[serde(default)]
     pub allowed_origins: Vec<String>,
     /// How many threads serve clients; 2 by default.
-    #[serde(default = "two")]
+    #[serde(default = "number::<2>")]
     pub threads: usize,
     /// How many connections of clients are open at once; for one more, the one that has been idle for
     /// longest is closed. 2,000 by default.
-    #[serde(default = "two_thousand")]
+    #[serde(default = "number::<2000>")]
     pub max_connections: usize,
     /// How many of them one IPv4 address, or one IPv6 network of 64 bits, may have; half of
     /// `max_connections` by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_connections_per_address: Option<usize>,
     /// How much memory the key-value store may use as a cache, in MiB.
-    #[serde(default = "cache")]
+    #[serde(default = "number::<128>")]
     pub cache_mib: usize,
     /// How long a request may take before its outcome is reported as unknown.
     #[serde(default = "request_timeout", with = "humantime_serde")]
@@ -272,16 +272,9 @@ pub(crate) fn check_address(key: &str, address: &str) -> Result<(), KeyError> {
     KeyError::refuse(key, format!("\"{address}\" is not an address like host:port"))
 }
 
-fn two() -> usize {
-    2
-}
-
-fn two_thousand() -> usize {
-    2000
-}
-
-fn cache() -> usize {
-    128
+/// Serde takes a default only from a function.
+fn number<const N: usize>() -> usize {
+    N
 }
 
 fn request_timeout() -> Duration {

@@ -27,7 +27,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use raft_core::{Bytes, Entry, Index, Payload};
 use raft_node::storage::directory::{Directory, OsDirectory};
 use raft_node::storage::log_store::Identity;
-use raft_node::{NodeError, SnapshotView, StateMachine, StateMachineError};
+use raft_node::{Locked as _, NodeError, SnapshotView, StateMachine, StateMachineError};
 use redb::{Database, ReadableDatabase};
 
 use batched_apply::{Batch, Uncommitted};
@@ -249,7 +249,7 @@ impl KvStore {
 
     /// Commits what is applied, and returns the database for another transaction.
     fn committed(&self) -> Result<Arc<Database>, StoreError> {
-        let mut batch = self.batch.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut batch = self.batch.locked();
         batch.commit().map_err(storage(&self.shared.path))?;
         Ok(self.shared.database())
     }

@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
+use raft_node::Locked as _;
 use raft_node::storage::directory::{Directory, File};
 use redb::StorageBackend;
 use tokio::sync::watch;
@@ -112,23 +113,19 @@ struct Pages {
 }
 
 impl Pages {
-    fn expected(&self) -> MutexGuard<'_, Expected> {
-        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn admit(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        let admitted = self.expected().admit(offset, bytes);
+        let admitted = self.expected.locked().admit(offset, bytes);
         admitted.map_err(|mismatch| self.damage.raise(mismatch))
     }
 
     /// Checks a page that has not been read yet. Returns its length, or none if there is no such page.
     fn check_next(&self) -> io::Result<Option<usize>> {
-        let Some(Link { offset, length, .. }) = self.expected().next_unread() else {
+        let Some(Link { offset, length, .. }) = self.expected.locked().next_unread() else {
             return Ok(None);
         };
         let mut bytes = vec![0; length];
         let read = self.file.read(offset, &mut bytes);
-        let mut expected = self.expected();
+        let mut expected = self.expected.locked();
         // Meanwhile the engine may have read the page, and put another one in its place.
         if expected.unread.contains_key(&offset) {
             read?;
@@ -149,7 +146,7 @@ impl CheckedFile {
         let mut header = [0; HEADER];
         self.0.file.read(0, &mut header)?;
         let roots = page::roots(&header).ok_or_else(|| self.0.damage.raise(Mismatch { offset: 0 }));
-        self.0.expected().add(roots?);
+        self.0.expected.locked().add(roots?);
         Ok(())
     }
 
@@ -174,7 +171,7 @@ impl StorageBackend for CheckedFile {
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        self.0.expected().forget(length..u64::MAX);
+        self.0.expected.locked().forget(length..u64::MAX);
         self.0.file.set_len(length)
     }
 
@@ -183,7 +180,7 @@ impl StorageBackend for CheckedFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.expected().forget(offset..offset + data.len() as u64);
+        self.0.expected.locked().forget(offset..offset + data.len() as u64);
         self.0.file.write(offset, data)?;
         self.0.admit(offset, data)
     }

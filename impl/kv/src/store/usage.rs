@@ -1,8 +1,9 @@
 //! How much room the state takes. The storage engine would have to read its whole file to say so.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use raft_core::Index;
+use raft_node::Locked as _;
 use redb::{ReadTransaction, ReadableTable as _, TableDefinition, TableError, WriteTransaction};
 
 use super::page::PAGE;
@@ -35,7 +36,7 @@ pub(crate) struct SharedUsage(Arc<Mutex<Usage>>);
 
 impl SharedUsage {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Usage> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 }
 

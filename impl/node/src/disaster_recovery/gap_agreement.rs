@@ -150,7 +150,7 @@ impl Founder<'_> {
             Err(error) => return Err(error),
         }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| NodeError::File { path: "runtime".into(), error })?;
+        let runtime = runtime.map_err(NodeError::file("runtime"))?;
         let first = FirstNumber::default();
         let node = RunningNode::start(options, Box::new(first.clone()))?;
         let index = runtime.block_on(async {

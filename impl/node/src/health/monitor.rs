@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use raft_core::{Index, Membership, NodeId};
@@ -16,6 +16,7 @@ use super::space::{Headroom, Space};
 use super::stored_alarms::StoredAlarms;
 use crate::membership::Address;
 use crate::storage::snapshot_store::SnapshotName;
+use crate::threads::lock::Locked as _;
 
 /// The time for which a health report is valid.
 const FRESH: Duration = Duration::from_secs(3);
@@ -87,7 +88,7 @@ pub(crate) struct Connected(SharedMonitor, NodeId);
 
 impl SharedMonitor {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Monitor> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 
     pub(crate) fn connected(&self, from: NodeId) -> Connected {

@@ -7,16 +7,10 @@ use std::time::{Duration, SystemTime};
 use raft_core::{Index, NodeId};
 
 use super::alarm::Alarm;
-use crate::storage::directory::Directory;
+use crate::storage::directory::{Directory, read_small_file, replace_file};
 
 /// The file in the data directory. Each line has a kind, the id of a server, and an index or a time.
 pub(crate) const FILE: &str = "findings";
-
-/// The file that replaces it.
-const NEW_FILE: &str = "findings-new";
-
-/// The greatest length of the file that is read.
-const LONGEST: u64 = 1 << 20;
 
 /// The time for which a server that went back is named. Nothing shows that the cause is gone.
 const WEEK: Duration = Duration::from_hours(7 * 24);
@@ -45,13 +39,7 @@ impl StoredAlarms {
     }
 
     pub(crate) fn read(directory: &dyn Directory) -> io::Result<StoredAlarms> {
-        if !directory.contains(FILE)? {
-            return Ok(StoredAlarms::default());
-        }
-        let file = directory.open(FILE)?;
-        let mut bytes =
-            vec![0; usize::try_from(file.len()?.min(LONGEST)).map_err(io::Error::other)?];
-        file.read(0, &mut bytes)?;
+        let bytes = read_small_file(directory, FILE)?;
         let why =
             "damaged. It names servers whose data were wrong. Remove it, and compare the states";
         parse(&bytes).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, why))
@@ -65,11 +53,7 @@ impl StoredAlarms {
         });
         let went_back =
             self.went_back.iter().map(|(id, time)| format!("went-back {} {time}\n", id.0));
-        let file = directory.create(NEW_FILE)?;
-        file.write(0, differing.chain(went_back).collect::<String>().as_bytes())?;
-        file.sync_data()?;
-        directory.rename(NEW_FILE, FILE)?;
-        directory.sync()
+        replace_file(directory, FILE, &differing.chain(went_back).collect::<String>())
     }
 }
 

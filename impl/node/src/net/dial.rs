@@ -12,10 +12,11 @@ use tracing::{info, warn};
 use super::fallback_addresses::FallbackAddresses;
 use super::{By, Connection, NetError, Refusals, Security};
 use crate::health::{HealthReport, WANTS_REPORTS};
-use crate::metrics::{Direction, OpenConnection};
+use crate::metrics::OpenConnection;
 use crate::protocol::peer_message::PeerMessage;
 use crate::protocol::wire::{BATCH_BYTES, Hello, Purpose, WireError};
 use crate::storage::log_store::Identity;
+use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 
 /// The maximum number of messages in the queue to one server. Further messages are dropped, as a
@@ -81,12 +82,13 @@ impl Dialler {
 
     /// Dials the server wherever it may be. The error is that of its usual address.
     async fn find(&self) -> Result<Connection, NetError> {
-        if let Some(fallback) = self.fallbacks.taken()
+        let taken = self.fallbacks.taken.locked().clone();
+        if let Some(fallback) = taken
             && let Ok(connection) = self.dial_at(&fallback).await
         {
             return Ok(connection);
         }
-        self.fallbacks.set_taken(None);
+        *self.fallbacks.taken.locked() = None;
         let error = match self.dial_at(&self.address).await {
             Ok(connection) => return Ok(connection),
             Err(error) => error,
@@ -107,16 +109,15 @@ impl Dialler {
     }
 
     async fn find_elsewhere(&self) -> Option<Connection> {
-        for fallback in
-            self.fallbacks.offered().into_iter().filter(|fallback| *fallback != self.address)
-        {
+        let offered = self.fallbacks.offered.locked().clone();
+        for fallback in offered.into_iter().filter(|fallback| *fallback != self.address) {
             let Ok(connection) = self.dial_at(&fallback).await else { continue };
             // A server with two addresses may have been started between the two attempts.
             if let Ok(usual) = self.dial_at(&self.address).await {
                 return Some(usual);
             }
             warn!(peer = %self.hello.to, from = self.address, to = fallback, "it has moved");
-            self.fallbacks.set_taken(Some(fallback));
+            *self.fallbacks.taken.locked() = Some(fallback);
             return Some(connection);
         }
         None
@@ -207,7 +208,8 @@ async fn keep_connected(
         fails.store(attempt.is_err(), Ordering::Relaxed);
         let error = match attempt {
             Ok(connection) => {
-                let address = dialler.fallbacks.taken().unwrap_or_else(|| dialler.address.clone());
+                let taken = dialler.fallbacks.taken.locked().clone();
+                let address = taken.unwrap_or_else(|| dialler.address.clone());
                 info!(%peer, address, "connected");
                 (wait, last_error) = (RETRY, String::new());
                 match pass_on(connection, &mut messages).await {
@@ -240,7 +242,7 @@ async fn pass_on(
     mut connection: Connection,
     messages: &mut mpsc::Receiver<Outgoing>,
 ) -> Result<(), NetError> {
-    let _open = OpenConnection::new(Direction::Outgoing);
+    let _open = OpenConnection::new("outgoing");
     connection.send(&WANTS_REPORTS).await?;
     let mut batch = Vec::new();
     let mut frames = Vec::new();

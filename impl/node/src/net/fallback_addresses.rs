@@ -2,39 +2,13 @@
 //!
 //! A wrong one does no harm: whoever listens there refuses a greeting that is meant for another server.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 /// The other addresses of one server.
 #[derive(Debug, Default)]
-pub(crate) struct FallbackAddresses(Mutex<Known>);
-
-#[derive(Debug, Default)]
-struct Known {
-    offered: Vec<String>,
-    taken: Option<String>,
-}
-
-impl FallbackAddresses {
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Replaces the addresses to try.
-    pub(crate) fn offer(&self, mut addresses: Vec<String>) {
-        addresses.dedup();
-        self.known().offered = addresses;
-    }
-
-    pub(super) fn offered(&self) -> Vec<String> {
-        self.known().offered.clone()
-    }
-
-    /// Returns the address at which the server was reached last, if that is not its usual one.
-    pub(crate) fn taken(&self) -> Option<String> {
-        self.known().taken.clone()
-    }
-
-    pub(super) fn set_taken(&self, address: Option<String>) {
-        self.known().taken = address;
-    }
+pub(crate) struct FallbackAddresses {
+    /// The addresses to try.
+    pub(crate) offered: Mutex<Vec<String>>,
+    /// The address at which the server was reached last, if that is not its usual one.
+    pub(crate) taken: Mutex<Option<String>>,
 }

@@ -5,22 +5,20 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use raft_core::NodeId;
 
 use crate::error::NodeError;
 use crate::protocol::wire::Hello;
-use crate::storage::directory::Directory;
+use crate::storage::directory::{Directory, read_small_file, replace_file};
+use crate::threads::lock::Locked as _;
 
 /// The maximum number of servers that are remembered. Without certificates, anybody can greet under any id.
 const SERVERS: usize = 1024;
 
 /// The name of the file in the data directory that holds the disks of the other servers.
 const PEERS_FILE: &str = "peers";
-
-/// The file that replaces it.
-const NEW_FILE: &str = "peers-new";
 
 /// The peers whose greetings were accepted.
 #[derive(Debug)]
@@ -46,8 +44,7 @@ impl KnownPeers {
     ///
     /// The file cannot be read, or is damaged.
     pub(crate) fn open(directory: Arc<dyn Directory>) -> Result<KnownPeers, NodeError> {
-        let disks = read(&*directory)
-            .map_err(|error| NodeError::File { path: directory.path(PEERS_FILE), error })?;
+        let disks = read(&*directory).map_err(NodeError::file(directory.path(PEERS_FILE)))?;
         let known = Mutex::new(Peers { disks, addresses: BTreeMap::new() });
         Ok(KnownPeers { directory, known, writing: Mutex::default() })
     }
@@ -59,9 +56,9 @@ impl KnownPeers {
     ///
     /// The file cannot be written. Nothing is stored.
     pub(super) fn store(&self, hello: &Hello) -> io::Result<bool> {
-        let known = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = || self.known.locked();
         if self.disk(hello.from).is_none() {
-            let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _writing = self.writing.locked();
             let mut disks = known().disks.clone();
             if disks.len() < SERVERS && disks.insert(hello.from, hello.disk).is_none() {
                 write(&*self.directory, &disks)?;
@@ -77,25 +74,18 @@ impl KnownPeers {
 
     /// Returns the name of the disk with which a server is accepted.
     pub(crate) fn disk(&self, server: NodeId) -> Option<u64> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner).disks.get(&server).copied()
+        self.known.locked().disks.get(&server).copied()
     }
 
     /// Returns the address at which a server says that others reach it.
     pub(crate) fn address(&self, server: NodeId) -> Option<String> {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        known.addresses.get(&server).cloned()
+        self.known.locked().addresses.get(&server).cloned()
     }
 }
 
 /// Reads a line for each server: its id, and the name of its disk in hexadecimal digits.
 fn read(directory: &dyn Directory) -> io::Result<BTreeMap<NodeId, u64>> {
-    if !directory.contains(PEERS_FILE)? {
-        return Ok(BTreeMap::new());
-    }
-    let file = directory.open(PEERS_FILE)?;
-    let length = usize::try_from(file.len()?).map_err(io::Error::other)?;
-    let mut bytes = vec![0; length];
-    file.read(0, &mut bytes)?;
+    let bytes = read_small_file(directory, PEERS_FILE)?;
     let line = |line: &str| {
         let (id, disk) = line.split_once(' ')?;
         Some((NodeId(id.parse().ok()?), u64::from_str_radix(disk, 16).ok()?))
@@ -110,12 +100,5 @@ fn read(directory: &dyn Directory) -> io::Result<BTreeMap<NodeId, u64>> {
 
 fn write(directory: &dyn Directory, disks: &BTreeMap<NodeId, u64>) -> io::Result<()> {
     let line = |(id, disk): (&NodeId, &u64)| format!("{} {disk:016x}\n", id.0);
-    let lines = disks.iter().map(line).collect::<Vec<_>>().concat();
-    let file = directory.create(NEW_FILE)?;
-    file.set_len(lines.len() as u64)?;
-    file.write(0, lines.as_bytes())?;
-    file.sync_data()?;
-    drop(file);
-    directory.rename(NEW_FILE, PEERS_FILE)?;
-    directory.sync()
+    replace_file(directory, PEERS_FILE, &disks.iter().map(line).collect::<Vec<_>>().concat())
 }

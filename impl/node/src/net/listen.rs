@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
@@ -25,12 +25,13 @@ use super::{
 };
 use crate::health::{HealthReport, SharedMonitor, WANTS_REPORTS};
 use crate::membership::Members;
-use crate::metrics::{Direction, OpenConnection, rejected_frame};
+use crate::metrics::{OpenConnection, rejected_frame};
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
 use crate::protocol::wire::{Frame, Hello, MAX_BODY, Purpose, WireError};
 use crate::storage::GAP_AGREEMENT;
 use crate::storage::log_store::{Identity, ids};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 
 /// The maximum number of connections that may be in their greeting at once. Further connections are
@@ -255,7 +256,7 @@ impl Listener {
         let (from, purpose) = (hello.from, hello.purpose);
         let listener = self.clone();
         let task = self.supervisor.task("raft-connection", async move {
-            let _open = OpenConnection::new(Direction::Incoming);
+            let _open = OpenConnection::new("incoming");
             info!(%from, ?purpose, "a server connected");
             let end = match purpose {
                 Purpose::Messages => listener.messages(connection, from).await,
@@ -277,7 +278,7 @@ impl Listener {
                 }
             }
         });
-        let mut live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut live = self.live.locked();
         if let Some(earlier) = live.insert((from, purpose == Purpose::Snapshot), task) {
             earlier.abort();
         }

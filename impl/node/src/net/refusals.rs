@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
+
+use crate::threads::lock::Locked as _;
 
 /// The time for which a refusal counts as recent. A refused server tries again about twice a
 /// second.
@@ -60,29 +62,27 @@ impl Refusals {
     /// Records a refusal. `peer` must be a server of the cluster, as far as this server can verify.
     /// If a sender fails to prove the id that it claims, its refusal must not be recorded.
     pub(crate) fn note(&self, peer: NodeId, by: By, now: Instant, reason: &str) {
-        let mut noted = self.reasons.lock().unwrap_or_else(PoisonError::into_inner);
-        noted.insert((peer, by), (now, printable(reason)));
+        self.reasons.locked().insert((peer, by), (now, printable(reason)));
     }
 
     /// Records who has sent the greeting that this server has refused last under the id of a peer.
     pub(crate) fn note_origin(&self, peer: NodeId, origin: Origin) {
-        self.origins.lock().unwrap_or_else(PoisonError::into_inner).insert(peer, origin);
+        self.origins.locked().insert(peer, origin);
     }
 
     pub(crate) fn origin(&self, peer: NodeId) -> Option<Origin> {
-        self.origins.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).cloned()
+        self.origins.locked().get(&peer).cloned()
     }
 
     /// Removes a refusal after a later greeting was accepted. Must not be used for [`By::Us`]: if
     /// two servers use one id, this server accepts one of them while it still refuses the other.
     pub(crate) fn forget(&self, peer: NodeId, by: By) {
-        let mut noted = self.reasons.lock().unwrap_or_else(PoisonError::into_inner);
-        noted.remove(&(peer, by));
+        self.reasons.locked().remove(&(peer, by));
     }
 
     /// Returns the reason of a recent refusal between this server and a peer, if there is one.
     pub(crate) fn lately(&self, peer: NodeId, by: By, now: Instant) -> Option<String> {
-        let noted = self.reasons.lock().unwrap_or_else(PoisonError::into_inner);
+        let noted = self.reasons.locked();
         let (when, reason) = noted.get(&(peer, by))?;
         (now.saturating_duration_since(*when) < LATELY).then(|| reason.clone())
     }

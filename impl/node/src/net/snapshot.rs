@@ -1,7 +1,7 @@
 //! The transfer of snapshots over connections: they are offered, resumed after a broken connection,
 //! and stored.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{InstallSnapshot, Message, NodeId, Term};
@@ -10,12 +10,13 @@ use tokio::task::AbortHandle;
 use tracing::{debug, info, warn};
 
 use super::{Connection, Dialler, NetError, blocking};
-use crate::metrics::{Direction, OpenConnection, SnapshotOperation};
+use crate::metrics::{OpenConnection, SnapshotOperation};
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
 use crate::protocol::snapshot_transfer::{Attempt, Outbound, Receiving};
 use crate::protocol::wire::{CHUNK, Frame, MAX_BODY};
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::background_drop::BackgroundDrop;
+use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 
 /// The maximum time for which either side may send nothing. Storing the end of a large file can
@@ -64,7 +65,7 @@ struct Sender {
 impl SnapshotLink {
     /// Returns whether the receiver is receiving a snapshot, or is about to continue with one.
     pub(crate) fn is_receiving(&self) -> bool {
-        let took = self.0.as_ref().and_then(|transfers| *transfers.sender.took());
+        let took = self.0.as_ref().and_then(|transfers| *transfers.sender.took.locked());
         took.is_some_and(|took| took.elapsed() < SILENCE)
     }
 
@@ -96,28 +97,24 @@ impl SnapshotLink {
 }
 
 impl Sender {
-    fn took(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.took.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn run(self: Arc<Self>, mut offers: mpsc::Receiver<InstallSnapshot>) {
         let peer = self.dialler.hello.to;
         let mut outbound = BackgroundDrop::new(Outbound::default());
         let mut doublings = 0;
         while let Some(offer) = offers.recv().await {
             let index = offer.snapshot.last_included_index;
-            let dialled = self.dialler.dial().await.inspect_err(|_| *self.took() = None);
+            let dialled = self.dialler.dial().await.inspect_err(|_| *self.took.locked() = None);
             let is_reached = dialled.is_ok();
             let sent = async { self.send(dialled?, &mut outbound, offer).await }.await;
-            let is_declined = is_reached && sent.is_err() && self.took().is_none();
+            let is_declined = is_reached && sent.is_err() && self.took.locked().is_none();
             doublings = if is_declined { DOUBLINGS.min(doublings + 1) } else { 0 };
             match sent {
                 Ok(()) => info!(%peer, %index, "the snapshot is there"),
                 Err(error) => {
                     // If the server cannot be reached, the connection for messages reports that already.
-                    if self.took().is_some() {
+                    if self.took.locked().is_some() {
                         warn!(%peer, %index, %error, "a snapshot did not arrive; it is tried again");
-                        SnapshotOperation::Send.failed();
+                        SnapshotOperation::SEND.failed();
                     } else {
                         debug!(%peer, %index, %error, "a snapshot cannot be sent");
                     }
@@ -142,7 +139,7 @@ impl Sender {
         let sent = self.send_on(&mut connection, &mut attempt).await;
         let _file = BackgroundDrop::new(attempt.sending.clone());
         if sent.is_ok() || !outbound.broke(attempt.into_inner()) {
-            *self.took() = None;
+            *self.took.locked() = None;
         }
         sent
     }
@@ -153,7 +150,7 @@ impl Sender {
         attempt: &mut Attempt,
     ) -> Result<(), NetError> {
         let (name, began) = (attempt.sending.name(), Instant::now());
-        let _open = OpenConnection::new(Direction::Outgoing);
+        let _open = OpenConnection::new("outgoing");
         info!(index = %name.last_included.index, bytes = name.length, "sending a snapshot");
         connection.send(&Frame::SnapshotOffer(attempt.offer.clone())).await?;
         let answer = silent(connection.receive(MAX_BODY)).await.inspect_err(|_| attempt.stall());
@@ -161,13 +158,13 @@ impl Sender {
             Frame::SnapshotWanted(offset) => attempt.go_on_at(offset),
             Frame::Refused(why) => {
                 attempt.await_reading();
-                *self.took() = Some(Instant::now());
+                *self.took.locked() = Some(Instant::now());
                 return Err(NetError::Refused(why));
             }
             _ => return Err(NetError::OutOfTurn),
         }
         loop {
-            *self.took() = Some(Instant::now());
+            *self.took.locked() = Some(Instant::now());
             let mut sending = attempt.sending.clone();
             let read = blocking(move || sending.next_chunk().map(|chunk| (sending, chunk)));
             let (sending, chunk) = read.await??;
@@ -177,7 +174,7 @@ impl Sender {
         }
         match silent(connection.receive(MAX_BODY)).await? {
             Frame::SnapshotStored => {
-                SnapshotOperation::Send.done(began, name.length);
+                SnapshotOperation::SEND.done(began, name.length);
                 Ok(())
             }
             Frame::Refused(why) => Err(NetError::Refused(why)),
@@ -224,7 +221,7 @@ impl Reception {
             receive_and_store(connection, begun?, offer, from, inbox).await
         };
         tokio::select! {
-            received = received => received.inspect_err(|_| SnapshotOperation::Receive.failed()),
+            received = received => received.inspect_err(|_| SnapshotOperation::RECEIVE.failed()),
             _ = next_offer.changed() => Ok(()),
         }
     }
@@ -261,7 +258,7 @@ async fn receive_and_store(
     }
     let length = receiving.here();
     blocking(move || receiving.finish().map(|()| drop(turn))).await??;
-    SnapshotOperation::Receive.done(began, length);
+    SnapshotOperation::RECEIVE.done(began, length);
     let message = PeerMessage::Message(Message::InstallSnapshot(offer));
     if inbox.send(FromPeer { from, message }).await.is_err() {
         return Ok(());

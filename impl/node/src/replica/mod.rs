@@ -21,7 +21,7 @@ mod requests;
 pub mod timers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raft_core::{
@@ -41,6 +41,7 @@ use crate::protocol::peer_message::PeerMessage;
 use crate::state_machine::SnapshotView;
 use crate::storage::log_store::Durable;
 use crate::storage::snapshot_store::SnapshotName;
+use crate::threads::lock::Locked as _;
 use backlog::Backlog;
 pub use bounds::Bounds;
 use effect::{IdleWorkers, MemberChangeId, ReaderId, ReplicaEffect, TransferId};
@@ -320,10 +321,7 @@ impl Replica {
         let checks_quorum = input == Input::CheckQuorum;
         match &self.observer {
             None => self.stepper.input(input, None),
-            Some(observer) => {
-                let mut observer = observer.lock().unwrap_or_else(PoisonError::into_inner);
-                self.stepper.input(input, Some(&mut *observer));
-            }
+            Some(observer) => self.stepper.input(input, Some(&mut *observer.locked())),
         }
         let node = self.stepper.node();
         self.metrics.observe_step(before, node, checks_quorum);

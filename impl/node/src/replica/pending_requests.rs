@@ -1,6 +1,7 @@
 //! The clients that wait for an answer of the replica, and the channel to each of them.
 
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::time::Duration;
 
 use raft_core::{Bytes, Index, NodeId};
@@ -54,8 +55,7 @@ impl Waiting {
                 Some(id)
             }
             Err(error) => {
-                // The send fails only if the client no longer waits.
-                let _ = answer.send(Err(error));
+                reply(Some(answer), Err(error));
                 None
             }
         }
@@ -90,48 +90,28 @@ impl Waiting {
 
     /// Makes the replica forget the reads whose clients no longer wait.
     pub fn forget_abandoned_reads(&mut self, replica: &mut Replica) {
-        let readers = &mut self.readers;
-        replica.retain_reads(|id| {
-            let wanted = readers.get(&id).is_some_and(|reader| !reader.is_closed());
-            if !wanted {
-                readers.remove(&id);
-            }
-            wanted
-        });
+        replica.retain_reads(|id| still_waits(&mut self.readers, &id));
     }
 
     /// Makes the replica forget the changes of members that have not begun and whose operators no longer wait.
     /// Otherwise such a change could undo what they have asked for since.
     pub fn forget_abandoned_changes(&mut self, replica: &mut Replica) {
-        let changers = &mut self.member_changers;
-        replica.retain_queued_changes(|id| {
-            let wanted = changers.get(&id).is_some_and(|changer| !changer.is_closed());
-            if !wanted {
-                changers.remove(&id);
-            }
-            wanted
-        });
+        replica.retain_queued_changes(|id| still_waits(&mut self.member_changers, &id));
     }
 
     /// Sends a client the result of its command.
     pub fn answer_proposal(&mut self, id: ProposalId, result: Result<Bytes, ProposeError>) {
-        if let Some(proposer) = self.proposers.remove(&id) {
-            let _ = proposer.send(result);
-        }
+        reply(self.proposers.remove(&id), result);
     }
 
     /// Tells a client whether its read may be served.
     pub fn answer_read(&mut self, id: ReaderId, result: Result<Index, ReadError>) {
-        if let Some(reader) = self.readers.remove(&id) {
-            let _ = reader.send(result);
-        }
+        reply(self.readers.remove(&id), result);
     }
 
     /// Tells an operator which server leads after the transfer.
     pub fn answer_transfer(&mut self, id: TransferId, result: Result<NodeId, TransferError>) {
-        if let Some(transferrer) = self.transferrers.remove(&id) {
-            let _ = transferrer.send(result);
-        }
+        reply(self.transferrers.remove(&id), result);
     }
 
     /// Tells an operator whether the members are as requested.
@@ -140,8 +120,20 @@ impl Waiting {
         id: MemberChangeId,
         result: Result<(), MemberChangeError>,
     ) {
-        if let Some(changer) = self.member_changers.remove(&id) {
-            let _ = changer.send(result);
-        }
+        reply(self.member_changers.remove(&id), result);
     }
+}
+
+fn reply<T>(client: Option<oneshot::Sender<T>>, result: T) {
+    // The send fails only if the client no longer waits.
+    let _ = client.map(|client| client.send(result));
+}
+
+/// Returns whether a client still waits, and forgets it otherwise.
+fn still_waits<Id: Eq + Hash, T>(clients: &mut HashMap<Id, oneshot::Sender<T>>, id: &Id) -> bool {
+    let waits = clients.get(id).is_some_and(|client| !client.is_closed());
+    if !waits {
+        clients.remove(id);
+    }
+    waits
 }

@@ -1,7 +1,6 @@
 //! The requests of clients and operators: commands, reads, and transfers of the leadership.
 
 use std::collections::BTreeSet;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use raft_core::{Bytes, Index, Input, NodeId, ReadId, ReadRefusal};
@@ -12,6 +11,7 @@ use super::{PASSED_OVER, READ_GROUPS, Replica, Request};
 use crate::handle::{ProposeError, ReadError, TransferError};
 use crate::metrics::{transfer_ended, transfer_refused};
 use crate::node_stepper::{Answer, ProposalId};
+use crate::threads::lock::Locked as _;
 
 /// The maximum number of requests that wait for the outcome of one transfer. Further requests are
 /// refused.
@@ -176,10 +176,7 @@ impl Replica {
         self.metrics.proposed(commands.len());
         match &self.observer {
             None => self.stepper.propose(commands, None),
-            Some(observer) => {
-                let mut observer = observer.lock().unwrap_or_else(PoisonError::into_inner);
-                self.stepper.propose(commands, Some(&mut *observer));
-            }
+            Some(observer) => self.stepper.propose(commands, Some(&mut *observer.locked())),
         }
         self.after_step(now);
     }

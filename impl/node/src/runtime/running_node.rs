@@ -1,7 +1,7 @@
 //! Starting and stopping a node.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
@@ -128,15 +128,14 @@ impl RunningNode {
         let (members, known_members) = watch::channel(Members::of(&node));
         let handle = NodeHandle::new(requests, known_members.clone());
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
-        monitor.lock().stored_alarms = StoredAlarms::read(&**directory).map_err(|error| {
-            NodeError::File { path: directory.path(stored_alarms::FILE), error }
-        })?;
+        monitor.lock().stored_alarms = StoredAlarms::read(&**directory)
+            .map_err(NodeError::file(directory.path(stored_alarms::FILE)))?;
         let data = directory.clone();
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build()
-                .map_err(|error| NodeError::File { path: PathBuf::from("runtime"), error })?;
+                .map_err(NodeError::file("runtime"))?;
             let entered = runtime.enter();
             let (inbox, from_peers) = mpsc::channel(INBOX);
             let (events, from_workers) = mpsc::channel(16);
@@ -173,7 +172,7 @@ impl RunningNode {
         let thread = std::thread::Builder::new()
             .name("raft-event-loop".to_owned())
             .spawn(run)
-            .map_err(|error| NodeError::File { path: PathBuf::from("thread"), error })?;
+            .map_err(NodeError::file("thread"))?;
         Ok(RunningNode { handle, address, thread })
     }
 
@@ -184,12 +183,8 @@ impl RunningNode {
     /// The error that stopped the node.
     pub fn join(self) -> Result<(), NodeError> {
         drop(self.handle);
-        match self.thread.join() {
-            Ok(end) => end,
-            Err(panic) => {
-                Err(NodeError::Panicked(panic_supervisor::describe("raft-event-loop", &*panic)))
-            }
-        }
+        let describe = |panic: Box<_>| panic_supervisor::describe("raft-event-loop", &*panic);
+        self.thread.join().map_err(describe).map_err(NodeError::Panicked)?
     }
 }
 
@@ -203,7 +198,7 @@ pub(crate) fn existing_directory(options: &Options) -> Result<Arc<dyn Directory>
 
 pub(crate) fn directory(options: &Options) -> Result<Arc<dyn Directory>, NodeError> {
     let directory = OsDirectory::at(&options.data);
-    Ok(directory.map_err(|error| NodeError::File { path: options.data.clone(), error })?)
+    Ok(directory.map_err(NodeError::file(&options.data))?)
 }
 
 pub(crate) fn config(options: &Options) -> Config {

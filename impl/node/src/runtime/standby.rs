@@ -6,8 +6,8 @@
 //! parked for too long.
 
 use std::ops::ControlFlow;
+use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -23,7 +23,7 @@ pub(crate) fn run<State: Send, End: Send>(
     turn: impl Fn(State) -> ControlFlow<End, (State, InlineJob)> + Sync,
 ) -> End {
     let parked = Mutex::new(None::<(State, Instant)>);
-    let parked = || parked.lock().unwrap_or_else(PoisonError::into_inner);
+    let parked = || parked.locked();
     // A thread that ends or panics drops its sender, which ends the other one.
     let take_turns = |mut held: Option<State>, _lives: SyncSender<()>, other: Receiver<()>| loop {
         let taken = match held.map(&turn) {

@@ -2,7 +2,7 @@
 //! machine. Each executes one job at a time, and reports the result.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -19,6 +19,7 @@ use crate::replica::effect::MemberChangeId;
 use crate::state_machine::SnapshotView;
 use crate::storage::log_store::{Durable, LogStore};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 
 /// A result that a worker thread sends to the event loop.
@@ -54,10 +55,6 @@ struct DueView {
     round: Option<ComparisonId>,
     /// Whether a [`MachineJob::Compare`] is in the queue of the thread.
     is_queued: bool,
-}
-
-fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A thread that executes jobs. When this is dropped, the thread finishes the jobs that it has,
@@ -99,9 +96,47 @@ const RECLAIM_PAUSE: Duration = Duration::from_millis(5);
 
 /// The log, and a thread that makes writes durable in it, one transaction after the other.
 pub(crate) struct Disk {
-    store: Arc<Mutex<LogStore>>,
+    log: Arc<MeasuredLog>,
     worker: Worker<(Mark, Vec<Write>)>,
+}
+
+struct MeasuredLog {
+    store: Mutex<LogStore>,
     commits: Histogram,
+}
+
+impl MeasuredLog {
+    fn commit(&self, mark: Mark, writes: Vec<Write>) -> WorkerEvent {
+        let began = Instant::now();
+        let durable = self.store.locked().commit_up_to(mark, writes).map_err(NodeError::Disk);
+        let durable = durable.inspect(|_| self.commits.record(began.elapsed()));
+        durable.map_or_else(WorkerEvent::Failed, WorkerEvent::Durable)
+    }
+
+    /// Commits the jobs, and reclaims space while there are none.
+    fn serve(&self, jobs: &Receiver<(Mark, Vec<Write>)>, events: &mpsc::Sender<WorkerEvent>) {
+        let mut pause = LOG_IDLE;
+        loop {
+            let event = match jobs.recv_timeout(std::mem::replace(&mut pause, LOG_IDLE)) {
+                Ok((mark, writes)) => self.commit(mark, writes),
+                Err(RecvTimeoutError::Timeout) => match self.store.locked().reclaim_space() {
+                    Ok(has_more) => {
+                        pause = if has_more { RECLAIM_PAUSE } else { LOG_IDLE };
+                        continue;
+                    }
+                    Err(error) => WorkerEvent::Failed(NodeError::Disk(error)),
+                },
+                Err(RecvTimeoutError::Disconnected) => break,
+            };
+            let failed = matches!(event, WorkerEvent::Failed(_));
+            if events.blocking_send(event).is_err() || failed {
+                return;
+            }
+        }
+        if let Err(error) = self.store.locked().finish_checkpoint() {
+            tracing::warn!(%error, "the log was not shortened; the next start takes longer");
+        }
+    }
 }
 
 impl Disk {
@@ -110,36 +145,11 @@ impl Disk {
         supervisor: &Supervisor,
         events: mpsc::Sender<WorkerEvent>,
     ) -> Disk {
-        let commits = disk_commits();
-        let store = Arc::new(Mutex::new(store));
-        let (shared, recorded) = (store.clone(), commits.clone());
-        let worker = Worker::start("raft-disk", supervisor, move |jobs| {
-            let mut pause = LOG_IDLE;
-            loop {
-                let event = match jobs.recv_timeout(std::mem::replace(&mut pause, LOG_IDLE)) {
-                    Ok((mark, writes)) => commit(&shared, mark, writes, &recorded)
-                        .map_or_else(WorkerEvent::Failed, WorkerEvent::Durable),
-                    Err(RecvTimeoutError::Timeout) => match locked(&shared).reclaim_space() {
-                        Ok(has_more) => {
-                            pause = if has_more { RECLAIM_PAUSE } else { LOG_IDLE };
-                            continue;
-                        }
-                        Err(error) => WorkerEvent::Failed(NodeError::Disk(error)),
-                    },
-                    Err(RecvTimeoutError::Disconnected) => {
-                        if let Err(error) = locked(&shared).finish_checkpoint() {
-                            tracing::warn!(%error, "the log was not shortened; the next start takes longer");
-                        }
-                        return;
-                    }
-                };
-                let failed = matches!(event, WorkerEvent::Failed(_));
-                if events.blocking_send(event).is_err() || failed {
-                    return;
-                }
-            }
-        });
-        Disk { store, worker, commits }
+        let log = Arc::new(MeasuredLog { store: Mutex::new(store), commits: disk_commits() });
+        let shared = log.clone();
+        let worker =
+            Worker::start("raft-disk", supervisor, move |jobs| shared.serve(&jobs, &events));
+        Disk { log, worker }
     }
 
     /// Asks the thread to make writes durable and to report that.
@@ -154,32 +164,14 @@ impl Disk {
         writes: Vec<Write>,
         events: mpsc::Sender<WorkerEvent>,
     ) -> impl FnOnce() + Send + use<> {
-        let (store, commits) = (self.store.clone(), self.commits.clone());
-        move || {
-            let durable = commit(&store, mark, writes, &commits);
-            // The send fails only if the node has stopped.
-            let _ = events
-                .blocking_send(durable.map_or_else(WorkerEvent::Failed, WorkerEvent::Durable));
-        }
+        let log = self.log.clone();
+        // The send fails only if the node has stopped.
+        move || drop(events.blocking_send(log.commit(mark, writes)))
     }
 
     pub(crate) fn finish(self) {
         self.worker.finish();
     }
-}
-
-fn commit(
-    store: &Mutex<LogStore>,
-    mark: Mark,
-    writes: Vec<Write>,
-    commits: &Histogram,
-) -> Result<Durable, NodeError> {
-    let began = Instant::now();
-    // If a thread panicked while it held the lock, the node stops.
-    let mut store = store.lock().unwrap_or_else(PoisonError::into_inner);
-    let durable = store.commit_up_to(mark, writes).map_err(NodeError::Disk)?;
-    commits.record(began.elapsed());
-    Ok(durable)
 }
 
 /// The time for which the state machine must have been idle before it is made durable. The sync can
@@ -217,7 +209,7 @@ impl Machine {
     /// Has the thread report a view of the state at the index of a comparison, in the place of an earlier one.
     pub(crate) fn view_for(&self, round: ComparisonId) {
         let due = DueView { round: Some(round), is_queued: true };
-        let former = std::mem::replace(&mut *locked(&self.due), due);
+        let former = std::mem::replace(&mut *self.due.locked(), due);
         if !former.is_queued {
             self.submit(MachineJob::Compare);
         }
@@ -231,7 +223,7 @@ impl Machine {
 
     /// Ends the wait for that index. Returns the comparison, if it still waited.
     pub(crate) fn give_up_view(&self) -> Option<ComparisonId> {
-        locked(&self.due).round.take()
+        self.due.locked().round.take()
     }
 
     /// Sends a job to the thread.
@@ -248,7 +240,7 @@ impl Machine {
         let (applier, due) = (self.applier.clone(), self.due.clone());
         move || {
             // The lock is kept for the report, so that no view of the new state is reported before it.
-            let mut applier = locked(&applier);
+            let mut applier = applier.locked();
             let done = run_task(&mut applier, task, &due, &events);
             deliver(&events, done.map(WorkerEvent::Applied).map(Some));
         }
@@ -266,7 +258,7 @@ fn run_task(
     due: &Mutex<DueView>,
     events: &mpsc::Sender<WorkerEvent>,
 ) -> Result<Done, ApplyError> {
-    let round = locked(due).round;
+    let round = due.locked().round;
     let mut answers = Vec::new();
     if let (Some(round), Task::Apply { first, entries }) = (round, &mut task)
         && let Ok(before) = usize::try_from(round.index.since(first.prev()))
@@ -286,7 +278,7 @@ fn run_task(
 /// Reports a view if the state has reached the index of a comparison, and none if it has passed it.
 fn report_due_view(applier: &Applier, due: &Mutex<DueView>, events: &mpsc::Sender<WorkerEvent>) {
     let reached = applier.applied();
-    let Some(round) = locked(due).round.take_if(|round| round.index <= reached) else { return };
+    let Some(round) = due.locked().round.take_if(|round| round.index <= reached) else { return };
     let view = (round.index == reached).then(|| applier.view());
     let view = view.and_then(|view| {
         view.inspect_err(|error| tracing::warn!(%error, "the state is not compared")).ok()
@@ -301,7 +293,7 @@ fn do_tasks(
     jobs: &Receiver<MachineJob>,
     events: &mpsc::Sender<WorkerEvent>,
 ) {
-    let lock = || locked(applier);
+    let lock = || applier.locked();
     let mut synced = lock().applied();
     let (mut seen, mut idle_at) = (synced, Instant::now() + IDLE);
     loop {
@@ -314,7 +306,7 @@ fn do_tasks(
                 run_task(&mut lock(), task, due, events).map(WorkerEvent::Applied).map(Some)
             }
             Ok(MachineJob::Compare) => {
-                locked(due).is_queued = false;
+                due.locked().is_queued = false;
                 report_due_view(&lock(), due, events);
                 Ok(None)
             }
@@ -379,7 +371,7 @@ pub(crate) fn store_snapshot(
         let began = Instant::now();
         let event = match store.store(view.as_ref(), term) {
             Ok(name) => {
-                SnapshotOperation::Take.done(began, name.length);
+                SnapshotOperation::TAKE.done(began, name.length);
                 WorkerEvent::SnapshotStored(name)
             }
             Err(error) if error.is_lack_of_space() => {

@@ -18,80 +18,52 @@ pub type File = Box<dyn StorageBackend>;
 /// As on a real disk, a change of file names (a creation, renaming or removal) is durable after the
 /// next [`sync`](Directory::sync) of the directory. A change of a file's contents is durable after
 /// the next sync of the file.
+///
+/// # Errors
+///
+/// Each operation can return any error of the file system.
+#[expect(clippy::missing_errors_doc, reason = "the documentation of the trait has them")]
 pub trait Directory: Debug + Send + Sync {
     /// Opens a file and locks it for this process until it is closed. Creates the file if it does
     /// not exist.
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::ResourceBusy`] if another process has locked the file, and any error of the
-    /// file system.
+    /// [`ErrorKind::ResourceBusy`] if another process has locked the file.
     fn open_alone(&self, name: &str) -> io::Result<File>;
 
     /// Opens an existing file.
     ///
     /// # Errors
     ///
-    /// [`ErrorKind::NotFound`] if there is no such file, and any error of the file system.
+    /// [`ErrorKind::NotFound`] if there is no such file.
     fn open(&self, name: &str) -> io::Result<File>;
 
     /// Creates an empty file. An existing file of that name is truncated.
-    ///
-    /// # Errors
-    ///
-    /// Any error of the file system.
     fn create(&self, name: &str) -> io::Result<File>;
 
     /// Renames a file. A file that already has the new name is replaced.
-    ///
-    /// # Errors
-    ///
-    /// Any error of the file system.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
     /// Removes a file. A process that has the file open can still use it.
-    ///
-    /// # Errors
-    ///
-    /// Any error of the file system.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Returns the names of all files and directories in this directory, in no particular order.
-    ///
-    /// # Errors
-    ///
-    /// Any error of the file system.
     fn list(&self) -> io::Result<Vec<String>>;
 
     /// Returns whether there is a file or directory of that name.
-    ///
-    /// # Errors
-    ///
-    /// Any error of the file system.
     fn contains(&self, name: &str) -> io::Result<bool> {
         Ok(self.list()?.iter().any(|found| found == name))
     }
 
     /// Makes changes of file names durable.
-    ///
-    /// # Errors
-    ///
-    /// Any error of the file system.
     fn sync(&self) -> io::Result<()>;
 
     /// Returns a subdirectory, which is created if it does not exist. Its name, and with it
     /// everything inside, is durable only after the next [`sync`](Directory::sync).
-    ///
-    /// # Errors
-    ///
-    /// Any error of the file system.
     fn make_directory(&self, name: &str) -> io::Result<Arc<dyn Directory>>;
 
     /// Returns a subdirectory, which is created durably if it does not exist.
-    ///
-    /// # Errors
-    ///
-    /// Any error of the file system.
     fn directory(&self, name: &str) -> io::Result<Arc<dyn Directory>> {
         let inside = self.make_directory(name)?;
         // An existing directory is synced, too: its creator may have ended before the sync.
@@ -101,6 +73,29 @@ pub trait Directory: Debug + Send + Sync {
 
     /// Returns the path of a file, for messages to people.
     fn path(&self, name: &str) -> PathBuf;
+}
+
+/// Reads a small file, of which at most 1 MiB counts. A file that does not exist is empty.
+pub(crate) fn read_small_file(directory: &dyn Directory, name: &str) -> io::Result<Vec<u8>> {
+    if !directory.contains(name)? {
+        return Ok(Vec::new());
+    }
+    let file = directory.open(name)?;
+    let mut bytes = vec![0; usize::try_from(file.len()?.min(1 << 20)).map_err(io::Error::other)?];
+    file.read(0, &mut bytes)?;
+    Ok(bytes)
+}
+
+/// Replaces a file atomically and durably, by way of the file `NAME-new`.
+pub(crate) fn replace_file(directory: &dyn Directory, name: &str, text: &str) -> io::Result<()> {
+    let new = format!("{name}-new");
+    let file = directory.create(&new)?;
+    file.set_len(text.len() as u64)?;
+    file.write(0, text.as_bytes())?;
+    file.sync_data()?;
+    drop(file);
+    directory.rename(&new, name)?;
+    directory.sync()
 }
 
 /// A directory of the operating system.

@@ -11,7 +11,7 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use raft_core::{Bytes, Index, LogPosition, Snapshot, Term};
@@ -22,6 +22,7 @@ use super::partial_snapshots::{PARTS, Parts};
 use super::rate_limit::{RateLimit, RateLimitedFile};
 use crate::state_machine::{SnapshotView, StateMachineError};
 use crate::threads::background_drop::BackgroundDrop;
+use crate::threads::lock::Locked as _;
 
 /// The number of bytes that are read at a time.
 const CHUNK: usize = 256 << 10;
@@ -405,7 +406,7 @@ impl SnapshotStore {
     }
 
     fn parts(&self) -> MutexGuard<'_, Parts> {
-        self.parts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.parts.locked()
     }
 
     fn io(&self, name: &str) -> impl FnOnce(io::Error) -> SnapshotError + use<> {

@@ -1,5 +1,8 @@
 //! `raftctl cert`: creates an authority, and certificates for servers and clients, for tests.
 
+use std::fs::{OpenOptions, Permissions};
+use std::io::{ErrorKind, Write as _};
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use rcgen::{
@@ -8,7 +11,7 @@ use rcgen::{
 };
 
 use crate::args::CertArgs;
-use crate::failure::{Exit, Failure, refuse_existing, write_file};
+use crate::failure::{Exit, Failure};
 use crate::output;
 
 /// The hosts under which every server is reachable in tests.
@@ -21,7 +24,11 @@ pub(crate) fn run(args: &CertArgs) -> Result<Exit, Failure> {
     all.extend(names.iter().map(String::as_str));
     for name in all {
         for end in ["pem", "key"] {
-            refuse_existing(&folder.join(format!("{name}.{end}")), args.force)?;
+            // Nothing is written if one of the files would be refused.
+            let path = folder.join(format!("{name}.{end}"));
+            if path.exists() && !args.force {
+                return Err(Failure::Exists { path });
+            }
         }
     }
     let mut hosts: Vec<String> = LOCAL.map(str::to_owned).to_vec();
@@ -40,11 +47,29 @@ pub(crate) fn run(args: &CertArgs) -> Result<Exit, Failure> {
         .map_err(|source| Failure::Write { path: folder.to_owned(), source })?;
     for Pair { name, certificate, key } in pairs {
         let path = |end: &str| folder.join(format!("{name}.{end}"));
-        write_file(&path("key"), key.as_bytes(), args.force, true)?;
-        write_file(&path("pem"), certificate.as_bytes(), args.force, false)?;
+        write_file(&path("key"), &key, args.force, true)?;
+        write_file(&path("pem"), &certificate, args.force, false)?;
     }
     output::print(&summary(folder, args.nodes, &hosts))?;
     Ok(Exit::Fine)
+}
+
+/// Writes a file, which must not exist yet unless `force` is set. Only its owner can access a secret file.
+fn write_file(path: &Path, text: &str, force: bool, secret: bool) -> Result<(), Failure> {
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(true).create_new(!force);
+    let written =
+        options.mode(if secret { 0o600 } else { 0o666 }).open(path).and_then(|mut file| {
+            if secret {
+                // An existing file keeps its mode when it is opened.
+                file.set_permissions(Permissions::from_mode(0o600))?;
+            }
+            file.write_all(text.as_bytes())
+        });
+    written.map_err(|source| match source.kind() {
+        ErrorKind::AlreadyExists => Failure::Exists { path: path.to_owned() },
+        _ => Failure::Write { path: path.to_owned(), source },
+    })
 }
 
 /// A certificate and its key, in PEM.

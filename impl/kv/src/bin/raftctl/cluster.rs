@@ -1,6 +1,6 @@
 //! The servers to ask, and the statuses that they return.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use raft_kv::api::{Alarm, AlarmKind, Comparison, Member, Replication, Status, StatusReport, Vote};
@@ -265,16 +265,15 @@ pub(crate) fn statuses(seen: &[ServerReply]) -> impl Iterator<Item = &Status> {
 
 /// A leader, and the number of voters that agree on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Agreement {
-    pub(crate) leader: u64,
-    pub(crate) term: u64,
+pub(crate) struct Agreement<'s> {
+    pub(crate) leader: &'s Status,
     pub(crate) agreeing: usize,
     pub(crate) servers: usize,
 }
 
-impl Agreement {
+impl<'s> Agreement<'s> {
     /// Returns the leader of the latest term, and the number of servers that agree on it.
-    pub(crate) fn of(seen: &[ServerReply]) -> Option<Agreement> {
+    pub(crate) fn of(seen: &'s [ServerReply]) -> Option<Agreement<'s>> {
         let leaders = statuses(seen).filter(|status| status.role == "leader");
         let leader = leaders.max_by_key(|status| status.term)?;
         let voters: Vec<u64> =
@@ -285,28 +284,12 @@ impl Agreement {
                 && status.term == leader.term
                 && (status.id == leader.id || status.leader == Some(leader.id))
         };
-        let mut ids: Vec<u64> = statuses(seen).filter(agrees).map(|status| status.id).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        Some(Agreement {
-            leader: leader.id,
-            term: leader.term,
-            agreeing: ids.len(),
-            servers: voters.len(),
-        })
+        let ids: BTreeSet<u64> = statuses(seen).filter(agrees).map(|status| status.id).collect();
+        Some(Agreement { leader, agreeing: ids.len(), servers: voters.len() })
     }
 
     pub(crate) fn is_majority(&self) -> bool {
         self.agreeing > self.servers / 2
-    }
-}
-
-impl Agreement {
-    /// Returns the status of the leader.
-    pub(crate) fn leader_of<'s>(&self, seen: &'s [ServerReply]) -> Option<&'s Status> {
-        statuses(seen).find(|status| {
-            (status.id, status.term) == (self.leader, self.term) && status.role == "leader"
-        })
     }
 }
 
@@ -407,5 +390,5 @@ pub(crate) fn in_words(deficient: &BTreeMap<u64, &'static str>) -> String {
 /// Returns the answer of the leader on which a majority agrees.
 pub(crate) fn leader(seen: &[ServerReply]) -> Option<&ServerReply> {
     let agreement = Agreement::of(seen).filter(Agreement::is_majority)?;
-    seen.iter().find(|server| server.status.is_ok() && server.id == Some(agreement.leader))
+    seen.iter().find(|server| server.status.is_ok() && server.id == Some(agreement.leader.id))
 }

@@ -1,7 +1,6 @@
 //! The failures of the program, their messages, and the exit codes.
 
-use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use raft_cli::file::FileError;
 pub(crate) use raft_cli::output::complain;
@@ -9,30 +8,17 @@ use raft_cli::output::{PrintError, complain_with_help};
 use raft_kv::api::Outcome;
 use raft_kv::client::{AddressError, Error};
 
-/// The result with which the program ends.
+/// The exit code of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
-    Fine,
+    Fine = 0,
     /// The answer is negative: no such key, a conflict, or for `status`, no leader or a member that
     /// is silent, behind or refused.
-    No,
-    Usage,
-    Unknown,
-    Unavailable,
-    Internal,
-}
-
-impl Exit {
-    pub(crate) fn code(self) -> u8 {
-        match self {
-            Exit::Fine => 0,
-            Exit::No => 1,
-            Exit::Usage => 2,
-            Exit::Unknown => 3,
-            Exit::Unavailable => 4,
-            Exit::Internal => 70,
-        }
-    }
+    No = 1,
+    Usage = 2,
+    Unknown = 3,
+    Unavailable = 4,
+    Internal = 70,
 }
 
 /// The reason why the program stops.
@@ -182,47 +168,4 @@ fn exit_after(error: &Error) -> Exit {
         Error::Unavailable { .. } | Error::Refused { status: 500.., .. } => Exit::Unavailable,
         _ => Exit::Usage,
     }
-}
-
-/// Fails early if a file exists, because [`write_file`] would refuse it after all the work.
-pub(crate) fn refuse_existing(path: &Path, force: bool) -> Result<(), Failure> {
-    if path.exists() && !force {
-        return Err(Failure::Exists { path: path.to_owned() });
-    }
-    Ok(())
-}
-
-/// Writes a file. The file must not exist yet, unless `force` is set. Only its owner can access a
-/// secret file.
-pub(crate) fn write_file(
-    path: &Path,
-    contents: &[u8],
-    force: bool,
-    secret: bool,
-) -> Result<(), Failure> {
-    let mut options = std::fs::OpenOptions::new();
-    options.write(true);
-    if force {
-        options.create(true).truncate(true);
-    } else {
-        options.create_new(true);
-    }
-    #[cfg(unix)]
-    if secret {
-        use std::os::unix::fs::OpenOptionsExt as _;
-        options.mode(0o600);
-    }
-    let written = options.open(path).and_then(|mut file| {
-        #[cfg(unix)]
-        if secret {
-            // An existing file keeps its mode when it is opened.
-            use std::os::unix::fs::PermissionsExt as _;
-            file.set_permissions(std::fs::Permissions::from_mode(0o600))?;
-        }
-        file.write_all(contents)
-    });
-    written.map_err(|source| match source.kind() {
-        std::io::ErrorKind::AlreadyExists => Failure::Exists { path: path.to_owned() },
-        _ => Failure::Write { path: path.to_owned(), source },
-    })
 }

@@ -34,7 +34,7 @@ fn main() -> ExitCode {
         // The message of the panic is already on stderr.
         Err(_) => Exit::Internal,
     };
-    ExitCode::from(exit.code())
+    ExitCode::from(exit as u8)
 }
 
 fn run(args: Args) -> Result<Exit, Failure> {

@@ -49,22 +49,18 @@ pub(crate) async fn run(cluster: &Cluster, args: &StatusArgs) -> Result<Exit, Fa
 
 /// Returns whether a majority agrees on a leader, and no member reduces the redundancy.
 fn is_redundant(seen: &[ServerReply], agreement: Option<Agreement>) -> bool {
-    agreement.is_some_and(|agreement| {
-        let leader = agreement.leader_of(seen);
-        agreement.is_majority() && leader.is_some_and(|leader| deficient(seen, leader).is_empty())
-    })
+    agreement.is_some_and(|it| it.is_majority() && deficient(seen, it.leader).is_empty())
 }
 
 fn report(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
-    let leader = agreement.and_then(|agreement| agreement.leader_of(seen));
-    let followers = leader.map(|leader| followers(seen, leader)).unwrap_or_default();
+    let followers = agreement.map(|it| followers(seen, it.leader)).unwrap_or_default();
     table(seen) + &followers + &summary(seen, agreement) + &advice(seen, agreement)
 }
 
 /// Returns the members without which a majority of the voters still does its part.
 fn may_restart(seen: &[ServerReply], agreement: Option<Agreement>) -> Vec<u64> {
-    let Some(agreement) = agreement.filter(Agreement::is_majority) else { return Vec::new() };
-    let Some(leader) = agreement.leader_of(seen).filter(|leader| !leader.changing_members) else {
+    let is_stable = |it: &Agreement| it.is_majority() && !it.leader.changing_members;
+    let Some(Agreement { leader, servers, .. }) = agreement.filter(is_stable) else {
         return Vec::new();
     };
     let lost = deficient(seen, leader);
@@ -72,16 +68,13 @@ fn may_restart(seen: &[ServerReply], agreement: Option<Agreement>) -> Vec<u64> {
         .members
         .iter()
         .filter(|member| member.vote == Vote::Votes && !lost.contains_key(&member.id));
-    let is_spare =
-        |id: &u64| sound.clone().filter(|other| other.id != *id).count() > agreement.servers / 2;
+    let is_spare = |id: &u64| sound.clone().filter(|other| other.id != *id).count() > servers / 2;
     leader.members.iter().map(|member| member.id).filter(is_spare).collect()
 }
 
 /// Says which servers may be restarted now.
 fn advice(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
-    let Some(leader) =
-        agreement.filter(Agreement::is_majority).and_then(|agreement| agreement.leader_of(seen))
-    else {
+    let Some(Agreement { leader, .. }) = agreement.filter(Agreement::is_majority) else {
         return "Stop no server now. Start those that are down.\n".to_owned();
     };
     let spare = may_restart(seen, agreement);
@@ -201,9 +194,10 @@ fn summary(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
     }
     out.extend(alarms(seen).map(|alarm| wrapped(&alarm.message)));
     out.extend(crate::cluster::leader(seen).and_then(equal_states));
-    let Some(Agreement { leader, term, agreeing, servers }) = agreement else {
+    let Some(Agreement { leader: leading, agreeing, servers }) = agreement else {
         return out + "NO LEADER: no server that answers leads.\n";
     };
+    let (leader, term) = (leading.id, leading.term);
     for status in statuses(seen).filter(|status| status.role == "leader" && status.id != leader) {
         let _ = writeln!(out, "n{} believes to lead the older term {}", status.id, status.term);
     }
@@ -224,8 +218,7 @@ fn summary(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
     }
     let verdict = if agreeing > servers / 2 { "" } else { "NO MAJORITY: " };
     let _ = writeln!(out, "{verdict}n{leader} leads term {term}; {agreeing} of {servers} agree.");
-    let lost = agreement.and_then(|agreement| agreement.leader_of(seen));
-    let lost = lost.map_or_else(BTreeMap::new, |leader| deficient(seen, leader));
+    let lost = deficient(seen, leading);
     if !lost.is_empty() {
         let sound = servers.saturating_sub(lost.len());
         let lost = in_words(&lost);
@@ -245,7 +238,7 @@ pub(crate) fn reason(server: &ServerReply, error: &Error) -> String {
     text.strip_prefix(&address).unwrap_or(&text).to_owned()
 }
 
-fn json(seen: &[ServerReply], agreement: Option<Agreement>) -> Json<'_> {
+fn json<'s>(seen: &'s [ServerReply], agreement: Option<Agreement>) -> Json<'s> {
     let servers = seen.iter().map(|server| JsonServer {
         address: server.address.to_string(),
         id: server.id,
@@ -253,8 +246,8 @@ fn json(seen: &[ServerReply], agreement: Option<Agreement>) -> Json<'_> {
         error: server.status.as_ref().err().map(|error| reason(server, error)),
     });
     Json {
-        leader: agreement.map(|agreement| agreement.leader),
-        term: agreement.map(|agreement| agreement.term),
+        leader: agreement.map(|agreement| agreement.leader.id),
+        term: agreement.map(|agreement| agreement.leader.term),
         redundant: is_redundant(seen, agreement),
         may_restart: may_restart(seen, agreement),
         findings: alarms(seen).collect(),
@@ -343,7 +336,7 @@ mod tests {
         let led = [server(1, "leader", 3, Some(1)), server(2, "follower", 3, Some(1)), silent(3)];
         let agreement = Agreement::of(&led).expect("a leader");
         assert!(agreement.is_majority());
-        assert_eq!((agreement.leader, agreement.agreeing, agreement.servers), (1, 2, 3));
+        assert_eq!((agreement.leader.id, agreement.agreeing, agreement.servers), (1, 2, 3));
 
         let alone = [server(1, "leader", 3, Some(1)), silent(2), silent(3)];
         assert!(!Agreement::of(&alone).expect("a leader").is_majority());
@@ -359,7 +352,7 @@ mod tests {
             server(3, "follower", 4, Some(2)),
         ];
         let agreement = Agreement::of(&two).expect("a leader");
-        assert!(agreement.is_majority() && agreement.leader == 2);
+        assert!(agreement.is_majority() && agreement.leader.id == 2);
         assert!(summary(&two, Some(agreement)).contains("n1 believes to lead the older term 3"));
         assert_eq!(Agreement::of(&[silent(1)]), None);
     }

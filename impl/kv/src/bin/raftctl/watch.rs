@@ -100,9 +100,8 @@ fn screen(seen: &[ServerReply]) -> String {
     let agreement = match Agreement::of(seen) {
         Some(agreement) if agreement.is_majority() => {
             let Agreement { leader, agreeing, servers, .. } = agreement;
-            let lost = agreement.leader_of(seen).map(|leader| in_words(&deficient(seen, leader)));
-            let lost = lost.filter(|lost| !lost.is_empty()).map(|lost| format!("; {lost}"));
-            let lost = lost.unwrap_or_default();
+            let (leader, lost) = (leader.id, in_words(&deficient(seen, leader)));
+            let lost = if lost.is_empty() { lost } else { format!("; {lost}") };
             format!("n{leader} leads; {agreeing} of {servers} agree{lost}. Ctrl-C ends.")
         }
         _ => "No leader that a majority agrees on. Ctrl-C ends.".to_owned(),

@@ -184,7 +184,7 @@ async fn supervise(args: &Args) -> Result<ExitCode, DevError> {
                     writeln!(out, "its reason is above; the other servers go on");
                     server.child = None;
                 } else if args.no_restart {
-                    writeln!(out, "start it again with: {}", server.command_line());
+                    writeln!(out, "start it again with: raftd run --config {}", server.config.display());
                     server.child = None;
                 } else {
                     tokio::time::sleep(PAUSE).await;
@@ -208,14 +208,14 @@ async fn supervise(args: &Args) -> Result<ExitCode, DevError> {
 /// Writes the configurations that do not exist yet, and creates the data of their servers. Returns the paths
 /// of all configurations.
 fn configure(args: &Args, ports: &[Ports]) -> io::Result<Vec<PathBuf>> {
+    let at = |path: &Path, error| io::Error::other(format!("{}: {error}", path.display()));
     let member = |(id, ports): (u64, &Ports)| Member {
         id,
         peer: format!("127.0.0.1:{}", ports.peer),
         client: format!("127.0.0.1:{}", ports.client),
     };
     let members: Vec<Member> = (1..).zip(ports).map(member).collect();
-    make_directory(&args.data)
-        .map_err(|error| io::Error::other(format!("{}: {error}", args.data.display())))?;
+    make_directory(&args.data).map_err(|error| at(&args.data, error))?;
     let others = members.iter().map(|m| {
         format!("\n[[members]]\nid = {}\npeer = \"{}\"\nclient = \"{}\"\n", m.id, m.peer, m.client)
     });
@@ -231,12 +231,9 @@ fn configure(args: &Args, ports: &[Ports]) -> io::Result<Vec<PathBuf>> {
         if path.exists() {
             same_cluster(&path, &members, &health)?;
         } else {
-            write_new(&path, &text)
-                .map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
-            let config =
-                Config::read(&path).map_err(|error| io::Error::other(error.to_string()))?;
-            server::create_data(&config, None)
-                .map_err(|error| io::Error::other(error.to_string()))?;
+            write_new(&path, &text).map_err(|error| at(&path, error))?;
+            let config = Config::read(&path).map_err(io::Error::other)?;
+            server::create_data(&config, None).map_err(io::Error::other)?;
         }
         paths.push(path);
     }
@@ -256,7 +253,7 @@ fn write_new(path: &Path, text: &str) -> io::Result<()> {
 
 /// Checks that an existing configuration belongs to the same cluster.
 fn same_cluster(path: &Path, members: &[Member], health: &str) -> io::Result<()> {
-    let config = Config::read(path).map_err(|error| io::Error::other(error.to_string()))?;
+    let config = Config::read(path).map_err(io::Error::other)?;
     let same_health = config.listen_health.is_none_or(|address| address == health);
     if config.members == members && same_health {
         return Ok(());
@@ -314,10 +311,6 @@ impl Server {
             Some(id) => format!("process {id}"),
             None => "not running".to_owned(),
         }
-    }
-
-    fn command_line(&self) -> String {
-        format!("raftd run --config {}", self.config.display())
     }
 
     async fn stop(&mut self, out: &mut Output) -> io::Result<()> {

@@ -163,37 +163,34 @@ fn main() -> ExitCode {
         LogFormat::Text => log.with_ansi(false).with_target(false).init(),
         LogFormat::Json => log.json().init(),
     }
-    let code = match args.command {
+    let format = args.log_format;
+    let ended = match args.command {
         Command::Dev(mut dev) => {
-            dev.log_format = args.log_format;
-            dev::run(&dev)
+            dev.log_format = format;
+            Ok(dev::run(&dev))
         }
-        Command::Init { config, backup } => {
-            init(&config.path(), backup.as_deref(), args.log_format)
-        }
+        Command::Init { config, backup } => init(&config.path(), backup.as_deref(), format),
         Command::Recover { config, lose_what_is_missing } => {
-            recover(&config.path(), lose_what_is_missing, args.log_format)
+            recover(&config.path(), lose_what_is_missing, format)
         }
-        Command::Run(run) => run_one(run, args.log_format),
+        Command::Run(run) => run_one(run, format),
         Command::Config(ConfigArgs { command: ConfigCommand::Check { config } }) => {
-            check(&config.path(), args.log_format)
+            check(&config.path(), format)
         }
     };
     stderr::finish();
-    code
+    ended.unwrap_or_else(|failure| failure)
 }
 
-fn run_one(args: RunArgs, format: LogFormat) -> ExitCode {
+/// The exit code of a command. The reason for an `Err` has been printed.
+type Ended = Result<ExitCode, ExitCode>;
+
+fn run_one(args: RunArgs, format: LogFormat) -> Ended {
     let file = args.config.path();
-    let signals = match supervision::Signals::catch() {
-        Ok(signals) => signals,
-        Err(error) => return failed(ServerError::System(error), &file, format),
-    };
+    let failed = |error| failed(error, &file, format);
+    let signals = supervision::Signals::catch().map_err(ServerError::System).map_err(failed)?;
     fatal::print_panics(format);
-    let settings = match Settings::read(&file) {
-        Ok(settings) => settings,
-        Err(error) => return bad_config(error, format),
-    };
+    let settings = Settings::read(&file).map_err(|error| bad_config(error, format))?;
     // The server needs file descriptors for its files and for thousands of connections.
     if let Err(error) = rlimit::increase_nofile_limit(1 << 16) {
         tracing::warn!(%error, "the limit on open files stays as it is");
@@ -203,57 +200,40 @@ fn run_one(args: RunArgs, format: LogFormat) -> ExitCode {
     server.reload = signals.hangup.clone();
     server.report = supervision::notify;
     let stop = signals.asked_to_stop(args.until_stdin_ends);
-    let ended = server::metrics::install().and_then(|metrics| server.run(&metrics, stop));
-    match ended {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => failed(error, &file, format),
-    }
+    server::metrics::install().and_then(|metrics| server.run(&metrics, stop)).map_err(failed)?;
+    Ok(ExitCode::SUCCESS)
 }
 
-fn init(file: &Path, backup: Option<&Path>, format: LogFormat) -> ExitCode {
-    let config = match Config::read(file) {
-        Ok(config) => config,
-        Err(error) => return bad_config(error, format),
-    };
-    if let Err(error) = server::create_data(&config, backup) {
-        return failed(error, file, format);
-    }
+fn init(file: &Path, backup: Option<&Path>, format: LogFormat) -> Ended {
+    let config = Config::read(file).map_err(|error| bad_config(error, format))?;
+    server::create_data(&config, backup).map_err(|error| failed(error, file, format))?;
     let Config { cluster, id, data, .. } = &config;
     let data = data.display();
     say(&format!("OK: {data} is the data of server {id} of cluster \"{cluster}\" now\n"), format)
 }
 
-fn recover(file: &Path, perform: bool, format: LogFormat) -> ExitCode {
-    let config = match Config::read(file) {
-        Ok(config) => config,
-        Err(error) => return bad_config(error, format),
-    };
-    let Recovery { last, membership } = match server::recover(&config, perform) {
-        Ok(recovery) => recovery,
-        Err(error) => return failed(error, file, format),
-    };
+fn recover(file: &Path, perform: bool, format: LogFormat) -> Ended {
+    let config = Config::read(file).map_err(|error| bad_config(error, format))?;
+    let Recovery { last, membership } =
+        server::recover(&config, perform).map_err(|error| failed(error, file, format))?;
     let removed = AddressBook::of(&membership).removed.into_iter();
     let removed: Vec<String> = removed.map(|id| id.to_string()).collect();
     let (id, removed) = (config.id, removed.join(" "));
     let has = format!("n{id} has the log up to term {}, index {}", last.term, last.index);
-    if perform {
-        return say(
-            &format!(
-                "{has}, and is the only member now.\nRemoved for good: {removed}. Do not start them again. \
+    let text = if perform {
+        format!(
+            "{has}, and is the only member now.\nRemoved for good: {removed}. Do not start them again. \
                  `raftctl member add` adds new servers.\n"
-            ),
-            format,
-        );
-    }
-    say(
-        &format!(
+        )
+    } else {
+        format!(
             "{has}.\nNothing was changed. If a majority of the cluster is gone for good, and no other server \
              that is left has a later term, or the same term and a higher index, repeat this with \
              --lose-what-is-missing.\nThat makes n{id} the only member, loses every acknowledged write that it \
              does not have, and removes for good: {removed}.\n"
-        ),
-        format,
-    )
+        )
+    };
+    say(&text, format)
 }
 
 fn failed(error: ServerError, config: &Path, format: LogFormat) -> ExitCode {
@@ -265,27 +245,18 @@ fn failed(error: ServerError, config: &Path, format: LogFormat) -> ExitCode {
 }
 
 /// Prints a line on standard output.
-fn say(line: &str, format: LogFormat) -> ExitCode {
+fn say(line: &str, format: LogFormat) -> Ended {
     let mut out = Output::stdout();
     out.print(line);
-    match out.finish() {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            fatal::print(&error.to_string(), format);
-            ExitCode::from(3)
-        }
-    }
+    out.finish().map(|()| ExitCode::SUCCESS).map_err(|error| {
+        fatal::print(&error.to_string(), format);
+        ExitCode::from(3)
+    })
 }
 
-fn check(file: &Path, format: LogFormat) -> ExitCode {
-    let checked = Config::read(file).and_then(|config| {
-        server::check(&config).map_err(|error| error.in_file(file))?;
-        Ok(config)
-    });
-    let config = match checked {
-        Ok(config) => config,
-        Err(error) => return bad_config(error, format),
-    };
+fn check(file: &Path, format: LogFormat) -> Ended {
+    let config = Config::read(file).map_err(|error| bad_config(error, format))?;
+    server::check(&config).map_err(|error| bad_config(error.in_file(file), format))?;
     let Config { cluster, id, members, join, tls, .. } = &config;
     let tls = if tls.is_some() { "with TLS" } else { "without TLS" };
     let role = if join.is_some() { "joins".to_owned() } else { format!("of {} in", members.len()) };

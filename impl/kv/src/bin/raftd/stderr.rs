@@ -1,8 +1,10 @@
 //! Standard error, written by a thread of its own. A reader that stops must not stop the server.
 
 use std::io::{self, Write};
-use std::sync::{Condvar, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
+
+use raft_node::Locked as _;
 
 /// The bytes that wait for the reader at most. Further lines are dropped, and counted.
 const WAITING: usize = 1 << 20;
@@ -21,10 +23,6 @@ static CHANGED: Condvar = Condvar::new();
 static HAS_THREAD: LazyLock<bool> =
     LazyLock::new(|| std::thread::Builder::new().name("stderr".to_owned()).spawn(pass_on).is_ok());
 
-fn queue() -> MutexGuard<'static, Queue> {
-    QUEUE.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// A writer that never waits. Each write has to be whole lines.
 pub(crate) struct Stderr;
 
@@ -33,7 +31,7 @@ impl Write for Stderr {
         if !*HAS_THREAD {
             return io::stderr().write(line);
         }
-        let mut queue = queue();
+        let mut queue = QUEUE.locked();
         if queue.lines.len() < WAITING {
             queue.lines.extend(line);
             CHANGED.notify_all();
@@ -51,14 +49,14 @@ impl Write for Stderr {
 
 /// Waits until all lines are written, but not for long.
 pub(crate) fn finish() {
-    drop(CHANGED.wait_timeout_while(queue(), PATIENCE, |queue| {
+    drop(CHANGED.wait_timeout_while(QUEUE.locked(), PATIENCE, |queue| {
         queue.is_writing || !queue.lines.is_empty()
     }));
 }
 
 fn pass_on() {
     loop {
-        let waited = CHANGED.wait_while(queue(), |queue| queue.lines.is_empty());
+        let waited = CHANGED.wait_while(QUEUE.locked(), |queue| queue.lines.is_empty());
         let emptied = Queue { lines: Vec::new(), dropped: 0, is_writing: true };
         let Queue { lines, dropped, .. } =
             std::mem::replace(&mut *waited.unwrap_or_else(PoisonError::into_inner), emptied);
@@ -70,7 +68,7 @@ fn pass_on() {
             // There is no other place to report a failure.
             let _ = io::stderr().write_all(line);
         }
-        queue().is_writing = false;
+        QUEUE.locked().is_writing = false;
         CHANGED.notify_all();
     }
 }
@@ -83,13 +81,13 @@ mod tests {
     fn lines_beyond_the_limit_are_dropped_and_counted() {
         let _not_read = io::stderr().lock();
         Stderr.write_all(b"\n").unwrap();
-        while !queue().is_writing {
+        while !QUEUE.locked().is_writing {
             std::thread::yield_now();
         }
         for _ in 0..WAITING / 1024 + 7 {
             Stderr.write_all(&[b'\n'; 1024]).unwrap();
         }
-        let waiting = std::mem::take(&mut queue().lines).len();
-        assert_eq!((waiting, queue().dropped), (WAITING, 7));
+        let waiting = std::mem::take(&mut QUEUE.locked().lines).len();
+        assert_eq!((waiting, QUEUE.locked().dropped), (WAITING, 7));
     }
 }

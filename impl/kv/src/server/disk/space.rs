@@ -3,13 +3,13 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::sync::{Arc, Mutex, Once};
 use std::time::{Duration, Instant};
 
 use raft_core::{Index, NodeId};
 use raft_node::storage::snapshot_store::SnapshotName;
 use raft_node::storage::{LOG_FILES, SNAPSHOT_DIRECTORY};
-use raft_node::{NodeHandle, NodeStatus, Space};
+use raft_node::{Locked as _, NodeHandle, NodeStatus, Space};
 
 use super::volume::{STORE_DIRECTORY, Volume};
 use crate::config::Settings;
@@ -89,7 +89,7 @@ impl SpaceManager {
 
     /// Returns whether a snapshot was being written at the latest look at the disk.
     pub(crate) fn writes_snapshot(&self) -> bool {
-        self.snapshots.lock().unwrap_or_else(PoisonError::into_inner).unfinished > 0
+        self.snapshots.locked().unfinished > 0
     }
 
     /// Keeps the spare room, and returns the space with the reserve that this store needs. Waits for the disk.
@@ -128,7 +128,7 @@ impl SpaceManager {
             }
         }
         self.usage.lock().lacks_room_for_two = free < 3 * snapshots.largest + self.margin;
-        *self.snapshots.lock().unwrap_or_else(PoisonError::into_inner) = snapshots;
+        *self.snapshots.locked() = snapshots;
         snapshots
     }
 
@@ -159,7 +159,7 @@ impl SpaceManager {
     /// Returns whether most of what the snapshot and the log hold is deleted or overwritten, or a burst has left
     /// a long log, which every start would read.
     fn is_snapshot_due(&self, usage: Usage, status: &NodeStatus) -> bool {
-        let snapshots = *self.snapshots.lock().unwrap_or_else(PoisonError::into_inner);
+        let snapshots = *self.snapshots.locked();
         let is_obsolete = snapshots.largest + status.log_bytes > 2 * (usage.bytes + WORTHWHILE);
         let is_long = status.log_bytes > self.long_log.max(usage.bytes / 32);
         // With more files, the last snapshot has not replaced its predecessor yet.

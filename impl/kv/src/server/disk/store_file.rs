@@ -6,8 +6,9 @@
 //! until just before the next such write.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
+use raft_node::Locked as _;
 use raft_node::storage::directory::File;
 use redb::StorageBackend;
 
@@ -49,10 +50,6 @@ impl StoreFile {
         StoreFile { file, writeback, header: Mutex::new(Header::Written) }
     }
 
-    fn header(&self) -> MutexGuard<'_, Header> {
-        self.header.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn sync_all(&self) -> io::Result<()> {
         self.writeback.prepare_sync()?;
         self.file.sync_data()
@@ -73,7 +70,7 @@ impl StorageBackend for StoreFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let mut header = self.header();
+        let mut header = self.header.locked();
         let before = header.begin()?;
         *header = if before != Header::Written && self.writeback.sync_length()? {
             Header::AwaitsSync
@@ -90,7 +87,7 @@ impl StorageBackend for StoreFile {
             self.writeback.note(offset, data.len());
             return Ok(());
         }
-        let mut header = self.header();
+        let mut header = self.header.locked();
         if header.begin()? == Header::AwaitsSync {
             self.sync_all()?;
         }

@@ -9,9 +9,10 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
+use raft_node::Locked as _;
 use raft_node::storage::SNAPSHOT_DIRECTORY;
 use raft_node::storage::directory::{Directory, File};
 use redb::StorageBackend;
@@ -69,12 +70,12 @@ impl Volume {
 
     /// Returns what writes the changes of the store to the disk, while the store is open.
     pub(crate) fn writeback(&self) -> Option<Arc<Writeback>> {
-        self.writeback.lock().unwrap_or_else(PoisonError::into_inner).upgrade()
+        self.writeback.locked().upgrade()
     }
 
     /// Runs the step of a start that waits for other servers. Its time counts as progress.
     pub(crate) fn await_founders<T>(&self, agree: impl FnOnce() -> T) -> T {
-        let set = |since| *self.waiting.lock().unwrap_or_else(PoisonError::into_inner) = since;
+        let set = |since| *self.waiting.locked() = since;
         set(Some(Instant::now()));
         let agreed = agree();
         set(None);
@@ -83,7 +84,7 @@ impl Volume {
 
     /// Says how far the start is.
     pub(crate) fn progress(&self) -> String {
-        let waiting = *self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let waiting = *self.waiting.locked();
         if let Some(seconds @ 1..) = waiting.map(|since| since.elapsed().as_secs()) {
             return format!(
                 "starting: restoring the backup with a majority of the founders, for {seconds} s"
@@ -96,7 +97,7 @@ impl Volume {
 
     /// Brings the spare room as near to `wanted` bytes as `free` bytes allow. Returns how many were missing before.
     pub(crate) fn keep_spare(&self, wanted: u64, free: u64) -> io::Result<u64> {
-        let path = self.spare.lock().unwrap_or_else(PoisonError::into_inner);
+        let path = self.spare.locked();
         let held = fs::metadata(&*path).map_or(0, |file| file.len());
         // What was just given up is left for the write that needs it.
         let length = wanted.min(held + free.saturating_sub(16 * STEP));
@@ -112,7 +113,7 @@ impl Volume {
 
     /// Gives up a part of the spare room. Returns false if there is no more than `kept`.
     fn release(&self, kept: u64) -> io::Result<bool> {
-        let path = self.spare.lock().unwrap_or_else(PoisonError::into_inner);
+        let path = self.spare.locked();
         let file = OpenOptions::new().write(true).open(&*path)?;
         let held = file.metadata()?.len();
         if held > kept {
@@ -167,8 +168,7 @@ impl Directory for OnVolume<Arc<dyn Directory>> {
             return Ok(file);
         }
         let writeback = Writeback::start(&self.path(name))?;
-        *self.volume.writeback.lock().unwrap_or_else(PoisonError::into_inner) =
-            Arc::downgrade(&writeback);
+        *self.volume.writeback.locked() = Arc::downgrade(&writeback);
         Ok(Box::new(StoreFile::new(file, writeback)))
     }
 

@@ -9,11 +9,12 @@ use std::fs::File;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use memmap2::MmapOptions;
+use raft_node::Locked as _;
 
 /// The unit in which writes are counted, and about the number of changed bytes in a portion.
 const PORTION: u64 = 1 << 20;
@@ -68,25 +69,25 @@ impl Writeback {
 
     /// Returns the bytes that a sync has to write.
     pub(crate) fn unsynced(&self) -> u64 {
-        locked(&self.written).values().map(|bytes| PORTION.min(*bytes)).sum()
+        self.written.locked().values().map(|bytes| PORTION.min(*bytes)).sum()
     }
 
     /// Estimates the time that the disk takes for this many bytes. It is zero until a portion has been written.
     pub(crate) fn time_for(&self, bytes: u64) -> Duration {
         let portions = u32::try_from(bytes.div_ceil(PORTION)).unwrap_or(u32::MAX);
-        locked(&self.portion_time).map_or(Duration::MAX, |time| time.saturating_mul(portions))
+        self.portion_time.locked().map_or(Duration::MAX, |time| time.saturating_mul(portions))
     }
 
     /// Begins to measure the disk anew, if it can be measured.
     pub(crate) fn forget_speed(&self) {
-        if let Some(average) = &mut *locked(&self.portion_time) {
+        if let Some(average) = &mut *self.portion_time.locked() {
             *average = Duration::ZERO;
         }
     }
 
     pub(crate) fn note(&self, offset: u64, length: usize) {
         let end = offset + length as u64;
-        let mut written = locked(&self.written);
+        let mut written = self.written.locked();
         for unit in (offset / PORTION..end.div_ceil(PORTION)).map(|number| number * PORTION) {
             *written.entry(unit).or_default() += end.min(unit + PORTION) - offset.max(unit);
         }
@@ -123,7 +124,7 @@ impl Writeback {
     fn sync_portion(&self, portion: Range<u64>) -> io::Result<bool> {
         let began = Instant::now();
         let is_written = self.sync(portion)?;
-        let mut average = locked(&self.portion_time);
+        let mut average = self.portion_time.locked();
         *average = is_written.then(|| (average.unwrap_or_default() * 15 + began.elapsed()) / 16);
         Ok(is_written)
     }
@@ -139,7 +140,7 @@ impl Writeback {
 
     /// Does a sync, and fails if this or an earlier one has.
     fn unless_failed(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-        let mut failure = locked(&self.failure);
+        let mut failure = self.failure.locked();
         if let Err(error) = sync() {
             *failure = Some(error);
         }
@@ -149,7 +150,7 @@ impl Writeback {
     }
 
     fn take_dense(&self) -> Option<Range<u64>> {
-        let mut written = locked(&self.written);
+        let mut written = self.written.locked();
         let (&unit, _) = written.iter().rfind(|(_, bytes)| **bytes >= PORTION * 3 / 4)?;
         written.remove(&unit);
         Some(unit..unit + PORTION)
@@ -157,7 +158,7 @@ impl Writeback {
 
     /// Takes the first changes, if there are enough for a portion.
     fn take_portion(&self) -> Option<Range<u64>> {
-        let (mut written, mut sum) = (locked(&self.written), 0);
+        let (mut written, mut sum) = (self.written.locked(), 0);
         let (&last, _) = written.iter().find(|(_, bytes)| {
             sum += **bytes;
             sum >= PORTION
@@ -170,13 +171,9 @@ impl Writeback {
     /// Takes all changes. Those behind the last portion are left to the sync.
     fn take_portions(&self) -> Vec<Range<u64>> {
         let portions = std::iter::from_fn(|| self.take_portion()).collect();
-        locked(&self.written).clear();
+        self.written.locked().clear();
         portions
     }
-}
-
-fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -213,7 +210,7 @@ mod tests {
         for (soon, left) in [(false, 4), (true, 2), (true, 0)] {
             writeback.expect_sync(soon);
             writeback.write_ahead().unwrap();
-            assert_eq!(locked(&writeback.written).len(), left);
+            assert_eq!(writeback.written.locked().len(), left);
         }
     }
 

@@ -2,9 +2,10 @@
 //! room.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
+use raft_node::Locked as _;
 use tokio::sync::Notify;
 
 use crate::command::Owner;
@@ -89,7 +90,7 @@ impl Connections {
     /// Admits a connection. At a limit, closes the connection that has been idle for longest: one
     /// of the same address if that address is at its limit, otherwise one of any address.
     pub(crate) fn admit(self: &Arc<Connections>, address: Owner) -> Result<Slot, Full> {
-        let mut table = lock(&self.table);
+        let mut table = self.table.locked();
         let of_address = table.per_address.get(&address).copied().unwrap_or(0);
         if of_address >= self.limits.per_address {
             table.close_idle(|other| other == address).ok_or(Full::Address)?;
@@ -111,7 +112,7 @@ impl Table {
     /// Returns `None` if none of them is idle.
     fn close_idle(&mut self, of: impl Fn(Owner) -> bool) -> Option<()> {
         let idle = self.open.iter().filter(|(_, shared)| of(shared.address));
-        let idle = idle.filter_map(|(id, shared)| match *lock(&shared.state) {
+        let idle = idle.filter_map(|(id, shared)| match *shared.state.locked() {
             State::Idle(since) => Some((since, *id)),
             State::Busy | State::Closed => None,
         });
@@ -138,7 +139,7 @@ impl Table {
 impl Shared {
     /// Closes the connection unless a request is in progress. Returns whether it was idle.
     fn close(&self) -> bool {
-        let mut state = lock(&self.state);
+        let mut state = self.state.locked();
         let is_idle = matches!(*state, State::Idle(_));
         if is_idle {
             *state = State::Closed;
@@ -152,7 +153,7 @@ impl Slot {
     /// Marks a request as in progress until the returned value is dropped. Returns `None` if the
     /// connection has been closed; the request must not be executed then.
     pub(crate) fn begin(&self) -> Option<Busy> {
-        let mut state = lock(&self.shared.state);
+        let mut state = self.shared.state.locked();
         if matches!(*state, State::Closed) {
             return None;
         }
@@ -168,18 +169,14 @@ impl Slot {
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        *lock(&self.0.state) = State::Idle(Instant::now());
+        *self.0.state.locked() = State::Idle(Instant::now());
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        lock(&self.connections.table).remove(self.id);
+        self.connections.table.locked().remove(self.id);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -187,7 +184,7 @@ mod tests {
     use super::*;
 
     fn is_closed(slot: &Slot) -> bool {
-        matches!(*lock(&slot.shared.state), State::Closed)
+        matches!(*slot.shared.state.locked(), State::Closed)
     }
 
     #[test]
@@ -226,6 +223,6 @@ mod tests {
         let _busy: Vec<Busy> = many[3..].iter().map(|slot| slot.begin().expect("open")).collect();
         assert_eq!(connections.admit(Owner(2)).err(), Some(Full::Address));
         drop(many);
-        assert_eq!(lock(&connections.table).per_address, HashMap::from([(Owner(1), 1)]));
+        assert_eq!(connections.table.locked().per_address, HashMap::from([(Owner(1), 1)]));
     }
 }

@@ -1,7 +1,7 @@
 //! The routes that say how a server is: `/livez`, `/readyz` and `/metrics`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::Router;
@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::routing::{MethodRouter, get};
 use hyper::header::CONTENT_TYPE;
 use metrics_exporter_prometheus::PrometheusHandle;
-use raft_node::{NodeHandle, NodeStatus};
+use raft_node::{Locked as _, NodeHandle, NodeStatus};
 
 use super::reply::Refusal;
 use crate::config::Config;
@@ -69,7 +69,7 @@ impl Health {
     }
 
     fn time_without_leader(&self, status: &NodeStatus) -> Duration {
-        let mut since = self.leaderless_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.leaderless_since.locked();
         if status.leader.is_some() && status.in_contact != Some(false) {
             *since = None;
             return Duration::ZERO;

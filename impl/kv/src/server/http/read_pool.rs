@@ -6,10 +6,11 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hyper::StatusCode;
+use raft_node::Locked as _;
 use tokio::sync::oneshot;
 
 use super::reply::Refusal;
@@ -36,11 +37,11 @@ impl ReadPool {
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Refusal> {
-        if self.queue().reads.len() >= WAITING {
+        if self.0.locked().reads.len() >= WAITING {
             return Err(Refusal::overloaded("too many reads wait for the disk"));
         }
         let (done, mut result) = oneshot::channel();
-        self.queue().reads.push_back(Box::new(move || {
+        self.0.locked().reads.push_back(Box::new(move || {
             if !done.is_closed()
                 && let Ok(found) = catch_unwind(AssertUnwindSafe(read))
             {
@@ -60,7 +61,7 @@ impl ReadPool {
 
     /// Sets another thread to work, if reads wait and there are fewer threads than `most`.
     fn add_thread(&self, most: usize) {
-        let mut queue = self.queue();
+        let mut queue = self.0.locked();
         if queue.threads >= most || queue.reads.is_empty() {
             return;
         }
@@ -71,17 +72,13 @@ impl ReadPool {
     }
 
     fn work(&self) {
-        let mut queue = self.queue();
+        let mut queue = self.0.locked();
         while let Some(read) = queue.reads.pop_front() {
             drop(queue);
             read();
-            queue = self.queue();
+            queue = self.0.locked();
         }
         queue.threads -= 1;
-    }
-
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -5,7 +5,7 @@ mod monitoring;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Mark, Node, NodeId, Write};
@@ -34,6 +34,7 @@ use crate::replica::{Observer, Replica};
 use crate::storage::index_gap;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::background_drop::BackgroundDrop;
+use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 
 /// The maximum number of messages that are handled from one inbox before effects are executed.
@@ -446,7 +447,7 @@ impl EventLoop {
                 return Ok(());
             }
             if let Some(log) = &self.trace {
-                log.lock().unwrap_or_else(PoisonError::into_inner).flush();
+                log.locked().flush();
             }
             for effect in effects {
                 self.execute(effect);

@@ -10,6 +10,7 @@ use crate::health::{Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, consis
 use crate::membership::Address;
 use crate::net::By;
 use crate::state_machine::SnapshotView;
+use crate::threads::lock::Locked as _;
 
 /// The time between two health reports.
 const REPORT_INTERVAL: Duration = Duration::from_millis(200);
@@ -126,13 +127,17 @@ impl EventLoop {
                     reached_by_others(*id),
                 ]);
             }
-            peer.dialler.fallbacks.offer(others.into_iter().flatten().collect());
+            others.retain(Option::is_some);
+            others.dedup();
+            *peer.dialler.fallbacks.offered.locked() = others.into_iter().flatten().collect();
         }
         let own = self.dial_context.identity.node;
         let own =
             reached_by_others(own).map(|peer| (own, peer, monitor.own.client_address.clone()));
         let reached = || {
-            self.peers.iter().filter_map(|(id, peer)| Some((*id, peer.dialler.fallbacks.taken()?)))
+            self.peers.iter().filter_map(|(id, peer)| {
+                Some((*id, peer.dialler.fallbacks.taken.locked().clone()?))
+            })
         };
         let client = |id| monitor.report(id)?.client_address.clone();
         let moved = reached().map(|(id, peer)| (id, peer, client(id))).chain(own);

@@ -111,10 +111,8 @@ impl AcknowledgedFile {
             return Ok(None);
         }
         self.file.read(0, &mut bytes)?;
-        let ([n0, n1, n2, n3, n4, n5, n6, n7, ..], [.., c0, c1, c2, c3]) = (bytes, bytes);
-        let number = [n0, n1, n2, n3, n4, n5, n6, n7];
-        let whole = crc32fast::hash(&number) == u32::from_le_bytes([c0, c1, c2, c3]);
-        Ok(whole.then(|| u64::from_le_bytes(number)))
+        let (number, checksum) = bytes.split_first_chunk().expect("it has twelve bytes");
+        Ok((checksum == crc32fast::hash(number).to_le_bytes()).then(|| u64::from_le_bytes(*number)))
     }
 
     fn write(&self, number: u64) -> io::Result<()> {

@@ -1,9 +1,10 @@
 //! Clients on threads. Each thread has its own runtime, so that clients of different threads never
 //! wait for each other.
 
-use std::future::Future;
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::task::JoinSet;
 
 use crate::failure::Failure;
 
@@ -125,19 +126,7 @@ where
         return Ok(Vec::new());
     }
     runtime.block_on(async {
-        let spawn = |(number, worker)| tokio::spawn(job(worker, number));
-        let tasks: Vec<_> = workers.into_iter().map(spawn).collect();
-        let mut results = Vec::new();
-        for task in tasks {
-            match task.await {
-                Ok(result) => results.push(result),
-                Err(error) => {
-                    if let Ok(panic) = error.try_into_panic() {
-                        std::panic::resume_unwind(panic);
-                    }
-                }
-            }
-        }
-        Ok(results)
+        let jobs = workers.into_iter().map(|(number, worker)| job(worker, number));
+        Ok(jobs.collect::<JoinSet<R>>().join_all().await)
     })
 }

@@ -66,7 +66,7 @@ pub(super) fn run<T: Target>(
     let threads = usize::from(args.threads);
     let observe = |finished: &dyn Fn() -> bool| cost = observe(&shared, clients, finished);
     let tallies = spread(target, clients, threads, job, observe)?;
-    let mut total = Tally::new();
+    let mut total = Tally::default();
     for tally in tallies {
         total.add(tally);
     }
@@ -75,7 +75,7 @@ pub(super) fn run<T: Target>(
 
 /// Runs one client, which sends its next request when its last one is answered.
 async fn client<W: Worker>(mut worker: W, shared: Arc<Shared>, mut rng: SmallRng) -> Tally {
-    let mut tally = Tally::new();
+    let mut tally = Tally::default();
     let window = shared.window();
     let mut begun = Instant::now();
     while begun < window.end {

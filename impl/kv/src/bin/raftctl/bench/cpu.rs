@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 
 /// The CPU time of this process within the window.
@@ -52,13 +53,7 @@ impl Meter {
     }
 }
 
-/// Returns the CPU time of this process, on systems that report it. Linux counts in ticks of 10 ms.
+/// Returns the CPU time of this process.
 fn time() -> Option<Duration> {
-    let text = std::fs::read_to_string("/proc/self/stat").ok()?;
-    // The name of the program, in parentheses, may contain anything.
-    let (_, fields) = text.rsplit_once(')')?;
-    let mut fields = fields.split_whitespace().skip(11);
-    let user: u64 = fields.next()?.parse().ok()?;
-    let system: u64 = fields.next()?.parse().ok()?;
-    Some(Duration::from_millis((user + system) * 10))
+    Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).ok()
 }

@@ -90,7 +90,7 @@ impl Measurement {
         tally: &Tally,
         client_cpu: Option<Cost>,
     ) -> Measurement {
-        let mut all = Latencies::new();
+        let mut all = Latencies::default();
         let mut kinds = Vec::new();
         for (name, latencies) in [("puts", &tally.puts), ("gets", &tally.gets)] {
             all.add(latencies);

@@ -1,4 +1,4 @@
-//! A parser for the part of HTTP/1.1 that the answers to a benchmark use.
+//! The heads of the answers to a benchmark.
 
 /// The head of an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,41 +15,23 @@ pub(super) struct Head {
 
 /// Parses a head. Returns `None` if the end of the head has not arrived yet.
 pub(super) fn parse(bytes: &[u8]) -> Result<Option<Head>, &'static str> {
-    let Some(end) = bytes.windows(4).position(|four| four == b"\r\n\r\n") else { return Ok(None) };
-    let mut lines = bytes[..end].split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
-    let status = status(lines.next().unwrap_or_default()).ok_or("not HTTP/1.1")?;
-    let body = end + 4;
-    let mut content = None;
-    let mut head = Head { status, length: body, body, close: false, location: None };
-    for line in lines {
-        let Some(colon) = line.iter().position(|byte| *byte == b':') else { continue };
-        let (name, value) = (&line[..colon], line[colon + 1..].trim_ascii());
-        // The length is compared first, because most names have another length.
-        match name.len() {
-            8 if name.eq_ignore_ascii_case(b"location") => {
-                head.location = Some(String::from_utf8_lossy(value).into_owned());
-            }
-            10 if name.eq_ignore_ascii_case(b"connection") => {
-                head.close = value.eq_ignore_ascii_case(b"close");
-            }
-            14 if name.eq_ignore_ascii_case(b"content-length") => content = number(value),
-            17 if name.eq_ignore_ascii_case(b"transfer-encoding") => {
-                return Err("a body in chunks");
-            }
-            _ => {}
-        }
+    let mut headers = [httparse::EMPTY_HEADER; 64];
+    let mut response = httparse::Response::new(&mut headers);
+    let parsed = response.parse(bytes).map_err(|_| "not HTTP/1.1")?;
+    let httparse::Status::Complete(body) = parsed else { return Ok(None) };
+    let status = response.code.filter(|_| response.version == Some(1)).ok_or("not HTTP/1.1")?;
+    let header = |name| {
+        let found =
+            response.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
+        std::str::from_utf8(found.value).ok()
+    };
+    if header("transfer-encoding").is_some() {
+        return Err("a body in chunks");
     }
-    head.length += content.ok_or("no length of the body")?;
-    Ok(Some(head))
-}
-
-fn status(line: &[u8]) -> Option<u16> {
-    let code = line.strip_prefix(b"HTTP/1.1 ")?.get(..3)?;
-    number(code).and_then(|code| u16::try_from(code).ok())
-}
-
-fn number(digits: &[u8]) -> Option<usize> {
-    std::str::from_utf8(digits).ok()?.parse().ok()
+    let content = header("content-length").and_then(|length| length.parse::<usize>().ok());
+    let length = body + content.ok_or("no length of the body")?;
+    let close = header("connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
+    Ok(Some(Head { status, length, body, close, location: header("location").map(str::to_owned) }))
 }
 
 #[cfg(test)]
@@ -83,7 +65,7 @@ mod tests {
             b"HTTP/1.1 200 OK\r\n\r\n",
             b"HTTP/1.1 200 OK\r\ncontent-length: -1\r\n\r\n",
             b"HTTP/1.1 20\r\ncontent-length: 0\r\n\r\n",
-            b"\r\n\r\n",
+            b"SSH-2.0\r\n\r\n",
         ];
         for text in cases {
             assert!(parse(text).is_err(), "{}", String::from_utf8_lossy(text));

@@ -17,14 +17,16 @@ pub(super) struct Latencies {
     pub(super) completed: u64,
 }
 
-impl Latencies {
-    pub(super) fn new() -> Latencies {
+impl Default for Latencies {
+    fn default() -> Latencies {
         // Three digits are a valid precision for this crate. The histogram grows with the longest
         // time.
         let histogram = Histogram::new(3).expect("three digits are possible");
         Latencies { histogram, completed: 0 }
     }
+}
 
+impl Latencies {
     pub(super) fn record(&mut self, time: Duration) {
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX).min(LONGEST);
         self.histogram.record(micros).expect("it grows");
@@ -37,7 +39,7 @@ impl Latencies {
 }
 
 /// The results of a client.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Tally {
     pub(super) puts: Latencies,
     pub(super) gets: Latencies,
@@ -50,17 +52,6 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    pub(super) fn new() -> Tally {
-        Tally {
-            puts: Latencies::new(),
-            gets: Latencies::new(),
-            missing: 0,
-            redirections: 0,
-            errors: BTreeMap::new(),
-            early_errors: 0,
-        }
-    }
-
     pub(super) fn add(&mut self, other: Tally) {
         self.puts.add(&other.puts);
         self.gets.add(&other.gets);

@@ -1,0 +1,15 @@
+//! Locks that ignore poisoning. A panic stops the whole server, so a second panic would only hide the first.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Locking without a check for poisoning.
+pub trait Locked<T: ?Sized> {
+    /// Locks the mutex, even if a thread has panicked while it held it.
+    fn locked(&self) -> MutexGuard<'_, T>;
+}
+
+impl<T: ?Sized> Locked<T> for Mutex<T> {
+    fn locked(&self) -> MutexGuard<'_, T> {
+        self.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
