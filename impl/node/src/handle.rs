@@ -425,7 +425,7 @@ impl NodeHandle {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::report::HealthReport;
+    use crate::health::HealthReport;
 
     #[tokio::test]
     async fn a_node_that_has_stopped_is_not_one_that_has_too_much_to_do() {

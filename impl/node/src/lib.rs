@@ -20,7 +20,7 @@
 //! | [`node_stepper`] | stepping raft-core, and queueing its effects | send a message before its write is durable |
 //! | `threads`, `state_machine` | locks and panics; the trait [`StateMachine`] | |
 //!
-//! The public modules start no thread. A test can run them itself, and stop between any two steps.
+//! The public modules need no threads. A test can run them itself, and stop between any two steps.
 //!
 //! [`RunningNode`] runs them on threads. One task owns the node: it drains its inboxes, calls the
 //! step function, sends the messages that may be sent, and gives all waiting writes to the disk as

@@ -47,8 +47,8 @@ impl Client {
     ///
     /// The write was not done, or its outcome is unknown: see [`Error::outcome`].
     pub async fn put(&mut self, key: &[u8], value: impl Into<Bytes>) -> Result<Written, Error> {
-        let ask = self.write(Method::PUT, path(key)?, value.into());
-        self.ask(&ask).await?.json(StatusCode::OK)
+        let call = self.write(Method::PUT, path(key)?, value.into());
+        self.ask(&call).await?.json(StatusCode::OK)
     }
 
     /// Appends to the value of a key. Creates the key if it does not exist.
@@ -57,8 +57,8 @@ impl Client {
     ///
     /// The write was not done, or its outcome is unknown: see [`Error::outcome`].
     pub async fn append(&mut self, key: &[u8], suffix: impl Into<Bytes>) -> Result<Written, Error> {
-        let ask = self.write(Method::POST, path(key)? + "/append", suffix.into());
-        self.ask(&ask).await?.json(StatusCode::OK)
+        let call = self.write(Method::POST, path(key)? + "/append", suffix.into());
+        self.ask(&call).await?.json(StatusCode::OK)
     }
 
     /// Deletes a key.
@@ -67,8 +67,8 @@ impl Client {
     ///
     /// The write was not done, or its outcome is unknown: see [`Error::outcome`].
     pub async fn delete(&mut self, key: &[u8]) -> Result<Deleted, Error> {
-        let ask = self.write(Method::DELETE, path(key)?, Bytes::new());
-        self.ask(&ask).await?.json(StatusCode::OK)
+        let call = self.write(Method::DELETE, path(key)?, Bytes::new());
+        self.ask(&call).await?.json(StatusCode::OK)
     }
 
     /// Writes the value of a key if the key is as expected: absent, or with the expected version.
@@ -82,12 +82,12 @@ impl Client {
         expected: Expected,
         value: impl Into<Bytes>,
     ) -> Result<Swapped, Error> {
-        let mut ask = self.write(Method::POST, path(key)? + "/cas", value.into());
-        ask.headers.push(match expected {
+        let mut call = self.write(Method::POST, path(key)? + "/cas", value.into());
+        call.headers.push(match expected {
             Expected::Absent => (IF_NONE_MATCH, HeaderValue::from_static("*")),
             Expected::Version(version) => (IF_MATCH, etag(version)),
         });
-        let answer = self.ask(&ask).await?;
+        let answer = self.ask(&call).await?;
         if answer.reply.status == StatusCode::PRECONDITION_FAILED {
             return Ok(Swapped::Conflict { present: answer.version()? });
         }
@@ -102,8 +102,8 @@ impl Client {
     /// No server answered in time, or a server refused the request.
     pub async fn open_session(&mut self) -> Result<u64, Error> {
         // This request is repeated like a read, because an unused session does no harm.
-        let ask = Call::read(Method::POST, "/v1/sessions".to_owned());
-        let session: api::Session = self.ask(&ask).await?.json(StatusCode::CREATED)?;
+        let call = Call::read(Method::POST, "/v1/sessions".to_owned());
+        let session: api::Session = self.ask(&call).await?.json(StatusCode::CREATED)?;
         self.session = Some(Session { client: session.client, serial: 0 });
         Ok(session.client)
     }
@@ -115,8 +115,8 @@ impl Client {
     ///
     /// The server did not answer in time.
     pub async fn status(&mut self) -> Result<Status, Error> {
-        let ask = Call::read(Method::GET, "/v1/status".to_owned());
-        self.ask(&ask).await?.json(StatusCode::OK)
+        let call = Call::read(Method::GET, "/v1/status".to_owned());
+        self.ask(&call).await?.json(StatusCode::OK)
     }
 
     /// Returns the [status](Client::status) of a server, with its alarms and its latest consistency check.
@@ -146,8 +146,8 @@ impl Client {
     ///
     /// The server did not answer in time, or refused the request. See [`Error::outcome`].
     pub async fn snapshot(&mut self) -> Result<SnapshotStarted, Error> {
-        let ask = Call { writes: true, ..Call::read(Method::POST, "/v1/snapshot".to_owned()) };
-        self.ask(&ask).await?.json(StatusCode::ACCEPTED)
+        let call = Call { writes: true, ..Call::read(Method::POST, "/v1/snapshot".to_owned()) };
+        self.ask(&call).await?.json(StatusCode::ACCEPTED)
     }
 
     /// Returns the latest snapshot on the disk of a server. Intended for a client that knows only one server.
@@ -166,8 +166,8 @@ impl Client {
     ///
     /// The server did not answer in time, or has replaced the snapshot by a later one.
     pub async fn part_of_snapshot(&mut self, name: &str, offset: u64) -> Result<Bytes, Error> {
-        let ask = Call::read(Method::GET, format!("/v1/snapshot/{name}/{offset}"));
-        let answer = self.ask(&ask).await?;
+        let call = Call::read(Method::GET, format!("/v1/snapshot/{name}/{offset}"));
+        let answer = self.ask(&call).await?;
         match answer.reply.status {
             StatusCode::OK => Ok(answer.reply.body),
             _ => Err(answer.into_error()),
@@ -246,8 +246,8 @@ impl Client {
         path: String,
         body: Bytes,
     ) -> Result<T, Error> {
-        let ask = Call { body, writes: true, ..Call::read(method, path) };
-        let answer = self.ask(&ask).await?;
+        let call = Call { body, writes: true, ..Call::read(method, path) };
+        let answer = self.ask(&call).await?;
         let Some(failure) = answer.failure() else { return answer.json(StatusCode::OK) };
         let status = answer.reply.status.as_u16();
         let refused = Error::Refused { server: answer.server, status, failure };
@@ -258,14 +258,14 @@ impl Client {
     /// number, even if this one fails.
     fn write(&mut self, method: Method, path: String, body: Bytes) -> Call {
         let repeatable = self.session.is_some();
-        let mut ask = Call { method, path, headers: Vec::new(), body, writes: true, repeatable };
+        let mut call = Call { method, path, headers: Vec::new(), body, writes: true, repeatable };
         if let Some(session) = &mut self.session {
             session.serial += 1;
             let header = |name, value: u64| (HeaderName::from_static(name), value.into());
-            ask.headers.push(header(CLIENT_HEADER, session.client));
-            ask.headers.push(header(SERIAL_HEADER, session.serial));
+            call.headers.push(header(CLIENT_HEADER, session.client));
+            call.headers.push(header(SERIAL_HEADER, session.serial));
         }
-        ask
+        call
     }
 }
 

@@ -79,7 +79,7 @@ struct Attempts {
     started: Instant,
     /// The time by which there must be an answer, or `None` if there is only one attempt.
     end: Option<Instant>,
-    attempts: usize,
+    count: usize,
     redirections: u32,
     pause: Duration,
     doubt: bool,
@@ -100,13 +100,13 @@ enum Weight {
 
 impl Client {
     /// Sends a request until there is a final answer or time runs out.
-    pub(super) async fn ask(&mut self, ask: &Call) -> Result<Answer, Error> {
+    pub(super) async fn ask(&mut self, call: &Call) -> Result<Answer, Error> {
         let started = Instant::now();
         let deadline = self.options.deadline;
-        let mut effort = Attempts {
+        let mut attempts = Attempts {
             started,
             end: (!deadline.is_zero()).then(|| started + deadline),
-            attempts: 0,
+            count: 0,
             redirections: 0,
             pause: SHORTEST_PAUSE,
             doubt: false,
@@ -115,40 +115,41 @@ impl Client {
         loop {
             let server = self.target.clone();
             let attempt_end = Instant::now() + self.options.request_timeout;
-            let attempt_end = effort.end.map_or(attempt_end, |end| attempt_end.min(end));
-            let attempt = self.attempt(ask, attempt_end).await;
+            let attempt_end = attempts.end.map_or(attempt_end, |end| attempt_end.min(end));
+            let attempt = self.attempt(call, attempt_end).await;
             let weight = if attempt.is_ok() { Weight::Answer } else { Weight::NoAnswer };
             let next = match attempt {
                 Ok(reply) => judge(&server, reply)?,
-                Err(NoReply::NotTls) if effort.doubt => {
+                Err(NoReply::NotTls) if attempts.doubt => {
                     return Err(Error::NotTls(server).in_doubt());
                 }
                 Err(NoReply::NotTls) => return Err(Error::NotTls(server)),
                 Err(NoReply::NotSent(reason)) => Next::Again { reason, pause: None, doubt: false },
                 Err(NoReply::Sent(reason)) => Next::Again { reason, pause: None, doubt: true },
             };
-            effort.attempts += 1;
+            attempts.count += 1;
             match next {
                 Next::Settled(reply) => {
-                    let (writes, doubt) = (ask.writes, effort.doubt);
+                    let (writes, doubt) = (call.writes, attempts.doubt);
                     return Ok(Answer { server, reply, writes, doubt });
                 }
-                Next::At(leader) => self.follow(&server, leader, &mut effort).await?,
+                Next::At(leader) => self.follow(&server, leader, &mut attempts).await?,
                 Next::Again { reason, pause, doubt } => {
                     // This holds for the next request as well, if this one ends here.
                     self.turn_away();
-                    if doubt && !ask.repeatable {
+                    if doubt && !call.repeatable {
                         return Err(Error::Unknown { reason });
                     }
-                    effort.doubt |= doubt && ask.writes;
-                    let everybody = effort.attempts.is_multiple_of(self.servers.len());
+                    attempts.doubt |= doubt && call.writes;
+                    let everybody = attempts.count.is_multiple_of(self.servers.len());
                     let pause = match pause {
-                        Some(pause) => pause.max(effort.next_pause()),
-                        None if everybody => effort.next_pause(),
+                        Some(pause) => pause.max(attempts.next_pause()),
+                        None if everybody => attempts.next_pause(),
                         None => Duration::ZERO,
                     };
-                    effort.note(if doubt && ask.writes { Weight::Doubt } else { weight }, reason);
-                    effort.wait(pause).await?;
+                    attempts
+                        .note(if doubt && call.writes { Weight::Doubt } else { weight }, reason);
+                    attempts.wait(pause).await?;
                 }
             }
         }
@@ -159,21 +160,21 @@ impl Client {
         &mut self,
         from: &Address,
         leader: Address,
-        effort: &mut Attempts,
+        attempts: &mut Attempts,
     ) -> Result<(), Error> {
         if from.is_secure() && !leader.is_secure() {
             let reason = format!("it redirects from TLS to {leader}");
             return Err(Error::Protocol { server: from.clone(), reason });
         }
         self.target = leader;
-        effort.redirections += 1;
-        if effort.redirections <= REDIRECTIONS {
+        attempts.redirections += 1;
+        if attempts.redirections <= REDIRECTIONS {
             return Ok(());
         }
         let reason = format!("{from}: it points at {}, and so on", self.target);
-        let pause = effort.next_pause();
-        effort.note(Weight::NoAnswer, reason);
-        effort.wait(pause).await
+        let pause = attempts.next_pause();
+        attempts.note(Weight::NoAnswer, reason);
+        attempts.wait(pause).await
     }
 
     /// Makes the next server in the list the one to ask.
@@ -185,13 +186,13 @@ impl Client {
 
     /// Sends a request once, and waits for the answer, at the latest until `end`. If the server has
     /// closed an idle connection, that does not count as an attempt.
-    async fn attempt(&mut self, ask: &Call, end: Instant) -> Result<Reply, NoReply> {
+    async fn attempt(&mut self, call: &Call, end: Instant) -> Result<Reply, NoReply> {
         // The connection is taken out, so that no later request uses a connection with an
         // outstanding answer.
         let kept = self.connection.take();
         let kept = kept.filter(|kept| kept.server == self.target && kept.is_usable());
         if let Some(mut kept) = kept {
-            match kept.exchange(self.request(ask)?, end).await {
+            match kept.exchange(self.request(call)?, end).await {
                 Ok(reply) => return Ok(self.keep(kept, reply)),
                 Err(NoReply::Sent(reason)) => return Err(NoReply::Sent(reason)),
                 Err(NoReply::NotSent(_) | NoReply::NotTls) => {}
@@ -199,7 +200,7 @@ impl Client {
         }
         let tls = self.options.tls.as_ref();
         let mut fresh = Connection::open(&self.target, tls, end).await?;
-        let reply = fresh.exchange(self.request(ask)?, end).await?;
+        let reply = fresh.exchange(self.request(call)?, end).await?;
         Ok(self.keep(fresh, reply))
     }
 
@@ -208,14 +209,14 @@ impl Client {
         reply
     }
 
-    fn request(&self, ask: &Call) -> Result<Request<Full<bytes::Bytes>>, NoReply> {
-        let mut request = Request::new(Full::new(ask.body.clone()));
-        *request.method_mut() = ask.method.clone();
+    fn request(&self, call: &Call) -> Result<Request<Full<bytes::Bytes>>, NoReply> {
+        let mut request = Request::new(Full::new(call.body.clone()));
+        *request.method_mut() = call.method.clone();
         let impossible = |what: &str| NoReply::NotSent(format!("{}: a bad {what}", self.target));
-        *request.uri_mut() = ask.path.parse().map_err(|_| impossible("path"))?;
+        *request.uri_mut() = call.path.parse().map_err(|_| impossible("path"))?;
         let host = HeaderValue::try_from(self.target.authority());
         request.headers_mut().insert(HOST, host.map_err(|_| impossible("host"))?);
-        for (name, value) in &ask.headers {
+        for (name, value) in &call.headers {
             request.headers_mut().insert(name, value.clone());
         }
         Ok(request)

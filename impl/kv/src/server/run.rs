@@ -175,7 +175,7 @@ impl Server {
     /// Serves until there is a reason to stop, and stops.
     async fn serve(
         &self,
-        Started { node, reader, space_manager, check }: Started,
+        Started { node, reader, manager, check }: Started,
         ports: Ports,
         metrics: &PrometheusHandle,
         stop: Pin<&mut impl Future<Output = ()>>,
@@ -201,8 +201,8 @@ impl Server {
             () = handle.ended() => {}
             end = start::check(&check, config.snapshots.mib_per_second << 22) => checked = end,
             () = consistency_checks::repeat(&handle) => {}
-            () = space_manager.reclaim(&handle) => {}
-            () = store_syncs::follow_snapshots(&handle, &space_manager) => {}
+            () = manager.reclaim(&handle) => {}
+            () = store_syncs::follow_snapshots(&handle, &manager) => {}
             () = health.watch() => {}
         }
 

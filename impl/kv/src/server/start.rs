@@ -23,7 +23,7 @@ const STRETCH: u32 = 1 << 20;
 pub(super) struct Started {
     pub(super) node: RunningNode,
     pub(super) reader: KvReader,
-    pub(super) space_manager: Arc<SpaceManager>,
+    pub(super) manager: Arc<SpaceManager>,
     pub(super) check: Scrubber,
 }
 
@@ -50,12 +50,12 @@ pub(super) fn start(
     if let Some(identity) = RunningNode::stored_identity(&options)? {
         store.claim(&identity)?;
     }
-    let (reader, space_manager) =
+    let (reader, manager) =
         (store.reader(), SpaceManager::new(settings, volume.clone(), store.usage()));
     let node = RunningNode::start_in(&data, options, Box::new(store))?;
-    let measures = space_manager.clone();
+    let measures = manager.clone();
     node.handle.adjust_space(move |space| measures.measure(space));
-    Ok(Started { node, reader, space_manager, check })
+    Ok(Started { node, reader, manager, check })
 }
 
 /// Checks the pages of the store that have not been read yet, at `rate` bytes per second at most. Returns when this or

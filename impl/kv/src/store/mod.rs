@@ -59,7 +59,7 @@ pub struct Versioned {
 pub struct KvStore {
     // Its transaction must be dropped before the database.
     batch: Mutex<Batch>,
-    place: StoreFiles,
+    files: StoreFiles,
     shared: Arc<Shared>,
     usage: SharedUsage,
     /// The database that a restored database replaces at the next sync. It is kept open until then,
@@ -155,8 +155,8 @@ impl KvStore {
         cache_bytes: usize,
         at_once: u64,
     ) -> Result<(KvStore, Scrubber), StoreError> {
-        let place = StoreFiles::new(directory, cache_bytes);
-        let (path, (database, check)) = (place.path(), place.open(at_once)?);
+        let files = StoreFiles::new(directory, cache_bytes);
+        let (path, (database, check)) = (files.path(), files.open(at_once)?);
         let (layout, applied) =
             unless_damaged(&path, || state::read_meta(&database.begin_read()?))?;
         match layout {
@@ -175,7 +175,7 @@ impl KvStore {
         let shared = Arc::new(Shared { path, current, uncommitted, applied });
         let store = KvStore {
             batch: Mutex::new(batch),
-            place,
+            files,
             shared,
             usage,
             former: None,
@@ -284,7 +284,7 @@ impl KvStore {
     /// Removes the state, to make room for a restored one. After a crash the store is empty, and the node restores
     /// the snapshot again.
     fn discard(&mut self) -> Result<(), StoreError> {
-        let database = Arc::new(self.place.install_empty()?.0);
+        let database = Arc::new(self.files.install_empty()?.0);
         self.replace(Current { database, is_stand_in: true });
         self.former = None;
         Ok(())
@@ -293,7 +293,7 @@ impl KvStore {
     fn prepare(&self, index: Index, data: &mut dyn Read) -> Result<Database, StoreError> {
         let mut reader = SnapshotReader::new(index, data)?;
         let mut records = reader.batch()?;
-        let (path, database) = (self.place.new_path(), self.place.create_new()?);
+        let (path, database) = (self.files.new_path(), self.files.create_new()?);
         while !records.is_empty() {
             restore::insert(&database, &records).map_err(storage(&path))?;
             records = reader.batch()?;
@@ -361,7 +361,7 @@ impl StateMachine for KvStore {
         let prepared = self.prepare(index, data).inspect_err(|_| {
             // A file that cannot be removed does no harm, and the next start tries to remove it
             // again.
-            let _ = self.place.remove_new();
+            let _ = self.files.remove_new();
         })?;
         let former = self.replace(Current { database: Arc::new(prepared), is_stand_in: false });
         self.shared.set_applied(index);
@@ -372,7 +372,7 @@ impl StateMachine for KvStore {
     fn sync(&mut self) -> Result<(), StateMachineError> {
         self.commit_durably()?;
         if self.former.is_some() {
-            self.place.install_new()?;
+            self.files.install_new()?;
             self.former = None;
         }
         let wants_compaction = std::mem::take(&mut self.usage.lock().wants_compaction);

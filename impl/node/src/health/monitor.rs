@@ -1,5 +1,5 @@
-//! What a server knows of the others from their connections and their [health reports](crate::health::report). The listener,
-//! the event loop and the handles share it.
+//! What a server knows of the others from their connections and their [health reports](crate::health::report). The
+//! listener, the event loop and the handles share it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_comes_back_with_an_earlier_release_gets_no_bulletins() {
+    fn a_server_that_comes_back_with_an_earlier_release_gets_no_reports() {
         let monitor = SharedMonitor::default();
         let former = monitor.connected(TWO);
         former.asks_for_reports();

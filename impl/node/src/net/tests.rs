@@ -314,7 +314,7 @@ async fn a_server_that_comes_back_is_found_while_a_former_address_of_it_is_silen
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = usual.local_addr().unwrap().to_string();
     let dialler = Dialler { address, ..one.dialler(hello(TWO, 2), None) };
-    dialler.fallbacks.offer(vec![silent.local_addr().unwrap().to_string()]);
+    *dialler.fallbacks.offered.lock().unwrap() = vec![silent.local_addr().unwrap().to_string()];
     let server = one.address;
     tokio::spawn(async move {
         drop(usual.accept().await?);
@@ -323,7 +323,7 @@ async fn a_server_that_comes_back_is_found_while_a_former_address_of_it_is_silen
         tokio::io::copy_bidirectional(&mut second, &mut TcpStream::connect(server).await?).await
     });
     dialler.dial().await.unwrap();
-    assert_eq!(dialler.fallbacks.taken(), None);
+    assert_eq!(dialler.fallbacks.taken.lock().unwrap().clone(), None);
 }
 
 /// The name of a snapshot of four bytes.

@@ -17,7 +17,8 @@ use crate::protocol::wire::{self, BATCH_BYTES};
 /// The free space that entries leave to a follower, for its votes and for what its state machine has not written yet.
 const LEFT: u64 = 8 << 20;
 
-/// More bytes of entries than a follower can get between two of its health reports. With space for them, nothing is counted.
+/// More bytes of entries than a follower can get between two of its health reports. With space for them, nothing is
+/// counted.
 const AMPLE: u64 = 256 << 20;
 
 impl Replica {

@@ -1,8 +1,8 @@
 //! The proof that a follower has lost entries that it has acknowledged: its data were put back to an older copy.
 //!
 //! Raft assumes that this never happens, so a leader takes a refusal below `match_index` for a late one. The
-//! ReadIndex round tells the two apart, whatever the network does. A refusal that returns a later round than the leader had
-//! at some moment answers a request that was sent after that moment.
+//! ReadIndex round tells the two apart, whatever the network does. A refusal that returns a later round than the leader
+//! had at some moment answers a request that was sent after that moment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

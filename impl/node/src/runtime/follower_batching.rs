@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_majority_gets_each_entry_at_once_and_the_straggler_all_when_the_first_is_due() {
+    fn the_majority_gets_each_entry_at_once_and_the_others_all_when_the_first_is_due() {
         let mut batching = after_two_entries(HOLD / 2);
         for (now, index) in [(NOW, 3), (NOW + HOLD / 2, 4)] {
             assert_eq!(batching.pass(now, QUICK, entry(index)), [entry(index)]);

@@ -11,13 +11,16 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::threads::lock::Locked as _;
+
 /// The time between two checks of the standby thread. The event loop stalls for at most 1.5 times as long.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Work that usually takes less than a millisecond, and reports its own result.
 pub(crate) type InlineJob = Box<dyn FnOnce() + Send>;
 
-/// Calls `turn` until it breaks, and runs the inline jobs that it returns. Returns when no inline job is under way any more.
+/// Calls `turn` until it breaks, and runs the inline jobs that it returns. Returns when no inline job is under way any
+/// more.
 pub(crate) fn run<State: Send, End: Send>(
     state: State,
     turn: impl Fn(State) -> ControlFlow<End, (State, InlineJob)> + Sync,

@@ -90,7 +90,8 @@ impl<Job: Send + 'static> Worker<Job> {
     }
 }
 
-/// The time without a job after which the disk's thread reclaims space in the log, and the pause between two steps of that.
+/// The time without a job after which the disk's thread reclaims space in the log, and the pause between two steps of
+/// that.
 const LOG_IDLE: Duration = Duration::from_millis(500);
 const RECLAIM_PAUSE: Duration = Duration::from_millis(5);
 

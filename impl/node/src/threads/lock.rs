@@ -13,3 +13,16 @@ impl<T: ?Sized> Locked<T> for Mutex<T> {
         self.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_poisoned_mutex_can_be_locked() {
+        let mutex = Mutex::new(7);
+        let panics = || mutex.lock().map(|_held| panic!("while it is held")).is_ok();
+        assert!(std::panic::catch_unwind(panics).is_err() && mutex.is_poisoned());
+        assert_eq!(*mutex.locked(), 7);
+    }
+}

@@ -2,10 +2,10 @@
 #![expect(deprecated, reason = "this is what is tested")]
 
 use raft_core::{LeaderStability, LogPosition, Message, RequestVote, Term};
-use raft_node::Bounds;
 use raft_node::orders::{Free, Order};
 use raft_node::peer_message::PeerMessage;
 use raft_node::shell::Shell;
+use raft_node::{Bounds, Condition};
 
 use super::{SECOND, Server, TWO};
 
@@ -20,4 +20,12 @@ fn a_replica_can_be_driven_with_the_former_names() {
     assert!(orders.iter().any(|order| matches!(order, Order::Commit { .. })), "it writes its vote");
     let shell: &Shell = server.replica.shell();
     assert_eq!(shell.node().current_term.0, 1);
+}
+
+#[test]
+fn the_health_of_a_replica_has_its_former_name() {
+    let replica = Server::leads().replica;
+    let condition: Condition = replica.condition(SECOND);
+    assert_eq!(condition, replica.health(SECOND));
+    assert_ne!(condition, Condition::default());
 }

@@ -64,7 +64,7 @@ impl SpaceManager {
         usage: SharedUsage,
     ) -> Arc<SpaceManager> {
         let Settings { config, serving } = settings;
-        let space_manager = SpaceManager {
+        let manager = SpaceManager {
             id: NodeId(config.id),
             data: config.data.clone(),
             volume,
@@ -77,9 +77,9 @@ impl SpaceManager {
         };
         // A start may restore a snapshot before the node measures anything.
         if let Ok(disk) = rustix::fs::statvfs(&config.data) {
-            space_manager.look_at_snapshots(disk.f_bavail.saturating_mul(disk.f_frsize));
+            manager.look_at_snapshots(disk.f_bavail.saturating_mul(disk.f_frsize));
         }
-        Arc::new(space_manager)
+        Arc::new(manager)
     }
 
     /// Returns the most bytes that the store may have in memory and not in its file.

@@ -30,19 +30,19 @@ enum Lag {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum SyncAction {
+enum Action {
     Wait,
     WriteAhead,
     Sync,
 }
 
 /// Syncs the store whenever a snapshot has overtaken it, until the node has stopped.
-pub(crate) async fn follow_snapshots(node: &NodeHandle, space_manager: &SpaceManager) {
+pub(crate) async fn follow_snapshots(node: &NodeHandle, manager: &SpaceManager) {
     let mut took_one = false;
     while let Some(status) = node.status().await {
-        let usage = *space_manager.usage.lock();
+        let usage = *manager.usage.lock();
         let restores = status.applied_index < status.snapshot_index;
-        let takes_one = status.role == "leader" && space_manager.writes_snapshot();
+        let takes_one = status.role == "leader" && manager.writes_snapshot();
         let lag = if usage.bytes <= QUICKLY_LOADED || restores {
             Lag::None
         } else if usage.synced < status.snapshot_index {
@@ -52,16 +52,16 @@ pub(crate) async fn follow_snapshots(node: &NodeHandle, space_manager: &SpaceMan
         } else {
             Lag::None
         };
-        if let Some(writeback) = space_manager.volume.writeback() {
+        if let Some(writeback) = manager.volume.writeback() {
             if takes_one && !took_one {
                 // The disk may have been slow only for a while.
                 writeback.forget_speed();
             }
-            let buffered = space_manager.buffered(usage);
+            let buffered = manager.buffered(usage);
             let all = buffered + writeback.unsynced();
-            let step = next_step(lag, writeback.time_for(buffered), writeback.time_for(all));
-            writeback.expect_sync(step != SyncAction::Wait);
-            if step == SyncAction::Sync {
+            let action = next_action(lag, writeback.time_for(buffered), writeback.time_for(all));
+            writeback.expect_sync(action != Action::Wait);
+            if action == Action::Sync {
                 node.sync_state();
             }
         }
@@ -72,12 +72,12 @@ pub(crate) async fn follow_snapshots(node: &NodeHandle, space_manager: &SpaceMan
 
 /// Decides by the time of a sync `now`, and `at_best` after writing ahead. That holds up the log, so a disk that is too
 /// slow anyway is spared it. During a snapshot there is time to see whether the disk stays slow.
-fn next_step(lag: Lag, at_best: Duration, now: Duration) -> SyncAction {
+fn next_action(lag: Lag, at_best: Duration, now: Duration) -> Action {
     match lag {
-        Lag::Overtaken if now <= QUICK => SyncAction::Sync,
-        Lag::Overtaken if at_best <= QUICK => SyncAction::WriteAhead,
-        Lag::Coming if at_best <= 4 * QUICK => SyncAction::WriteAhead,
-        _ => SyncAction::Wait,
+        Lag::Overtaken if now <= QUICK => Action::Sync,
+        Lag::Overtaken if at_best <= QUICK => Action::WriteAhead,
+        Lag::Coming if at_best <= 4 * QUICK => Action::WriteAhead,
+        _ => Action::Wait,
     }
 }
 
@@ -85,24 +85,21 @@ fn next_step(lag: Lag, at_best: Duration, now: Duration) -> SyncAction {
 mod tests {
     use super::*;
 
-    fn steps(at_best: Duration, now: Duration) -> [SyncAction; 3] {
-        [Lag::None, Lag::Coming, Lag::Overtaken].map(|lag| next_step(lag, at_best, now))
+    fn actions(at_best: Duration, now: Duration) -> [Action; 3] {
+        [Lag::None, Lag::Coming, Lag::Overtaken].map(|lag| next_action(lag, at_best, now))
     }
 
     #[test]
     fn a_fast_disk_is_synced_after_the_snapshot_when_enough_is_written_ahead() {
         assert_eq!(
-            steps(QUICK, 9 * QUICK),
-            [SyncAction::Wait, SyncAction::WriteAhead, SyncAction::WriteAhead]
+            actions(QUICK, 9 * QUICK),
+            [Action::Wait, Action::WriteAhead, Action::WriteAhead]
         );
-        assert_eq!(
-            steps(QUICK, QUICK),
-            [SyncAction::Wait, SyncAction::WriteAhead, SyncAction::Sync]
-        );
+        assert_eq!(actions(QUICK, QUICK), [Action::Wait, Action::WriteAhead, Action::Sync]);
     }
 
     #[test]
     fn a_slow_disk_is_left_alone() {
-        assert_eq!(steps(5 * QUICK, 5 * QUICK), [SyncAction::Wait; 3]);
+        assert_eq!(actions(5 * QUICK, 5 * QUICK), [Action::Wait; 3]);
     }
 }

@@ -88,7 +88,7 @@ impl Service {
         self.health.clone()
     }
 
-    /// Returns all routes. Each request carries a [`Requester`](super::Requester) as an extension;
+    /// Returns all routes. Each request carries a [`Requester`](crate::server::Requester) as an extension;
     /// without one, the client's address counts as unknown.
     pub fn router(self: &Arc<Service>) -> Router {
         self.router_with(None)

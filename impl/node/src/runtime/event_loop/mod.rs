@@ -214,7 +214,7 @@ impl EventLoop {
         let (event_loop, end) =
             standby::run((Box::new(self), inboxes), |(mut this, mut inboxes)| {
                 match runtime.block_on(this.serve(&mut inboxes)) {
-                    Ok(Some(inline_job)) => ControlFlow::Continue(((this, inboxes), inline_job)),
+                    Ok(Some(job)) => ControlFlow::Continue(((this, inboxes), job)),
                     // Without the inboxes the threads can no longer report, and they end.
                     end => ControlFlow::Break((this, end.map(drop))),
                 }
@@ -529,9 +529,8 @@ impl EventLoop {
         self.idle.disk = false;
         let alone = self.replica.commands() <= 1 && self.replica.reads() == 0;
         if alone && self.may_run_inline(self.replica.write_time()) {
-            let inline_job =
-                self.workers.disk.inline_job(mark, writes, self.workers.events.clone());
-            self.run_inline("raft-disk", inline_job);
+            let job = self.workers.disk.inline_job(mark, writes, self.workers.events.clone());
+            self.run_inline("raft-disk", job);
         } else {
             self.workers.disk.submit(mark, writes);
         }
@@ -541,8 +540,8 @@ impl EventLoop {
         self.idle.machine = false;
         let single = matches!(&task, Task::Apply { entries, .. } if entries.len() == 1);
         if single && alone && self.may_run_inline(self.replica.apply_time()) {
-            let inline_job = self.workers.machine.inline_job(task, self.workers.events.clone());
-            self.run_inline("raft-apply", inline_job);
+            let job = self.workers.machine.inline_job(task, self.workers.events.clone());
+            self.run_inline("raft-apply", job);
         } else {
             self.workers.machine.submit(MachineJob::Run(task));
         }

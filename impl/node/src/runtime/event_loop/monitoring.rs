@@ -1,4 +1,5 @@
-//! The part of the event loop that monitors the other servers: health reports, consistency checks, new addresses, and the status.
+//! The part of the event loop that monitors the other servers: health reports, consistency checks, new addresses, and
+//! the status.
 
 use std::time::{Duration, Instant};
 

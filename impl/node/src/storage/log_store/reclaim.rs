@@ -69,8 +69,8 @@ impl LogStore {
         Ok(other.length < before)
     }
 
-    /// Frees the room of the file that is not in use if `error` says that the disk is full, and returns any other error.
-    /// That gives up a change of files: nothing relies on the other file before it takes over.
+    /// Frees the room of the file that is not in use if `error` says that the disk is full, and returns any other
+    /// error. That gives up a change of files: nothing relies on the other file before it takes over.
     pub(super) fn free_other(&mut self, error: io::Error) -> Result<(), LogStoreError> {
         if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
             return Err(error.into());
