@@ -1,13 +1,13 @@
 # Three servers on this machine, for the benchmarks that source this file. Data is kept in a temporary
-# directory, which has to be on a disk. Needs a release build's raftd and raftctl, or those in the
+# directory, which has to be on a disk. Builds raftd and raftctl as for a package, or uses those in the
 # directory that PROGRAMS names.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 programs=${PROGRAMS:-}
 if [ -z "$programs" ]; then
-    cargo build --quiet --locked --release --package raft-kv
-    programs=target/release
+    cargo build --quiet --locked --profile dist --package raft-kv
+    programs=target/dist
 fi
 data=$(mktemp -d "${TMPDIR:-/var/tmp}/raft-bench.XXXXXX")
 declare -A servers

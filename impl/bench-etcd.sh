@@ -28,7 +28,7 @@ while [ $# -gt 0 ]; do
 done
 
 root=$(cd "$(dirname "$0")/.." && pwd)
-bin="${CARGO_TARGET_DIR:-$root/target}/release"
+bin="${CARGO_TARGET_DIR:-$root/target}/dist"
 
 need() {
     command -v "$1" >/dev/null && return
@@ -42,7 +42,7 @@ need protoc protobuf-compiler
 if [ -z "${RAFTCTL:-}" ]; then
     binaries=(--bin raftctl)
     [ -n "$etcd_only" ] || binaries+=(--bin raftd)
-    (cd "$root" && cargo build --release --quiet -p raft-kv --features etcd "${binaries[@]}")
+    (cd "$root" && cargo build --profile dist --quiet -p raft-kv --features etcd "${binaries[@]}")
 fi
 raftctl=${RAFTCTL:-$bin/raftctl}
 raftd=${RAFTD:-$bin/raftd}
