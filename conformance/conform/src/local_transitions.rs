@@ -211,10 +211,8 @@ impl<'a> Before<'a> {
         actions: &[Action],
     ) -> Result<Option<&Lockstep<'a>>, DivergedIn> {
         if matches!(self, Before::Unknown) {
-            let copy = server
-                .after(actions, &[])
-                .and_then(|at_state| at_state.copied())
-                .map_err(plainly)?;
+            let copy =
+                server.after(actions, &[]).and_then(|both| both.copied()).map_err(plainly)?;
             *self = Before::Reached(copy.map(Box::new));
         }
         Ok(match self {

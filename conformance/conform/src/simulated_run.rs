@@ -1,4 +1,4 @@
-//! Turns a simulated run into a trace of the model, which can be replayed and shortened.
+//! Turns a simulated run into a trace of the model, which can be replayed and shrunk.
 
 use raft_core::{Entry, InstallSnapshot, Message};
 use raft_simulation::simulate::Outcome;

@@ -35,7 +35,7 @@ use report::Run;
 /// read.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Names of configurations, or paths of TOML files [default: the smoke tier]
+    /// Names of configurations, or paths of TOML files [default: the default configurations]
     #[arg(value_name = "CONFIG")]
     names: Vec<String>,
     /// All configurations of a tier

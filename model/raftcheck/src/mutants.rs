@@ -28,7 +28,7 @@ type Tried<'a> = (&'a Mutant, trial::Trial);
 struct Results<'a> {
     smoke: Vec<Tried<'a>>,
     nightly: Vec<Tried<'a>>,
-    /// The number of mutants that are finished, those included that the smoke tier does not decide.
+    /// The number of mutants that are finished, also those that the default configurations do not decide.
     done: usize,
     /// Whether a limit cut one of them short.
     cut: bool,
@@ -109,12 +109,12 @@ struct Job<'a> {
     mutant: &'a Mutant,
     of_smoke: Vec<BoundedConfig>,
     of_nightly: Vec<BoundedConfig>,
-    /// Whether only the smoke tier is asked for.
+    /// Whether only the default configurations are asked for.
     only_smoke: bool,
 }
 
 /// The trial of a mutant, and the tier that decides about the mutant; none if it is the nightly tier and
-/// only the smoke tier is asked for.
+/// only the default configurations are asked for.
 type Decided = (trial::Trial, Option<Tier>);
 
 impl<'a> Job<'a> {
@@ -126,7 +126,7 @@ impl<'a> Job<'a> {
         Ok(Job { mutant, of_smoke, of_nightly, only_smoke })
     }
 
-    /// Tries the mutant on the configurations of the smoke tier, and on the others if those do not decide.
+    /// Tries the mutant on the default configurations, and on the others if those do not decide.
     /// Returns `None` if it was interrupted.
     fn run(&self, threads: usize, control: &Control) -> Option<Decided> {
         let mut tried = trial::Trial::new(self.mutant);

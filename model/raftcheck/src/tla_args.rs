@@ -7,8 +7,8 @@ use raft_cli::options::{ThreadsArgs, positive_duration};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TlaArgs {
-    /// Compare only the steps of these configurations [default: the steps of the smoke tier and of
-    /// the configurations beside the specification, then the clusters there]
+    /// Compare only the steps of these configurations [default: the steps of the default
+    /// configurations and of those beside the specification, then the clusters there]
     #[arg(value_name = "CONFIG")]
     pub(crate) names: Vec<String>,
 

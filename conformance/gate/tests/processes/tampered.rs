@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use itertools::Itertools;
 use raft_core::Index;
-use raft_logs::validate::{Options, Refusal, Report, validate};
+use raft_logs::validate::{Options, Refusal, ValidationReport, validate};
 use raft_trace::{NodeDigest, NodeRecord};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -97,7 +97,7 @@ impl Logs {
         Logs { files: paths.iter().map(lines).collect() }
     }
 
-    fn validate(&self, directory: &Path) -> Report {
+    fn validate(&self, directory: &Path) -> ValidationReport {
         let paths = self.files.iter().enumerate().map(|(place, lines)| {
             let path = directory.join(format!("n{}.jsonl", place + 1));
             fs::write(&path, lines.join("\n") + "\n").expect("there is room for files");

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use raft_linearizability::{KvModel, Limit, check};
-use raft_logs::validate::{Options, Report, validate};
+use raft_logs::validate::{Options, ValidationReport, validate};
 
 use super::clients::Load;
 use super::cluster::Cluster;
@@ -25,7 +25,7 @@ pub(crate) struct Floor {
 
 /// Heals everything, waits until all servers have applied all entries, stops them, and checks the
 /// history of the clients and the logs of the servers.
-pub(crate) fn judge(cluster: &mut Cluster, load: Load, floor: Floor) -> Report {
+pub(crate) fn judge(cluster: &mut Cluster, load: Load, floor: Floor) -> ValidationReport {
     cluster.heal();
     load.wait_for(cluster, 50);
     let answered = load.answered();
@@ -69,7 +69,7 @@ pub(crate) fn trace_logs(cluster: &Cluster) -> Vec<PathBuf> {
 }
 
 /// Validates the logs, which must be a behaviour of the model.
-fn explained(logs: &[PathBuf]) -> Report {
+fn explained(logs: &[PathBuf]) -> ValidationReport {
     let began = Instant::now();
     let report = validate(logs, Options::default(), &mut |_| {});
     let report = report.unwrap_or_else(|error| panic!("{error}"));

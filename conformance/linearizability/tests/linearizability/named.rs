@@ -1,8 +1,8 @@
 //! Small histories. Each test is named after the behaviour that its history is an example of.
 
 use raft_linearizability::{
-    Answer, Call, Explanation, History, KvModel, Limit, Operation, Outcome, Report, ValueAnswer,
-    ValueModel, ValueOperation, Verdict, check,
+    Answer, Call, Explanation, History, HistoryReport, KvModel, Limit, Operation, Outcome,
+    ValueAnswer, ValueModel, ValueOperation, Verdict, check,
 };
 
 type KvCall = Call<Operation, Answer>;
@@ -47,7 +47,7 @@ fn deleted(invoked: u64, returned: u64, existed: bool) -> KvCall {
     call(invoked, Operation::Delete, Outcome::Ok { returned, answer })
 }
 
-fn report(calls: Vec<KvCall>) -> Report {
+fn report(calls: Vec<KvCall>) -> HistoryReport {
     check::<KvModel>(&History::new(calls).expect("a history"), Limit::default())
 }
 
@@ -65,7 +65,7 @@ fn refuses(calls: Vec<KvCall>, returned: u64) {
 }
 
 #[track_caller]
-fn explanation(report: &Report) -> Explanation {
+fn explanation(report: &HistoryReport) -> Explanation {
     match &report.keys[0].verdict {
         Verdict::NotLinearizable(explanation) => explanation.clone(),
         other => panic!("{other:?} instead of a violation"),

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use raft_linearizability::{
-    Call, History, KvModel, Limit, Model, Operation, Outcome, Report, ValueAnswer, ValueModel,
-    ValueOperation, Verdict, check,
+    Call, History, HistoryReport, KvModel, Limit, Model, Operation, Outcome, ValueAnswer,
+    ValueModel, ValueOperation, Verdict, check,
 };
 
 use crate::simulate::{KvService, Random, Simulation, ValueService, forget_a_write, swap_answers};
@@ -23,7 +23,7 @@ fn limit() -> Limit {
     Limit { time: Duration::MAX, ..Limit::default() }
 }
 
-fn decide<M: Model>(history: &History<M::Operation, M::Answer>) -> Report {
+fn decide<M: Model>(history: &History<M::Operation, M::Answer>) -> HistoryReport {
     let report = check::<M>(history, limit());
     assert!(report.is_linearizable() || report.is_violated(), "{report}");
     report

@@ -1,10 +1,10 @@
 //! Tests that the logs of a correct cluster are explained, with kills and other faults.
 
-use raft_logs::validate::{Options, Report, validate};
+use raft_logs::validate::{Options, ValidationReport, validate};
 
 use super::cluster::Cluster;
 
-fn explained(cluster: &Cluster) -> Report {
+fn explained(cluster: &Cluster) -> ValidationReport {
     let report = cluster.logs.validate().expect("every line can be read");
     assert!(report.is_explained(), "{}", report.explain());
     report
@@ -12,8 +12,9 @@ fn explained(cluster: &Cluster) -> Report {
 
 #[test]
 fn healthy_logs_with_kills_are_explained() {
-    let reports: Vec<Report> = (0..60).map(|seed| explained(&Cluster::ran(seed, 3000))).collect();
-    let sum = |of: fn(&Report) -> u64| reports.iter().map(of).sum::<u64>();
+    let reports: Vec<ValidationReport> =
+        (0..60).map(|seed| explained(&Cluster::ran(seed, 3000))).collect();
+    let sum = |of: fn(&ValidationReport) -> u64| reports.iter().map(of).sum::<u64>();
     // The logs must contain enough events for the explanation to mean something.
     assert!(sum(|r| r.elections) > 100);
     assert!(sum(|r| r.committed) > 1000);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use raft_logs::validate::{Options, ReadError, Refusal, Report, validate};
+use raft_logs::validate::{Options, ReadError, Refusal, ValidationReport, validate};
 use raft_trace::NodeRecord;
 
 /// The lines of each server's log.
@@ -54,11 +54,11 @@ impl Logs {
         (directory, paths)
     }
 
-    pub(crate) fn validate(&self) -> Result<Report, ReadError> {
+    pub(crate) fn validate(&self) -> Result<ValidationReport, ReadError> {
         self.validate_with(Options::default())
     }
 
-    pub(crate) fn validate_with(&self, options: Options) -> Result<Report, ReadError> {
+    pub(crate) fn validate_with(&self, options: Options) -> Result<ValidationReport, ReadError> {
         let (_directory, paths) = self.write();
         validate(&paths, options, &mut |_| {})
     }
