@@ -1,5 +1,5 @@
-//! The names and paths of earlier releases, for programs that were written against them. Nothing in the workspace
-//! uses them.
+//! The names and paths of earlier releases, for programs that were written against them. Only a test uses them
+//! here.
 
 #![allow(missing_docs)]
 

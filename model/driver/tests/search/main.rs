@@ -5,6 +5,7 @@ mod agreement;
 mod checkpoints;
 mod election;
 mod flaws;
+mod former_paths;
 mod random_runs;
 mod single_server;
 mod verdicts;
