@@ -79,3 +79,12 @@ fn no_dependency_brings_icu() {
     let lock = std::fs::read_to_string(repository("Cargo.lock")).unwrap();
     assert!(!lock.contains("name = \"icu_"), "Cargo.toml names the releases that do without it");
 }
+
+#[test]
+fn a_user_of_the_driver_library_builds_at_most_60_packages() {
+    let tree = "tree --locked --package raft-driver --edges normal,build --prefix none";
+    let tree = output_of(cargo(), tree);
+    let below: BTreeSet<&str> =
+        tree.lines().skip(1).map(|it| it.trim_end_matches(" (*)")).collect();
+    assert!((1..=60).contains(&below.len()), "{} packages: {below:#?}", below.len());
+}

@@ -3,8 +3,10 @@
 
 #[test]
 fn raftd_has_no_trace_of_mutants_or_coverage() {
-    let program = std::fs::read(env!("CARGO_BIN_EXE_raftd")).expect("it was just built");
-    let contains = |text: &str| program.windows(text.len()).any(|window| window == text.as_bytes());
+    let contains = |text: &str| {
+        let arguments = ["-qaF", text, env!("CARGO_BIN_EXE_raftd")];
+        std::process::Command::new("grep").args(arguments).status().expect("grep").success()
+    };
     assert!(contains("raft_core"), "the binary has its symbols, so looking for others is worth it");
     for trace in ["raft_checker", "stateright", "mutant", "overage", "own-term-only", "OwnTermOnly"]
     {

@@ -249,6 +249,7 @@ fn is_the_plain_model(text: &str) {
 }
 
 #[test]
+#[ignore = "sweep: a search without reductions"]
 fn elections_are_those_of_the_plain_model() {
     is_the_plain_model(ELECTION);
 }
@@ -259,6 +260,7 @@ fn lost_writes_are_those_of_the_plain_model() {
 }
 
 #[test]
+#[ignore = "sweep: a search without reductions"]
 fn snapshots_and_reads_are_those_of_the_plain_model() {
     is_the_plain_model(SNAPSHOTS);
 }

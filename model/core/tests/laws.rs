@@ -9,9 +9,10 @@ use raft_core::{
     Bytes, DISK_LIMIT, Effect, Entry, Index, Input, Log, LogPosition, Mark, NUMBER_LIMIT, Node,
     Paper, Payload, PersistentState, Snapshot, Term, TermAt, Write,
 };
+use raft_testing::size;
 
 fn always<A: Arbitrary + std::fmt::Debug>(law: fn(A)) {
-    QuickCheck::new().tests(500).quickcheck(law);
+    QuickCheck::new().tests(size(100, 500)).quickcheck(law);
 }
 
 // The order of log positions: section 5.4.1.

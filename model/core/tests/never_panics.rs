@@ -14,13 +14,14 @@ use raft_core::{
     InstallOutcome, LeaderStability, Limits, LogWrite, Message, Node, NodeId, Paper,
     PersistentState, Progress, Rejection, Role, Term, TermAt, step,
 };
+use raft_testing::size;
 
 /// The largest number of moves in a story.
 const LENGTH: usize = 200;
 
 /// Tries a law on many stories.
 fn always(law: fn(Story)) {
-    QuickCheck::new().rng(Gen::new(LENGTH)).tests(1500).quickcheck(law);
+    QuickCheck::new().rng(Gen::new(LENGTH)).tests(size(150, 1500)).quickcheck(law);
 }
 
 #[test]

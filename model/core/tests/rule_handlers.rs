@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use crate::arbitrary::{Step, Story};
 use quickcheck::{Arbitrary, Gen};
 use raft_core::{Handler, Input, Message, Rule, Rules, step};
+use raft_testing::size;
 
 /// The paper's rules, which record what they are asked.
 #[derive(Default)]
@@ -78,7 +79,7 @@ fn unlisted(taken: &Step) -> Vec<(Rule, Option<Handler>)> {
 fn the_table_names_every_handler_that_consults_a_rule() {
     let mut g = Gen::from_size_and_seed(200, 1);
     let mut found = BTreeSet::new();
-    for _ in 0..2000 {
+    for _ in 0..size(200, 2000) {
         Story::arbitrary(&mut g).play(|taken| found.extend(unlisted(taken)));
     }
     assert!(found.is_empty(), "{found:#?}");

@@ -40,6 +40,14 @@ fn conforms(config: &BoundedConfig) -> Counts {
 }
 
 #[test]
+fn one_election_among_two_conforms() {
+    let mut config = config("election-2");
+    (config.bounds.max_term, config.bounds.crashes) = (1, 0);
+    assert!(conforms(&config).transitions > 0);
+}
+
+#[test]
+#[ignore = "sweep: every input of a configuration, on failing disks"]
 fn elections_among_two_conform() {
     let counts = conforms(&config("election-2"));
     let expected = Counts {
@@ -54,6 +62,7 @@ fn elections_among_two_conform() {
 }
 
 #[test]
+#[ignore = "sweep: every input of a configuration, on failing disks"]
 fn servers_that_recover_with_snapshots_conform() {
     let counts = conforms(&config("recover-2-snapshot"));
     let expected = Counts {
@@ -68,6 +77,7 @@ fn servers_that_recover_with_snapshots_conform() {
 }
 
 #[test]
+#[ignore = "sweep: every input of a configuration, on failing disks"]
 fn servers_with_a_queued_disk_conform() {
     let mut config = config("persistence-2");
     config.bounds.crashes = 0;
@@ -83,6 +93,7 @@ fn servers_with_a_queued_disk_conform() {
 }
 
 #[test]
+#[ignore = "sweep: every input of a configuration, on failing disks"]
 fn what_an_earlier_configuration_with_the_same_settings_has_tried_is_not_repeated() {
     let tried = CompletedTests::default();
     let run = |config: &BoundedConfig| {

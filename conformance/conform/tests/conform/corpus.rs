@@ -1,14 +1,12 @@
 //! The traces of the corpus conform.
 
-use raft_testing::corpus;
+use raft_testing::{corpus, repository, size};
 
 use crate::support::{held, read};
 
 #[test]
 fn every_trace_of_the_corpus_conforms() {
-    let paths = corpus();
-    assert!(!paths.is_empty());
-    for path in paths {
+    for path in size(vec![repository("specs/corpus/vote-survives-a-crash.jsonl")], corpus()) {
         let trace = read(&path);
         let (done, found) = held(&trace).expect("the model can do it");
         assert!(found.is_none(), "{}: {found:#?}", path.display());

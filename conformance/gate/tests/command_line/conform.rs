@@ -19,6 +19,7 @@ fn fits(text: &str) {
 }
 
 #[test]
+#[ignore = "sweep: every input of a configuration, on failing disks"]
 fn a_configuration_that_conforms_ends_with_0() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("result.json");

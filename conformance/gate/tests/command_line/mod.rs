@@ -51,7 +51,7 @@ fn start(arguments: &[&str]) -> Child {
 mod signals {
     use std::time::Duration;
 
-    use raft_testing::end_with;
+    use raft_testing::{end_with, size};
 
     use super::*;
 
@@ -63,13 +63,15 @@ mod signals {
     fn a_signal_ends_each_long_command_with_what_was_counted() {
         let directory = tempfile::tempdir().expect("a directory");
         for (number, (signal, arguments)) in [
-            ("INT", &["conform"][..]),
-            ("TERM", &["simulate", "--seeds", "0..1000000"]),
+            ("TERM", &["simulate", "--seeds", "0..1000000"][..]),
             // A single run of this command takes longer than the test waits.
             ("INT", &["simulate", "--seeds", "1", "--chaos", "10000h"]),
             ("INT", &["lab", "--seeds", "100000"]),
+            // Its first step cannot be interrupted, and takes seconds without optimisation.
+            ("INT", &["conform"]),
         ]
         .into_iter()
+        .take(size(3, 4))
         .enumerate()
         {
             let path = directory.path().join(format!("{number}.json"));

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use itertools::Itertools;
 use raft_kv::api::Status;
+use raft_testing::size;
 
 use super::clients::Load;
 use super::cluster::{Cluster, IDS, others};
@@ -86,7 +87,7 @@ fn watch(cluster: &mut Cluster, time: Duration) -> BTreeSet<(u64, u64)> {
 
 /// Watches for a hundred election timeouts, in parts that are shorter than the patience of a wait.
 fn watch_long(cluster: &mut Cluster) -> BTreeSet<(u64, u64)> {
-    (0..10).flat_map(|_| watch(cluster, ELECTION_TIMEOUT * 10)).collect()
+    (0..size(1, 10)).flat_map(|_| watch(cluster, ELECTION_TIMEOUT * 10)).collect()
 }
 
 #[test]

@@ -40,6 +40,7 @@ fn wait_until_replaced(cluster: &mut Cluster, mut command: Child, old: u64, new:
 }
 
 #[test]
+#[ignore = "sweep: three replacements under kills"]
 fn every_server_is_replaced_and_some_server_is_killed_meanwhile() {
     let rounds = std::env::var(ROUNDS).map_or(1, |rounds| rounds.parse().expect("a number"));
     for round in 0..rounds {

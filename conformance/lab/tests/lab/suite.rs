@@ -1,12 +1,13 @@
-//! Every test of the suite, with three seeds.
+//! Every test of the suite, with one seed, or with three in the full sweep.
 
 use raft_lab::{ALL, run, select};
+use raft_testing::size;
 
 /// Runs a test with a few seeds.
 fn passes(name: &str) {
     let tests = select(&[name.to_owned()]).expect("a test of the suite");
     assert_eq!(tests.len(), 1, "{name} is one test");
-    for seed in 0..3 {
+    for seed in 0..size(1, 3) {
         let outcome = run(tests[0], seed, false);
         let end = outcome.story.len().saturating_sub(10);
         assert_eq!(outcome.unmet, None, "{name}, seed {seed}: {:#?}", &outcome.story[end..]);
@@ -15,9 +16,10 @@ fn passes(name: &str) {
 }
 
 macro_rules! suite {
-    ($($function:ident $name:literal)*) => {
+    ($($(#[$sweep:meta])? $function:ident $name:literal)*) => {
         $(
             #[test]
+            $(#[$sweep])?
             fn $function() {
                 passes($name);
             }
@@ -49,39 +51,41 @@ suite! {
     persist_1 "Persist1"
     persist_2 "Persist2"
     persist_3 "Persist3"
-    figure_8 "Figure8"
-    unreliable_agree "UnreliableAgree"
+    #[ignore = "sweep: a long scenario"] figure_8 "Figure8"
+    #[ignore = "sweep: a long scenario"] unreliable_agree "UnreliableAgree"
     figure_8_unreliable "Figure8Unreliable"
-    reliable_churn "ReliableChurn"
-    unreliable_churn "UnreliableChurn"
+    #[ignore = "sweep: a long scenario"] reliable_churn "ReliableChurn"
+    #[ignore = "sweep: a long scenario"] unreliable_churn "UnreliableChurn"
     snapshot_basic "SnapshotBasic"
     snapshot_install "SnapshotInstall"
-    snapshot_install_unreliable "SnapshotInstallUnreliable"
-    snapshot_install_crash "SnapshotInstallCrash"
-    snapshot_install_un_crash "SnapshotInstallUnCrash"
+    #[ignore = "sweep: a long scenario"] snapshot_install_unreliable "SnapshotInstallUnreliable"
+    #[ignore = "sweep: a long scenario"] snapshot_install_crash "SnapshotInstallCrash"
+    #[ignore = "sweep: a long scenario"] snapshot_install_un_crash "SnapshotInstallUnCrash"
     snapshot_all_crash "SnapshotAllCrash"
     snapshot_init "SnapshotInit"
     basic "Basic"
-    speed "Speed"
-    concurrent "Concurrent"
-    unreliable "Unreliable"
-    unreliable_one_key "UnreliableOneKey"
-    one_partition "OnePartition"
-    many_partitions_one_client "ManyPartitionsOneClient"
-    many_partitions_many_clients "ManyPartitionsManyClients"
-    persist_one_client "PersistOneClient"
-    persist_concurrent "PersistConcurrent"
-    persist_concurrent_unreliable "PersistConcurrentUnreliable"
-    persist_partition "PersistPartition"
-    persist_partition_unreliable "PersistPartitionUnreliable"
-    persist_partition_unreliable_linearizable "PersistPartitionUnreliableLinearizable"
+    #[ignore = "sweep: a long scenario"] speed "Speed"
+    #[ignore = "sweep: a long scenario"] concurrent "Concurrent"
+    #[ignore = "sweep: a long scenario"] unreliable "Unreliable"
+    #[ignore = "sweep: a long scenario"] unreliable_one_key "UnreliableOneKey"
+    #[ignore = "sweep: a long scenario"] one_partition "OnePartition"
+    #[ignore = "sweep: a long scenario"] many_partitions_one_client "ManyPartitionsOneClient"
+    #[ignore = "sweep: a long scenario"] many_partitions_many_clients "ManyPartitionsManyClients"
+    #[ignore = "sweep: a long scenario"] persist_one_client "PersistOneClient"
+    #[ignore = "sweep: a long scenario"] persist_concurrent "PersistConcurrent"
+    #[ignore = "sweep: a long scenario"] persist_concurrent_unreliable "PersistConcurrentUnreliable"
+    #[ignore = "sweep: a long scenario"] persist_partition "PersistPartition"
+    #[ignore = "sweep: a long scenario"] persist_partition_unreliable "PersistPartitionUnreliable"
+    #[ignore = "sweep: a long scenario"] persist_partition_unreliable_linearizable "PersistPartitionUnreliableLinearizable"
     snapshot_rpc "SnapshotRPC"
-    snapshot_size "SnapshotSize"
-    snapshot_speed "SnapshotSpeed"
-    snapshot_recover "SnapshotRecover"
-    snapshot_recover_many_clients "SnapshotRecoverManyClients"
-    snapshot_unreliable "SnapshotUnreliable"
-    snapshot_unreliable_recover "SnapshotUnreliableRecover"
+    #[ignore = "sweep: a long scenario"] snapshot_size "SnapshotSize"
+    #[ignore = "sweep: a long scenario"] snapshot_speed "SnapshotSpeed"
+    #[ignore = "sweep: a long scenario"] snapshot_recover "SnapshotRecover"
+    #[ignore = "sweep: a long scenario"] snapshot_recover_many_clients "SnapshotRecoverManyClients"
+    #[ignore = "sweep: a long scenario"] snapshot_unreliable "SnapshotUnreliable"
+    #[ignore = "sweep: a long scenario"] snapshot_unreliable_recover "SnapshotUnreliableRecover"
+    #[ignore = "sweep: a long scenario"]
     snapshot_unreliable_recover_concurrent_partition "SnapshotUnreliableRecoverConcurrentPartition"
+    #[ignore = "sweep: a long scenario"]
     snapshot_unreliable_recover_concurrent_partition_linearizable "SnapshotUnreliableRecoverConcurrentPartitionLinearizable"
 }

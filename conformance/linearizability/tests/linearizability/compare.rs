@@ -16,6 +16,7 @@ use raft_linearizability::{
     Bytes, Call, History, KvModel, Limit, Model, Operation, Outcome, ValueModel, ValueOperation,
     check,
 };
+use raft_testing::size;
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use todc_utils::{Action, Specification, WGLChecker};
 
@@ -228,6 +229,8 @@ fn is_value_read(operation: &ValueOperation) -> bool {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(size(32, 256)))]
+
     #[test]
     fn all_checkers_agree_on_versions(seed: u64, clients in 1_usize..5, operations in 1_usize..20) {
         let random = &mut Random(seed);
@@ -300,6 +303,7 @@ where
 }
 
 #[test]
+#[ignore = "sweep: another checker takes seconds for each history"]
 fn all_checkers_agree_on_long_histories() {
     let simulation = Simulation { seed: 3, clients: 5, keys: 20, operations: 2_000, unknown: 0 };
     let random = &mut Random(3);

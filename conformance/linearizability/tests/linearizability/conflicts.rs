@@ -1,13 +1,14 @@
 //! The conflicting answers of a long history.
 
 use raft_linearizability::{KvModel, Limit, Operation, check, conflict};
+use raft_testing::size;
 
 use crate::simulate::{KvService, Random, Simulation, swap_answers};
 
 #[test]
 fn a_history_with_swapped_answers_is_cut_down_to_the_few_that_are_in_conflict() {
     let mut found = 0;
-    for seed in 0..20 {
+    for seed in 0..size(4, 20) {
         let simulation = Simulation { seed, clients: 4, keys: 1, operations: 80, unknown: 5 };
         let history = simulation.run::<KvService>();
         let is_read = |operation: &Operation| *operation == Operation::Get;
@@ -21,7 +22,7 @@ fn a_history_with_swapped_answers_is_cut_down_to_the_few_that_are_in_conflict() 
         assert!((1..=6).contains(&conflict.calls.len()), "{conflict}");
         assert!(conflict.to_string().lines().all(|line| line.len() <= 100), "{conflict}");
     }
-    assert!(found > 5, "{found}");
+    assert!(found > size(0, 5), "{found}");
 }
 
 #[test]

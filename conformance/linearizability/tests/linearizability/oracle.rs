@@ -7,6 +7,7 @@ use raft_linearizability::{
     Answer, Call, History, KvModel, Limit, Model, Operation, Outcome, ValueAnswer, ValueModel,
     ValueOperation, Verdict, check,
 };
+use raft_testing::size;
 
 use crate::plain::{Plain, PlainKv, PlainValue};
 use crate::simulate::{
@@ -209,7 +210,7 @@ fn simulation() -> impl Strategy<Value = Simulation> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(4096))]
+    #![proptest_config(ProptestConfig::with_cases(size(128, 4096)))]
 
     #[test]
     fn the_oracle_agrees_on_anything_with_versions(history in kv_history()) {
@@ -223,7 +224,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1024))]
+    #![proptest_config(ProptestConfig::with_cases(size(64, 1024)))]
 
     #[test]
     fn what_a_service_did_is_linearizable(simulation in simulation()) {

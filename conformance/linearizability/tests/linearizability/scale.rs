@@ -6,6 +6,7 @@ use raft_linearizability::{
     Call, History, HistoryReport, KvModel, Limit, Model, Operation, Outcome, ValueAnswer,
     ValueModel, ValueOperation, Verdict, check,
 };
+use raft_testing::size;
 
 use crate::simulate::{KvService, Random, Simulation, ValueService, forget_a_write, swap_answers};
 
@@ -14,7 +15,9 @@ const LONG: Simulation =
     Simulation { seed: 0, clients: 15, keys: 5, operations: 10_000, unknown: 3 };
 
 fn simulations() -> impl Iterator<Item = Simulation> {
-    (0..5).flat_map(|seed| [1, 5, 20].map(|keys| Simulation { seed, keys, ..LONG }))
+    (0..5)
+        .flat_map(|seed| [20, 5, 1].map(|keys| Simulation { seed, keys, ..LONG }))
+        .take(size(1, 15))
 }
 
 /// Returns a limit for tests. Only steps are limited, so the result does not depend on the load of

@@ -3,6 +3,7 @@
 use std::fs;
 
 use raft_logs::validate::{Options, validate};
+use raft_testing::size;
 
 use super::cluster::{Cluster, Dice};
 
@@ -37,7 +38,7 @@ fn damage(text: &mut Vec<u8>, dice: &mut Dice) {
 fn a_damaged_log_is_refused_or_does_not_matter_and_never_panics() {
     let mut dice = Dice(11);
     let (mut unreadable, mut refused) = (0, 0);
-    for seed in 0..10 {
+    for seed in 0..size(2, 10) {
         let mut cluster = Cluster::ran(seed, 400);
         if seed % 2 == 1 {
             cluster.stop_and_begin_new_logs();
@@ -58,5 +59,5 @@ fn a_damaged_log_is_refused_or_does_not_matter_and_never_panics() {
             fs::write(path, sound).expect("there is room for files");
         }
     }
-    assert!(unreadable > 100 && refused > 100, "{unreadable} {refused}");
+    assert!(unreadable > size(10, 100) && refused > size(10, 100), "{unreadable} {refused}");
 }

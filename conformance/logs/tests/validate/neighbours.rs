@@ -2,6 +2,7 @@
 
 use raft_core::{Node, Paper, step};
 use raft_logs::validate::Refusal;
+use raft_testing::size;
 use raft_trace::{NodeDigest, NodeRecord};
 
 use super::cluster::{Cluster, Dice};
@@ -10,7 +11,7 @@ use super::logs::Logs;
 #[test]
 fn steps_that_changed_places_with_their_numbers_are_noticed_at_the_first() {
     let mut dice = Dice(3);
-    for seed in 0..20 {
+    for seed in 0..size(2, 20) {
         let mut logs = Cluster::ran(seed, 1500).logs;
         let server = dice.below(3);
         let pairs: Vec<usize> = (0..logs.files[server].len())
@@ -67,7 +68,7 @@ fn line_of(record: &NodeRecord) -> String {
 fn dependent_steps_that_changed_places_under_right_numbers_are_noticed_at_one_of_them() {
     let mut dice = Dice(4);
     let mut tried = 0;
-    for seed in 0..40 {
+    for seed in 0..size(2, 40) {
         let logs = Cluster::ran(seed, 1200).logs;
         for _ in 0..15 {
             let server = dice.below(3);
@@ -100,5 +101,5 @@ fn dependent_steps_that_changed_places_under_right_numbers_are_noticed_at_one_of
             tried += 1;
         }
     }
-    assert!(tried > 200, "{tried}");
+    assert!(tried > size(2, 200), "{tried}");
 }

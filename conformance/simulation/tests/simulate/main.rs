@@ -12,6 +12,7 @@ mod snapshots;
 use std::time::Duration;
 
 use raft_simulation::simulate::{Length, Outcome, run};
+use raft_testing::size;
 
 fn short() -> Length {
     Length { chaos: Duration::from_secs(8), ..Length::default() }
@@ -23,7 +24,7 @@ fn passed(outcome: &Outcome) {
 
 #[test]
 fn the_same_seed_is_the_same_run() {
-    for seed in 0..6 {
+    for seed in 0..size(1, 6) {
         let (first, second) = (run(seed, 5, short(), false), run(seed, 5, short(), true));
         assert_eq!(first.hash, second.hash, "seed {seed}");
         assert_eq!(first.steps, second.steps);
@@ -32,6 +33,7 @@ fn the_same_seed_is_the_same_run() {
 }
 
 #[test]
+#[ignore = "sweep: 20 clusters"]
 fn nothing_is_found_in_clusters_of_three_and_five() {
     let (mut crashes, mut snapshots, mut elections, mut answered) = (0, 0, 0, 0);
     let mut member_changes = 0;

@@ -9,6 +9,7 @@ use raft_core::quorum::majority;
 use raft_core::{Bytes, LeaderStability, NodeId};
 use raft_kv::command::{Command, Operation};
 use raft_simulation::cluster::{Cluster, Options};
+use raft_testing::size;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -109,6 +110,7 @@ fn there_are_4_11_and_34_graphs_of_3_4_and_5_servers() {
 }
 
 #[test]
+#[ignore = "sweep: every graph"]
 fn a_connected_majority_gets_answers_and_keeps_its_leader_on_every_graph() {
     let mut tried = Vec::new();
     for servers in 3..=5 {
@@ -134,7 +136,7 @@ fn a_connected_majority_gets_answers_and_keeps_its_leader_on_every_graph() {
 #[test]
 fn two_servers_behind_one_link_each_depose_leaders_of_plain_raft_for_ever() {
     let graph = Graph::from([(1, 2), (1, 3), (2, 3), (2, 4), (3, 5)]);
-    for seed in 0..5 {
+    for seed in 0..size(1, 5) {
         let mut plain = cluster(5, seed, LeaderStability::off());
         cut_to(&mut plain, &graph);
         assert!(elections(&mut plain, 60 * SECOND) > 30, "seed {seed}");
@@ -146,7 +148,7 @@ fn two_servers_behind_one_link_each_depose_leaders_of_plain_raft_for_ever() {
 
 #[test]
 fn with_pre_vote_alone_a_leader_that_one_server_hears_holds_it_captive() {
-    for seed in 0..5 {
+    for seed in 0..size(1, 5) {
         for (stability, recovers) in [(PRE_VOTE_ALONE, false), (DEFAULT, true)] {
             let mut cluster = cluster(3, seed, stability);
             let leader = cluster.leaders()[0];
@@ -166,7 +168,7 @@ fn with_pre_vote_alone_a_leader_that_one_server_hears_holds_it_captive() {
 
 #[test]
 fn links_that_are_cut_and_restored_again_and_again_cost_no_leader_that_a_majority_hears() {
-    for seed in 0..10 {
+    for seed in 0..size(1, 10) {
         let mut cluster = cluster(5, seed, DEFAULT);
         let leader = cluster.leaders()[0];
         let others: Vec<NodeId> = cluster.ids().filter(|id| *id != leader).collect();

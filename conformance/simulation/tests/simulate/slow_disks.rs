@@ -6,6 +6,7 @@ use itertools::Itertools;
 use raft_core::{Bytes, LeaderStability, NodeId};
 use raft_kv::command::{Command, Operation};
 use raft_simulation::cluster::{Cluster, Options, Span};
+use raft_testing::size;
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -26,6 +27,7 @@ pub(crate) fn write_for(cluster: &mut Cluster, time: Duration) -> usize {
 
 /// A write takes longer than an election timeout, and there is always another one.
 #[test]
+#[ignore = "sweep: many simulated seconds"]
 fn slow_disks_neither_prevent_an_election_nor_depose_a_leader() {
     let stabilities = [LeaderStability::default(), LeaderStability::off()];
     for (seed, (servers, stability)) in
@@ -46,7 +48,7 @@ fn slow_disks_neither_prevent_an_election_nor_depose_a_leader() {
 
 #[test]
 fn a_disk_that_hangs_stops_nobody_else() {
-    for seed in 0..6 {
+    for seed in 0..size(1, 6) {
         let mut cluster = Cluster::new(Options::new(3, seed)).unwrap();
         cluster.run_for(3_000 * MS).unwrap();
         let leader = cluster.leaders()[0];
@@ -62,7 +64,7 @@ fn a_disk_that_hangs_stops_nobody_else() {
 /// the leader gives way to the majority that can write.
 #[test]
 fn a_follower_whose_disk_hangs_keeps_no_leader_in_office() {
-    for seed in 0..6 {
+    for seed in 0..size(1, 6) {
         let mut cluster = Cluster::new(Options::new(5, seed)).unwrap();
         cluster.run_for(3_000 * MS).unwrap();
         let leader = cluster.leaders()[0];

@@ -114,7 +114,7 @@ fn an_address_that_opens_many_connections_closes_its_own() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "only on Linux is 127.0.0.2 a loopback address")]
+#[ignore = "sweep: fills the table of sessions; only on Linux is 127.0.0.2 a loopback address"]
 fn an_address_that_opens_many_sessions_ends_its_own() {
     let (cluster, port) = Cluster::single("").ready();
     let mut client = cluster.client();

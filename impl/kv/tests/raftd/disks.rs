@@ -41,6 +41,7 @@ fn a_full_server_refuses_values_starts_again_and_takes_values_after_deletes() {
 }
 
 #[test]
+#[ignore = "sweep: fills a disk"]
 fn a_follower_whose_disk_alone_is_full_runs_on_and_is_not_ready() {
     let mut cluster = Cluster::new(CALM);
     (1..=2).for_each(|id| cluster.start(id));

@@ -156,6 +156,7 @@ fn a_damaged_value_is_not_served_before_the_check_has_come_to_it() {
 }
 
 #[test]
+#[ignore = "sweep: a large state"]
 fn a_busy_leader_that_is_killed_after_a_snapshot_does_not_load_it() {
     let mut cluster = Cluster::single("cache_mib = 1\nsnapshots = { log_mib = 256 }");
     let log = std::fs::File::create(cluster.path("node-1.log")).unwrap();

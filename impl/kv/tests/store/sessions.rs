@@ -146,6 +146,7 @@ fn one_session_too_many_displaces_the_one_used_least_recently() {
 }
 
 #[test]
+#[ignore = "sweep: fills the table of sessions"]
 fn a_restored_state_displaces_the_same_sessions() {
     let (dir, other) = (directory(), directory());
     let (mut store, mut restored) = (open(dir.path()), open(other.path()));
@@ -162,6 +163,7 @@ fn a_restored_state_displaces_the_same_sessions() {
 }
 
 #[test]
+#[ignore = "sweep: fills the table of sessions"]
 fn who_opens_too_many_sessions_ends_its_own() {
     let dir = directory();
     let mut store = open(dir.path());
@@ -185,6 +187,7 @@ fn who_opens_too_many_sessions_ends_its_own() {
 }
 
 #[test]
+#[ignore = "sweep: fills the table of sessions"]
 fn of_owners_with_equally_many_sessions_the_one_loses_that_used_its_own_least_recently() {
     let (dir, other) = (directory(), directory());
     let (mut store, mut restored) = (open(dir.path()), open(other.path()));

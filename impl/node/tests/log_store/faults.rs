@@ -3,6 +3,7 @@
 
 use raft_core::PersistentState;
 use raft_node::storage::log_store::{LogStore, Sizes};
+use raft_testing::size;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -180,7 +181,7 @@ impl Run {
 
 #[test]
 fn failing_disks_kills_and_power_losses_take_nothing_that_anybody_relies_on() {
-    for seed in 0..1500 {
+    for seed in 0..size(30, 1500) {
         let mut run = Run::new(seed);
         for round in 0..8 {
             run.round(&format!("seed {seed}, round {round}"));

@@ -10,6 +10,7 @@ use disks::{Disks, append, compact, identity, some_write};
 use proptest::prelude::*;
 use raft_core::{Bytes, Entry, LogWrite, NodeId, Payload, PersistentState, Term, Write};
 use raft_node::storage::log_store::{Identity, LogStore, LogStoreError, Sizes};
+use raft_testing::size;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -17,7 +18,7 @@ use rand::{RngExt, SeedableRng};
 const LARGE: usize = 9000;
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(size(8, 64)))]
 
     #[test]
     fn what_was_written_is_read_again(seed: u64, batches in prop::collection::vec(1..5usize, 1..30)) {

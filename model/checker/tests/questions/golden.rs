@@ -23,6 +23,7 @@ fn the_program_carries_every_file() {
 }
 
 #[test]
+#[ignore = "sweep: every scenario"]
 fn every_pinned_answer_is_found_and_every_run_replays() {
     for scenario in catalog::embedded().expect("all can be used") {
         let answers = ask(&scenario, 2, &Control::default());

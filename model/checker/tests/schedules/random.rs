@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, TestRunner};
 use raft_core::Paper;
-use raft_testing::repository;
+use raft_testing::{repository, size};
 use raft_view::properties::Witness;
 
 use super::choice::schedules;
@@ -16,12 +16,12 @@ use super::run::Run;
 const CHOICES: std::ops::Range<usize> = 100..1200;
 
 /// The schedules differ every time. The environment variables `PROPTEST_CASES` and
-/// `PROPTEST_RNG_SEED` set their number (eight for each case: a run takes a millisecond) and the
+/// `PROPTEST_RNG_SEED` set their number (eight for each case of the full sweep: a run takes a millisecond) and the
 /// seed.
 #[test]
 fn figure_3_holds_under_random_schedules() {
     let mut config = Config { failure_persistence: None, ..Config::default() };
-    config.cases *= 8;
+    config.cases *= size(1, 8);
     let Some(found) = Counterexample::search(config, CHOICES, &Paper) else {
         return;
     };

@@ -6,6 +6,7 @@ use raft_checker::cluster::Cluster;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::cluster::server::Server;
 use raft_core::{LeaderStability, Limits, Paper};
+use raft_testing::size;
 use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
 
 use super::choice::{Choice, Schedule};
@@ -64,7 +65,10 @@ fn a_server_acts_alike_under_every_name() {
                 .is_none_or(|before| !possible || acts_alike(&settings, &before, &action, renaming))
         })
     }
-    QuickCheck::new().rng(Gen::new(400)).tests(400).quickcheck(law as fn(Schedule) -> bool);
+    QuickCheck::new()
+        .rng(Gen::new(400))
+        .tests(size(20, 400))
+        .quickcheck(law as fn(Schedule) -> bool);
 }
 
 /// Returns whether acting and then renaming is the same as renaming and then acting.

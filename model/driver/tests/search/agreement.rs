@@ -13,6 +13,7 @@ use raft_driver::{
     Recovery, Report, check_with,
 };
 use raft_explore::any_network;
+use raft_testing::size;
 use raft_trace::{ApplyMode, DiskMode};
 use raft_view::verdict::Network;
 
@@ -27,6 +28,11 @@ const CLUSTERS: [(u64, &str, &str); 7] = [
     (2, "stability = { pre_vote = true, check_quorum = true }", "max_term = 2\nproposals = 0"),
     (3, "", "max_term = 1\nproposals = 0\nchanges = 1\nmembers = [{ voters = [1, 2] }]"),
 ];
+
+/// Returns the configurations of [`CLUSTERS`]. Those of three servers are only in the full sweep.
+fn clusters() -> impl Iterator<Item = BoundedConfig> {
+    CLUSTERS.into_iter().filter(|(servers, ..)| *servers <= size(2, 3)).map(config)
+}
 
 /// Returns a cluster with the limits of `replication-3`, which the example `raft_core` has.
 fn config((servers, settings, bounds): (u64, &str, &str)) -> BoundedConfig {
@@ -90,14 +96,14 @@ fn pipe(mutant: &str) -> Pipe {
 
 #[test]
 fn the_library_reaches_the_states_of_the_checkers_own_cluster() {
-    for config in CLUSTERS.map(config) {
+    for config in clusters() {
         reaches_the_same(&RaftCore::new(&config.settings, Paper), &config);
     }
 }
 
 #[test]
 fn the_pipe_reaches_the_states_of_the_checkers_own_cluster() {
-    reaches_the_same(&pipe(""), &config(CLUSTERS[0]));
+    reaches_the_same(&pipe(""), &config(CLUSTERS[size(3, 0)]));
 }
 
 #[test]
@@ -110,7 +116,7 @@ fn a_mutant_behind_the_pipe_breaks_what_it_breaks_in_the_checkers_own_cluster() 
 
 #[test]
 fn postponed_steps_lose_no_step_of_a_server_and_no_witness() {
-    for config in CLUSTERS.map(config) {
+    for config in clusters() {
         let raft = RaftCore::new(&config.settings, Paper);
         let [all, postponed] = [false, true].map(|postpone| {
             check(&raft, &bounds(&config), &Options { postpone, ..Options::default() })
@@ -123,8 +129,8 @@ fn postponed_steps_lose_no_step_of_a_server_and_no_witness() {
 
 #[test]
 fn raft_core_recovers_from_every_state_with_every_feature() {
-    for config in CLUSTERS.map(config).iter().skip(1) {
-        let bounds = Bounds { recovery: Recovery::All, ..bounds(config) };
+    for config in clusters().skip(1) {
+        let bounds = Bounds { recovery: Recovery::All, ..bounds(&config) };
         let report = raft_driver::check(&RaftCore::new(&config.settings, Paper), &bounds);
         assert!(
             report.holds() && report.summary.properties_tested.contains(&Property::CanRecover),
@@ -144,6 +150,7 @@ fn config_of(mutant: &Mutant) -> Option<BoundedConfig> {
 }
 
 #[test]
+#[ignore = "sweep: 52 mutants"]
 fn mutants_break_the_properties_that_the_registry_names() {
     let mut killed = 0;
     for mutant in mutants::all() {
@@ -181,6 +188,7 @@ fn mutants_break_the_properties_that_the_registry_names() {
 }
 
 #[test]
+#[ignore = "sweep: searches of three servers to their end"]
 fn negative_controls_survive() {
     let config = config(CLUSTERS[0]);
     let controls = mutants::all().into_iter().filter(|mutant| mutant.id.starts_with("NC-EL"));

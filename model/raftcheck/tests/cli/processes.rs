@@ -78,6 +78,7 @@ fn a_killed_process_ends_the_other_and_both_go_on_from_their_checkpoints() {
 }
 
 #[test]
+#[ignore = "sweep: a search of 100 MB"]
 fn a_process_at_its_memory_limit_ends_all_and_does_not_begin_again() {
     let (folder, _) = folder_with("empty", "");
     let folder = folder.path();
