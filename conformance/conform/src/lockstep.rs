@@ -18,11 +18,11 @@ use raft_core::{
     Message, Node, NodeId, Paper, PersistentState, ReadId, Rejection, Term, step,
 };
 use raft_node::node_stepper::{Observe, ProposalId};
-use raft_node::peer_message::PeerMessage;
+use raft_node::protocol::peer_message::PeerMessage;
+use raft_node::protocol::wire::BATCH_BYTES;
+use raft_node::replica::effect::ReaderId;
+use raft_node::replica::timers::{Timer, Timing};
 use raft_node::replica::{APPLY_DELAY, HOUSEKEEPING, Observer};
-use raft_node::replica_effect::ReaderId;
-use raft_node::timers::{Timer, Timing};
-use raft_node::wire::BATCH_BYTES;
 use raft_node::{Bounds, StateMachine as _};
 use raft_simulation::disk::{DirectoryContents, Disk, Moment};
 use raft_simulation::failure::Failure;
@@ -418,7 +418,7 @@ impl<'w> Lockstep<'w> {
             (message, _) => {
                 let mut bytes = Vec::new();
                 for frame in PeerMessage::Message(message).frames(BATCH_BYTES) {
-                    raft_node::wire::encode(&frame, &mut bytes);
+                    raft_node::protocol::wire::encode(&frame, &mut bytes);
                 }
                 running.receive(now, *from, &bytes)
             }

@@ -11,7 +11,7 @@ use raft_core::{
     Bytes, Entry, Index, LogWrite, NodeId, Payload, PersistentState, Snapshot, Term, TermAt,
     VoteRecord, Write,
 };
-use raft_node::log_store::{LogStore, Sizes};
+use raft_node::storage::log_store::{LogStore, Sizes};
 
 use crate::lockstep::Divergence;
 use raft_simulation::disk::{Disk, Fault, Moment};

@@ -17,8 +17,8 @@ use raft_core::{
 };
 use raft_kv::command::{Command, Operation};
 use raft_kv::store::KvStore;
-use raft_node::snapshot_store::{SnapshotName, SnapshotStore};
-use raft_node::start::SNAPSHOT_DIRECTORY;
+use raft_node::storage::SNAPSHOT_DIRECTORY;
+use raft_node::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use raft_node::{StateMachine, StateMachineError};
 use raft_simulation::disk::{Disk, Moment};
 use raft_simulation::failure::Failure;

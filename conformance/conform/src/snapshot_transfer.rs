@@ -8,9 +8,9 @@
 
 use raft_checker::control::Control;
 use raft_core::{Bytes, Entry, InstallSnapshot, Payload, ReadRound, Snapshot, Term};
-use raft_node::snapshot_store::SnapshotStore;
-use raft_node::snapshot_transfer::{Receiving, Sending};
-use raft_node::wire::{Chunk, Frame};
+use raft_node::protocol::snapshot_transfer::{Receiving, Sending};
+use raft_node::protocol::wire::{Chunk, Frame};
+use raft_node::storage::snapshot_store::SnapshotStore;
 use raft_simulation::disk::{Disk, Fault};
 use raft_simulation::failure::Failure;
 use raft_simulation::server::{SMALL_CHUNK, over_the_wire};
@@ -424,7 +424,9 @@ fn goes_on((mut receiving, mut parts): Way) -> Result<Option<Way>, Failure> {
     Ok(Some((receiving, parts)))
 }
 
-fn directory(disk: &Disk) -> Result<std::sync::Arc<dyn raft_node::directory::Directory>, Failure> {
+fn directory(
+    disk: &Disk,
+) -> Result<std::sync::Arc<dyn raft_node::storage::directory::Directory>, Failure> {
     Ok(disk.root().directory("snapshots")?)
 }
 

@@ -8,8 +8,8 @@ use raft_core::{
 };
 use raft_kv::command::{Command, Operation};
 use raft_node::node_stepper::ProposalId;
-use raft_node::snapshot_store::SnapshotName;
-use raft_node::wire::{self, Frame};
+use raft_node::protocol::wire::{self, Frame};
+use raft_node::storage::snapshot_store::SnapshotName;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 

@@ -14,16 +14,19 @@ use raft_core::{
     PersistentState, Term, Write,
 };
 use raft_node::applier::Applier;
-use raft_node::log_store::{Durable, Identity, LogStore, Sizes};
 use raft_node::node_stepper::{ProposalId, Task};
-use raft_node::peer_message::PeerMessage;
+use raft_node::protocol::peer_message::PeerMessage;
+use raft_node::protocol::snapshot_transfer::{Receiving, Sending};
+use raft_node::protocol::wire::{self, Frame, HEADER, Header, WireError};
+use raft_node::replica::effect::{
+    IdleWorkers, MemberChangeId, ReaderId, ReplicaEffect, TransferId,
+};
+use raft_node::replica::timers::Timing;
 use raft_node::replica::{Observer, Replica};
-use raft_node::replica_effect::{IdleWorkers, MemberChangeId, ReaderId, ReplicaEffect, TransferId};
-use raft_node::snapshot_store::SnapshotStore;
-use raft_node::snapshot_transfer::{Receiving, Sending};
-use raft_node::start::{SNAPSHOT_DIRECTORY, Startup, open_files, start};
-use raft_node::timers::Timing;
-use raft_node::wire::{self, Frame, HEADER, Header, WireError};
+use raft_node::startup::{Startup, open_files, start};
+use raft_node::storage::SNAPSHOT_DIRECTORY;
+use raft_node::storage::log_store::{Durable, Identity, LogStore, Sizes};
+use raft_node::storage::snapshot_store::SnapshotStore;
 use raft_node::{
     Bounds, MemberChangeError, ProposeError, ReadError, SnapshotView, StateMachine as _,
     TransferError,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use raft_conform::first_start;
 use raft_core::{LeaderStability, Limits, NodeId, Term};
 use raft_node::Bounds;
-use raft_node::timers::Timing;
+use raft_node::replica::timers::Timing;
 use raft_simulation::disk::Disk;
 use raft_simulation::failure::Failure;
 use raft_simulation::server::{Running, SMALL_FILES, Setup};

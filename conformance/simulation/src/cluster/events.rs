@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use raft_core::{Message, NodeId};
 use raft_node::node_stepper::Task;
-use raft_node::peer_message::PeerMessage;
-use raft_node::snapshot_store::SnapshotError;
-use raft_node::wire::Frame;
+use raft_node::protocol::peer_message::PeerMessage;
+use raft_node::protocol::wire::Frame;
+use raft_node::storage::snapshot_store::SnapshotError;
 use raft_trace::Action;
 use rand::RngExt;
 

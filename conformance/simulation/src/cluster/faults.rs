@@ -2,7 +2,7 @@
 //! itself after all faults have ended.
 
 use raft_core::NodeId;
-use raft_node::start::{LOG_FILES, WITNESS_FILE};
+use raft_node::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
 use rand::RngExt;
 use rand::seq::IndexedRandom as _;
 
@@ -27,8 +27,8 @@ impl Cluster {
             return Ok(());
         }
         self.crash(id, Survives::All)?;
-        let names = [LOG_FILES[0], LOG_FILES[1], WITNESS_FILE];
-        let name = names.choose(&mut self.random).copied().unwrap_or(WITNESS_FILE);
+        let names = [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE];
+        let name = names.choose(&mut self.random).copied().unwrap_or(ACKNOWLEDGED_FILE);
         let host = &self.hosts[place(id)];
         let disk = host.disk.moment().after_kill();
         let file = disk.root().directory("node")?.open(name)?;

@@ -8,7 +8,7 @@ use raft_node::Space;
 use super::Cluster;
 use super::network::place;
 
-/// The time between two bulletins, as in production.
+/// The time between two health reports, as in production.
 const BULLETINS: Duration = Duration::from_millis(200);
 
 const RESERVE: u64 = 1 << 20;
@@ -43,17 +43,17 @@ impl Cluster {
         let applied = running.replica.stepper().node().last_applied;
         running.snapshots.allow(free.saturating_sub(RESERVE));
         running.replica.space_measured(Space { free, reserve: RESERVE }, applied);
-        let condition = running.replica.condition(clock);
-        let (time, former) = host.bulletin;
+        let condition = running.replica.health(clock);
+        let (time, former) = host.health_report;
         if self.now < time + BULLETINS && !condition.is_news(&former) {
             return;
         }
-        host.bulletin = (self.now, condition);
+        host.health_report = (self.now, condition);
         for other in &mut self.hosts {
             let clock = other.clock(self.now);
             let hears = other.id() != id && !other.paused && self.network.connects(id, other.id());
             if let Some(running) = other.running.as_mut().filter(|_| hears) {
-                running.replica.note_condition(clock, id, condition);
+                running.replica.note_health(clock, id, condition);
             }
         }
     }

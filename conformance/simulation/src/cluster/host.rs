@@ -4,10 +4,10 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, NodeId, PersistentState, Term, TermAt, Write};
-use raft_node::Condition;
+use raft_node::ServerHealth;
 use raft_node::node_stepper::ProposalId;
 use raft_node::replica::Observer;
-use raft_node::replica_effect::IdleWorkers;
+use raft_node::replica::effect::IdleWorkers;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 
@@ -62,7 +62,7 @@ pub struct Host {
     /// The task that waits until the state machine does not stall any more.
     pub(super) stalled: Option<Event>,
     /// The condition that it has told last, and when.
-    pub(super) bulletin: (Duration, Condition),
+    pub(super) health_report: (Duration, ServerHealth),
     /// The expected state of the state machine.
     pub reference: Reference,
     /// Commands of clients that are not answered.
@@ -109,7 +109,7 @@ impl Host {
             hanging: Vec::new(),
             troubles: Troubles::default(),
             stalled: None,
-            bulletin: (Duration::ZERO, Condition::default()),
+            health_report: (Duration::ZERO, ServerHealth::default()),
             reference: Reference::new(sessions),
             proposed: Proposed::new(),
             done: HashSet::new(),

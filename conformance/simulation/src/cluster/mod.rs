@@ -21,11 +21,11 @@ use std::time::Duration;
 
 use raft_core::{Bytes, LeaderStability, Limits, Membership, NodeId};
 use raft_kv::store::{MAX_SESSIONS, Versioned};
-use raft_node::log_store::Sizes;
 use raft_node::node_stepper::{Observe, ProposalId};
+use raft_node::protocol::wire::BATCH_BYTES;
 use raft_node::replica::Observer;
-use raft_node::timers::Timing;
-use raft_node::wire::BATCH_BYTES;
+use raft_node::replica::timers::Timing;
+use raft_node::storage::log_store::Sizes;
 use raft_node::{Bounds, ProposeError};
 use raft_trace::Action;
 use rand::rngs::SmallRng;
