@@ -49,11 +49,11 @@ impl FileError {
 #[derive(Debug)]
 pub struct Destination {
     path: PathBuf,
-    kind: Kind,
+    target: Target,
 }
 
 #[derive(Debug)]
-enum Kind {
+enum Target {
     Stdout,
     /// A file that does not exist yet.
     New,
@@ -72,11 +72,11 @@ impl Destination {
     /// or the operating system refuses the operation.
     pub fn new(path: &Path, force: bool) -> Result<Destination, FileError> {
         let failed = |source| FileError::Write { path: path.to_owned(), source };
-        let kind = if path == Path::new("-") {
+        let target = if path == Path::new("-") {
             if force {
                 return Err(FileError::NothingToForce);
             }
-            Kind::Stdout
+            Target::Stdout
         } else {
             match std::fs::metadata(path) {
                 Ok(found) if found.is_file() || found.is_dir() => {
@@ -84,17 +84,19 @@ impl Destination {
                         return Err(FileError::Exists { path: path.to_owned(), can_force: false });
                     }
                     OpenOptions::new().write(true).open(path).map_err(failed)?;
-                    Kind::Existing
+                    Target::Existing
                 }
-                Ok(_) => Kind::Special(OpenOptions::new().write(true).open(path).map_err(failed)?),
+                Ok(_) => {
+                    Target::Special(OpenOptions::new().write(true).open(path).map_err(failed)?)
+                }
                 Err(_) => {
                     write_new(path, b"")?;
                     std::fs::remove_file(path).map_err(failed)?;
-                    Kind::New
+                    Target::New
                 }
             }
         };
-        Ok(Destination { path: path.to_owned(), kind })
+        Ok(Destination { path: path.to_owned(), target })
     }
 
     /// Does what [`new`](Destination::new) does, for a command that has the option `--force`.
@@ -111,7 +113,7 @@ impl Destination {
 
     /// Returns whether the destination is standard output.
     pub fn is_stdout(&self) -> bool {
-        matches!(self.kind, Kind::Stdout)
+        matches!(self.target, Target::Stdout)
     }
 
     /// Opens the destination for results that are written in several steps.
@@ -122,11 +124,11 @@ impl Destination {
     pub fn stream(self) -> Result<Box<dyn Write>, FileError> {
         let path = self.path;
         let mut options = OpenOptions::new();
-        let options = match self.kind {
-            Kind::Stdout => return Ok(Box::new(io::stdout())),
-            Kind::Special(file) => return Ok(Box::new(file)),
-            Kind::New => options.write(true).create_new(true),
-            Kind::Existing => options.write(true).truncate(true),
+        let options = match self.target {
+            Target::Stdout => return Ok(Box::new(io::stdout())),
+            Target::Special(file) => return Ok(Box::new(file)),
+            Target::New => options.write(true).create_new(true),
+            Target::Existing => options.write(true).truncate(true),
         };
         match options.open(&path) {
             Ok(file) => Ok(Box::new(file)),
@@ -140,14 +142,14 @@ impl Destination {
     ///
     /// [`FileError`].
     pub fn write(&self, contents: &[u8]) -> Result<(), FileError> {
-        let written = match &self.kind {
-            Kind::New => return write_new(&self.path, contents),
-            Kind::Stdout => {
+        let written = match &self.target {
+            Target::New => return write_new(&self.path, contents),
+            Target::Stdout => {
                 let mut out = io::stdout().lock();
                 out.write_all(contents).and_then(|()| out.flush())
             }
-            Kind::Existing => std::fs::write(&self.path, contents),
-            Kind::Special(file) => {
+            Target::Existing => std::fs::write(&self.path, contents),
+            Target::Special(file) => {
                 let mut file = file;
                 file.write_all(contents)
             }

@@ -31,8 +31,8 @@ pub struct Progress {
     /// `None` where there is no terminal.
     bar: Option<ProgressBar>,
     began: Instant,
-    next_draw: Duration,
-    next_line: Duration,
+    /// The time since the beginning at which something is shown again.
+    next: Duration,
     forecast: Forecast,
 }
 
@@ -40,25 +40,23 @@ impl Progress {
     /// Creates a display, which is empty until the first call of [`show`](Progress::show).
     pub fn new() -> Progress {
         let bar = std::io::stderr().is_terminal().then(new_bar);
-        let forecast = Forecast::default();
-        let next_draw = Duration::ZERO;
-        Progress { bar, began: Instant::now(), next_draw, next_line: LINE_EVERY, forecast }
+        let next = if bar.is_some() { Duration::ZERO } else { LINE_EVERY };
+        Progress { bar, began: Instant::now(), next, forecast: Forecast::default() }
     }
 
     /// Shows a description of the work, and the share that is done if it is known.
     pub fn show(&mut self, what: impl fmt::Display, share: Option<Share>) {
         let elapsed = self.began.elapsed();
-        let due = if self.bar.is_some() { self.next_draw } else { self.next_line };
-        if elapsed < due {
+        if elapsed < self.next {
             return;
         }
         let left = share.and_then(|share| self.forecast.left(share, elapsed));
         if let Some(bar) = &self.bar {
-            self.next_draw = elapsed + INTERVAL;
+            self.next = elapsed + INTERVAL;
             bar.set_message(line(&what, share, elapsed, left));
             bar.tick();
         } else {
-            self.next_line = elapsed + LINE_EVERY;
+            self.next = elapsed + LINE_EVERY;
             complain(line(&what, share, elapsed, left));
         }
     }

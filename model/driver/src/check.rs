@@ -95,14 +95,9 @@ impl<'c> Check<'c> {
         loop {
             let (automaton, recoveries) = (Automaton::new(pool, table), Recoveries::new(pool));
             let mut reached = Reached::default();
+            let (saved, folder) = (guesses.take(), folder.as_ref());
             let result = match &about {
-                Ok(_) => self.search(
-                    &automaton,
-                    &recoveries,
-                    guesses.take(),
-                    folder.as_ref(),
-                    &mut reached,
-                ),
+                Ok(_) => self.search(&automaton, &recoveries, saved, folder, &mut reached),
                 Err(error) => Err(error.clone().into()),
             };
             let obstacle = match result {
@@ -110,18 +105,21 @@ impl<'c> Check<'c> {
                 Err(Failure::Search(error)) => return Err(error),
                 Err(Failure::Problem(Problem::Obstacle(obstacle))) => Some(obstacle),
                 Err(Failure::Problem(Problem::NotSymmetric)) => {
-                    assert!(
-                        automaton.table.renamings.all().len() > 1,
-                        "only renamings can contradict"
-                    );
+                    assert!(automaton.table.renamings.is_used(), "only renamings can contradict");
                     table = empty(false);
                     continue;
                 }
             };
-            let (recoveries, stopped) = (recoveries.tried(), control.stopped());
-            let evidence =
-                Evidence { automaton: &automaton, options, reached, obstacle, recoveries, stopped };
-            return Ok(evidence.report(about.unwrap_or_default()));
+            let evidence = Evidence {
+                table: &automaton.table,
+                bounds: pool.bounds,
+                options,
+                reached,
+                obstacle,
+                recoveries: recoveries.tried(),
+                stopped: control.stopped(),
+            };
+            return Ok(evidence.report(about.unwrap_or_default(), pool.requests()));
         }
     }
 

@@ -16,7 +16,7 @@ use crate::learning::symmetry::place;
 use crate::learning::transitions::{Identity, State, StateId};
 use crate::report::Obstacle;
 use crate::run::{Action, Run, RunStep, Stuck};
-use crate::search::fair_schedule::attempt;
+use crate::search::fair_schedule::{attempt, needs_recovery};
 use crate::search::history::History;
 use crate::search::membership::KnownMembers;
 use crate::search::property_checks::{
@@ -121,27 +121,21 @@ impl Player<'_, '_, '_> {
         let step = self.run.steps.len() + 1;
         let impossible =
             |reason: &str| ReplayError::NotPossible { step, reason: reason.to_owned() };
-        let state = *self
-            .servers
-            .get(place(*server))
-            .ok_or_else(|| impossible("there is no such server"))?;
+        let state = self.servers.get(place(*server));
+        let state = *state.ok_or_else(|| impossible("there is no such server"))?;
         let sent = |to, arrival| {
             let message = table.find_message(to, arrival).filter(|id| self.sent.contains(id));
             message.ok_or_else(|| impossible("this message was never sent"))
         };
-        let cause =
-            match input.clone() {
-                arrival @ Input::Receive { .. } => Cause::Receive(sent(*server, arrival)?),
-                Input::Fail { to, message } => {
-                    Cause::Fail(sent(to, Input::Receive { from: *server, message, answers: None })?)
-                }
-                _ => {
-                    let local = Local::of(input, self.automaton.pool.bounds);
-                    Cause::Local(local.ok_or_else(|| {
-                        impossible("no search with these bounds has this input here")
-                    })?)
-                }
-            };
+        let cause = match input.clone() {
+            arrival @ Input::Receive { .. } => Cause::Receive(sent(*server, arrival)?),
+            Input::Fail { to, message } => {
+                Cause::Fail(sent(to, Input::Receive { from: *server, message, answers: None })?)
+            }
+            _ => Local::of(input, self.automaton.pool.bounds)
+                .map(Cause::Local)
+                .ok_or_else(|| impossible("no search with these bounds has this input here"))?,
+        };
         if !table.reaches(state, cause) {
             return Err(impossible("the server has stopped, or does not wait for this call"));
         }
@@ -198,11 +192,9 @@ impl Player<'_, '_, '_> {
         let transition = self.automaton.step(from, event)?;
         let State { server, view, restarted, .. } = table.state(transition.to);
         let sent = |id| table.message(id).sent.clone();
+        let input = Input::clone(&self.automaton.pool.input(table, event.cause));
         Ok(RunStep {
-            action: Action {
-                server: *server,
-                input: Input::clone(&self.automaton.pool.input(table, event.cause)),
-            },
+            action: Action { server: *server, input },
             message: event.cause.message().map(sent),
             sent: transition.messages().map(sent).collect(),
             after: View::clone(view),
@@ -226,19 +218,14 @@ impl Player<'_, '_, '_> {
     }
 
     fn recover(&mut self) -> Result<(), Problem> {
-        if !self.wanted.contains(Property::CanRecover)
-            && !self.wanted.contains(Property::TransferEnds)
-        {
+        if !needs_recovery(self.wanted) {
             return Ok(());
         }
         let (states, bounds) = (self.states(), self.automaton.pool.bounds);
         let known = KnownMembers::new(&states, &self.history, bounds);
         for majority in known.majorities(&states, bounds) {
-            let failure = attempt(
-                self.automaton,
-                &known,
-                majority.iter().map(|place| self.servers[*place]).collect(),
-            )?;
+            let up = majority.iter().map(|place| self.servers[*place]).collect();
+            let failure = attempt(self.automaton, &known, up)?;
             let Some(failure) = failure.filter(|it| self.wanted.contains(it.property)) else {
                 continue;
             };
@@ -255,12 +242,8 @@ impl Player<'_, '_, '_> {
             let (property, up) =
                 (failure.property, majority.iter().map(|place| *place as u64 + 1).collect());
             self.run.stuck = Some(Stuck { property, up, reason: failure.reason, steps });
-            self.run.violation = self
-                .run
-                .steps
-                .len()
-                .checked_sub(1)
-                .map(|last| (last, PropertySet::from_iter([property])));
+            let last = self.run.steps.len().checked_sub(1);
+            self.run.violation = last.map(|last| (last, PropertySet::from_iter([property])));
             break;
         }
         Ok(())

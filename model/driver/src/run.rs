@@ -96,11 +96,8 @@ impl Run {
                 return None;
             };
             let of = |server| {
-                self.steps[..step]
-                    .iter()
-                    .enumerate()
-                    .rev()
-                    .filter(move |(_, it)| it.action.server == server)
+                let latest_first = self.steps[..step].iter().enumerate().rev();
+                latest_first.filter(move |(_, it)| it.action.server == server)
             };
             let is_open = |it: &RunStep| {
                 it.after.calls.iter().any(|call| (call.to, &call.message) == (*from, request))
@@ -110,11 +107,8 @@ impl Run {
                 .find(|(_, it)| it.sent.iter().any(|sent| Some(sent) == message.as_ref()))?;
             let input =
                 Input::Receive { from: action.server, message: request.clone(), answers: None };
-            (sent < opened).then_some(ReusedAnswer {
-                step,
-                opened,
-                request: Action { server: *from, input },
-            })
+            let request = Action { server: *from, input };
+            (sent < opened).then_some(ReusedAnswer { step, opened, request })
         })
     }
 }

@@ -7,7 +7,7 @@ mod run;
 use std::fmt;
 
 use itertools::Itertools as _;
-use raft_support::quantity::{bytes, count};
+use raft_support::quantity::{bytes, count, counted};
 use raft_support::text_width::wrap_to;
 use raft_view::bounds::{Budget, claim};
 use raft_view::exit_code::Exit;
@@ -42,14 +42,10 @@ impl Report {
             (Budget::Transfers, bounds.transfers),
             (Budget::Changes, bounds.changes),
         ];
-        let servers = if bounds.servers == 1 { "server" } else { "servers" };
+        let servers = counted(bounds.servers, "server");
         let (members, limits) = (&bounds.members, &self.about.limits);
         let parts = [
-            Some(format!(
-                "{} {servers}, {}",
-                bounds.servers,
-                claim("any network", bounds.terms, &budgets)
-            )),
+            Some(format!("{servers}, {}", claim("any network", bounds.terms, &budgets))),
             (!members.is_empty()).then(|| {
                 format!("new members {}", members.iter().map(Members::in_notation).join(" or "))
             }),

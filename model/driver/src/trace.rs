@@ -66,12 +66,8 @@ impl Trace {
     /// Returns the trace of the run of a report, if it has one. `except` is that of the search.
     pub fn of(report: &Report, except: PropertySet) -> Option<Trace> {
         let actions = report.run.as_ref()?.steps.iter().map(|step| step.action.clone()).collect();
-        Some(Trace {
-            name: report.about.name.clone(),
-            bounds: report.bounds.clone(),
-            except,
-            actions,
-        })
+        let (name, bounds) = (report.about.name.clone(), report.bounds.clone());
+        Some(Trace { name, bounds, except, actions })
     }
 
     /// Reads the text of a file.

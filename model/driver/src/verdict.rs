@@ -7,23 +7,23 @@ use raft_support::quantity::count;
 use raft_view::properties::{Property, PropertySet, Witness};
 use raft_view::verdict::{self, Network, Verdict};
 
-use crate::bounds::{ANY, Recovery};
+use crate::bounds::{ANY, Bounds, Recovery};
 use crate::interface::driver::About;
 use crate::interface::view::{Role, View};
-use crate::learning::automaton::Automaton;
 use crate::learning::equivalence_test::Audit;
 use crate::learning::event::{Cause, Local};
 use crate::learning::growth::largest_fields;
 use crate::learning::symmetry::Renamings;
-use crate::learning::transitions::Row;
+use crate::learning::transitions::{Row, Table};
 use crate::report::{Obstacle, Report};
 use crate::run::Run;
-use crate::search::property_checks::wanted;
+use crate::search::property_checks::{CHECKED, wanted};
 use crate::search::{Options, Reached};
 
 /// Everything that a check has found.
-pub(crate) struct Evidence<'e, 'p, 'd> {
-    pub(crate) automaton: &'e Automaton<'p, 'd>,
+pub(crate) struct Evidence<'e> {
+    pub(crate) table: &'e Table,
+    pub(crate) bounds: &'e Bounds,
     pub(crate) options: &'e Options,
     pub(crate) reached: Reached,
     pub(crate) obstacle: Option<Obstacle>,
@@ -32,51 +32,28 @@ pub(crate) struct Evidence<'e, 'p, 'd> {
     pub(crate) stopped: Option<StopReason>,
 }
 
-impl Evidence<'_, '_, '_> {
-    pub(crate) fn report(self, about: About) -> Report {
-        let pool = self.automaton.pool;
+impl Evidence<'_> {
+    pub(crate) fn report(self, about: About, requests: u64) -> Report {
+        let (table, bounds) = (self.table, self.bounds.clone());
         let (verdict, notes) = match (&self.obstacle, &self.reached.run, self.reached.complete) {
             (Some(_), ..) => (Verdict::Incomplete, Vec::new()),
             (_, Some(run), _) => (Verdict::Violated, notes_on_run(run)),
-            (.., None) => {
-                let largest = largest_fields(&self.automaton.table);
-                let advice = self.reached.has_previewed.then(|| {
-                    "Only the recovery from every state needs more. With `--recovery sample`, this search ends."
-                        .to_owned()
-                });
-                (
-                    Verdict::Incomplete,
-                    self.note_on_symmetry().into_iter().chain([largest]).chain(advice).collect(),
-                )
-            }
+            (.., None) => (Verdict::Incomplete, self.notes_on_stop()),
             (.., Some(audit)) => match self.what_never_happens() {
                 missing if missing.is_empty() => (Verdict::Holds, self.notes_on_success(audit)),
                 missing => (Verdict::Vacuous, missing),
             },
         };
         let summary = self.summary(&about, verdict);
-        let (bounds, requests) = (pool.bounds.clone(), pool.requests());
-        let table = &self.automaton.table;
-        let views = table
-            .explored()
-            .map(|row| table.state(row.transition.to).orbit.iter().min())
-            .unique()
-            .count() as u64;
-        Report {
-            about,
-            views,
-            bounds,
-            summary,
-            run: self.reached.run,
-            obstacle: self.obstacle,
-            requests,
-            notes,
-        }
+        let orbits = table.explored().map(|row| table.state(row.transition.to).orbit.iter().min());
+        let views = orbits.unique().count() as u64;
+        let (run, obstacle) = (self.reached.run, self.obstacle);
+        Report { about, bounds, summary, run, obstacle, views, requests, notes }
     }
 
     /// Returns a sentence for everything that the bounds allow, and that never had an effect.
     fn what_never_happens(&self) -> Vec<String> {
-        let (table, bounds) = (&self.automaton.table, self.automaton.pool.bounds);
+        let (table, bounds) = (self.table, self.bounds);
         let shows = |it: fn(&View) -> bool| {
             table.explored().any(|row| it(&table.state(row.transition.to).view))
         };
@@ -84,32 +61,16 @@ impl Evidence<'_, '_, '_> {
             return vec!["No server ever leads.".to_owned()];
         }
         let serves = self.reached.witnessed.contains(Property::Reads.witness());
+        let applies = shows(|view| !view.commands.is_empty());
+        let restarts = self.has_effect(|it| it == Local::Restart);
+        let compacts = self.has_effect(|it| it == Local::Snapshot);
+        let transfers = self.has_effect(|it| matches!(it, Local::Transfer(_)));
         let all = [
-            (
-                "commands",
-                bounds.commands,
-                shows(|view| !view.commands.is_empty()),
-                "No view ever has a command in `commands`",
-            ),
+            ("commands", bounds.commands, applies, "No view ever has a command in `commands`"),
             ("reads", bounds.reads, serves, "No read is ever answered"),
-            (
-                "crashes",
-                bounds.crashes,
-                self.has_effect(|it| it == Local::Restart),
-                "No restart has an effect",
-            ),
-            (
-                "snapshots",
-                bounds.snapshots,
-                self.has_effect(|it| it == Local::Snapshot),
-                "No snapshot is ever taken",
-            ),
-            (
-                "transfers",
-                bounds.transfers,
-                self.has_effect(|it| matches!(it, Local::Transfer(_))),
-                "No transfer begins before the last term",
-            ),
+            ("crashes", bounds.crashes, restarts, "No restart has an effect"),
+            ("snapshots", bounds.snapshots, compacts, "No snapshot is ever taken"),
+            ("transfers", bounds.transfers, transfers, "No transfer begins before the last term"),
         ];
         let missing = all.into_iter().filter(|(_, bound, happens, _)| *bound > 0 && !happens);
         let mut missing = missing
@@ -138,7 +99,7 @@ impl Evidence<'_, '_, '_> {
 
     /// Returns whether one of some inputs has ever changed a server, or made it send.
     fn has_effect(&self, is_it: impl Fn(Local) -> bool) -> bool {
-        self.automaton.table.explored().any(|Row { from, event, transition, .. }| {
+        self.table.explored().any(|Row { from, event, transition, .. }| {
             matches!(event.cause, Cause::Local(it) if is_it(it))
                 && (transition.to != *from || !transition.sent.is_empty())
         })
@@ -146,11 +107,17 @@ impl Evidence<'_, '_, '_> {
 
     /// Returns whether a leader has ever stepped down for lack of a quorum.
     fn checks_quorum(&self) -> bool {
-        let table = &self.automaton.table;
-        table.explored().any(|row| {
+        self.table.explored().any(|row| {
             row.event == Local::CheckQuorum.into()
-                && table.state(row.transition.to).view.role != Role::Leader
+                && self.table.state(row.transition.to).view.role != Role::Leader
         })
+    }
+
+    fn notes_on_stop(&self) -> Vec<String> {
+        let advice = "Only the recovery from every state needs more. With `--recovery sample`, this search ends.";
+        let advice = self.reached.has_previewed.then(|| advice.to_owned());
+        let largest = largest_fields(self.table);
+        self.note_on_symmetry().into_iter().chain([largest]).chain(advice).collect()
     }
 
     fn notes_on_success(&self, Audit { tried, all }: Audit) -> Vec<String> {
@@ -160,11 +127,11 @@ impl Evidence<'_, '_, '_> {
             "The view was tested on {part} {} pairs of a path and a next input, without a difference.",
             count(all as u64)
         )];
-        if self.automaton.pool.bounds.recovery == Recovery::Sample && self.recoveries > 0 {
+        if self.bounds.recovery == Recovery::Sample && self.recoveries > 0 {
             notes.push(format!("Recovery was tried from a sample of {} states.", self.recoveries));
         }
-        let counts_writes = self.automaton.table.explored().any(|row| row.transition.writes() > 0);
-        if self.automaton.pool.bounds.crashes > 0 && !counts_writes {
+        let counts_writes = self.table.explored().any(|row| row.transition.writes() > 0);
+        if self.bounds.crashes > 0 && !counts_writes {
             notes.push(
                 "The driver counts no writes, so servers crash only between inputs.".to_owned(),
             );
@@ -174,34 +141,27 @@ impl Evidence<'_, '_, '_> {
     }
 
     fn note_on_symmetry(&self) -> Option<String> {
-        let asked = Renamings::new(self.automaton.pool.bounds, self.options.symmetry);
+        let asked = Renamings::new(self.bounds, self.options.symmetry);
         let text = "The numbers of the servers make a difference to them, so no renamings count as the same.";
-        (asked.all() != self.automaton.table.renamings.all()).then(|| text.to_owned())
+        (asked.all() != self.table.renamings.all()).then(|| text.to_owned())
     }
 
     fn tested(&self) -> PropertySet {
+        let has_witness = |property: Property| self.reached.witnessed.contains(property.witness());
         let is_tested = |property: &Property| match property {
             // Two candidates of one term test it as well.
-            Property::ElectionSafety
-                if self.reached.witnessed.contains(Property::VoteOnce.witness()) =>
-            {
-                true
-            }
+            Property::ElectionSafety if has_witness(Property::VoteOnce) => true,
             Property::NobodyHalts => self.reached.kept.states > 0,
             Property::CanRecover | Property::TransferEnds => self.recoveries > 0,
-            _ => self.reached.witnessed.contains(property.witness()),
+            _ => has_witness(*property),
         };
-        let wanted = wanted(self.automaton.pool.bounds, self.options.except);
-        crate::search::property_checks::CHECKED
-            .into_iter()
-            .filter(|it| wanted.contains(*it))
-            .filter(is_tested)
-            .collect()
+        let wanted = wanted(self.bounds, self.options.except);
+        CHECKED.into_iter().filter(|it| wanted.contains(*it)).filter(is_tested).collect()
     }
 
     fn summary(&self, about: &About, verdict: Verdict) -> verdict::Report {
         let Kept { tuples, states, unfolded, steps, .. } = self.reached.kept;
-        let (table, tested) = (&self.automaton.table, self.tested());
+        let (table, tested) = (self.table, self.tested());
         let mut broken = self.reached.run.iter().flat_map(Run::broken);
         let reason = match self.obstacle {
             Some(Obstacle::Driver(_)) => Some("the driver did not answer as it should"),
@@ -214,11 +174,11 @@ impl Evidence<'_, '_, '_> {
             verdict,
             incomplete_because: reason.filter(|_| verdict == Verdict::Incomplete),
             network: Network::Any,
-            any_crashes: self.automaton.pool.bounds.crashes == ANY,
+            any_crashes: self.bounds.crashes == ANY,
             server_tuples: Some(tuples),
             states_hash: None,
             distinct_states: states,
-            symmetry: (table.renamings.all().len() > 1).then_some("servers"),
+            symmetry: table.renamings.is_used().then_some("servers"),
             orbit_states: unfolded,
             transitions: steps,
             local_transitions: table.asked() as u64,

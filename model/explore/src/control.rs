@@ -1,9 +1,11 @@
 //! The control of a search from outside: its progress and the reason to stop it.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 
 use serde::{Deserialize, Serialize};
+
+use crate::lock::lock;
 
 /// The means to watch a search and to stop it from outside.
 #[derive(Debug, Default)]
@@ -85,20 +87,16 @@ impl Progress {
 
     /// Says what the search has to wait for before it can begin.
     pub fn wait_for(&self, what: String) {
-        *self.lock_waits_for() = Some(what);
+        *lock(&self.waits_for) = Some(what);
     }
 
     /// Says that the search waits for nothing any more.
     pub fn begin(&self) {
-        *self.lock_waits_for() = None;
+        *lock(&self.waits_for) = None;
     }
 
     /// Returns what the search waits for, if it has not begun.
     pub fn waits_for(&self) -> Option<String> {
-        self.lock_waits_for().clone()
-    }
-
-    fn lock_waits_for(&self) -> MutexGuard<'_, Option<String>> {
-        self.waits_for.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.waits_for).clone()
     }
 }

@@ -7,11 +7,12 @@
 use std::collections::{HashMap, HashSet};
 use std::hash::{Hash, Hasher};
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use stateright::{Checker, Model, Property};
 
 use crate::hash::content_hash;
+use crate::lock::lock;
 use crate::system::{Findings, Initial, Input, Step, System};
 
 /// Servers, budgets and history.
@@ -35,15 +36,16 @@ where
     let model = ExplicitNetwork { system, visited: Mutex::default(), arrivals: Mutex::default() };
     let checker = model.checker().spawn_dfs().join();
     let states = checker.unique_state_count();
-    let (cores, findings) = std::mem::take(&mut *checker.model().visited());
-    let servers = |core: &Core<S>| core.servers.iter().map(|server| (**server).clone()).collect();
-    let tuples = cores.iter().map(|core| (servers(core), core.used, (*core.history).clone()));
+    let (shared, findings) = std::mem::take(&mut *lock(&checker.model().visited));
+    let tuples = shared.iter().map(|(servers, used, history)| {
+        (servers.iter().map(|server| (**server).clone()).collect(), *used, (**history).clone())
+    });
     Visited { states, tuples: tuples.collect(), findings }
 }
 
 struct ExplicitNetwork<S: System> {
     system: S,
-    visited: Mutex<(HashSet<Core<S>>, Findings)>,
+    visited: Mutex<(HashSet<SharedTuple<S>>, Findings)>,
     /// The steps of servers at the arrival of messages. Each is computed once.
     arrivals: Mutex<Arrivals<S>>,
 }
@@ -61,31 +63,21 @@ struct SharedStep<S: System> {
     findings: Findings,
 }
 
-struct State<S: System> {
-    core: Core<S>,
-    /// All messages that were sent, in ascending order.
-    sent: Vec<Shared<S::Message>>,
-}
+/// A tuple, and all messages that were sent, in ascending order.
+type State<S> = (SharedTuple<S>, Vec<Shared<<S as System>::Message>>);
 
-/// Everything in a state except its messages.
-struct Core<S: System> {
-    servers: Vec<Shared<S::Server>>,
-    used: S::Used,
-    history: Shared<S::History>,
-}
+/// A [`Tuple`] whose parts are shared.
+type SharedTuple<S> =
+    (Vec<Shared<<S as System>::Server>>, <S as System>::Used, Shared<<S as System>::History>);
 
 impl<S: System> ExplicitNetwork<S> {
-    fn visited(&self) -> MutexGuard<'_, (HashSet<Core<S>>, Findings)> {
-        self.visited.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns the step of a server at the arrival of a message; none if the server cannot receive it.
     fn arrival(
         &self,
         server: &Shared<S::Server>,
         message: &Shared<S::Message>,
     ) -> Option<Arc<SharedStep<S>>> {
-        let mut arrivals = self.arrivals.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut arrivals = lock(&self.arrivals);
         let step = || self.step(server, Input::Receive(&**message));
         arrivals.entry((server.clone(), message.clone())).or_insert_with(step).clone()
     }
@@ -98,25 +90,26 @@ impl<S: System> ExplicitNetwork<S> {
 
     /// Returns the actions of all servers within the bounds, each with the place of its server and
     /// the budgets after it.
-    fn possible_actions(&self, core: &Core<S>) -> Vec<(usize, S::Action, S::Used)> {
-        let servers = core.servers.iter().enumerate();
-        let actions = servers.flat_map(|(place, server)| {
-            let actions = self.system.actions(server, core.used).into_iter();
+    fn possible_actions(&self, tuple: &SharedTuple<S>) -> Vec<(usize, S::Action, S::Used)> {
+        let (servers, used, _) = tuple;
+        let actions = servers.iter().enumerate().flat_map(|(place, server)| {
+            let actions = self.system.actions(server, *used).into_iter();
             actions.map(move |(action, used)| (place, action, used))
         });
         actions.collect()
     }
 
-    fn visit(&self, core: &Core<S>, findings: Findings) {
-        let mut visited = self.visited();
-        visited.1.extend(findings);
-        if !visited.0.contains(core) {
-            let servers: Vec<&S::Server> = core.servers.iter().map(Deref::deref).collect();
-            visited.1.extend(self.system.check(&servers, &core.history));
+    fn visit(&self, tuple: &SharedTuple<S>, findings: Findings) {
+        let (tuples, all_findings) = &mut *lock(&self.visited);
+        all_findings.extend(findings);
+        if !tuples.contains(tuple) {
+            let (servers, _, history) = tuple;
+            let servers: Vec<&S::Server> = servers.iter().map(Deref::deref).collect();
+            all_findings.extend(self.system.check(&servers, history));
             if self.system.examines() {
-                visited.1.extend(self.system.examine(&servers, &[], &core.history));
+                all_findings.extend(self.system.examine(&servers, &[], history));
             }
-            visited.0.insert(core.clone());
+            tuples.insert(tuple.clone());
         }
     }
 }
@@ -131,44 +124,43 @@ where
 
     fn init_states(&self) -> Vec<State<S>> {
         let Initial { servers, sent, used, history, findings } = self.system.initial();
-        let servers = servers.into_iter().map(Shared::new).collect();
-        let core = Core { servers, used, history: Shared::new(history) };
-        self.visit(&core, findings);
+        let tuple = (servers.into_iter().map(Shared::new).collect(), used, Shared::new(history));
+        self.visit(&tuple, findings);
         let sent: Vec<_> = sent.into_iter().map(Shared::new).collect();
-        vec![State { core, sent: with(&[], &sent) }]
+        vec![(tuple, with(&[], &sent))]
     }
 
-    fn actions(&self, state: &State<S>, actions: &mut Vec<usize>) {
-        actions.extend(0..state.sent.len() + self.possible_actions(&state.core).len());
+    fn actions(&self, (tuple, sent): &State<S>, actions: &mut Vec<usize>) {
+        actions.extend(0..sent.len() + self.possible_actions(tuple).len());
     }
 
     fn next_state(&self, state: &State<S>, choice: usize) -> Option<State<S>> {
-        let State { core, sent } = state;
+        let (tuple @ (servers, used, history), sent) = state;
         let (place, step, used) = if let Some(message) = sent.get(choice) {
             let place = self.system.receiver(message);
-            (place, self.arrival(&core.servers[place], message)?, core.used)
+            (place, self.arrival(&servers[place], message)?, *used)
         } else {
             let (place, action, after) =
-                self.possible_actions(core).swap_remove(choice - sent.len());
-            (place, self.step(&core.servers[place], Input::Act(action))?, after)
+                self.possible_actions(tuple).swap_remove(choice - sent.len());
+            (place, self.step(&servers[place], Input::Act(action))?, after)
         };
+        let (mut servers, mut history) = (servers.clone(), history.clone());
+        servers[place] = step.server.clone();
         let mut findings = step.findings;
-        let mut next = Core { used, ..core.clone() };
-        next.servers[place] = step.server.clone();
         if !step.facts.is_empty() {
-            let mut history = (*core.history).clone();
+            let mut after = (*history).clone();
             for fact in &step.facts {
-                findings.extend(self.system.record(&mut history, fact));
+                findings.extend(self.system.record(&mut after, fact));
             }
-            next.history = Shared::new(history);
+            history = Shared::new(after);
         }
-        let next = State { core: next, sent: with(sent, &step.sent) };
+        let next = ((servers, used, history), with(sent, &step.sent));
         // Most messages change nothing when they arrive again.
         if next == *state {
-            self.visited().1.extend(findings);
+            lock(&self.visited).1.extend(findings);
             return None;
         }
-        self.visit(&next.core, findings);
+        self.visit(&next.0, findings);
         Some(next)
     }
 
@@ -179,7 +171,7 @@ where
 }
 
 /// Adds messages to those that were sent.
-fn with<M: Ord>(sent: &[Shared<M>], more: &[Shared<M>]) -> Vec<Shared<M>> {
+fn with<M: Clone + Ord>(sent: &[Shared<M>], more: &[Shared<M>]) -> Vec<Shared<M>> {
     let mut all = sent.to_vec();
     for message in more {
         if let Err(place) = all.binary_search_by(|other| (**other).cmp(message)) {
@@ -190,15 +182,17 @@ fn with<M: Ord>(sent: &[Shared<M>], more: &[Shared<M>]) -> Vec<Shared<M>> {
 }
 
 /// A part of states. All states that have it share it, so that a copy of a state costs little.
+#[derive(Clone, PartialEq, Eq)]
 struct Shared<T> {
-    content: Arc<T>,
+    /// It comes first, because it decides most comparisons.
     hash: u64,
+    content: Arc<T>,
 }
 
 impl<T: Hash> Shared<T> {
     fn new(content: T) -> Shared<T> {
         let hash = content_hash(&content);
-        Shared { content: Arc::new(content), hash }
+        Shared { hash, content: Arc::new(content) }
     }
 }
 
@@ -210,64 +204,8 @@ impl<T> Deref for Shared<T> {
     }
 }
 
-impl<T> Clone for Shared<T> {
-    fn clone(&self) -> Shared<T> {
-        Shared { content: Arc::clone(&self.content), hash: self.hash }
-    }
-}
-
-impl<T: Eq> PartialEq for Shared<T> {
-    fn eq(&self, other: &Shared<T>) -> bool {
-        self.hash == other.hash && self.content == other.content
-    }
-}
-
-impl<T: Eq> Eq for Shared<T> {}
-
 impl<T> Hash for Shared<T> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.hash.hash(hasher);
-    }
-}
-
-impl<S: System> Clone for Core<S> {
-    fn clone(&self) -> Core<S> {
-        let Core { servers, used, history } = self;
-        Core { servers: servers.clone(), used: *used, history: history.clone() }
-    }
-}
-
-impl<S: System> PartialEq for Core<S> {
-    fn eq(&self, other: &Core<S>) -> bool {
-        self.servers == other.servers && self.used == other.used && self.history == other.history
-    }
-}
-
-impl<S: System> Eq for Core<S> {}
-
-impl<S: System> Hash for Core<S> {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.servers.hash(hasher);
-        self.used.hash(hasher);
-        self.history.hash(hasher);
-    }
-}
-
-impl<S: System> Clone for State<S> {
-    fn clone(&self) -> State<S> {
-        State { core: self.core.clone(), sent: self.sent.clone() }
-    }
-}
-
-impl<S: System> PartialEq for State<S> {
-    fn eq(&self, other: &State<S>) -> bool {
-        self.core == other.core && self.sent == other.sent
-    }
-}
-
-impl<S: System> Hash for State<S> {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.core.hash(hasher);
-        self.sent.hash(hasher);
     }
 }

@@ -8,12 +8,6 @@ pub(crate) struct Interner<T> {
     items: boxcar::Vec<T>,
 }
 
-impl<T> Default for Interner<T> {
-    fn default() -> Interner<T> {
-        Interner::new()
-    }
-}
-
 impl<T> Interner<T> {
     /// Returns an empty map.
     pub(crate) fn new() -> Interner<T> {

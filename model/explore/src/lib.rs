@@ -24,6 +24,7 @@ pub mod explicit;
 mod hash;
 mod intern;
 mod local;
+mod lock;
 mod message_set;
 pub mod system;
 mod table;

@@ -3,8 +3,9 @@
 //! A step depends only on the server and its input. So every local transition is computed once and
 //! looked up afterwards (SPIN's collapse mode and the transition caching of `LTSmin`).
 
-use std::collections::HashSet;
 use std::sync::Arc;
+
+use itertools::Itertools as _;
 
 use crate::hash::{content_hash, mix};
 use crate::intern::{Interner, number, pair};
@@ -49,8 +50,8 @@ pub(crate) enum Removed {
     LeftOut,
 }
 
-/// A server, and its input.
-pub(crate) type LocalTransition = (ServerId, Label);
+/// A local transition that stands for all its renamings: the fingerprint of their class, a server, and its input.
+pub(crate) type Class = (u64, ServerId, Label);
 
 /// The [`Relevance`] of a message, in one word.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -182,15 +183,12 @@ impl<S: System> Local<S> {
         self.messages.free_old_tables();
         self.histories.free_old_tables();
         self.sets.free_old_tables();
-        let own = [
-            &mut self.transition_ids,
-            &mut self.relevant,
-            &mut self.history_step_ids,
-            &mut self.renamed_servers,
-            &mut self.renamed_messages,
-            &mut self.renamed_sets,
-        ];
-        own.into_iter().for_each(Table::free_old);
+        self.transition_ids.free_old();
+        self.relevant.free_old();
+        self.history_step_ids.free_old();
+        self.renamed_servers.free_old();
+        self.renamed_messages.free_old();
+        self.renamed_sets.free_old();
     }
 
     pub(crate) fn intern_server(&self, server: &S::Server) -> ServerId {
@@ -476,12 +474,10 @@ impl<S: System> Local<S> {
     /// Groups messages by receiver, as one set for each.
     pub(crate) fn by_receiver(&self, messages: &[MessageId]) -> Sends {
         let to = |id: &MessageId| self.messages.get(*id).to;
-        let mut places: Vec<u8> = messages.iter().map(to).collect();
-        places.sort_unstable();
-        places.dedup();
+        let places = messages.iter().map(to).sorted_unstable().dedup();
         let set =
             |place: u8| (place, self.set_of(messages.iter().copied().filter(|id| to(id) == place)));
-        places.into_iter().map(set).collect()
+        places.map(set).collect()
     }
 
     /// Returns the history after it has recorded the facts of a transition, and the findings of
@@ -518,22 +514,7 @@ impl<S: System> Local<S> {
         findings
     }
 
-    /// Returns the actions of a server within the bounds.
-    pub(crate) fn action_labels(&self, server: ServerId, used: UsedId) -> Vec<Label> {
-        self.action_list(server, used).into_iter().map(|(label, _)| label).collect()
-    }
-
-    /// Returns the budgets after an action; none if the server cannot take it within the bounds.
-    pub(crate) fn action_budgets(
-        &self,
-        server: ServerId,
-        used: UsedId,
-        label: Label,
-    ) -> Option<UsedId> {
-        let mut actions = self.action_list(server, used).into_iter();
-        actions.find_map(|(action, after)| (action == label).then_some(after))
-    }
-
+    /// Returns the actions of a server within the bounds, each with the budgets after it.
     pub(crate) fn action_list(&self, server: ServerId, used: UsedId) -> Vec<(Label, UsedId)> {
         let actions = self.system.actions(self.server(server), self.used(used)).into_iter();
         let labelled = actions.map(|(action, after)| {
@@ -566,16 +547,18 @@ impl<S: System> Local<S> {
         })
     }
 
-    /// Returns one local transition of each class, with the number of the class. Transitions that
-    /// differ only by a renaming are one class. The order of the threads decides which of them it is.
+    /// Returns one local transition of each class. The order of the threads decides which of them it is.
     /// Removed messages are inputs only if they are `included`: a search that goes on from a checkpoint does
     /// not see all of them again.
-    pub(crate) fn classes(&self, included: Removed) -> Vec<(u64, LocalTransition)> {
-        let mut classes = HashSet::new();
+    pub(crate) fn classes(&self, included: Removed) -> Vec<Class> {
         let possible = self.inputs(included).filter(|known| known.transition.is_some());
-        let numbered =
-            possible.map(|known| (self.class(known.from, known.label), (known.from, known.label)));
-        numbered.filter(|(class, _)| classes.insert(*class)).collect()
+        let all = possible.map(|it| (self.class(it.from, it.label), it.from, it.label));
+        all.unique_by(|(class, ..)| *class).collect()
+    }
+
+    /// Returns the server and the input of each class.
+    pub(crate) fn describe(&self, classes: &[Class]) -> Vec<(&S::Server, Input<'_, S>)> {
+        classes.iter().map(|&(_, server, label)| (self.server(server), self.input(label))).collect()
     }
 
     fn inputs(&self, included: Removed) -> impl Iterator<Item = &KnownTransition<S>> {

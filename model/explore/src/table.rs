@@ -5,9 +5,10 @@
 //! a search spent a third of its time in probing.
 
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 
 use crate::hash::mix;
+use crate::lock::lock;
 
 /// The table. Entries are never removed. Values are less than 2^32 - 1.
 pub(crate) struct Table {
@@ -51,12 +52,6 @@ const GENERATIONS: usize = 32;
 /// The number of slots of the first generation.
 const SMALLEST: usize = 1 << 10;
 
-impl Default for Table {
-    fn default() -> Table {
-        Table::new()
-    }
-}
-
 impl Table {
     /// Returns an empty table.
     pub(crate) fn new() -> Table {
@@ -79,7 +74,7 @@ impl Table {
         if let Some(value) = self.get(key) {
             return value;
         }
-        let mut len = self.len.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut len = lock(&self.len);
         if let Some(value) = self.get(key) {
             return value;
         }
@@ -117,7 +112,7 @@ impl Table {
 
     /// Returns the number of keys.
     pub(crate) fn count(&self) -> usize {
-        *self.len.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.len)
     }
 
     #[inline]

@@ -98,16 +98,11 @@ impl ClusterTrace {
 
     // Not generic, so that it is compiled once.
     fn write_lines(&self, out: &mut dyn Write) -> io::Result<()> {
-        let header = Header {
-            schema: SCHEMA.to_owned(),
-            version: VERSION,
-            settings: self.settings.clone(),
-            about: self.about.clone(),
-        };
+        let (settings, about) = (self.settings.clone(), self.about.clone());
+        let header = Header { schema: SCHEMA.to_owned(), version: VERSION, settings, about };
         writeln!(out, "{}", serde_json::to_string(&header)?)?;
-        for (place, action) in self.actions.iter().enumerate() {
-            let (step, action) = (Some(place + 1), Some(action.clone()));
-            let line = Line { step, action, end: None };
+        for (step, action) in (1..).zip(&self.actions) {
+            let line = Line { step: Some(step), action: Some(action.clone()), end: None };
             writeln!(out, "{}", serde_json::to_string(&line)?)?;
         }
         let end = Line { end: Some(End { steps: self.actions.len() }), ..Line::default() };
@@ -221,9 +216,6 @@ fn read_header(number: usize, line: &str) -> Result<Header, TraceError> {
         Some(found) => return Err(TraceError::OtherVersion { found }),
         None => return Err(not_a_trace("it names no version")),
     }
-    serde_json::from_value(value).map_err(|error| TraceError::BadLine {
-        line: number,
-        column: 1,
-        reason: error.to_string(),
-    })
+    let bad = |reason| TraceError::BadLine { line: number, column: 1, reason };
+    serde_json::from_value(value).map_err(|error| bad(error.to_string()))
 }

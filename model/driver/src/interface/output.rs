@@ -4,6 +4,8 @@ use raft_support::printable::printable_line;
 use raft_view::properties::Property;
 use serde::{Deserialize, Serialize};
 
+use crate::interface::view::is_default;
+
 /// What a server does at one input: the messages that it sends, the writes that it makes, and the reads that it
 /// answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -13,7 +15,7 @@ pub struct Output {
     pub sent: Vec<Sent>,
     /// The number of writes to stable storage; 0 if the driver does not count them. Then a crash is possible
     /// only between inputs.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub writes: u64,
     /// The reads that were answered.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -55,7 +57,7 @@ pub struct Sent {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// How many writes of this input were done before the message left.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub after_writes: u64,
 }
 
@@ -67,11 +69,6 @@ pub struct ReadAnswer {
     pub id: u64,
     /// The read was answered from a state that reflects the log up to here.
     pub index: u64,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_zero(number: &u64) -> bool {
-    *number == 0
 }
 
 impl Output {

@@ -110,13 +110,8 @@ impl<'p, 'd> Automaton<'p, 'd> {
         } else {
             (Transition { to: from, sent: Vec::new(), rest: None }, None)
         };
-        Ok(self.table.add_row(Row {
-            from,
-            event,
-            transition,
-            explored: AtomicBool::new(false),
-            detour,
-        }))
+        let explored = AtomicBool::new(false);
+        Ok(self.table.add_row(Row { from, event, transition, explored, detour }))
     }
 
     /// Asks a server that is in the state already, or else a new one. Also returns the path of the former.
@@ -142,11 +137,8 @@ impl<'p, 'd> Automaton<'p, 'd> {
         }
         if !restart {
             // Whatever is new is asked again. That shows a clock in the view at once.
-            seen = self.consistency(*server).confirm(
-                &seen,
-                [first, detour.as_ref().unwrap_or(first)],
-                event,
-            )?;
+            let paths = [first, detour.as_ref().unwrap_or(first)];
+            seen = self.consistency(*server).confirm(&seen, paths, event)?;
         }
         let to = self.learn(*server, Some((from, event)), seen.clone())?;
         Ok((self.recognise(from, &seen, Some(to)).ok_or(Problem::NotSymmetric)?, None))
@@ -172,10 +164,8 @@ impl<'p, 'd> Automaton<'p, 'd> {
         let key = (server, Arc::clone(view), restarted.clone().filter(|_| view.disk.is_none()));
         let to = to.or_else(|| self.table.find_state(&key))?;
         let find = |sent: &Sent| {
-            Some((
-                self.table.find_message(sent.to, transitions::arrival(server, sent))?,
-                sent.after_writes,
-            ))
+            let id = self.table.find_message(sent.to, transitions::arrival(server, sent))?;
+            Some((id, sent.after_writes))
         };
         let sent = output.sent.iter().map(find).collect::<Option<_>>()?;
         let rest = Output { sent: Vec::new(), ..output.clone() };
@@ -199,10 +189,8 @@ impl<'p, 'd> Automaton<'p, 'd> {
             let place =
                 asked.iter().position(|(step, _)| *step == (server, parent)).unwrap_or(asked.len());
             if place == asked.len() {
-                asked.push((
-                    (server, parent),
-                    self.consistency(server).observe(&self.table.path(parent), true)?,
-                ));
+                let seen = self.consistency(server).observe(&self.table.path(parent), true)?;
+                asked.push(((server, parent), seen));
             }
             let Observation::Done { output, view, restarted: Some(restarted) } =
                 asked[place].1.clone()
@@ -251,8 +239,8 @@ impl<'p, 'd> Automaton<'p, 'd> {
                     orbit: Box::default(),
                 })
             };
-            self.table
-                .add_messages(variants.iter().enumerate().map(message).collect::<Option<_>>()?)?;
+            let orbit = variants.iter().enumerate().map(message).collect::<Option<_>>()?;
+            self.table.add_messages(orbit)?;
         }
         Some(())
     }
@@ -264,24 +252,13 @@ impl<'p, 'd> Automaton<'p, 'd> {
             let arrival = Input::Receive { from: server, message: message.clone(), answers: None };
             self.table.find_message(*to, arrival).ok_or_else(|| {
                 let problem = format!("a view has a call to n{to} that was never sent: {message}");
-                self.consistency(server).error(
-                    &path,
-                    problem,
-                    "give a call the same `to` and `message` as in `sent`",
-                )
+                let advice = "give a call the same `to` and `message` as in `sent`";
+                self.consistency(server).error(&path, problem, advice)
             })
         };
         let calls: Vec<MessageId> = view.calls.iter().map(request).try_collect()?;
-        Ok(State {
-            server,
-            view,
-            restarted,
-            calls,
-            parent,
-            orbit: Box::default(),
-            path,
-            checked: OnceLock::new(),
-        })
+        let (orbit, checked) = (Box::default(), OnceLock::new());
+        Ok(State { server, view, restarted, calls, parent, orbit, path, checked })
     }
 
     /// Returns the state of this automaton that is a state of another table. This one must rename nothing.
@@ -302,15 +279,12 @@ impl<'p, 'd> Automaton<'p, 'd> {
 
     pub(crate) fn adopt_path(&self, other: &Table, path: &Path) -> Path {
         let adopt = |message| self.adopt_message(other, message);
-        path.events()
-            .into_iter()
-            .map(|event| Event { cause: event.cause.map_message(adopt), ..event })
-            .collect()
+        let events = path.events().into_iter();
+        events.map(|event| Event { cause: event.cause.map_message(adopt), ..event }).collect()
     }
 
     fn adopt_message(&self, other: &Table, message: MessageId) -> MessageId {
-        self.table
-            .add_messages(vec![other.message(message).clone()])
-            .expect("only renamings can contradict")
+        let orbit = vec![other.message(message).clone()];
+        self.table.add_messages(orbit).expect("only renamings can contradict")
     }
 }

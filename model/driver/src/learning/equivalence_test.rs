@@ -66,11 +66,9 @@ pub(crate) fn audit(
         (*seen - 1).is_multiple_of(count.div_ceil(share))
     };
     let chosen: Vec<Pair> = pairs().filter(is_chosen).map(|(pair, _)| pair).collect();
-    let tried = chosen.par_iter().enumerate().filter(|_| control.stopped().is_none()).map(
-        |(number, pair)| {
-            try_pair(automaton, *pair, number % table.renamings.all().len()).map(|()| 1)
-        },
-    );
+    let renamings = table.renamings.all().len();
+    let running = chosen.par_iter().enumerate().filter(|_| control.stopped().is_none());
+    let tried = running.map(|(n, pair)| try_pair(automaton, *pair, n % renamings).map(|()| 1));
     Ok(Audit { tried: tried.sum::<Result<usize, Problem>>()?, all })
 }
 
@@ -90,10 +88,8 @@ fn share(mut counts: Vec<usize>, mut most: usize) -> usize {
 /// Returns the junctions of the states that represent their orbits.
 fn junctions(table: &Table) -> BTreeMap<StateId, Junction> {
     let mut junctions: BTreeMap<StateId, Junction> = BTreeMap::new();
-    let is_sound = |row: &&Row| row.transition.broken().is_none();
-    for row in
-        table.explored().filter(is_sound).filter(|row| table.reaches(row.from, row.event.cause))
-    {
+    let sound = table.explored().filter(|row| row.transition.broken().is_none());
+    for row in sound.filter(|row| table.reaches(row.from, row.event.cause)) {
         let (kind, to) = (kind(table, row), row.transition.to);
         for by in table.to_least(row.from) {
             let (from, event) = table.rename(by, row.from, row.event);
@@ -101,17 +97,13 @@ fn junctions(table: &Table) -> BTreeMap<StateId, Junction> {
         }
         if let Some(by) = table.to_least(to).next() {
             let (from, event) = table.rename(by, row.from, row.event);
-            junctions
-                .entry(table.state(to).orbit[by])
-                .or_default()
-                .arrivals
-                .insert((Arrival::Step(from, event), kind));
+            let junction = junctions.entry(table.state(to).orbit[by]).or_default();
+            junction.arrivals.insert((Arrival::Step(from, event), kind));
         }
     }
     for (state, junction) in &mut junctions {
-        junction
-            .arrivals
-            .extend(table.renamings.all().map(|by| (Arrival::Renamed(*state, by), by as u64)));
+        let renamed = table.renamings.all().map(|by| (Arrival::Renamed(*state, by), by as u64));
+        junction.arrivals.extend(renamed);
     }
     junctions
 }
@@ -125,14 +117,8 @@ fn kind(table: &Table, row: &Row) -> u64 {
     let message = message.filter(|it| it.term >= view.term).map(|it| it.kind);
     let local =
         if let Cause::Local(local) = event.cause { Some(discriminant(&local)) } else { None };
-    FxBuildHasher.hash_one((
-        view.role,
-        discriminant(&event.cause),
-        message,
-        local,
-        transition.to == *from,
-        transition.sent.len(),
-    ))
+    let (cause, stays) = (discriminant(&event.cause), transition.to == *from);
+    FxBuildHasher.hash_one((view.role, cause, message, local, stays, transition.sent.len()))
 }
 
 fn try_pair(
@@ -186,9 +172,8 @@ fn agrees(
         transition
     };
     let expected = without_text(automaton.step(state, event)?);
-    let seen = automaton
-        .consistency(automaton.table.state(state).server)
-        .observe(&path.then(event), false)?;
+    let consistency = automaton.consistency(automaton.table.state(state).server);
+    let seen = consistency.observe(&path.then(event), false)?;
     Ok(automaton.recognise(state, &seen, None).map(without_text) == Some(expected))
 }
 

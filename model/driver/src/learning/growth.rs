@@ -100,28 +100,18 @@ fn report(automaton: &Automaton<'_, '_>, state: StateId, field: &str) -> Growth 
         ancestors(&automaton.table, state).filter_map(value).dedup().take(SHOWN).collect_vec();
     values.reverse();
     let State { server, path, .. } = automaton.table.state(state);
-    Growth {
-        server: *server,
-        field: field.to_owned(),
-        values,
-        path: automaton.consistency(*server).words(path),
-    }
+    let path = automaton.consistency(*server).words(path);
+    Growth { server: *server, field: field.to_owned(), values, path }
 }
 
 /// Says how many views a server has, and which fields have the most values.
 pub(crate) fn largest_fields(table: &Table) -> String {
     let states = || table.states().filter(|state| state.server == 1);
     let counts = values(states()).into_iter().map(|(name, values)| (values.len(), name));
-    let largest = counts
-        .sorted()
-        .rev()
-        .take(SHOWN)
-        .map(|(count, name)| format!("`{name}` ({count})"))
-        .join(", ");
-    format!(
-        "n1 has had {} views so far. The fields with the most values are {largest}.",
-        states().count()
-    )
+    let largest = counts.sorted().rev().take(SHOWN);
+    let largest = largest.map(|(count, name)| format!("`{name}` ({count})")).join(", ");
+    let views = states().count();
+    format!("n1 has had {views} views so far. The fields with the most values are {largest}.")
 }
 
 /// Returns a state, and the states on the first path to it, newest first.

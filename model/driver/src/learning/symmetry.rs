@@ -40,6 +40,11 @@ impl Renamings {
         0..self.places.len()
     }
 
+    /// Returns whether there is a renaming that moves something.
+    pub(crate) fn is_used(&self) -> bool {
+        self.places.len() > 1
+    }
+
     pub(crate) fn places(&self) -> &[Vec<usize>] {
         &self.places
     }

@@ -76,8 +76,7 @@ pub(crate) fn arrival(from: u64, sent: &Sent) -> Input {
 
 /// Returns a hash of the words of a message before its first list, without their numbers.
 pub(crate) fn kind(sent: &Sent) -> u64 {
-    let text = if sent.text.is_empty() { &sent.message } else { &sent.text };
-    let letters = text.chars().take_while(|c| *c != '[').filter(|c| !c.is_ascii_digit());
+    let letters = sent.words().chars().take_while(|c| *c != '[').filter(|c| !c.is_ascii_digit());
     FxBuildHasher.hash_one(letters.collect::<String>())
 }
 
@@ -197,13 +196,8 @@ pub(crate) struct Table {
 
 impl Table {
     pub(crate) fn new(renamings: Renamings, identity: Identity) -> Table {
-        Table {
-            renamings,
-            identity,
-            states: Numbered::new(),
-            messages: Numbered::new(),
-            rows: Numbered::new(),
-        }
+        let (states, messages, rows) = (Numbered::new(), Numbered::new(), Numbered::new());
+        Table { renamings, identity, states, messages, rows }
     }
 
     /// Returns a table with the contents of an earlier one, under the same numbers.

@@ -41,26 +41,20 @@ pub(crate) fn normalise(
     output.sent.sort_by_key(|sent| sent.to);
     view.calls.sort_unstable();
     view.calls.dedup();
-    for entry in &mut view.log {
-        entry
-            .voters
-            .iter_mut()
-            .chain([&mut entry.old_voters, &mut entry.learners])
-            .for_each(|set| set.sort_unstable());
+    for Entry { voters, old_voters, learners, .. } in &mut view.log {
+        voters.iter_mut().chain([old_voters, learners]).for_each(|set| set.sort_unstable());
     }
     Ok(())
 }
 
 fn check_servers(output: &Output, view: &View, servers: u64) -> Result<(), String> {
-    let members = view
-        .log
-        .iter()
-        .flat_map(|it| it.voters.iter().flatten().chain(&it.old_voters).chain(&it.learners));
+    let sets =
+        view.log.iter().flat_map(|it| it.voters.iter().chain([&it.old_voters, &it.learners]));
     let mut named = (output.sent.iter().map(|sent| ("`to` of a message", sent.to)))
         .chain(view.voted_for.map(|id| ("`voted_for`", id)))
         .chain(view.leader.map(|id| ("`leader`", id)))
         .chain(view.followers.keys().map(|id| ("`followers`", *id)))
-        .chain(members.map(|id| ("an entry", *id)));
+        .chain(sets.flatten().map(|id| ("an entry", *id)));
     if let Some((field, id)) = named.find(|(_, id)| !(1..=servers).contains(id)) {
         return Err(format!("{field} names server {id}, but the servers are 1 to {servers}"));
     }
@@ -75,19 +69,12 @@ fn check_numbers(output: &Output, view: &View) -> Result<(), String> {
         ("applied", view.applied),
         ("snapshot", view.snapshot.index),
     ];
-    if let Some((field, number)) =
-        own.into_iter().chain(known).find(|(_, number)| *number > HIGHEST)
-    {
-        return Err(format!(
-            "`{field}` has the number {number}, and at most {HIGHEST} is possible"
-        ));
+    if let Some((field, it)) = own.into_iter().chain(known).find(|(_, it)| *it > HIGHEST) {
+        return Err(format!("`{field}` has the number {it}, and at most {HIGHEST} is possible"));
     }
-    if output.writes >= u64::from(u8::MAX) {
-        return Err(format!(
-            "one input has {} writes, and fewer than {} are possible",
-            output.writes,
-            u8::MAX
-        ));
+    let (writes, limit) = (output.writes, u64::from(u8::MAX));
+    if writes >= limit {
+        return Err(format!("one input has {writes} writes, and fewer than {limit} are possible"));
     }
     Ok(())
 }

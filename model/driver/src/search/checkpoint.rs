@@ -79,7 +79,7 @@ impl Folder {
     pub(crate) fn save(&self, table: &Table, guesses: &Guesses) -> io::Result<()> {
         let json = serde_json::to_vec(&Saved {
             identity: self.identity,
-            symmetry: table.renamings.all().len() > 1,
+            symmetry: table.renamings.is_used(),
             guesses: guesses.clone(),
             states: table.states().collect(),
             messages: table.messages().collect(),
@@ -111,19 +111,15 @@ impl Folder {
         let is_whole =
             |(sum, json): &(&[u8; 4], &[u8])| crc32fast::hash(json).to_le_bytes() == **sum;
         let Some((_, json)) = bytes.split_first_chunk().filter(is_whole) else {
-            return Err(CheckpointError::Damaged {
-                file,
-                reason: "its checksum is wrong".to_owned(),
-            });
+            let reason = "its checksum is wrong".to_owned();
+            return Err(CheckpointError::Damaged { file, reason });
         };
         let saved = serde_json::from_slice::<Saved<State, Message, Row>>(json).ok();
         let saved = saved.filter(|saved| saved.identity == self.identity);
         let Saved { symmetry, guesses, states, messages, rows, .. } =
             saved.ok_or(CheckpointError::Foreign { file })?;
-        Ok(Some((
-            Table::restore(Renamings::new(bounds, symmetry), states, messages, rows),
-            guesses,
-        )))
+        let table = Table::restore(Renamings::new(bounds, symmetry), states, messages, rows);
+        Ok(Some((table, guesses)))
     }
 }
 

@@ -16,6 +16,7 @@ use crate::learning::growth;
 use crate::learning::symmetry::place;
 use crate::learning::transitions::{State, StateId};
 use crate::search::checkpoint::Folder;
+use crate::search::fair_schedule::needs_recovery;
 use crate::search::history::{Fact, History};
 use crate::search::message_relevance::Guesses;
 use crate::search::property_checks::{ReleasedVote, check_cluster, check_step, shows_nothing_new};
@@ -119,10 +120,8 @@ impl Cluster<'_, '_, '_> {
             growth::check(self.automaton, step.to)?;
         }
         if server.writing.is_none() && !self.crash_points(from, event.cause)?.is_empty() {
-            return Ok(Some(only(
-                Server { writing: Some(event.cause), ..*server },
-                Findings::default(),
-            )));
+            let writing = Server { writing: Some(event.cause), ..*server };
+            return Ok(Some(only(writing, Findings::default())));
         }
         let vote = step.vote.filter(|_| self.wanted.contains(Property::VoteOnce));
         let findings = self.findings(step.broken, step.witnessed);
@@ -178,10 +177,8 @@ impl Cluster<'_, '_, '_> {
             inputs.extend(others.map(|to| (Local::Transfer(to), Used { transfers, ..used })));
         }
         if let Some(changes) = count(used.changes, bounds.changes) {
-            inputs.extend(
-                (0..bounds.members.len())
-                    .map(|to| (Local::ChangeMembers(to), Used { changes, ..used })),
-            );
+            let all = 0..bounds.members.len();
+            inputs.extend(all.map(|to| (Local::ChangeMembers(to), Used { changes, ..used })));
         }
         inputs.extend((bounds.transfers > 0).then_some((Local::EndTransfer, used)));
         inputs.extend(bounds.check_quorum.then_some((Local::CheckQuorum, used)));
@@ -221,12 +218,9 @@ impl System for Cluster<'_, '_, '_> {
     type Fact = Fact;
 
     fn initial(&self) -> Initial<Self> {
+        let server = |state: &StateId| Server { state: *state, vote: None, writing: None };
         Initial {
-            servers: self
-                .start
-                .iter()
-                .map(|state| Server { state: *state, vote: None, writing: None })
-                .collect(),
+            servers: self.start.iter().map(server).collect(),
             sent: Vec::new(),
             used: Used::default(),
             history: History::new(&self.automaton.table.state(self.start[0]).view),
@@ -252,22 +246,17 @@ impl System for Cluster<'_, '_, '_> {
         if state.view.role == Role::Leader {
             inputs = self.inputs_of_leader(state, used);
         } else {
-            inputs.extend(
-                (state.view.term < self.last_term()).then_some((Local::ElectionTimeout, used)),
-            );
+            let has_next_term = state.view.term < self.last_term();
+            inputs.extend(has_next_term.then_some((Local::ElectionTimeout, used)));
             inputs.extend(bounds.check_quorum.then_some((Local::LeaderSilent, used)));
         }
         let snapshots = count(used.snapshots, bounds.snapshots)
             .filter(|_| state.view.applied > state.view.snapshot.index);
         inputs.extend(snapshots.map(|snapshots| (Local::Snapshot, Used { snapshots, ..used })));
         inputs.extend(crashed.map(|used| (Local::Restart, used)));
-        let failures = state
-            .calls
-            .iter()
-            .filter(|_| bounds.failing_calls)
-            .map(|call| (Cause::Fail(*call), used));
-        let causes =
-            inputs.into_iter().map(|(input, used)| (Cause::Local(input), used)).chain(failures);
+        let calls = state.calls.iter().filter(|_| bounds.failing_calls);
+        let causes = inputs.into_iter().map(|(input, used)| (Cause::Local(input), used));
+        let causes = causes.chain(calls.map(|call| (Cause::Fail(*call), used)));
         causes.map(|(cause, used)| (Act::Take(cause), used)).collect()
     }
 
@@ -310,7 +299,7 @@ impl System for Cluster<'_, '_, '_> {
     }
 
     fn examines(&self) -> bool {
-        self.wanted.contains(Property::CanRecover) || self.wanted.contains(Property::TransferEnds)
+        needs_recovery(self.wanted)
     }
 
     fn progress(&self, servers: &[&Server], used: Used) -> u64 {
@@ -356,12 +345,8 @@ impl System for Cluster<'_, '_, '_> {
         // The search has taken the step before it asks. Only guesses about such steps are checked later.
         let row = table.find_row(receiver.state, event).filter(|_| receiver.writing.is_none());
         row.filter(|row| row.explored.load(Ordering::Relaxed)).map_or(Relevance::Live, |row| {
-            self.guesses.relevance(
-                table,
-                receiver.state,
-                *message,
-                &table.transition(row, receiver.state, event),
-            )
+            let now = table.transition(row, receiver.state, event);
+            self.guesses.relevance(table, receiver.state, *message, &now)
         })
     }
 

@@ -9,12 +9,13 @@ use std::collections::VecDeque;
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
-use raft_view::properties::{Property, liveness};
+use raft_view::properties::{Property, PropertySet, liveness};
 
 use crate::interface::output::Broken;
 use crate::interface::view::{Role, View};
 use crate::learning::automaton::{Automaton, Problem};
 use crate::learning::event::{Cause, LAST_COMMAND, Local, command};
+use crate::learning::symmetry::place;
 use crate::learning::transitions::{State, StateId};
 use crate::search::membership::KnownMembers;
 
@@ -35,6 +36,11 @@ pub(crate) struct Failure {
     pub(crate) ends_in_violation: bool,
     /// Its steps, each with the state before it.
     pub(crate) steps: Vec<(StateId, Cause)>,
+}
+
+/// Returns whether one of these properties is checked by an [`attempt`] to recover.
+pub(crate) fn needs_recovery(properties: PropertySet) -> bool {
+    properties.contains(Property::CanRecover) || properties.contains(Property::TransferEnds)
 }
 
 /// Lets some servers recover alone. Returns how that fails, if it does.
@@ -82,19 +88,14 @@ impl<'a> Schedule<'a, '_, '_> {
         let bounds = self.automaton.pool.bounds;
         self.give_to(|view| view.role == Role::Stopped, Local::Restart)?;
         self.give_to(|view| view.role == Role::Leader && bounds.transfers > 0, Local::EndTransfer)?;
-        let rounds = PATIENCE
-            * liveness::rounds_to_recover(crate::learning::symmetry::place(bounds.servers) + 1);
+        let rounds = PATIENCE * liveness::rounds_to_recover(place(bounds.servers) + 1);
         let (mut turn, mut accepted_in) = (0, None);
         for _ in 0..rounds {
             let before = self.views();
             self.heartbeats()?;
             if let Some(leader) = self.leader() {
-                let has_applied =
-                    |place| self.state(place).view.commands.contains(&command(LAST_COMMAND));
-                if self.members(leader, true).into_iter().all(has_applied)
-                    && !self.is_joint(leader)
-                    && self.broken.is_none()
-                {
+                let all_have_applied = self.members_without_command(leader).is_empty();
+                if all_have_applied && !self.is_joint(leader) && self.broken.is_none() {
                     return Ok(Ok(leader));
                 }
                 let view = &self.state(leader).view;
@@ -106,10 +107,8 @@ impl<'a> Schedule<'a, '_, '_> {
                     break;
                 }
             } else {
-                self.give_to(
-                    |view| view.role != Role::Leader && bounds.check_quorum,
-                    Local::LeaderSilent,
-                )?;
+                let notices = |view: &View| view.role != Role::Leader && bounds.check_quorum;
+                self.give_to(notices, Local::LeaderSilent)?;
                 let (cycle, place) = (turn / self.up.len(), turn % self.up.len());
                 self.campaign(place, 1 + cycle % MOST_TIMEOUTS)?;
                 turn += 1;
@@ -137,30 +136,29 @@ impl<'a> Schedule<'a, '_, '_> {
                 "No leader is elected and stays, with up to {MOST_TIMEOUTS} timeouts of each server in a row."
             );
         };
-        let State { server, view, .. } = self.state(leader);
-        let lacks =
-            |place: &usize| !self.state(*place).view.commands.contains(&command(LAST_COMMAND));
-        let members = self.members(leader, true);
-        let lacking = members
-            .iter()
-            .copied()
-            .filter(lacks)
-            .map(|place| format!("n{}", self.state(place).server))
-            .join(" and ");
+        let (server, term) = (self.state(leader).server, self.state(leader).view.term);
+        let lacking = self.members_without_command(leader).into_iter();
+        let lacking = lacking.map(|place| format!("n{}", self.state(place).server)).join(" and ");
         if lacking.is_empty() {
-            format!("n{server} leads term {}, but never leaves the joint configuration.", view.term)
-        } else if !members.contains(&leader) {
+            format!("n{server} leads term {term}, but never leaves the joint configuration.")
+        } else if !self.members(leader, true).contains(&leader) {
             format!(
                 "n{server} is removed and still leads. It commits nothing, and keeps the others from electing."
             )
         } else if accepted {
             format!(
-                "n{server} leads term {}, but its new command is never applied by {lacking}.",
-                view.term
+                "n{server} leads term {term}, but its new command is never applied by {lacking}."
             )
         } else {
-            format!("n{server} leads term {}, but accepts no command.", view.term)
+            format!("n{server} leads term {term}, but accepts no command.")
         }
+    }
+
+    /// Returns the members that are up and have not applied the new command.
+    fn members_without_command(&self, leader: usize) -> Vec<usize> {
+        let mut members = self.members(leader, true);
+        members.retain(|it| !self.state(*it).view.commands.contains(&command(LAST_COMMAND)));
+        members
     }
 
     fn transfer(&mut self, leader: usize, target: usize) -> Result<bool, Problem> {
@@ -213,10 +211,8 @@ impl<'a> Schedule<'a, '_, '_> {
         let term = |place: usize| self.state(place).view.term;
         let leads = |place: &usize| self.state(*place).view.role == Role::Leader;
         let leader = (0..self.up.len()).filter(leads).max_by_key(|place| term(*place))?;
-        self.members(leader, true)
-            .into_iter()
-            .all(|member| term(member) <= term(leader))
-            .then_some(leader)
+        let members = self.members(leader, true);
+        members.into_iter().all(|member| term(member) <= term(leader)).then_some(leader)
     }
 
     fn heartbeats(&mut self) -> Result<(), Problem> {
@@ -253,11 +249,9 @@ impl<'a> Schedule<'a, '_, '_> {
             self.up[place] = transition.to;
             self.broken = transition.broken().cloned();
             for message in transition.messages() {
-                let receives =
-                    |state: &StateId| table.state(*state).server == table.message(message).sent.to;
-                inputs.extend(
-                    self.up.iter().position(receives).map(|to| (to, Cause::Receive(message))),
-                );
+                let to = table.message(message).sent.to;
+                let receiver = self.up.iter().position(|state| table.state(*state).server == to);
+                inputs.extend(receiver.map(|place| (place, Cause::Receive(message))));
             }
         }
         Ok(())

@@ -111,11 +111,8 @@ impl History {
             };
             let expected: Vec<String> = decided.iter().filter_map(command).collect();
             if expected != commands {
-                return Some(format!(
-                    "{}, but the log up to index {applied} has [{}].",
-                    has(),
-                    expected.join(" ")
-                ));
+                let (has, log) = (has(), expected.join(" "));
+                return Some(format!("{has}, but the log up to index {applied} has [{log}]."));
             }
         }
         if commands.starts_with(&self.commands) {

@@ -147,13 +147,8 @@ impl Guesses {
             let (state, event) = table.least(state, Cause::Receive(message).into());
             let message = event.cause.message().unwrap_or(message);
             if known.insert((state, message, guess)) {
-                open.extend(
-                    successors
-                        .get(&state)
-                        .into_iter()
-                        .flatten()
-                        .map(|next| (*next, message, guess)),
-                );
+                let after = successors.get(&state).into_iter().flatten();
+                open.extend(after.map(|next| (*next, message, guess)));
                 if table.reaches(state, event.cause) {
                     claims.entry(state).or_default().push((message, guess));
                 }
@@ -172,12 +167,10 @@ impl Guesses {
     ) -> Result<Option<Role>, Problem> {
         let table = &automaton.table;
         let learns = |state: StateId, next: &BTreeSet<StateId>| {
-            let to_it = refusals
-                .iter()
-                .filter(|id| table.message(**id).sent.to == table.state(state).server);
-            for cause in
-                to_it.map(|id| Cause::Receive(*id)).filter(|cause| table.reaches(state, *cause))
-            {
+            let server = table.state(state).server;
+            let to_it = refusals.iter().filter(|id| table.message(**id).sent.to == server);
+            let arrivals = to_it.map(|id| Cause::Receive(*id));
+            for cause in arrivals.filter(|cause| table.reaches(state, *cause)) {
                 let now = automaton.step(state, cause.into())?;
                 if !now.is_idle(state) || !now.sent.is_empty() {
                     return Ok(true);

@@ -27,6 +27,7 @@ use crate::replay::{ReplayError, play};
 use crate::run::{Action, Run};
 use crate::search::checkpoint::Folder;
 use crate::search::cluster::Cluster;
+use crate::search::fair_schedule::needs_recovery;
 use crate::search::history::History;
 use crate::search::message_relevance::Guesses;
 use crate::search::property_checks::{check_step, severe, wanted};
@@ -138,10 +139,8 @@ impl Search<'_, '_, '_> {
     /// Searches until a property is broken, the control stops it, or everything is explored with right guesses.
     pub(crate) fn run(&mut self, resumes: bool, reached: &mut Reached) -> Result<(), Failure> {
         let started = Instant::now();
-        let recovers_from_all = self.automaton.pool.bounds.recovery == Recovery::All
-            && [Property::CanRecover, Property::TransferEnds]
-                .iter()
-                .any(|it| self.wanted().contains(*it));
+        let recovers_from_all =
+            self.automaton.pool.bounds.recovery == Recovery::All && needs_recovery(self.wanted());
         let preview = (self.options.postpone && recovers_from_all).then_some(Extent::Preview);
         let mut early = SMALL.map(Extent::First).into_iter().chain(preview).filter(|_| !resumes);
         let mut keeps_checkpoint = resumes;
@@ -195,11 +194,8 @@ impl Search<'_, '_, '_> {
         if first.tried == first.all || times < 2 {
             return Ok(first);
         }
-        audit(
-            self.automaton,
-            share.saturating_mul(usize::try_from(times).unwrap_or(usize::MAX)),
-            self.control,
-        )
+        let more = share.saturating_mul(usize::try_from(times).unwrap_or(usize::MAX));
+        audit(self.automaton, more, self.control)
     }
 
     fn wanted(&self) -> PropertySet {
@@ -215,16 +211,9 @@ impl Search<'_, '_, '_> {
             Extent::Preview | Extent::Whole => (Order::Progress, u64::MAX),
         };
         let problem = OnceLock::new();
-        let cluster = Arc::new(Cluster {
-            automaton,
-            recoveries,
-            start,
-            guesses,
-            wanted,
-            postpones,
-            folder,
-            problem,
-        });
+        let cluster =
+            Cluster { automaton, recoveries, start, guesses, wanted, postpones, folder, problem };
+        let cluster = Arc::new(cluster);
         let options = any_network::Options {
             threads: self.options.threads,
             order,
@@ -325,7 +314,7 @@ impl Search<'_, '_, '_> {
     }
 
     fn not_reproduced(&self) -> Problem {
-        if self.automaton.table.renamings.all().len() > 1 {
+        if self.automaton.table.renamings.is_used() {
             return Problem::NotSymmetric;
         }
         Problem::from(DriverError {

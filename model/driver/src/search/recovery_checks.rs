@@ -65,9 +65,8 @@ impl<'p, 'd> Recoveries<'p, 'd> {
     ) -> Result<PropertySet, Problem> {
         self.tried.fetch_add(1, Ordering::Relaxed);
         let adopt = |state: &StateId| {
-            *lock(&self.adopted)
-                .entry(*state)
-                .or_insert_with(|| self.automaton.adopt(table, *state))
+            let adopt = || self.automaton.adopt(table, *state);
+            *lock(&self.adopted).entry(*state).or_insert_with(adopt)
         };
         let (states, bounds) = (states(table, servers.iter()), self.automaton.pool.bounds);
         let known = Arc::new(KnownMembers::new(&states, history, bounds));
@@ -105,9 +104,8 @@ impl<'p, 'd> Recoveries<'p, 'd> {
                 servers.iter().map(|(_, path)| automaton.adopt_path(table, path)).collect();
             let up =
                 majority.iter().map(|place| automaton.adopt(table, servers[*place].0)).collect();
-            for (state, cause) in
-                attempt(automaton, &known, up)?.into_iter().flat_map(|failure| failure.steps)
-            {
+            let failure = attempt(automaton, &known, up)?;
+            for (state, cause) in failure.into_iter().flat_map(|failure| failure.steps) {
                 let path = &mut paths[place(automaton.table.state(state).server)];
                 verify(automaton, state, path, cause.into())?;
                 *path = path.then(cause.into());

@@ -36,17 +36,16 @@ impl Text {
     /// Quotes and the request stay in one line each, so that they can be copied.
     fn driver(&mut self, DriverError { problem, request, advice }: &DriverError) {
         let mut lines = problem.lines();
-        self.item("", &format!("X {}", lines.next().unwrap_or_default()));
+        self.title(lines.next().unwrap_or_default());
         self.lines.extend(lines.map(str::to_owned));
         self.lines.extend(request.iter().map(|request| format!("  request: {request}")));
         self.help(advice);
     }
 
     fn forgotten(&mut self, Forgotten { server, paths, input, differences, advice }: &Forgotten) {
-        self.item(
-            "",
-            &format!("X The view of n{server} forgets something. Two paths lead to the same view:"),
-        );
+        self.title(&format!(
+            "The view of n{server} forgets something. Two paths lead to the same view:"
+        ));
         for (name, path) in ["A", "B"].iter().zip(paths) {
             self.lines.push(format!("  path {name}"));
             self.path(path, 0);
@@ -61,12 +60,9 @@ impl Text {
     }
 
     fn growth(&mut self, Growth { server, field, values, path }: &Growth) {
-        self.item(
-            "",
-            &format!(
-                "X The view of n{server} never repeats: `{field}` gets new values without end."
-            ),
-        );
+        self.title(&format!(
+            "The view of n{server} never repeats: `{field}` gets new values without end."
+        ));
         self.item("  ", "its last values");
         for value in values {
             self.item("      ", value);
@@ -86,6 +82,10 @@ impl Text {
         for (number, input) in (1..).zip(inputs).skip(skipped) {
             self.item("    ", &format!("{number:3}  {input}"));
         }
+    }
+
+    fn title(&mut self, text: &str) {
+        self.item("", &format!("X {text}"));
     }
 
     fn item(&mut self, indent: &str, text: &str) {

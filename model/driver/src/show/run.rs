@@ -104,11 +104,8 @@ impl Run {
         let copies = sent.filter(|sent| Some(*sent) == step.message.as_ref()).count();
         let last =
             before.iter().positions(|it| it.action == step.action).nth(copies.checked_sub(1)?)?;
-        Some(format!(
-            "At step {}, the network repeats the message of step {}.",
-            place + 1,
-            last + 1
-        ))
+        let (now, earlier) = (place + 1, last + 1);
+        Some(format!("At step {now}, the network repeats the message of step {earlier}."))
     }
 
     /// Describes the disks that lack something after some steps, and the state machines, where they matter.

@@ -3,7 +3,7 @@
 //! A state can do everything that a state with the same tuple and fewer messages can. So a state
 //! with fewer messages need not be visited.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use hashbrown::HashTable;
 use rayon::prelude::*;
@@ -13,7 +13,9 @@ use super::definitions::{Defined, Definitions, Translation};
 use super::inbox::Inboxes;
 use super::state::{Canonical, Messages, State, Tuple};
 use crate::hash::mix;
+use crate::intern::number;
 use crate::local::Local;
+use crate::lock::lock;
 use crate::system::{Findings, System};
 
 /// The id of a kept state: its process, its shard, and its place in the shard.
@@ -79,18 +81,6 @@ pub(crate) struct ShardContent {
     states: Vec<KeptState>,
 }
 
-/// The result of an insertion.
-pub(crate) enum Insertion {
-    /// The state is part of a kept one.
-    Covered,
-    /// The state is kept.
-    Kept {
-        id: StateId,
-        /// The progress of its servers.
-        progress: u64,
-    },
-}
-
 /// The numbers of kept tuples, states and steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept {
@@ -123,6 +113,14 @@ pub(crate) fn add(a: Kept, b: Kept) -> Kept {
     }
 }
 
+impl TupleStates {
+    fn count_roughly(&self) -> Kept {
+        let (orbit, states) = (u64::from(self.orbit), self.kept.len() as u64);
+        let (unfolded_tuples, unfolded) = (orbit, orbit * states);
+        Kept { tuples: 1, unfolded_tuples, states, unfolded, widest: states, steps: 0, hash: 0 }
+    }
+}
+
 impl Shard {
     /// Adds the last tuple to `places`. Returns its place.
     fn index_last_tuple<S: System>(&mut self, local: &Local<S>) -> u32 {
@@ -131,27 +129,19 @@ impl Shard {
             let Tuple { servers, used, history } = &tuples[*place as usize].tuple;
             local.tuple_hash(&servers[..local.server_count()], *used, *history)
         };
-        let last = crate::intern::number(tuples.len() - 1);
+        let last = number(tuples.len() - 1);
         places.insert_unique(hash(&last), last, hash);
         last
     }
 
     fn count<S: System>(&self, tuple: &TupleStates, inboxes: &Inboxes<S>) -> Kept {
-        let orbit = u64::from(tuple.orbit);
-        let kept = tuple.kept.len() as u64;
-        let mut count = Kept {
-            tuples: 1,
-            unfolded_tuples: orbit,
-            states: kept,
-            widest: kept,
-            ..Kept::default()
-        };
+        let mut count = Kept { unfolded: 0, ..tuple.count_roughly() };
         for state in &tuple.kept {
             let messages = self.states[*state as usize].messages;
             let state = inboxes.state(&tuple.tuple, &messages);
             inboxes.steps(&state, &mut Findings::default(), |_| count.steps += 1);
             let canonical = inboxes.canonical(&state);
-            count.unfolded += orbit * canonical.variants.len() as u64;
+            count.unfolded += u64::from(tuple.orbit) * canonical.variants.len() as u64;
             count.hash = count.hash.wrapping_add(inboxes.state_hash(&canonical));
         }
         count
@@ -167,25 +157,25 @@ impl Antichains {
     }
 
     fn lock(&self, shard: usize) -> MutexGuard<'_, Shard> {
-        self.shards[shard].lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.shards[shard])
     }
 
-    /// Keeps a state, unless it is part of a kept one. Calls `first` with a new tuple to get its
-    /// progress.
+    /// Keeps a state, unless a kept one subsumes it. Returns its id and the progress of its servers. Calls
+    /// `first` with a new tuple to get that progress.
     pub(crate) fn insert<S: System>(
         &self,
         inboxes: &Inboxes<S>,
         canonical: &Canonical,
         parent: StateId,
         first: impl FnOnce(&Tuple) -> u64,
-    ) -> Insertion {
+    ) -> Option<(StateId, u64)> {
         let Canonical { tuple, hash, variants, alike } = canonical;
-        let number = usize::try_from(mix(*hash) % SHARDS as u64).unwrap_or(0);
-        let mut shard = self.lock(number);
+        let index = usize::try_from(mix(*hash) % SHARDS as u64).unwrap_or(0);
+        let mut shard = self.lock(index);
         let shard = &mut *shard;
         let same = |place: &u32| shard.tuples[*place as usize].tuple == *tuple;
         let place = shard.places.find(*hash, same).copied().unwrap_or_else(|| {
-            let orbit = crate::intern::number(inboxes.local.renamings.len() / alike);
+            let orbit = number(inboxes.local.renamings.len() / alike);
             let progress = first(tuple);
             shard.tuples.push(TupleStates { tuple: *tuple, progress, orbit, kept: Vec::new() });
             shard.index_last_tuple(&inboxes.local)
@@ -197,16 +187,16 @@ impl Antichains {
             variants.iter().any(|variant| inboxes.is_part(variant, kept))
         });
         if covered {
-            return Insertion::Covered;
+            return None;
         }
         entry.kept.retain(|kept| {
             let kept = &states[*kept as usize].messages;
             !variants.iter().any(|variant| inboxes.is_part(kept, variant))
         });
         let id = states.len();
-        entry.kept.push(crate::intern::number(id));
+        entry.kept.push(number(id));
         states.push(KeptState { tuple: place, messages: variants[0], parent });
-        Insertion::Kept { id: StateId::new(self.process, number, id), progress: entry.progress }
+        Some((StateId::new(self.process, index, id), entry.progress))
     }
 
     /// Returns a state, unless it has become part of another one.
@@ -215,7 +205,7 @@ impl Antichains {
             let shard = self.lock(id.shard());
             let state = &shard.states[id.place()];
             let TupleStates { tuple, kept, .. } = &shard.tuples[state.tuple as usize];
-            kept.contains(&crate::intern::number(id.place())).then_some((*tuple, state.messages))?
+            kept.contains(&number(id.place())).then_some((*tuple, state.messages))?
         };
         Some(inboxes.state(&tuple, &messages))
     }
@@ -231,7 +221,7 @@ impl Antichains {
     pub(crate) fn count<S: System>(&self, inboxes: &Inboxes<S>) -> Kept {
         let shards = self.shards.par_iter();
         let counts = shards.map(|shard| {
-            let shard = shard.lock().unwrap_or_else(PoisonError::into_inner);
+            let shard = lock(shard);
             shard.tuples.iter().map(|tuple| shard.count(tuple, inboxes)).fold(Kept::default(), add)
         });
         counts.reduce(Kept::default, add)
@@ -240,25 +230,14 @@ impl Antichains {
     /// Counts only tuples and states, without the steps and the hash. A search that was stopped has
     /// no time for more.
     pub(crate) fn count_roughly(&self) -> Kept {
-        let mut count = Kept::default();
-        for shard in 0..SHARDS {
-            for tuple in &self.lock(shard).tuples {
-                let states = tuple.kept.len() as u64;
-                let orbit = u64::from(tuple.orbit);
-                count = add(
-                    count,
-                    Kept {
-                        tuples: 1,
-                        unfolded_tuples: orbit,
-                        states,
-                        unfolded: orbit * states,
-                        widest: states,
-                        ..Kept::default()
-                    },
-                );
-            }
-        }
-        count
+        let shards = (0..SHARDS).map(|shard| {
+            self.lock(shard)
+                .tuples
+                .iter()
+                .map(TupleStates::count_roughly)
+                .fold(Kept::default(), add)
+        });
+        shards.fold(Kept::default(), add)
     }
 
     /// Returns whether every parent of a state is the state of some process.
@@ -275,23 +254,17 @@ impl Antichains {
         id.process() == self.process && id.place() < self.lock(id.shard()).states.len()
     }
 
-    /// Returns the content of one shard, for a checkpoint. Adds what its reader does not know yet to
-    /// `definitions`.
+    /// Returns the content of one shard, for a checkpoint, and the definitions that its reader lacks.
     pub(crate) fn content<S: System>(
         &self,
         shard: usize,
         local: &Local<S>,
         defined: &mut Defined,
-        definitions: &mut Definitions<S>,
-    ) -> ShardContent {
-        let shard = self.lock(shard);
-        for tuple in &shard.tuples {
-            defined.tuple(local, &tuple.tuple, definitions);
-        }
-        for state in &shard.states {
-            defined.messages(local, &state.messages, definitions);
-        }
-        ShardContent { tuples: shard.tuples.clone(), states: shard.states.clone() }
+    ) -> (ShardContent, Definitions<S>) {
+        let Shard { tuples, states, .. } = &*self.lock(shard);
+        let messages = states.iter().map(|state| &state.messages);
+        let definitions = defined.define(local, tuples.iter().map(|it| &it.tuple), messages);
+        (ShardContent { tuples: tuples.clone(), states: states.clone() }, definitions)
     }
 
     /// Fills a shard with the content of a checkpoint. Returns `None` if the content contradicts
@@ -304,7 +277,7 @@ impl Antichains {
         translation: &Translation,
     ) -> Option<()> {
         let count = local.server_count();
-        let mut shard = self.shards.get(shard)?.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shard = lock(self.shards.get(shard)?);
         let ShardContent { tuples, mut states } = content;
         for state in &mut states {
             state.messages = translation.messages(&state.messages, count)?;

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use super::antichains::{Antichains, SHARDS, ShardContent};
 use super::definitions::{Defined, Definitions, Translation};
 use super::expansion::{Observed, Parent};
+use super::peers::read_exactly;
 use crate::local::Local;
 use crate::system::System;
 
@@ -136,7 +137,7 @@ pub enum CheckpointError {
 
 /// The checkpoints of one process in a folder.
 pub(crate) struct CheckpointFolder {
-    checkpoints: Checkpoints,
+    pub(crate) checkpoints: Checkpoints,
     identity: u64,
     process: (usize, usize),
     /// Locked as long as the process runs.
@@ -174,9 +175,6 @@ const MAGIC: &[u8] = b"raft-explore checkpoint 1\n";
 /// How the name of a file ends that is being written.
 const UNFINISHED: &str = "unfinished";
 
-/// The most bytes that are read at once, whatever a damaged file says about its length.
-const READ_AT_ONCE: u64 = 1 << 20;
-
 impl CheckpointFolder {
     /// Opens the folder for this process. `process` is its place and the number of all.
     pub(crate) fn open(
@@ -186,15 +184,15 @@ impl CheckpointFolder {
     ) -> Result<CheckpointFolder, CheckpointError> {
         let Checkpoints { folder, start, .. } = checkpoints.clone();
         let failed = |source| CheckpointError::Io { path: folder.clone(), source };
+        let (place, processes) = process;
+        let missing = |folder| CheckpointError::Missing { folder, process: place, processes };
         if start != Start::Checkpoint {
             fs::create_dir_all(&folder).map_err(failed)?;
         } else if !folder.is_dir() {
-            let (process, processes) = process;
-            return Err(CheckpointError::Missing { folder, process, processes });
+            return Err(missing(folder));
         }
-        let lock =
-            File::create(folder.join(format!("process-{}-of-{}.lock", process.0, process.1)));
-        let lock = lock.map_err(failed)?;
+        let lock = folder.join(format!("process-{place}-of-{processes}.lock"));
+        let lock = File::create(lock).map_err(failed)?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(fs::TryLockError::WouldBlock) => return Err(CheckpointError::InUse { folder }),
@@ -204,10 +202,7 @@ impl CheckpointFolder {
         let opened = CheckpointFolder { checkpoints, identity, process, _lock: lock };
         opened.remove_unfinished().map_err(failed)?;
         match (start, opened.numbers()?.is_empty()) {
-            (Start::Checkpoint, true) => {
-                let (process, processes) = process;
-                Err(CheckpointError::Missing { folder, process, processes })
-            }
+            (Start::Checkpoint, true) => Err(missing(folder)),
             (Start::Beginning, false) => Err(CheckpointError::Exists { folder }),
             _ => Ok(opened),
         }
@@ -226,16 +221,6 @@ impl CheckpointFolder {
         Ok(())
     }
 
-    /// Returns where the search starts.
-    pub(crate) fn start(&self) -> Start {
-        self.checkpoints.start
-    }
-
-    /// Returns the time between two checkpoints.
-    pub(crate) fn every(&self) -> Duration {
-        self.checkpoints.every
-    }
-
     fn folder(&self) -> &Path {
         &self.checkpoints.folder
     }
@@ -243,10 +228,7 @@ impl CheckpointFolder {
     /// Returns the rounds of the checkpoints of this process, in ascending order. Refuses those of
     /// other searches.
     pub(crate) fn rounds(&self) -> Result<Vec<Round>, CheckpointError> {
-        self.numbers()?
-            .into_iter()
-            .map(|number| self.open_file(number).map(|(_, round)| round))
-            .collect()
+        self.numbers()?.into_iter().map(|number| Ok(self.open_file(number)?.1)).collect()
     }
 
     /// Returns the numbers of these rounds.
@@ -283,9 +265,22 @@ impl CheckpointFolder {
         antichains: &Antichains,
         position: Position,
     ) -> Result<(), CheckpointError> {
+        let mut defined = Defined::default();
+        let shards = (0..SHARDS).map(|number| {
+            let (content, definitions) = antichains.content(number, local, &mut defined);
+            Frame::Shard { number, definitions, content }
+        });
+        let frames = shards.chain([Frame::Position(position), Frame::End]);
+        let saved = local.system.save();
+        let written =
+            saved.and_then(|()| self.write_file(round, &mut frames.map(|it| encode(&it))));
+        self.finish(round, written)
+    }
+
+    /// Gives the file of a round its name if it was written, and removes it otherwise.
+    fn finish(&self, round: Round, written: io::Result<()>) -> Result<(), CheckpointError> {
         let file = self.file(round.number);
         let unfinished = file.with_extension(UNFINISHED);
-        let written = self.write_file(&unfinished, round, local, antichains, position);
         let written = written.and_then(|()| {
             fs::rename(&unfinished, &file)?;
             File::open(self.folder())?.sync_all()
@@ -300,30 +295,28 @@ impl CheckpointFolder {
         })
     }
 
-    fn write_file<S: System>(
+    // Not generic, so that it is compiled once.
+    fn write_file(
         &self,
-        path: &Path,
         round: Round,
-        local: &Local<S>,
-        antichains: &Antichains,
-        position: Position,
+        frames: &mut dyn Iterator<Item = io::Result<Vec<u8>>>,
     ) -> io::Result<()> {
-        local.system.save()?;
-        let file = File::create(path)?;
-        let left =
-            self.checkpoints.limit.map_or(u64::MAX, |limit| limit.saturating_sub(self.used()));
-        let mut out = Limited { out: BufWriter::new(&file), left };
-        out.write_all(MAGIC)?;
-        let &CheckpointFolder { identity, process, .. } = self;
-        write_frame(&mut out, &Header { identity, process, round })?;
-        let mut defined = Defined::default();
-        for number in 0..SHARDS {
-            let mut definitions = Definitions::default();
-            let content = antichains.content(number, local, &mut defined, &mut definitions);
-            write_frame(&mut out, &Frame::Shard { number, definitions, content })?;
+        let file = File::create(self.file(round.number).with_extension(UNFINISHED))?;
+        let mut out = BufWriter::new(&file);
+        let limit = self.checkpoints.limit;
+        let mut left = limit.map_or(u64::MAX, |limit| limit.saturating_sub(self.used()));
+        let mut write = |bytes: &[u8]| -> io::Result<()> {
+            left = left.checked_sub(bytes.len() as u64).ok_or(ErrorKind::StorageFull)?;
+            out.write_all(bytes)
+        };
+        write(MAGIC)?;
+        let header = Header { identity: self.identity, process: self.process, round };
+        for frame in std::iter::once(encode(&header)).chain(frames) {
+            let frame = frame?;
+            write(&(frame.len() as u64).to_le_bytes())?;
+            write(&crc32fast::hash(&frame).to_le_bytes())?;
+            write(&frame)?;
         }
-        write_frame(&mut out, &Frame::<S>::Position(position))?;
-        write_frame(&mut out, &Frame::<S>::End)?;
         out.flush()?;
         file.sync_all()
     }
@@ -338,10 +331,8 @@ impl CheckpointFolder {
 
     /// Removes the checkpoints of all rounds but one.
     pub(crate) fn keep_only(&self, round: Round) -> Result<(), CheckpointError> {
-        for other in self.numbers()?.into_iter().filter(|other| *other != round.number) {
-            self.remove(other)?;
-        }
-        Ok(())
+        let mut others = self.numbers()?.into_iter().filter(|other| *other != round.number);
+        others.try_for_each(|other| self.remove(other))
     }
 
     /// Removes the checkpoint of a round.
@@ -423,47 +414,18 @@ fn read_failed(path: &Path, source: io::Error) -> CheckpointError {
     }
 }
 
-fn write_frame(out: &mut impl Write, frame: &impl Serialize) -> io::Result<()> {
-    let bytes = postcard::to_stdvec(frame).map_err(io::Error::other)?;
-    out.write_all(&(bytes.len() as u64).to_le_bytes())?;
-    out.write_all(&crc32fast::hash(&bytes).to_le_bytes())?;
-    out.write_all(&bytes)
+fn encode(frame: &impl Serialize) -> io::Result<Vec<u8>> {
+    postcard::to_stdvec(frame).map_err(io::Error::other)
 }
 
 fn read_frame<T: DeserializeOwned>(file: &mut impl Read) -> io::Result<T> {
     let (mut length, mut checksum) = ([0; 8], [0; 4]);
     file.read_exact(&mut length)?;
     file.read_exact(&mut checksum)?;
-    let mut left = u64::from_le_bytes(length);
-    let mut bytes = Vec::new();
-    while left > 0 {
-        let read = file.take(left.min(READ_AT_ONCE)).read_to_end(&mut bytes)? as u64;
-        if read == 0 {
-            return Err(ErrorKind::UnexpectedEof.into());
-        }
-        left -= read;
-    }
+    let bytes = read_exactly(file, u64::from_le_bytes(length))?;
     let invalid = |reason: &str| io::Error::new(ErrorKind::InvalidData, reason.to_owned());
     if crc32fast::hash(&bytes) != u32::from_le_bytes(checksum) {
         return Err(invalid("a checksum does not fit"));
     }
     postcard::from_bytes(&bytes).map_err(|error| invalid(&error.to_string()))
-}
-
-/// A writer that ends at a limit.
-struct Limited<W> {
-    out: W,
-    left: u64,
-}
-
-impl<W: Write> Write for Limited<W> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.left = self.left.checked_sub(bytes.len() as u64).ok_or(ErrorKind::StorageFull)?;
-        self.out.write_all(bytes)?;
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.out.flush()
-    }
 }

@@ -5,6 +5,8 @@
 //! the content and notes its own number for it. So states are compared as exactly as within one
 //! process, and no hash stands for a content.
 
+use std::hash::Hash;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 
@@ -24,18 +26,6 @@ pub(crate) struct Definitions<S: System> {
     histories: Vec<(HistoryId, S::History)>,
 }
 
-impl<S: System> Default for Definitions<S> {
-    fn default() -> Definitions<S> {
-        Definitions {
-            messages: Vec::new(),
-            sets: Vec::new(),
-            servers: Vec::new(),
-            used: Vec::new(),
-            histories: Vec::new(),
-        }
-    }
-}
-
 /// The numbers whose contents a reader has.
 #[derive(Default)]
 pub(crate) struct Defined {
@@ -47,56 +37,36 @@ pub(crate) struct Defined {
 }
 
 impl Defined {
-    /// Adds what the reader needs for a tuple.
-    pub(crate) fn tuple<S: System>(
+    /// Returns the contents that the reader lacks for these tuples and messages. From now on it has them.
+    pub(crate) fn define<'s, S: System>(
         &mut self,
         local: &Local<S>,
-        tuple: &Tuple,
-        definitions: &mut Definitions<S>,
-    ) {
-        for id in tuple.servers.iter().take(local.server_count()) {
-            if self.servers.insert(*id) {
-                definitions.servers.push((*id, local.server(*id).clone()));
-            }
-        }
-        if self.used.insert(tuple.used) {
-            definitions.used.push((tuple.used, local.used(tuple.used)));
-        }
-        if self.histories.insert(tuple.history) {
-            definitions.histories.push((tuple.history, local.history(tuple.history).clone()));
+        tuples: impl Iterator<Item = &'s Tuple> + Clone,
+        messages: impl Iterator<Item = &'s Messages>,
+    ) -> Definitions<S> {
+        let count = local.server_count();
+        let sets = messages.flat_map(|sets| &sets[..count]).copied();
+        let sets = new_contents(&mut self.sets, sets, |id| local.sets.messages(id).to_vec());
+        let messages = sets.iter().flat_map(|(_, messages)| messages).copied();
+        let servers = tuples.clone().flat_map(|tuple| &tuple.servers[..count]).copied();
+        let (used, histories) = (tuples.clone().map(|it| it.used), tuples.map(|it| it.history));
+        Definitions {
+            messages: new_contents(&mut self.messages, messages, |id| local.message(id).clone()),
+            sets,
+            servers: new_contents(&mut self.servers, servers, |id| local.server(id).clone()),
+            used: new_contents(&mut self.used, used, |id| local.used(id)),
+            histories: new_contents(&mut self.histories, histories, |id| local.history(id).clone()),
         }
     }
+}
 
-    /// Adds what the reader needs for messages.
-    pub(crate) fn messages<S: System>(
-        &mut self,
-        local: &Local<S>,
-        messages: &Messages,
-        definitions: &mut Definitions<S>,
-    ) {
-        for set in messages.iter().take(local.server_count()) {
-            if !self.sets.insert(*set) {
-                continue;
-            }
-            let ids = local.sets.messages(*set);
-            for id in ids {
-                self.message(local, *id, definitions);
-            }
-            definitions.sets.push((*set, ids.to_vec()));
-        }
-    }
-
-    /// Adds what the reader needs for one message.
-    pub(crate) fn message<S: System>(
-        &mut self,
-        local: &Local<S>,
-        id: MessageId,
-        definitions: &mut Definitions<S>,
-    ) {
-        if self.messages.insert(id) {
-            definitions.messages.push((id, local.message(id).clone()));
-        }
-    }
+/// Returns the numbers that are not `defined` yet, each once and with its content, and adds them.
+fn new_contents<Id: Copy + Eq + Hash, T>(
+    defined: &mut FxHashSet<Id>,
+    ids: impl Iterator<Item = Id>,
+    content: impl Fn(Id) -> T,
+) -> Vec<(Id, T)> {
+    ids.filter(|id| defined.insert(*id)).map(|id| (id, content(id))).collect()
 }
 
 /// A writer's numbers, each with the reader's own.
@@ -124,8 +94,8 @@ impl Translation {
             self.messages.insert(*id, local.intern_message(message));
         }
         for (id, messages) in &definitions.sets {
-            let own: Option<Vec<MessageId>> = messages.iter().map(|id| self.message(*id)).collect();
-            self.sets.insert(*id, local.set_of(own?.into_iter()));
+            let own: Option<Vec<_>> = messages.iter().map(|id| self.messages.get(id)).collect();
+            self.sets.insert(*id, local.set_of(own?.into_iter().copied()));
         }
         for (id, server) in &definitions.servers {
             self.servers.insert(*id, local.intern_server(server));
@@ -137,11 +107,6 @@ impl Translation {
             self.histories.insert(*id, local.intern_history(history));
         }
         Some(())
-    }
-
-    /// Returns the reader's number of a message; none if the message has no content.
-    pub(crate) fn message(&self, id: MessageId) -> Option<MessageId> {
-        self.messages.get(&id).copied()
     }
 
     /// Returns a tuple of `count` servers in the reader's numbers; none if a part has no content.

@@ -1,18 +1,18 @@
 //! The expansion of states: their steps, and the states after them.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 
-use super::antichains::{Antichains, Insertion, StateId};
+use super::antichains::{Antichains, StateId};
 use super::inbox::Inboxes;
 use super::recent_states::RecentStates;
 use super::state::{Canonical, State, Tuple};
 use crate::control::Control;
+use crate::lock::lock;
 use crate::system::{Findings, System};
 
 /// The order in which states are expanded. The kept states are the same for each.
@@ -110,16 +110,12 @@ impl<S: System> Expansion<'_, S> {
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        let broken = self.lock_observed().findings.broken;
+        let broken = lock(&self.observed).findings.broken;
         self.control.stopped().is_some()
             || self.inboxes.local.system.ends_search() & broken != 0
             || self.inboxes.local.system.is_endless()
             || (self.until_broken != 0 && self.until_broken & !broken == 0)
             || self.expanded.load(Ordering::Relaxed) >= self.most_expanded
-    }
-
-    pub(crate) fn lock_observed(&self) -> MutexGuard<'_, Observed> {
-        self.observed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn expand_chunk(&self, states: &[Parent]) -> Successors {
@@ -129,7 +125,7 @@ impl<S: System> Expansion<'_, S> {
             return new;
         }
         let thread = rayon::current_thread_index().unwrap_or(0) % self.recent.len();
-        let mut recent = self.recent[thread].lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = lock(&self.recent[thread]);
         let (mut expanded, mut steps) = (0, 0);
         for parent in states {
             if let Some(state) = self.antichains.maximal(&self.inboxes, parent.id) {
@@ -202,17 +198,11 @@ impl<S: System> Expansion<'_, S> {
 
     /// Keeps a state, unless it is part of another one.
     fn keep(&self, canonical: &Canonical, parent: Parent) -> Option<Parent> {
-        let by_cluster = Cell::new(Findings::default());
-        let examine = |tuple: &Tuple| {
-            let (progress, findings) = self.examine(tuple);
-            by_cluster.set(findings);
-            progress
-        };
-        let insertion = self.antichains.insert(&self.inboxes, canonical, parent.id, examine);
-        self.note(by_cluster.get(), parent.id);
-        let Insertion::Kept { id, progress } = insertion else {
-            return None;
-        };
+        let mut findings = Findings::default();
+        let examine = |tuple: &Tuple| self.examine(tuple, &mut findings);
+        let kept = self.antichains.insert(&self.inboxes, canonical, parent.id, examine);
+        self.note(findings, parent.id);
+        let (id, progress) = kept?;
         let rank = match self.order {
             Order::Progress => progress,
             Order::Breadth => parent.rank + 1,
@@ -220,21 +210,21 @@ impl<S: System> Expansion<'_, S> {
         Some(Parent { id, rank })
     }
 
-    /// Returns the progress of the servers of a tuple, and the findings in them together.
-    fn examine(&self, tuple: &Tuple) -> (u64, Findings) {
+    /// Returns the progress of the servers of a tuple. Adds the findings in them together to `findings`.
+    fn examine(&self, tuple: &Tuple, findings: &mut Findings) -> u64 {
         let Tuple { servers, used, history } = tuple;
         let local = &self.inboxes.local;
         let servers = &servers[..self.inboxes.count()];
-        let findings = local.check_and_examine(servers, *history);
+        findings.extend(local.check_and_examine(servers, *history));
         let servers: Vec<&S::Server> = servers.iter().map(|id| local.server(*id)).collect();
-        (local.system.progress(&servers, local.used(*used)), findings)
+        local.system.progress(&servers, local.used(*used))
     }
 
     fn note(&self, findings: Findings, parent: StateId) {
         if findings == Findings::default() {
             return;
         }
-        let mut observed = self.lock_observed();
+        let mut observed = lock(&self.observed);
         let fresh = findings.broken & !observed.findings.broken;
         observed.findings.extend(findings);
         for bit in (0..u64::BITS).filter(|bit| fresh & 1 << bit != 0) {

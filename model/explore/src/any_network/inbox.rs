@@ -91,14 +91,10 @@ impl<S: System> Inboxes<S> {
 
     /// Frees the memory of tables that have been replaced by larger ones.
     pub(crate) fn free_old_tables(&mut self) {
-        let own = [
-            &mut self.ids,
-            &mut self.additions,
-            &mut self.after_actions,
-            &mut self.without_refused,
-            &mut self.action_ids,
-        ];
-        own.into_iter().for_each(Table::free_old);
+        let Inboxes { ids, additions, after_actions, without_refused, action_ids, .. } = self;
+        for table in [ids, additions, after_actions, without_refused, action_ids] {
+            table.free_old();
+        }
         self.sends.free_old_tables();
         self.local.free_old_tables();
     }
@@ -173,14 +169,9 @@ impl<S: System> Inboxes<S> {
         let idle_sends = self.sends.intern(content_hash(idle_sends), same, || idle_sends.clone());
         let arrivals = AtomicU32::new(UNKNOWN);
         let learns_from_refusals = self.local.learns_from_refusals(server);
-        number(self.items.push(Inbox {
-            server,
-            messages,
-            idle_sends,
-            arrivals,
-            refusals,
-            learns_from_refusals,
-        }))
+        let inbox =
+            Inbox { server, messages, idle_sends, arrivals, refusals, learns_from_refusals };
+        number(self.items.push(inbox))
     }
 
     /// Returns the messages that the idle arrivals of an inbox send.
@@ -216,19 +207,17 @@ impl<S: System> Inboxes<S> {
         findings: &mut Findings,
     ) -> &Actions {
         let id = self.action_ids.get_or_compute(pair(server, used), || {
-            let possible = self.local.action_list(server, used).into_iter();
-            let (idle, steps): (Vec<_>, Vec<_>) = possible
-                .filter_map(|(label, after)| {
-                    let (transition, known) = self.local.known(server, label);
-                    known.transition.as_ref()?;
-                    let idle = after == used && known.is_idle;
-                    Some((idle, label, (transition, after)))
-                })
-                .partition(|(idle, ..)| *idle);
-            let idle = idle.into_iter().map(|(_, label, _)| label);
-            let idle_sends = self.idle_sends(Vec::new(), server, idle, findings);
-            let steps = steps.into_iter().map(|(.., step)| step).collect();
-            number(self.actions.push(Actions { idle_sends, steps }))
+            let (mut idle, mut steps) = (Vec::new(), Vec::new());
+            for (label, after) in self.local.action_list(server, used) {
+                let (transition, known) = self.local.known(server, label);
+                if after == used && known.is_idle {
+                    idle.push(label);
+                } else if known.transition.is_some() {
+                    steps.push((transition, after));
+                }
+            }
+            let idle_sends = self.idle_sends(Vec::new(), server, idle.into_iter(), findings);
+            number(self.actions.push(Actions { idle_sends, steps: steps.into() }))
         });
         &self.actions[id as usize]
     }

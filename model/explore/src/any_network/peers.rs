@@ -123,7 +123,8 @@ pub enum PeerError {
 
 /// The connections to the other processes.
 pub(crate) struct Peers {
-    process: usize,
+    /// The place of this process.
+    pub(crate) process: usize,
     /// By process; none for this one.
     links: Vec<Option<Link>>,
 }
@@ -210,22 +211,13 @@ impl Peers {
         Ok(Peers { process: *process, links: links.collect::<Result<_, _>>()? })
     }
 
-    /// Returns the place of this process.
-    pub(crate) fn process(&self) -> usize {
-        self.process
-    }
-
     /// Returns the number of processes.
     pub(crate) fn count(&self) -> usize {
         self.links.len()
     }
 
     /// Sends a value to each process, this one included, and returns the values that each sent to this
-    /// one.
-    ///
-    /// # Errors
-    ///
-    /// If a process is lost.
+    /// one. Fails if a process is lost.
     pub(crate) fn exchange<T: Serialize + DeserializeOwned>(
         &mut self,
         values: Vec<T>,
@@ -251,16 +243,17 @@ impl Peers {
         PeerError::Lost { process, address: address.to_owned(), source }
     }
 
-    /// Sends one value to all processes and returns the values of all, this one included.
-    ///
-    /// # Errors
-    ///
-    /// If a process is lost.
+    /// Sends one value to all processes and returns the values of all, this one included. Fails if a process is lost.
     pub(crate) fn share<T: Clone + Serialize + DeserializeOwned>(
         &mut self,
         value: T,
     ) -> Result<Vec<T>, PeerError> {
         self.exchange(vec![value; self.count()])
+    }
+
+    /// Returns whether something is true in every process. Fails if a process is lost.
+    pub(crate) fn all(&mut self, is_true_here: bool) -> Result<bool, PeerError> {
+        Ok(!self.share(is_true_here)?.contains(&false))
     }
 }
 
@@ -336,13 +329,16 @@ fn read_block(reader: &mut impl Read) -> io::Result<Vec<u8>> {
     if length > LARGEST_BLOCK {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "its block is too large"));
     }
-    let mut block = Vec::new();
-    // Reads as much as there is, so a wrong length takes no memory.
-    let read = reader.take(length).read_to_end(&mut block)? as u64;
-    if read < length {
+    read_exactly(reader, length)
+}
+
+/// Reads so many bytes. The buffer grows as they come, so a wrong length takes no memory.
+pub(super) fn read_exactly(reader: &mut dyn Read, length: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if (reader.take(length).read_to_end(&mut bytes)? as u64) < length {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    Ok(block)
+    Ok(bytes)
 }
 
 /// Returns what the name in an address stands for now.
@@ -438,16 +434,13 @@ impl Greeting {
 
     /// Checks the greeting of another process. Processes that connect have later places.
     fn check(self, other: Greeting, expected: Option<u64>, address: &str) -> Result<(), PeerError> {
-        let difference = if other.processes != self.processes {
-            format!("counts {} processes, this one {}", other.processes, self.processes)
-        } else if expected.is_some_and(|expected| expected != other.process) {
-            format!("is process {}, not {}", other.process, expected.unwrap_or_default())
-        } else if expected.is_none() && !(self.process + 1..self.processes).contains(&other.process)
-        {
-            format!(
-                "says that it is process {}, and this is process {}",
-                other.process, self.process
-            )
+        let Greeting { process, processes, .. } = other;
+        let difference = if processes != self.processes {
+            format!("counts {processes} processes, this one {}", self.processes)
+        } else if let Some(expected) = expected.filter(|expected| *expected != process) {
+            format!("is process {process}, not {expected}")
+        } else if expected.is_none() && !(self.process + 1..self.processes).contains(&process) {
+            format!("says that it is process {process}, and this is process {}", self.process)
         } else if other.identity != self.identity {
             "explores something else: another configuration, other options, or another program"
                 .to_owned()

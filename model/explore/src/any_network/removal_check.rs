@@ -63,7 +63,7 @@ pub(crate) fn removals_hold<S: System>(
     };
     let all: BTreeSet<Refusals> = all.iter().flatten().flat_map(renamed).collect();
     let holds = refusals.is_some() && refusals_do_the_same(local, &places, &all);
-    Ok(peers.share(holds)?.into_iter().all(|holds| holds))
+    peers.all(holds)
 }
 
 /// Returns the places with all known messages and their renamings.

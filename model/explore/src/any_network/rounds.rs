@@ -17,6 +17,8 @@ use super::definitions::{Defined, Definitions, Translation};
 use super::expansion::{Expansion, Parent, Successor, Successors};
 use super::peers::{PeerError, Peers};
 use crate::control::StopReason;
+use crate::local::Local;
+use crate::lock::lock;
 use crate::system::{Findings, System};
 
 /// The number of states that a process expands in a round, if it has so many. A smaller number follows
@@ -70,6 +72,21 @@ struct Block<S: System> {
     states: Vec<Successor>,
 }
 
+impl<S: System> Block<S> {
+    /// Puts the numbers of this process into the states. Returns `None` if a number has no content.
+    fn translate(&mut self, local: &Local<S>, translation: &mut Translation) -> Option<()> {
+        translation.learn(local, &self.definitions)?;
+        for Successor { canonical, .. } in &mut self.states {
+            canonical.tuple = translation.tuple(&canonical.tuple, local.server_count())?;
+            for messages in &mut canonical.variants {
+                *messages = translation.messages(messages, local.server_count())?;
+            }
+            (!canonical.variants.is_empty() && canonical.alike > 0).then_some(())?;
+        }
+        Some(())
+    }
+}
+
 /// The state of a process at the end of a round, before it has received anything.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 struct Status {
@@ -81,18 +98,14 @@ struct Status {
     checkpoint_is_due: bool,
 }
 
-/// What one process knows of another one's numbers, and the other way round.
-#[derive(Default)]
-struct Correspondence {
-    defined: Defined,
-    translation: Translation,
-}
-
 /// A search in rounds.
 pub(crate) struct Rounds<'a, 's, S: System> {
     expansion: &'a mut Expansion<'s, S>,
     peers: &'a mut Peers,
-    correspondences: Vec<Correspondence>,
+    /// By process: the numbers of this process that it knows.
+    defined: Vec<Defined>,
+    /// By process: its numbers that this process knows.
+    translations: Vec<Translation>,
     checkpoints: Option<CheckpointFolder>,
     queue: Queue,
     round: u64,
@@ -107,9 +120,10 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
         peers: &'a mut Peers,
         checkpoints: Option<CheckpointFolder>,
     ) -> Rounds<'a, 's, S> {
-        let correspondences = (0..peers.count()).map(|_| Correspondence::default()).collect();
-        let (queue, saved) = (Queue::default(), Instant::now());
-        Rounds { expansion, peers, correspondences, checkpoints, queue, round: 0, run: 0, saved }
+        let (defined, translations) =
+            (0..peers.count()).map(|_| (Defined::default(), Translation::default())).unzip();
+        let (queue, saved, round, run) = (Queue::default(), Instant::now(), 0, 0);
+        Rounds { expansion, peers, defined, translations, checkpoints, queue, round, run, saved }
     }
 
     /// Expands states until none is left or the search is over. Returns whether everything was
@@ -149,8 +163,8 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
 
     /// Sends states to their processes and keeps what the others send.
     fn exchange(&mut self, elsewhere: Vec<(usize, Successor)>) -> Result<Vec<Status>, SearchError> {
-        let due = |folder: &CheckpointFolder| self.saved.elapsed() >= folder.every();
-        let findings = self.expansion.lock_observed().findings;
+        let due = |folder: &CheckpointFolder| self.saved.elapsed() >= folder.checkpoints.every;
+        let findings = lock(&self.expansion.observed).findings;
         let status = Status {
             open: (self.queue.len + elsewhere.len()) as u64,
             findings,
@@ -158,30 +172,21 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
             stopped: self.expansion.control.stopped(),
             checkpoint_is_due: self.checkpoints.as_ref().is_some_and(due),
         };
-        let block = || Block { status, definitions: Definitions::default(), states: Vec::new() };
-        let mut blocks: Vec<Block<S>> = (0..self.peers.count()).map(|_| block()).collect();
-        let local = &self.expansion.inboxes.local;
+        let mut by_owner: Vec<_> = (0..self.peers.count()).map(|_| Vec::new()).collect();
         for (owner, state) in elsewhere {
-            let (block, known) = (&mut blocks[owner], &mut self.correspondences[owner].defined);
-            known.tuple(local, &state.canonical.tuple, &mut block.definitions);
-            for messages in &state.canonical.variants {
-                known.messages(local, messages, &mut block.definitions);
-            }
-            block.states.push(state);
+            by_owner[owner].push(state);
         }
+        let local = &self.expansion.inboxes.local;
+        let block = |(states, defined): (Vec<Successor>, &mut Defined)| {
+            let tuples = states.iter().map(|state| &state.canonical.tuple);
+            let messages = states.iter().flat_map(|state| &state.canonical.variants);
+            Block { status, definitions: defined.define(local, tuples, messages), states }
+        };
+        let blocks = by_owner.into_iter().zip(&mut self.defined).map(block).collect();
         let mut statuses = Vec::new();
         for (from, mut block) in self.peers.exchange(blocks)?.into_iter().enumerate() {
-            let translation = &mut self.correspondences[from].translation;
-            let local = &self.expansion.inboxes.local;
-            let learned = translation.learn(local, &block.definitions);
-            learned
-                .and_then(|()| {
-                    block
-                        .states
-                        .iter_mut()
-                        .try_for_each(|state| translate(translation, state, local.server_count()))
-                })
-                .ok_or_else(|| self.peers.is_wrong(from))?;
+            let translated = block.translate(local, &mut self.translations[from]);
+            translated.ok_or_else(|| self.peers.is_wrong(from))?;
             self.queue.extend(self.expansion.keep_all(&block.states));
             statuses.push(block.status);
         }
@@ -194,7 +199,7 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
             return Ok(true);
         };
         let round = Round { number: self.round, run: self.run };
-        let observed = self.expansion.lock_observed().clone();
+        let observed = lock(&self.expansion.observed).clone();
         let position = Position {
             observed,
             expanded: self.expansion.expanded.load(Ordering::Relaxed),
@@ -202,8 +207,7 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
         };
         let Expansion { inboxes, antichains, .. } = &*self.expansion;
         let written = folder.write(round, &inboxes.local, antichains, position);
-        let all_have_written =
-            self.peers.share(written.is_ok())?.into_iter().all(|written| written);
+        let all_have_written = self.peers.all(written.is_ok())?;
         match written {
             Ok(()) if all_have_written => folder.keep_only(round)?,
             Ok(()) => folder.remove(self.round)?,
@@ -223,7 +227,7 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
             self.queue.extend(self.expansion.begin());
             return Ok(());
         };
-        let rounds = self.peers.share((folder.start(), folder.rounds()?))?;
+        let rounds = self.peers.share((folder.checkpoints.start, folder.rounds()?))?;
         if let Some(round) = Start::round(&rounds)? {
             let Expansion { inboxes, antichains, .. } = &*self.expansion;
             // The check of removed messages looks at those of the initial state as well.
@@ -247,21 +251,10 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
 
     fn go_on(&mut self, position: Position) {
         let Position { observed, expanded, waiting } = position;
-        *self.expansion.lock_observed() = observed;
+        *lock(&self.expansion.observed) = observed;
         self.expansion.expanded.store(expanded, Ordering::Relaxed);
         let kept = self.expansion.antichains.count_roughly().states;
         self.expansion.control.progress.add(kept, 0);
         self.queue.extend(waiting);
     }
-}
-
-/// Puts this process' own numbers into a state of another one. Returns `None` if a number has no
-/// content.
-fn translate(translation: &Translation, state: &mut Successor, count: usize) -> Option<()> {
-    let canonical = &mut state.canonical;
-    canonical.tuple = translation.tuple(&canonical.tuple, count)?;
-    for messages in &mut canonical.variants {
-        *messages = translation.messages(messages, count)?;
-    }
-    (!canonical.variants.is_empty() && canonical.alike > 0).then_some(())
 }

@@ -5,7 +5,7 @@
 //! messages that make no difference. This module rebuilds the run from the initial state with all
 //! messages, and then removes the steps that are not needed.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::convert::Infallible;
 
 use raft_support::shrink::sweep;
@@ -16,7 +16,8 @@ use crate::local::{HistoryId, Label, Local, ServerId, UsedId};
 use crate::message_set::MessageId;
 use crate::system::{Findings, Input, MAX_SERVERS, RunStep, System};
 
-type Step = (usize, Label);
+/// An input, with the place of the server that takes it.
+type Move = (usize, Label);
 
 /// Returns a run along a chain of states, at whose end the property of this bit is broken or one
 /// more step breaks it; none if that is not the case.
@@ -30,9 +31,8 @@ pub(crate) fn find<S: System>(
 ) -> Option<Vec<RunStep<S>>> {
     let local = &inboxes.local;
     let (run, state) = along(inboxes, chain)?;
-    let breaking = |steps: &[Step]| {
-        let renamings = 0..local.renamings.len();
-        renamings.into_iter().find_map(|by| replay(local, &renamed(local, by, steps), broken))
+    let breaking = |steps: &[Move]| {
+        (0..local.renamings.len()).find_map(|by| replay(local, &renamed(local, by, steps), broken))
     };
     let steps = breaking(&run.taken).or_else(|| {
         inboxes.step_sequences(&state).iter().find_map(|(steps, _)| {
@@ -41,7 +41,7 @@ pub(crate) fn find<S: System>(
             breaking(&run.taken)
         })
     })?;
-    let step = |(place, label): Step| match local.input(label) {
+    let step = |(place, label): Move| match local.input(label) {
         Input::Receive(message) => RunStep::Receive(message.clone()),
         Input::Act(action) => RunStep::Act(place, action),
     };
@@ -55,16 +55,17 @@ fn along<'a, S: System>(inboxes: &'a Inboxes<S>, chain: &[State]) -> Option<(Run
     run.take_idle_steps();
     for wanted in chain.iter().skip(1) {
         let wanted = inboxes.canonical(wanted);
+        let is_wanted = |it: Canonical| it.tuple == wanted.tuple && it.variants == wanted.variants;
         let mut sequences = inboxes.step_sequences(&state).into_iter();
-        let (steps, next) = sequences.find(|(_, next)| same(&inboxes.canonical(next), &wanted))?;
+        let (steps, next) = sequences.find(|(_, next)| is_wanted(inboxes.canonical(next)))?;
         run.follow(&steps);
         state = next;
     }
     Some((run, state))
 }
 
-fn renamed<S: System>(local: &Local<S>, renaming: usize, steps: &[Step]) -> Vec<Step> {
-    let step = |(place, label): &Step| {
+fn renamed<S: System>(local: &Local<S>, renaming: usize, steps: &[Move]) -> Vec<Move> {
+    let step = |(place, label): &Move| {
         let label = match label.message() {
             Some(message) => Label::receive(local.rename_message(renaming, message)),
             None => *label,
@@ -74,13 +75,8 @@ fn renamed<S: System>(local: &Local<S>, renaming: usize, steps: &[Step]) -> Vec<
     steps.iter().map(step).collect()
 }
 
-/// Returns whether two canonical forms are of states that are equal up to renaming.
-fn same(a: &Canonical, b: &Canonical) -> bool {
-    a.tuple == b.tuple && a.variants == b.variants
-}
-
 /// Shrinks a run: removes steps one by one, as long as the remaining steps still break the property.
-fn minimal<S: System>(local: &Local<S>, mut steps: Vec<Step>, broken: u64) -> Vec<Step> {
+fn minimal<S: System>(local: &Local<S>, mut steps: Vec<Move>, broken: u64) -> Vec<Move> {
     while let Ok(Some(_)) = sweep::<Infallible>(steps.len(), 1, 1, |range| {
         let fewer = [&steps[..range.start], &steps[range.end..]].concat();
         Ok(replay(local, &fewer, broken).map(|shorter| {
@@ -93,7 +89,7 @@ fn minimal<S: System>(local: &Local<S>, mut steps: Vec<Step>, broken: u64) -> Ve
 
 /// Takes the possible ones of the steps, up to the first that breaks the property. Returns the
 /// steps taken, which are none if the initial state breaks it; `None` if the property is not broken.
-fn replay<S: System>(local: &Local<S>, steps: &[Step], broken: u64) -> Option<Vec<Step>> {
+fn replay<S: System>(local: &Local<S>, steps: &[Move], broken: u64) -> Option<Vec<Move>> {
     let mut run = Run::new(local);
     if run.findings.broken & broken != 0 {
         return Some(Vec::new());
@@ -113,21 +109,15 @@ struct Run<'a, S: System> {
     tuple: Tuple,
     sent: HashSet<MessageId>,
     /// The messages by receiver, in the order of their sending.
-    inboxes: BTreeMap<usize, Vec<MessageId>>,
-    taken: Vec<Step>,
+    inboxes: [Vec<MessageId>; MAX_SERVERS],
+    taken: Vec<Move>,
     findings: Findings,
 }
 
 impl<S: System> Clone for Run<'_, S> {
     fn clone(&self) -> Self {
-        Run {
-            local: self.local,
-            tuple: self.tuple,
-            sent: self.sent.clone(),
-            inboxes: self.inboxes.clone(),
-            taken: self.taken.clone(),
-            findings: self.findings,
-        }
+        let Run { sent, inboxes, taken, .. } = self;
+        Run { sent: sent.clone(), inboxes: inboxes.clone(), taken: taken.clone(), ..*self }
     }
 }
 
@@ -141,14 +131,8 @@ impl<'a, S: System> Run<'a, S> {
         let used = local.intern_used(initial.used);
         let history = local.intern_history(&initial.history);
         let tuple = Tuple { servers, used, history };
-        let mut run = Run {
-            local,
-            tuple,
-            sent: HashSet::new(),
-            inboxes: BTreeMap::new(),
-            taken: Vec::new(),
-            findings: initial.findings,
-        };
+        let (sent, inboxes, taken) = Default::default();
+        let mut run = Run { local, tuple, sent, inboxes, taken, findings: initial.findings };
         for message in initial.sent {
             run.send(local.intern_message(&message));
         }
@@ -159,8 +143,7 @@ impl<'a, S: System> Run<'a, S> {
     fn send(&mut self, message: MessageId) -> bool {
         let new = self.sent.insert(message);
         if new {
-            let to = self.local.receiver(message);
-            self.inboxes.entry(to).or_default().push(message);
+            self.inboxes[self.local.receiver(message)].push(message);
         }
         new
     }
@@ -168,10 +151,18 @@ impl<'a, S: System> Run<'a, S> {
     /// Returns the budgets after a step; none if the message was not sent or the budgets do not
     /// allow the action.
     fn permits(&self, place: usize, label: Label) -> Option<UsedId> {
-        match label.message() {
-            Some(message) => self.sent.contains(&message).then_some(self.tuple.used),
-            None => self.local.action_budgets(self.tuple.servers[place], self.tuple.used, label),
+        if let Some(message) = label.message() {
+            return self.sent.contains(&message).then_some(self.tuple.used);
         }
+        let actions = self.local.action_list(self.tuple.servers[place], self.tuple.used);
+        actions.into_iter().find_map(|(action, after)| (action == label).then_some(after))
+    }
+
+    /// Returns the inputs that a server can get now: the messages to it, and then its actions.
+    fn inputs(&self, place: usize) -> Vec<Label> {
+        let actions = self.local.action_list(self.tuple.servers[place], self.tuple.used);
+        let arrivals = self.inboxes[place].iter().copied().map(Label::receive);
+        arrivals.chain(actions.into_iter().map(|(label, _)| label)).collect()
     }
 
     /// Takes a step if it is possible.
@@ -231,13 +222,8 @@ impl<'a, S: System> Run<'a, S> {
             self.local.history_step(self.tuple.history, step.transition, &wanted.facts);
         let wanted = (wanted.server, history);
         let server = self.tuple.servers[step.place];
-        let inbox = self.inboxes.get(&step.place).into_iter().flatten().copied();
-        let actions = self.local.action_labels(server, self.tuple.used);
-        let possible: Vec<Label> = inbox
-            .map(Label::receive)
-            .chain(actions)
-            .filter(|label| self.permits(step.place, *label) == Some(step.used))
-            .collect();
+        let mut possible = self.inputs(step.place);
+        possible.retain(|label| self.permits(step.place, *label) == Some(step.used));
         let is_same = |label: &&Label| self.local.transition(server, **label).0 == step.transition;
         let is_like = |label: &&Label| {
             self.outcome(step.place, **label).is_some_and(|o| (o.0, o.1) == wanted)
@@ -252,11 +238,8 @@ impl<'a, S: System> Run<'a, S> {
     fn take_idle_steps(&mut self) {
         loop {
             let before = self.sent.len();
-            for place in 0..self.local.renamings[0].len() {
-                let inbox = self.inboxes.get(&place).cloned().unwrap_or_default();
-                let arrivals = inbox.into_iter().map(Label::receive);
-                let labels = self.local.action_labels(self.tuple.servers[place], self.tuple.used);
-                for label in arrivals.chain(labels) {
+            for place in 0..self.local.server_count() {
+                for label in self.inputs(place) {
                     if self.is_idle(place, label) {
                         self.take(place, label);
                     }
@@ -275,7 +258,7 @@ impl<'a, S: System> Run<'a, S> {
     }
 
     fn check(&mut self) {
-        let servers = &self.tuple.servers[..self.local.renamings[0].len()];
+        let servers = &self.tuple.servers[..self.local.server_count()];
         self.findings.extend(self.local.check_and_examine(servers, self.tuple.history));
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::antichains::{Antichains, Kept, StateId};
+use super::antichains::{Antichains, Kept, StateId, add};
 use super::checkpoint::{CheckpointFolder, Checkpoints};
 use super::expansion::{Expansion, Observed, Order};
 use super::inbox::Inboxes;
@@ -20,7 +20,7 @@ use super::state::Tuple;
 use super::{run, summary};
 use crate::control::Control;
 use crate::hash::{content_hash, mix};
-use crate::local::{Local, LocalTransition, Removed};
+use crate::local::{Class, Local, Removed};
 use crate::system::{Findings, Input, RunStep, System};
 
 /// The options of a search.
@@ -80,7 +80,7 @@ pub struct Exploration<S: System> {
     pub outcome: Outcome<S>,
     inboxes: Inboxes<S>,
     antichains: Antichains,
-    local_transitions: Vec<LocalTransition>,
+    local_transitions: Vec<Class>,
     first: BTreeMap<u32, StateId>,
 }
 
@@ -115,23 +115,14 @@ impl<S: System> Exploration<S> {
     /// transitions that differ only by a renaming of the servers are one class. A message that makes
     /// no difference to the server is no input.
     pub fn local_transitions(&self) -> Vec<(&S::Server, Input<'_, S>)> {
-        self.describe(self.local_transitions.iter().copied())
+        self.inboxes.local.describe(&self.local_transitions)
     }
 
     /// Returns the same, and also those at messages that make no difference to the server or that other
     /// messages replace. A search that went on from a checkpoint, or with other processes, has not seen all of
     /// them.
     pub fn all_local_transitions(&self) -> Vec<(&S::Server, Input<'_, S>)> {
-        let classes = self.inboxes.local.classes(Removed::Included).into_iter();
-        self.describe(classes.map(|(_, transition)| transition))
-    }
-
-    fn describe(
-        &self,
-        transitions: impl Iterator<Item = LocalTransition>,
-    ) -> Vec<(&S::Server, Input<'_, S>)> {
-        let local = &self.inboxes.local;
-        transitions.map(|(server, label)| (local.server(server), local.input(label))).collect()
+        self.inboxes.local.describe(&self.inboxes.local.classes(Removed::Included))
     }
 }
 
@@ -228,20 +219,20 @@ pub fn explore_at_scale<S: System>(
         process: place,
     };
     let complete = pool.install(|| Rounds::new(&mut expansion, &mut peers, folder).run())?;
-    pool.install(|| sum_up(system, options, expansion, complete, &mut peers))
+    pool.install(|| sum_up(options, expansion, complete, &mut peers))
 }
 
 /// Puts the results of all processes together.
 fn sum_up<S: System>(
-    system: &Arc<S>,
     options: Options,
     expansion: Expansion<'_, S>,
     complete: bool,
     peers: &mut Peers,
 ) -> Result<Exploration<S>, SearchError> {
     let Expansion { inboxes, antichains, expanded, observed, .. } = expansion;
+    let system = &inboxes.local.system;
     let kept = if complete { antichains.count(&inboxes) } else { antichains.count_roughly() };
-    let kept = summary::kept(peers, kept)?;
+    let kept = peers.share(kept)?.into_iter().fold(Kept::default(), add);
     let observed = observed.into_inner().unwrap_or_else(PoisonError::into_inner);
     let (observed, expanded) = summary::observed(peers, observed, expanded.into_inner())?;
     // The check of removals looks at pairs of servers and messages that did not meet.
@@ -253,12 +244,12 @@ fn sum_up<S: System>(
     let mut violation = None;
     if let Some((bit, parent)) = first {
         let chain = summary::chain(&inboxes, &antichains, peers, *parent)?;
-        let chain = chain.filter(|_| peers.process() == 0);
+        let chain = chain.filter(|_| peers.process == 0);
         violation =
             chain.and_then(|chain| Some((run::find(&inboxes, &chain, 1 << bit)?, 1 << bit)));
         // If no run breaks the property, a message did that replaces others and was never sent.
-        let is_real = violation.is_some() || peers.process() != 0;
-        removals_hold &= peers.share(is_real)?.into_iter().all(|is_real| is_real);
+        let is_real = violation.is_some() || peers.process != 0;
+        removals_hold &= peers.all(is_real)?;
     }
     let outcome = Outcome {
         kept,
@@ -269,8 +260,5 @@ fn sum_up<S: System>(
         removals_hold,
         violation,
     };
-    let local_transitions = local_transitions.into_iter().map(|(_, transition)| transition);
-    let local_transitions = local_transitions.collect();
-    let first = observed.first;
-    Ok(Exploration { outcome, inboxes, antichains, local_transitions, first })
+    Ok(Exploration { outcome, inboxes, antichains, local_transitions, first: observed.first })
 }

@@ -1,20 +1,16 @@
 //! The results of all processes together, after the last round.
 
 use std::collections::HashSet;
+use std::iter::once;
 
-use super::antichains::{Antichains, Kept, StateId, add};
-use super::definitions::{Defined, Definitions, Translation};
+use super::antichains::{Antichains, StateId};
+use super::definitions::{Defined, Translation};
 use super::expansion::Observed;
 use super::inbox::Inboxes;
 use super::peers::{PeerError, Peers};
-use super::state::{Messages, State, Tuple};
-use crate::local::LocalTransition;
+use super::state::State;
+use crate::local::Class;
 use crate::system::System;
-
-/// Adds up what the processes have kept.
-pub(crate) fn kept(peers: &mut Peers, own: Kept) -> Result<Kept, PeerError> {
-    Ok(peers.share(own)?.into_iter().fold(Kept::default(), add))
-}
 
 /// Adds up what the processes have found and the numbers of states that they have expanded.
 pub(crate) fn observed(
@@ -34,13 +30,10 @@ pub(crate) fn observed(
 }
 
 /// Returns the number of distinct classes of local transitions of all processes.
-pub(crate) fn local_transitions(
-    peers: &mut Peers,
-    own: &[(u64, LocalTransition)],
-) -> Result<u64, PeerError> {
+pub(crate) fn local_transitions(peers: &mut Peers, own: &[Class]) -> Result<u64, PeerError> {
     // Each class is counted by one process.
     let mut classes: Vec<Vec<u64>> = vec![Vec::new(); peers.count()];
-    for (class, _) in own {
+    for (class, ..) in own {
         let counts = usize::try_from(class % classes.len() as u64).unwrap_or(0);
         classes[counts].push(*class);
     }
@@ -62,11 +55,14 @@ pub(crate) fn chain<S: System>(
         if !seen.insert(id) {
             return Ok(None);
         }
-        let values = (0..peers.count()).map(|_| {
-            let has = antichains.has(id);
-            has.then(|| describe(inboxes, antichains.get(id)))
-        });
-        let found = peers.exchange(values.collect())?.into_iter().flatten().next();
+        let describe = || {
+            let (tuple, messages, parent) = antichains.get(id);
+            let definitions =
+                Defined::default().define(&inboxes.local, once(&tuple), once(&messages));
+            (definitions, tuple, messages, parent)
+        };
+        let values = (0..peers.count()).map(|_| antichains.has(id).then(describe)).collect();
+        let found = peers.exchange(values)?.into_iter().flatten().next();
         let Some((definitions, tuple, messages, parent)) = found else {
             return Ok(None);
         };
@@ -82,17 +78,4 @@ pub(crate) fn chain<S: System>(
     }
     chain.reverse();
     Ok(Some(chain))
-}
-
-/// A state for any process, with its parent.
-type Described<S> = (Definitions<S>, Tuple, Messages, StateId);
-
-fn describe<S: System>(
-    inboxes: &Inboxes<S>,
-    (tuple, messages, parent): (Tuple, Messages, StateId),
-) -> Described<S> {
-    let (mut defined, mut definitions) = (Defined::default(), Definitions::default());
-    defined.tuple(&inboxes.local, &tuple, &mut definitions);
-    defined.messages(&inboxes.local, &messages, &mut definitions);
-    (definitions, tuple, messages, parent)
 }

@@ -5,11 +5,12 @@
 
 use std::collections::HashSet;
 use std::hash::{BuildHasherDefault, Hasher};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use super::{Counts, Model, Next, State};
 use crate::control::Control;
+use crate::lock::lock;
 use crate::system::{Findings, System};
 
 /// The goal of a search. Properties and situations are bits of [`Findings`].
@@ -227,7 +228,7 @@ impl Visited {
     fn insert(&self, fingerprint: u64) -> bool {
         // The hash set uses the lowest and the highest bits.
         let part = usize::try_from(fingerprint >> 40).unwrap_or(0) % PARTS;
-        self.parts[part].lock().unwrap_or_else(PoisonError::into_inner).insert(fingerprint)
+        lock(&self.parts[part]).insert(fingerprint)
     }
 }
 

@@ -99,10 +99,7 @@ impl<S: System> Model<S> {
     /// transitions that differ only by a renaming of the servers are one class. The order of the
     /// threads decides which of them it is.
     pub fn local_transitions(&self) -> Vec<(&S::Server, Input<'_, S>)> {
-        let transitions = self.local.classes(Removed::LeftOut).into_iter();
-        let with_input =
-            |(_, (server, label))| (self.local.server(server), self.local.input(label));
-        transitions.map(with_input).collect()
+        self.local.describe(&self.local.classes(Removed::LeftOut))
     }
 
     /// Returns the findings of all transitions, including violations that do not end a search.
@@ -155,20 +152,17 @@ impl<S: System> Model<S> {
     pub(crate) fn enabled(&self, state: &State, actions: &mut Vec<Action>) {
         for (server, id) in (0..).zip(self.server_ids(state)) {
             let possible = self.actions(*id, state.used).iter();
-            actions.extend(possible.map(|(label, used)| {
-                let (label, used) = (*label, *used);
-                Action::Act { server, label, used }
-            }));
+            actions.extend(possible.map(|&(label, used)| Action::Act { server, label, used }));
         }
         let messages = state.network.messages();
         for (place, message) in messages.iter().copied().enumerate() {
             if place > 0 && messages[place - 1] == message {
                 continue;
             }
-            actions.push(Action::Deliver { message });
-            actions.push(Action::Drop { message });
+            actions.push(Action::Deliver(message));
+            actions.push(Action::Drop(message));
             if state.repeats < self.bounds.repeats {
-                actions.push(Action::Duplicate { message });
+                actions.push(Action::Duplicate(message));
             }
         }
     }
@@ -186,18 +180,18 @@ impl<S: System> Model<S> {
         let mut next = state.clone();
         let mut findings = Findings::default();
         match action {
-            Action::Drop { message } => {
+            Action::Drop(message) => {
                 next.network.take(message);
                 next.sum = next.sum.wrapping_sub(self.local.message_hashes(message)[0]);
             }
-            Action::Duplicate { message } => {
+            Action::Duplicate(message) => {
                 if !next.network.put(message, self.bounds.in_flight) {
                     return Next::Blocked;
                 }
                 next.repeats += 1;
                 next.sum = next.sum.wrapping_add(self.local.message_hashes(message)[0]);
             }
-            Action::Deliver { message } => {
+            Action::Deliver(message) => {
                 let server = self.local.receiver(message);
                 let (id, transition) =
                     self.local.transition(state.servers[server], Label::receive(message));
@@ -314,7 +308,7 @@ impl<S: System> Model<S> {
     }
 
     fn server_ids<'s>(&self, state: &'s State) -> &'s [ServerId] {
-        &state.servers[..self.local.renamings[0].len()]
+        &state.servers[..self.local.server_count()]
     }
 
     /// Returns the step of an action.
@@ -325,9 +319,9 @@ impl<S: System> Model<S> {
     pub(crate) fn step(&self, action: Action) -> RunStep<S> {
         let message = |id: MessageId| self.local.message(id).clone();
         match action {
-            Action::Deliver { message: id } => RunStep::Receive(message(id)),
-            Action::Drop { message: id } => RunStep::Lose(message(id)),
-            Action::Duplicate { message: id } => RunStep::Repeat(message(id)),
+            Action::Deliver(id) => RunStep::Receive(message(id)),
+            Action::Drop(id) => RunStep::Lose(message(id)),
+            Action::Duplicate(id) => RunStep::Repeat(message(id)),
             Action::Act { server, label, .. } => match self.local.input(label) {
                 Input::Act(action) => RunStep::Act(usize::from(server), action),
                 Input::Receive(_) => unreachable!("an action has the label of an action"),

@@ -80,28 +80,12 @@ impl Network {
 /// An action in a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// A server acts by itself.
-    Act {
-        /// The place of the server.
-        server: u8,
-        /// The action.
-        label: Label,
-        /// The budgets after it.
-        used: UsedId,
-    },
+    /// The server at a place acts by itself. `used` are the budgets after that.
+    Act { server: u8, label: Label, used: UsedId },
     /// A message arrives.
-    Deliver {
-        /// Its number.
-        message: MessageId,
-    },
+    Deliver(MessageId),
     /// A message is lost.
-    Drop {
-        /// Its number.
-        message: MessageId,
-    },
+    Drop(MessageId),
     /// A message is repeated.
-    Duplicate {
-        /// Its number.
-        message: MessageId,
-    },
+    Duplicate(MessageId),
 }
