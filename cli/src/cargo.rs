@@ -1,4 +1,4 @@
-//! Cargo, started by a program that cargo has started.
+//! Starts cargo from a program that cargo has started, without causing a rebuild.
 
 use std::process::Command;
 

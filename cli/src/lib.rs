@@ -9,7 +9,7 @@
 //! | [`mod@file`] | files that are checked to be writable before the work begins |
 //! | [`text`] | files that people have saved, and their texts in a form that can be printed |
 //! | [`name`] | names that people type, or files in their place |
-//! | [`kind`] | which command reads a file, if another one got it |
+//! | [`file_kind`] | which command reads a file, if another one got it |
 //! | [`json`] | `--json FILE` |
 //! | [`interrupt`] | Ctrl-C and SIGTERM |
 //! | [`progress`] | the progress of the work |
@@ -17,9 +17,10 @@
 
 pub mod cargo;
 pub mod file;
+pub mod file_kind;
+mod former_paths;
 pub mod interrupt;
 pub mod json;
-pub mod kind;
 mod manual;
 pub mod name;
 pub mod options;
@@ -27,4 +28,6 @@ pub mod output;
 pub mod progress;
 pub mod text;
 
+#[doc(hidden)]
+pub use former_paths::*;
 pub use raft_support::quantity;

@@ -42,7 +42,7 @@ pub fn name_or_file<'a>(
         return Meant::Known(name);
     }
     if path.is_dir() {
-        // To read it says what it is.
+        // The attempt to read it gives the error that it is a folder.
         return Meant::File(path);
     }
     if word.contains('/') || has_extension(path, "toml") {

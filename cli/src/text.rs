@@ -31,7 +31,7 @@ const COMPRESSED: [(&[u8], &str, &str); 6] = [
     (b"PK\x03\x04", "zip", "unzip -p"),
 ];
 
-/// The number of bytes that show how a text is written.
+/// The number of bytes from which compression and encoding are recognised.
 const HEAD: u64 = 8;
 
 /// The most bytes of a file that people write by hand: a configuration, a scenario, bounds, a list, a certificate.

@@ -59,7 +59,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use raft_checker::any_network::{Exploration, Options};
 use raft_checker::bounded_cluster::{BoundedCluster, as_actions, model_of};
-use raft_checker::bounded_network::level::Goal;
+use raft_checker::bounded_network::level_bfs::Goal;
 use raft_checker::config::BoundedConfig;
 use raft_checker::control::Control;
 use raft_checker::searches;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use raft_checker::bounded_cluster::bounded_model;
 use raft_checker::bounded_network::Counts;
-use raft_checker::bounded_network::level::{self, Goal};
+use raft_checker::bounded_network::level_bfs::{self, Goal};
 use raft_checker::bounded_network::stateright::{self, Strategy};
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
@@ -13,7 +13,7 @@ use raft_core::Paper;
 
 fn by_level(config: &BoundedConfig, symmetry: bool) -> Counts {
     let model = bounded_model(config, symmetry, Paper);
-    level::search(&model, Goal::Violation, 2, &Control::default()).counts
+    level_bfs::search(&model, Goal::Violation, 2, &Control::default()).counts
 }
 
 fn depth_first(config: &BoundedConfig, symmetry: bool) -> Counts {

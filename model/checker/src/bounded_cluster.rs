@@ -14,7 +14,7 @@ use std::sync::Arc;
 use itertools::Itertools;
 use raft_core::{NodeId, Paper, Role, Term};
 use raft_explore::{
-    Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, Step, System, bounded_network,
+    Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, ServerStep, System, bounded_network,
 };
 use raft_trace::{Action, Envelope, Settings};
 use raft_view::bounds::ANY;
@@ -302,7 +302,7 @@ impl System for BoundedCluster {
         within.map(|(action, number, after)| (NumberedAction { action, number }, after)).collect()
     }
 
-    fn step(&self, server: &ViewedServer, input: Input<'_, Self>) -> Option<Step<Self>> {
+    fn step(&self, server: &ViewedServer, input: Input<'_, Self>) -> Option<ServerStep<Self>> {
         let mut after = server.server.clone();
         let action = match input {
             Input::Receive(message) => Action::Deliver(message.clone()),
@@ -325,7 +325,7 @@ impl System for BoundedCluster {
         if let Some(growth) = self.growth.as_ref().filter(|_| after != server.server) {
             growth.watch(&after, |server| self.again(server, &action));
         }
-        Some(Step {
+        Some(ServerStep {
             server: ViewedServer::from(after),
             sent: reaction.sent,
             facts: reaction.facts,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use raft_core::{Paper, Rule};
 use raft_explore::any_network::{self, Kept, Scale, SearchError};
-use raft_explore::bounded_network::level::{self, Goal};
+use raft_explore::bounded_network::level_bfs::{self, Goal};
 use raft_explore::bounded_network::{Counts, path, stateright};
 use raft_explore::control::{Control, StopReason};
 use raft_trace::{Action, ClusterTrace};
@@ -256,7 +256,7 @@ fn by_level(
     options: Options,
     control: &Control,
 ) -> Found {
-    let outcome = level::search(model, Goal::Violation, options.threads, control);
+    let outcome = level_bfs::search(model, Goal::Violation, options.threads, control);
     let run = outcome
         .found_at
         .and_then(|depth| shortest(config, Goal::Violation, depth, options, control));
@@ -294,7 +294,7 @@ fn search_shortest(
     control: &Control,
 ) -> (FoundRun, bool) {
     let model = fresh(config, options);
-    let outcome = level::search(&model, Goal::Violation, options.threads, control);
+    let outcome = level_bfs::search(&model, Goal::Violation, options.threads, control);
     let found = outcome
         .found_at
         .and_then(|depth| shortest(config, Goal::Violation, depth, options, control));
@@ -309,7 +309,7 @@ fn trace_noted(
     control: &Control,
 ) -> Option<(FoundRun, bool)> {
     let goal = Goal::Breaks(property.bit());
-    let outcome = level::search(&fresh(config, options), goal, options.threads, control);
+    let outcome = level_bfs::search(&fresh(config, options), goal, options.threads, control);
     Some((shortest(config, goal, outcome.found_at?, options, control)?, true))
 }
 
@@ -432,7 +432,7 @@ pub fn witness_run(
     control: &Control,
 ) -> Result<Option<ClusterTrace>, StopReason> {
     let goal = Goal::Witness(witness.bit());
-    let outcome = level::search(&fresh(config, options), goal, options.threads, control);
+    let outcome = level_bfs::search(&fresh(config, options), goal, options.threads, control);
     if let Some(reason) = control.stopped() {
         return Err(reason);
     }

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use raft_cli::kind::{Kind, mistaken};
+use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::name::{Meant, name_or_file};
 use raft_cli::text;
 use raft_core::{LeaderStability, Limits, NodeId, Paper};

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use raft_explore::any_network::{self, Exploration, Options};
-use raft_explore::bounded_network::level::{self, Goal, LevelOutcome};
+use raft_explore::bounded_network::level_bfs::{self, Goal, LevelOutcome};
 use raft_explore::bounded_network::stateright::{self, Outcome, Strategy};
 use raft_explore::control::Control;
 
@@ -25,14 +25,14 @@ pub fn over_any_network(
     any_network::explore(&Arc::new(cluster), options, control)
 }
 
-/// Explores a cluster over a bounded network in level order ([`level::search`]).
+/// Explores a cluster over a bounded network in level order ([`level_bfs::search`]).
 pub fn in_level_order(
     model: &BoundedModel,
     goal: Goal,
     threads: usize,
     control: &Control,
 ) -> LevelOutcome {
-    level::search(model, goal, threads, control)
+    level_bfs::search(model, goal, threads, control)
 }
 
 /// Explores a cluster over a bounded network with one of stateright's strategies

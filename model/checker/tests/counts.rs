@@ -8,7 +8,7 @@ use std::sync::Arc;
 use itertools::Itertools;
 use raft_checker::bounded_cluster::bounded_model;
 use raft_checker::bounded_network::Counts;
-use raft_checker::bounded_network::level::{Goal, LevelOutcome};
+use raft_checker::bounded_network::level_bfs::{Goal, LevelOutcome};
 use raft_checker::bounded_network::stateright::Strategy;
 use raft_checker::cluster::Cluster;
 use raft_checker::cluster::rename::Renaming;

@@ -10,16 +10,16 @@ use rustc_hash::FxBuildHasher;
 use crate::bounds::Bounds;
 use crate::interface::driver::{About, Driver};
 use crate::learning::automaton::{Automaton, Problem};
-use crate::learning::equivalence_test::audit;
-use crate::learning::growth;
-use crate::learning::pool::Pool;
+use crate::learning::connection_pool::Pool;
+use crate::learning::equivalence_test::test_pairs;
+use crate::learning::finiteness;
 use crate::learning::symmetry::Renamings;
 use crate::learning::transitions::{Identity, Table};
 use crate::report::{Obstacle, Report};
 use crate::search::checkpoint::Folder;
 use crate::search::message_relevance::Guesses;
-use crate::search::recovery_checks::Recoveries;
-use crate::search::{AUDITED, Failure, Options, Reached, Search};
+use crate::search::recovery_checks::RecoveryChecks;
+use crate::search::{Failure, LEAST_PAIRS, Options, Reached, Search};
 use crate::verdict::Evidence;
 
 /// The reason why a check has no report.
@@ -93,7 +93,7 @@ impl<'c> Check<'c> {
         let (table, mut guesses) = saved.unzip();
         let mut table = table.unwrap_or_else(|| empty(options.symmetry));
         loop {
-            let (automaton, recoveries) = (Automaton::new(pool, table), Recoveries::new(pool));
+            let (automaton, recoveries) = (Automaton::new(pool, table), RecoveryChecks::new(pool));
             let mut reached = Reached::default();
             let (saved, folder) = (guesses.take(), folder.as_ref());
             let result = match &about {
@@ -134,7 +134,7 @@ impl<'c> Check<'c> {
     fn search<'p>(
         &self,
         automaton: &Automaton<'p, 'c>,
-        recoveries: &Recoveries<'p, 'c>,
+        recoveries: &RecoveryChecks<'p, 'c>,
         saved: Option<Guesses>,
         folder: Option<&Folder>,
         reached: &mut Reached,
@@ -143,7 +143,7 @@ impl<'c> Check<'c> {
         let resumes = saved.is_some();
         // The Raft may have been changed since.
         if let Some(folder) =
-            folder.filter(|_| resumes && audit(automaton, AUDITED, control).is_err())
+            folder.filter(|_| resumes && test_pairs(automaton, LEAST_PAIRS, control).is_err())
         {
             return Err(Failure::Search(CheckpointError::Foreign { file: folder.file() }.into()));
         }
@@ -153,7 +153,7 @@ impl<'c> Check<'c> {
         let guesses = saved.unwrap_or_else(|| Guesses::new(last_term, pool.bounds.crashes > 0));
         Search { automaton, recoveries, start, guesses, options, folder, control }
             .run(resumes, reached)?;
-        match growth::growing_index(automaton, first).filter(|_| reached.run.is_none()) {
+        match finiteness::growing_index(automaton, first).filter(|_| reached.run.is_none()) {
             Some(growth) => Err(Obstacle::Grows(growth).into()),
             None => Ok(()),
         }

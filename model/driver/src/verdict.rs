@@ -10,9 +10,9 @@ use raft_view::verdict::{self, Network, Verdict};
 use crate::bounds::{ANY, Bounds, Recovery};
 use crate::interface::driver::About;
 use crate::interface::view::{Role, View};
-use crate::learning::equivalence_test::Audit;
+use crate::learning::equivalence_test::Coverage;
 use crate::learning::event::{Cause, Local};
-use crate::learning::growth::largest_fields;
+use crate::learning::finiteness::largest_fields;
 use crate::learning::symmetry::Renamings;
 use crate::learning::transitions::{Row, Table};
 use crate::report::{Obstacle, Report};
@@ -39,8 +39,8 @@ impl Evidence<'_> {
             (Some(_), ..) => (Verdict::Incomplete, Vec::new()),
             (_, Some(run), _) => (Verdict::Violated, notes_on_run(run)),
             (.., None) => (Verdict::Incomplete, self.notes_on_stop()),
-            (.., Some(audit)) => match self.what_never_happens() {
-                missing if missing.is_empty() => (Verdict::Holds, self.notes_on_success(audit)),
+            (.., Some(coverage)) => match self.what_never_happens() {
+                missing if missing.is_empty() => (Verdict::Holds, self.notes_on_success(coverage)),
                 missing => (Verdict::Vacuous, missing),
             },
         };
@@ -120,7 +120,7 @@ impl Evidence<'_> {
         self.note_on_symmetry().into_iter().chain([largest]).chain(advice).collect()
     }
 
-    fn notes_on_success(&self, Audit { tried, all }: Audit) -> Vec<String> {
+    fn notes_on_success(&self, Coverage { tried, all }: Coverage) -> Vec<String> {
         let part =
             if tried < all { format!("{} of", count(tried as u64)) } else { "all".to_owned() };
         let mut notes = vec![format!(

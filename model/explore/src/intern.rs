@@ -1,17 +1,17 @@
 //! Interning: every distinct value gets one small number, which never changes.
 
-use crate::table::Table;
+use crate::concurrent_map::ConcurrentMap;
 
 /// A map from values to numbers and back. Reading takes no lock.
 pub(crate) struct Interner<T> {
-    ids: Table,
+    ids: ConcurrentMap,
     items: boxcar::Vec<T>,
 }
 
 impl<T> Interner<T> {
     /// Returns an empty map.
     pub(crate) fn new() -> Interner<T> {
-        Interner { ids: Table::new(), items: boxcar::Vec::new() }
+        Interner { ids: ConcurrentMap::new(), items: boxcar::Vec::new() }
     }
 
     /// Returns the number of the item with this content hash that `same` accepts. If there is none
@@ -39,8 +39,8 @@ impl<T> Interner<T> {
         }
     }
 
-    /// Frees the memory of tables that have been replaced by larger ones.
-    pub(crate) fn free_old_tables(&mut self) {
+    /// Frees the memory of maps that have been replaced by larger ones.
+    pub(crate) fn free_old_maps(&mut self) {
         self.ids.free_old();
     }
 
@@ -66,7 +66,7 @@ pub(crate) fn number(place: usize) -> u32 {
     u32::try_from(place).expect("fewer than 2^32 items")
 }
 
-/// Combines two numbers into a key of a [`Table`].
+/// Combines two numbers into a key of a [`ConcurrentMap`].
 #[inline]
 pub(crate) fn pair(first: u32, second: u32) -> u64 {
     u64::from(first) << 32 | u64::from(second)

@@ -14,19 +14,22 @@
 //! - the step of a server depends only on that server and its input, so each *local transition* is
 //!   computed once and looked up from then on (`LTSmin`'s transition caching).
 //!
-//! [`explicit`] explores without any reduction, to compare with. It needs the default feature `stateright`.
+//! [`unreduced`] explores without any reduction, to compare with. It needs the default feature `stateright`.
 
 pub mod any_network;
 pub mod bounded_network;
+mod concurrent_map;
 pub mod control;
-#[cfg(feature = "stateright")]
-pub mod explicit;
+mod former_paths;
 mod hash;
 mod intern;
-mod local;
 mod lock;
 mod message_set;
 pub mod system;
-mod table;
+mod transition_cache;
+#[cfg(feature = "stateright")]
+pub mod unreduced;
 
-pub use system::{Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, Step, System};
+#[doc(hidden)]
+pub use former_paths::*;
+pub use system::{Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, ServerStep, System};

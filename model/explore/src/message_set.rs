@@ -7,9 +7,9 @@
 use itertools::{EitherOrBoth, Itertools};
 use serde::{Deserialize, Serialize};
 
+use crate::concurrent_map::ConcurrentMap;
 use crate::hash::mix;
 use crate::intern::{Interner, pair};
-use crate::table::Table;
 
 /// The number of a message.
 pub(crate) type MessageId = u32;
@@ -27,7 +27,7 @@ impl SetId {
 
 pub(crate) struct MessageSets {
     sets: Interner<KnownSet>,
-    unions: Table,
+    unions: ConcurrentMap,
 }
 
 struct KnownSet {
@@ -42,7 +42,7 @@ struct KnownSet {
 
 impl MessageSets {
     pub(crate) fn new() -> MessageSets {
-        let sets = MessageSets { sets: Interner::new(), unions: Table::new() };
+        let sets = MessageSets { sets: Interner::new(), unions: ConcurrentMap::new() };
         let empty = sets.of(Vec::new(), |_| 0);
         debug_assert_eq!(empty, SetId::EMPTY, "the first set has the number 0");
         sets
@@ -70,8 +70,8 @@ impl MessageSets {
         }))
     }
 
-    pub(crate) fn free_old_tables(&mut self) {
-        self.sets.free_old_tables();
+    pub(crate) fn free_old_maps(&mut self) {
+        self.sets.free_old_maps();
         self.unions.free_old();
     }
 

@@ -41,7 +41,7 @@ pub trait System: Send + Sync {
 
     /// Returns the step of a server at an input; none if the server cannot take the input, for
     /// example while it is down.
-    fn step(&self, server: &Self::Server, input: Input<'_, Self>) -> Option<Step<Self>>;
+    fn step(&self, server: &Self::Server, input: Input<'_, Self>) -> Option<ServerStep<Self>>;
 
     /// Records a fact in the history.
     fn record(&self, history: &mut Self::History, fact: &Self::Fact) -> Findings;
@@ -79,8 +79,8 @@ pub trait System: Send + Sync {
         u64::MAX
     }
 
-    /// Returns whether the system has turned out to have states without end. Then a search over any network gives
-    /// up.
+    /// Returns whether the system has turned out to have an infinite state space. Then a search over any network
+    /// gives up.
     fn is_endless(&self) -> bool {
         false
     }
@@ -89,8 +89,8 @@ pub trait System: Send + Sync {
     /// this number, which saves work if steps increase it. Nothing else depends on it.
     fn progress(&self, servers: &[&Self::Server], used: Self::Used) -> u64;
 
-    /// Returns the renamings of the servers under which the system behaves the same. Each renaming
-    /// lists, for every place, the new place of the server. The first renaming moves nothing.
+    /// Returns the symmetry group: the renamings of the servers under which the system behaves the same. Each
+    /// renaming lists, for every place, the new place of the server. The first renaming moves nothing.
     fn renamings(&self) -> Vec<Vec<usize>>;
 
     /// Renames a server. `renaming` is the renaming's place in [`renamings`](System::renamings).
@@ -124,8 +124,9 @@ pub trait System: Send + Sync {
         false
     }
 
-    /// Decides whether a search over any network may leave out the states directly after such a change of a server,
-    /// if no other server can notice it. The findings of the step itself are noted in any case.
+    /// Allows the partial-order reduction for a change of a server: a search over any network may leave out the
+    /// states directly after it, if no other server can notice it. The findings of the step itself are noted in any
+    /// case.
     ///
     /// What [`check`](System::check) finds broken with `after`, it has to find with `before` as well. An action that
     /// uses no budget has to be possible whatever the budgets are. A fact that leaves a history as it is has to leave
@@ -167,7 +168,7 @@ pub enum Input<'s, S: System + ?Sized> {
 }
 
 /// The result of a server's step at an input.
-pub struct Step<S: System + ?Sized> {
+pub struct ServerStep<S: System + ?Sized> {
     /// The server after the step.
     pub server: S::Server,
     /// The messages that it sent.
@@ -177,6 +178,9 @@ pub struct Step<S: System + ?Sized> {
     /// The findings of the step itself.
     pub findings: Findings,
 }
+
+#[doc(hidden)]
+pub use ServerStep as Step;
 
 /// A step of a run.
 pub enum RunStep<S: System> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::restaurant::{Claim, Restaurant, Server};
 use raft_explore::any_network::{Options, Outcome, explore};
 use raft_explore::control::Control;
-use raft_explore::explicit;
+use raft_explore::unreduced;
 
 type Tuples = HashSet<(Vec<Server>, (), ())>;
 
@@ -25,7 +25,7 @@ fn reached(claim: Claim) -> (Tuples, Outcome<Restaurant>) {
 fn a_refusal_that_says_something_new_is_received() {
     let (tuples, outcome) = reached(Claim::Live);
     assert!(outcome.complete && outcome.removals_hold);
-    assert_eq!(tuples, explicit::search(Restaurant { claim: Claim::Live }).tuples);
+    assert_eq!(tuples, unreduced::search(Restaurant { claim: Claim::Live }).tuples);
     assert_eq!(tuples.len(), 5);
 }
 

@@ -7,7 +7,7 @@ use crate::doorbell::{Call, DOORBELL, Doorbell, MOST, Noted, Server};
 use raft_explore::Relevance;
 use raft_explore::any_network::{Options, explore};
 use raft_explore::control::Control;
-use raft_explore::explicit;
+use raft_explore::unreduced;
 
 fn correct(host: usize) -> Doorbell {
     Doorbell { host, ..DOORBELL }
@@ -30,7 +30,7 @@ fn a_step_that_changes_only_the_history_is_taken() {
     for host in [0, 1] {
         let (tuples, removals_hold) = reached(correct(host));
         assert!(removals_hold);
-        assert_eq!(tuples, explicit::search(correct(host)).tuples);
+        assert_eq!(tuples, unreduced::search(correct(host)).tuples);
         // Before the call and after it, a host who sleeps or has noted nothing; then the ring or the
         // knock arrives up to 3 times.
         assert_eq!(tuples.len(), 4 + 2 * usize::from(MOST));

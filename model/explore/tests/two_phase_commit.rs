@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use crate::system::{ALL_COMMITTED, CONSISTENT, Server, TwoPhaseCommit};
 use raft_explore::any_network::{Options, Order, Outcome, explore, search};
-use raft_explore::bounded_network::level::{self, Goal, LevelOutcome};
+use raft_explore::bounded_network::level_bfs::{self, Goal, LevelOutcome};
 use raft_explore::bounded_network::stateright::{self, Strategy};
 use raft_explore::bounded_network::{Bounds, Counts, Model, path};
 use raft_explore::control::Control;
-use raft_explore::explicit;
+use raft_explore::unreduced;
 
 fn correct(participants: usize) -> TwoPhaseCommit {
     TwoPhaseCommit { participants, enough: participants }
@@ -32,14 +32,14 @@ const PLAIN: Options = Options {
 /// example, and TLC for Lamport's specification.
 #[test]
 fn a_plain_search_counts_what_others_have_counted() {
-    assert_eq!(explicit::search(correct(3)).states, 288);
-    assert_eq!(explicit::search(correct(5)).states, 8_832);
+    assert_eq!(unreduced::search(correct(3)).states, 288);
+    assert_eq!(unreduced::search(correct(5)).states, 8_832);
 }
 
 #[test]
 fn the_same_tuples_are_reached_with_each_reduction_and_without() {
     for participants in 1..=4 {
-        let visited = explicit::search(correct(participants));
+        let visited = unreduced::search(correct(participants));
         let tuples: HashSet<Vec<Server>> =
             visited.tuples.into_iter().map(|(servers, (), ())| servers).collect();
         for prune in [false, true] {
@@ -90,7 +90,7 @@ fn bounded(system: TwoPhaseCommit, symmetry: bool) -> Model<TwoPhaseCommit> {
 
 fn in_level_order(system: TwoPhaseCommit, symmetry: bool, threads: usize) -> LevelOutcome {
     let model = bounded(system, symmetry);
-    level::search(&model, Goal::Violation, threads, &Control::default())
+    level_bfs::search(&model, Goal::Violation, threads, &Control::default())
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn a_bounded_network_has_a_shortest_run_to_a_mistake() {
 #[test]
 fn a_full_network_makes_actions_impossible() {
     let model = Model::new(Arc::new(correct(3)), Bounds { in_flight: 1, repeats: 0 }, false);
-    let outcome = level::search(&model, Goal::Violation, 1, &Control::default());
+    let outcome = level_bfs::search(&model, Goal::Violation, 1, &Control::default());
     assert!(outcome.complete && model.blocked() > 0);
     // The coordinator cannot tell three participants at once.
     assert_eq!(model.findings().witnessed & ALL_COMMITTED, 0);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raft_checker::runs::replay::Replay;
 use raft_checker::runs::trace_file;
-use raft_cli::kind::{Kind, mistaken};
+use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::output::Output;
 use raft_cli::text::printable;
 use raft_driver::{Pipe, ReplayError, Style, Trace, TraceError};

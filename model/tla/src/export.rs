@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use itertools::Itertools;
 use raft_checker::any_network::Options;
 use raft_checker::bounded_cluster::{as_actions, bounded_model};
-use raft_checker::bounded_network::level::Goal;
+use raft_checker::bounded_network::level_bfs::Goal;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::cluster::server::Server;
 use raft_checker::cluster::server_view::describe_server_in_detail;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use raft_cli::kind::{Kind, mistaken};
+use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::output::Output;
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead, Cursor, Read as _, Write};
 use std::path::{Path, PathBuf};
 
-use raft_cli::kind::{self, mistaken};
+use raft_cli::file_kind::{self, mistaken};
 use raft_cli::text;
 use raft_core::NodeId;
 use raft_support::quantity::counted;
@@ -142,7 +142,7 @@ impl Kind {
             Err(_) if first.is_empty() => return Err(other("the file is empty".to_owned())),
             Err(_) => {
                 text.take(HEAD).read_to_end(&mut head).map_err(failed)?;
-                let reason = mistaken(&String::from_utf8_lossy(&head), kind::Kind::NodeLog);
+                let reason = mistaken(&String::from_utf8_lossy(&head), file_kind::Kind::NodeLog);
                 return Err(other(reason.unwrap_or_else(|| "it names no schema".to_owned())));
             }
         };

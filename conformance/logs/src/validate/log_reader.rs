@@ -13,7 +13,7 @@ use std::io::{self, BufRead, Cursor, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use raft_cli::kind::{Kind, mistaken};
+use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::text;
 use raft_trace::{NODE_LOG_SCHEMA, NodeRecord, is_blank};
 use serde::de::IgnoredAny;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use raft_explore::any_network::{self, Options, Order};
-use raft_explore::bounded_network::level::{self, Goal};
+use raft_explore::bounded_network::level_bfs::{self, Goal};
 use raft_explore::bounded_network::path;
 use raft_explore::control::Control;
 use raft_trace::{Action, ClusterTrace};
@@ -274,7 +274,7 @@ fn kill(
     control: &Control,
 ) -> Result<Option<Kill>, (u64, PropertySet)> {
     let model = || bounded_model(config, true, mutant.clone());
-    let outcome = level::search(&model(), goal, threads, control);
+    let outcome = level_bfs::search(&model(), goal, threads, control);
     let Some(depth) = outcome.found_at else {
         return Err((outcome.counts.distinct, broken_properties(outcome.noted)));
     };

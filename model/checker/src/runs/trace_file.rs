@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raft_cli::kind::{Kind, mistaken};
+use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::text;
 use raft_core::{AppendEntriesReply, AppendOutcome, Index, LogPosition, Message, Paper, Term};
 use raft_trace::{Action, ClusterTrace, Envelope, TraceError};

@@ -9,7 +9,7 @@
 //! servers that share a place multiply, so those share one that the partition leaves least to do.
 
 use raft_core::NodeId;
-use raft_explore::{Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, Step, System};
+use raft_explore::{Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, ServerStep, System};
 use raft_trace::{Action, Envelope};
 use raft_view::history::{Fact, History};
 use raft_view::properties::Property;
@@ -199,19 +199,19 @@ impl System for AskedCluster {
         all
     }
 
-    fn step(&self, place: &ServersOfPlace, input: Input<'_, Self>) -> Option<Step<Self>> {
+    fn step(&self, place: &ServersOfPlace, input: Input<'_, Self>) -> Option<ServerStep<Self>> {
         let (id, input) = match input {
             Input::Receive(message) => (message.to, Input::Receive(message)),
             Input::Act(ServerAction { server, action }) => (server, Input::Act(action)),
         };
         let position = place.position(id)?;
-        let Step { server, sent, facts, findings } =
+        let ServerStep { server, sent, facts, findings } =
             self.cluster.step(&place.0[position], input)?;
         let mut after = place.clone();
         after.0[position] = server;
         let sent = sent.into_iter().filter(|message| self.scenario.gets_through(message)).collect();
         let findings = Findings { witnessed: 0, ..findings };
-        Some(Step { server: after, sent, facts, findings })
+        Some(ServerStep { server: after, sent, facts, findings })
     }
 
     fn record(&self, history: &mut AskedHistory, fact: &Fact) -> Findings {

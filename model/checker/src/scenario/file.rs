@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use itertools::Itertools;
-use raft_cli::kind::{Kind, mistaken};
+use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::options::{did_you_mean, similar};
 use raft_cli::text;
 use raft_core::{Entry, LeaderStability, Limits, NodeId};

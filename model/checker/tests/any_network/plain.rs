@@ -6,7 +6,7 @@ use raft_checker::searches::over_any_network;
 use raft_core::Paper;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
-use raft_explore::explicit;
+use raft_explore::unreduced;
 use raft_view::history::History;
 use raft_view::verdict::Network;
 use rustc_hash::FxHashSet;
@@ -18,7 +18,7 @@ fn compare(servers: u64, disk: &str, apply: &str, bounds: &str) {
     let bounds = format!("{bounds}\nheartbeats = 0\nin_flight = 4");
     let config = small(servers, disk, apply, &bounds);
     let system = || BoundedCluster::new(config.clone(), Network::Any, Paper);
-    let plain = explicit::search(system());
+    let plain = unreduced::search(system());
     let all: FxHashSet<_> = plain.tuples.iter().cloned().collect();
     for prune in [false, true] {
         let options = Options { threads: 2, symmetry: false, prune, ..Options::default() };

@@ -1,4 +1,4 @@
-//! The servers of a Raft as an automaton that is learned from a driver: each transition is asked once.
+//! Automata learning: the servers of a Raft as a Mealy machine. The driver is asked once for each transition.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -10,10 +10,10 @@ use crate::interface::driver::DriverError;
 use crate::interface::input::Input;
 use crate::interface::output::{Broken, Output, Sent};
 use crate::interface::view::{Call, Role, View};
+use crate::learning::connection_pool::{Pool, Question};
 use crate::learning::consistency::ConsistencyCheck;
 use crate::learning::event::{Event, MessageId, Path};
 use crate::learning::observation::Observation;
-use crate::learning::pool::{Pool, Question};
 use crate::learning::symmetry::Renamings;
 use crate::learning::transitions::{
     self, Identity, Message, Row, State, StateId, Table, Transition,
@@ -118,20 +118,20 @@ impl<'p, 'd> Automaton<'p, 'd> {
     fn ask(&self, from: StateId, event: Event) -> Result<(Transition, Option<Path>), Problem> {
         let State { server, path: first, .. } = self.table.state(from);
         let position = (self.number, from);
-        let mut line = self.pool.take(Some(position))?;
+        let mut session = self.pool.take(Some(position))?;
         let goes_on =
             |(at, path): &(_, Path)| *at == position && path.len() < first.len() + LONGEST_DETOUR;
-        let detour = line.at.take().filter(goes_on).map(|(_, path)| path);
+        let detour = session.at.take().filter(goes_on).map(|(_, path)| path);
         let path = detour.as_ref().unwrap_or(first).then(event);
         let (only, restart) =
             (detour.is_some().then_some(event), self.table.identity == Identity::ByPath);
         let question = Question { table: &self.table, server: *server, path: &path, only, restart };
-        let mut seen = self.pool.ask(&mut line, question)?;
+        let mut seen = self.pool.ask(&mut session, question)?;
         let known = self.recognise(from, &seen, None);
         if let (Some(known), Observation::Done { restarted: None, .. }) = (&known, &seen) {
-            line.at = Some(((self.number, known.to), path));
+            session.at = Some(((self.number, known.to), path));
         }
-        self.pool.give_back(line);
+        self.pool.give_back(session);
         if let Some(known) = known {
             return Ok((known, detour));
         }

@@ -8,9 +8,9 @@ use raft_support::shrink::shrink_once;
 
 use crate::interface::driver::DriverError;
 use crate::interface::view::{Role, View};
+use crate::learning::connection_pool::{Pool, Question};
 use crate::learning::event::{Event, Path};
 use crate::learning::observation::Observation;
-use crate::learning::pool::{Pool, Question};
 use crate::learning::transitions::Table;
 use crate::report::{Difference, Forgotten, Obstacle};
 use crate::run::describe;

@@ -1,4 +1,5 @@
-//! The check that a view forgets nothing, and that the names of servers make no difference.
+//! The equivalence test: conformance testing of the learned automaton against real servers. It checks that a view
+//! forgets nothing, and that the names of servers make no difference.
 //!
 //! Every step into a state is another path to its view. A server that has come that way has to do at each input what
 //! the table says. So has a server that has come the first way under any renaming.
@@ -15,9 +16,9 @@ use crate::learning::automaton::{Automaton, Problem};
 use crate::learning::event::{Cause, Event, Path};
 use crate::learning::transitions::{Row, StateId, Table, Transition};
 
-/// How far an audit came.
+/// How much of the automaton a test has covered.
 #[derive(Clone, Copy)]
-pub(crate) struct Audit {
+pub(crate) struct Coverage {
     /// The number of pairs that were tried.
     pub(crate) tried: usize,
     /// The number of all pairs.
@@ -33,7 +34,7 @@ enum Arrival {
     Renamed(StateId, usize),
 }
 
-/// A path to a state, and an event in that state.
+/// A test case: a path to a state, and an event in that state.
 type Pair = (Arrival, Event);
 
 /// The explored steps into and out of a state, each with its kind.
@@ -43,12 +44,13 @@ struct Junction {
     departures: BTreeSet<(Event, u64)>,
 }
 
-/// Tries about `most` pairs. Each kind of pair gets the same share, so that rare kinds are tried in full.
-pub(crate) fn audit(
+/// Tests a stratified sample of about `most` pairs. Each kind of pair gets the same share, so that rare kinds are
+/// tested in full.
+pub(crate) fn test_pairs(
     automaton: &Automaton<'_, '_>,
     most: usize,
     control: &Control,
-) -> Result<Audit, Problem> {
+) -> Result<Coverage, Problem> {
     let table = &automaton.table;
     let junctions = junctions(table);
     let pairs = || {
@@ -69,10 +71,10 @@ pub(crate) fn audit(
     let renamings = table.renamings.all().len();
     let running = chosen.par_iter().enumerate().filter(|_| control.stopped().is_none());
     let tried = running.map(|(n, pair)| try_pair(automaton, *pair, n % renamings).map(|()| 1));
-    Ok(Audit { tried: tried.sum::<Result<usize, Problem>>()?, all })
+    Ok(Coverage { tried: tried.sum::<Result<usize, Problem>>()?, all })
 }
 
-/// Returns the most pairs of one kind with which all kinds together have `most`, and at least one.
+/// Returns the largest quota for each kind with which the sample has at most `most` pairs. It is at least one.
 fn share(mut counts: Vec<usize>, mut most: usize) -> usize {
     counts.sort_unstable();
     for (place, count) in counts.iter().enumerate() {

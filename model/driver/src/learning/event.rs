@@ -1,4 +1,4 @@
-//! What happens to a server, in a few bytes, and the paths of inputs that lead to a server.
+//! The input alphabet of the automaton, and paths: the access sequences that lead a new server to a state.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Renamings of the servers.
+//! The group of renamings of the servers, for symmetry reduction.
 
 use itertools::Itertools as _;
 

@@ -1,4 +1,4 @@
-//! What is known of the servers of a Raft: their states, their messages, and the transitions between states.
+//! The transition table of the learned automaton: the states of servers, their messages, and the transitions.
 //!
 //! States and messages have numbers. Each enters the table together with all its renamings, so one transition
 //! answers for all renamings of it. Nothing is ever removed.
@@ -179,13 +179,13 @@ impl<K: Eq + Hash, T> Numbered<K, T> {
 /// Whether servers with the same view are one state.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Identity {
-    /// They are.
+    /// Servers with equal views are one state.
     ByView,
     /// Every path leads to a state of its own, so nothing rests on the views.
     ByPath,
 }
 
-/// The table.
+/// The transition table.
 pub(crate) struct Table {
     pub(crate) renamings: Renamings,
     pub(crate) identity: Identity,

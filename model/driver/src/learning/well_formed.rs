@@ -1,4 +1,4 @@
-//! The mistakes that an answer shows of its driver. They must never become a verdict about the Raft.
+//! Checks that an answer is well-formed. A driver's mistake must never become a verdict about the Raft.
 
 use crate::interface::driver::DriverError;
 use crate::interface::output::Output;

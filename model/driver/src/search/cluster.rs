@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 
 use raft_core::NodeId;
-use raft_explore::{Findings, Initial, Input, Relevance, RunStep, Step, System};
+use raft_explore::{Findings, Initial, Input, Relevance, RunStep, ServerStep, System};
 use raft_view::properties::{Property, PropertySet, Witness, WitnessSet};
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ use crate::bounds::{ANY, Recovery};
 use crate::interface::view::Role;
 use crate::learning::automaton::{Automaton, Problem};
 use crate::learning::event::{Cause, Event, Local, MessageId};
-use crate::learning::growth;
+use crate::learning::finiteness;
 use crate::learning::symmetry::place;
 use crate::learning::transitions::{State, StateId};
 use crate::search::checkpoint::Folder;
@@ -20,7 +20,7 @@ use crate::search::fair_schedule::needs_recovery;
 use crate::search::history::{Fact, History};
 use crate::search::message_relevance::Guesses;
 use crate::search::property_checks::{ReleasedVote, check_cluster, check_step, shows_nothing_new};
-use crate::search::recovery_checks::Recoveries;
+use crate::search::recovery_checks::RecoveryChecks;
 
 /// The bit among the broken properties that ends a search after a [`Problem`].
 const GIVEN_UP: Findings = Findings { broken: 1 << 63, witnessed: 0 };
@@ -28,7 +28,7 @@ const GIVEN_UP: Findings = Findings { broken: 1 << 63, witnessed: 0 };
 /// A cluster whose servers are those of a driver.
 pub(crate) struct Cluster<'c, 'p, 'd> {
     pub(crate) automaton: &'c Automaton<'p, 'd>,
-    pub(crate) recoveries: &'c Recoveries<'p, 'd>,
+    pub(crate) recoveries: &'c RecoveryChecks<'p, 'd>,
     pub(crate) start: &'c [StateId],
     pub(crate) guesses: &'c Guesses,
     /// The properties that are checked.
@@ -108,7 +108,7 @@ impl Cluster<'_, '_, '_> {
         work().map_err(|problem| self.problem.get_or_init(|| problem)).ok()
     }
 
-    fn take(&self, server: &Server, event: Event) -> Result<Option<Step<Self>>, Problem> {
+    fn take(&self, server: &Server, event: Event) -> Result<Option<ServerStep<Self>>, Problem> {
         let (table, from) = (&self.automaton.table, server.state);
         let step = check_step(self.automaton, from, server.vote, event)?;
         let after = table.state(step.to);
@@ -117,7 +117,7 @@ impl Cluster<'_, '_, '_> {
         }
         let is_new = !self.automaton.row(from, event)?.explored.swap(true, Ordering::Relaxed);
         if is_new && after.path.len() > table.state(from).path.len() {
-            growth::check(self.automaton, step.to)?;
+            finiteness::check(self.automaton, step.to)?;
         }
         if server.writing.is_none() && !self.crash_points(from, event.cause)?.is_empty() {
             let writing = Server { writing: Some(event.cause), ..*server };
@@ -134,7 +134,7 @@ impl Cluster<'_, '_, '_> {
             return Ok(None);
         }
         let server = Server { state: step.to, vote, writing: None };
-        Ok(Some(Step { server, sent: step.sent, facts: step.facts, findings }))
+        Ok(Some(ServerStep { server, sent: step.sent, facts: step.facts, findings }))
     }
 
     /// Returns the numbers of writes after which a crash is neither one before the input nor one after it.
@@ -205,8 +205,8 @@ impl Server {
 }
 
 /// Returns a step that sends and records nothing.
-fn only<'c, 'p, 'd>(server: Server, findings: Findings) -> Step<Cluster<'c, 'p, 'd>> {
-    Step { server, sent: Vec::new(), facts: Vec::new(), findings }
+fn only<'c, 'p, 'd>(server: Server, findings: Findings) -> ServerStep<Cluster<'c, 'p, 'd>> {
+    ServerStep { server, sent: Vec::new(), facts: Vec::new(), findings }
 }
 
 impl System for Cluster<'_, '_, '_> {
@@ -260,13 +260,13 @@ impl System for Cluster<'_, '_, '_> {
         causes.map(|(cause, used)| (Act::Take(cause), used)).collect()
     }
 
-    fn step(&self, server: &Server, input: Input<'_, Self>) -> Option<Step<Self>> {
+    fn step(&self, server: &Server, input: Input<'_, Self>) -> Option<ServerStep<Self>> {
         let event = server.event(match input {
             Input::Receive(message) => Act::Take(Cause::Receive(*message)),
             Input::Act(act) => act,
         })?;
         // An index that grows is a mistake of the Raft. The other servers go on, and may show what it breaks.
-        if growth::index_out_of_reach(self.automaton, self.start[0], server.state).is_some() {
+        if finiteness::index_out_of_reach(self.automaton, self.start[0], server.state).is_some() {
             return None;
         }
         self.with_driver(|| self.take(server, event))

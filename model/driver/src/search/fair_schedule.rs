@@ -1,4 +1,4 @@
-//! **Can recover** and **a transfer ends** for servers that are known by their views.
+//! Bounded liveness under a fair schedule: **can recover** and **a transfer ends**, for learned servers.
 //!
 //! The schedule is that of raft-checker's `can_recover`, in the inputs of a driver. A majority is up, and all earlier
 //! messages are lost. In each round, open calls fail, leaders send heartbeats, and every message arrives. While nobody
@@ -19,7 +19,7 @@ use crate::learning::symmetry::place;
 use crate::learning::transitions::{State, StateId};
 use crate::search::membership::KnownMembers;
 
-/// How many times the rounds of raft-core a Raft gets. Many repair one entry for each heartbeat.
+/// A Raft gets this many times as many rounds as raft-core. Many Rafts repair one entry for each heartbeat.
 const PATIENCE: usize = 3;
 
 /// The most messages that arrive after one input. Some Rafts repeat a refused request at once, without end.
@@ -49,7 +49,7 @@ pub(crate) fn attempt(
     known: &KnownMembers,
     up: Vec<StateId>,
 ) -> Result<Option<Failure>, Problem> {
-    let mut schedule = Schedule { automaton, known, up, steps: Vec::new(), broken: None };
+    let mut schedule = FairSchedule { automaton, known, up, steps: Vec::new(), broken: None };
     let leader = match schedule.recover()? {
         Ok(leader) => leader,
         Err(reason) => return Ok(Some(schedule.fail(Property::CanRecover, reason))),
@@ -73,7 +73,7 @@ pub(crate) fn attempt(
 
 /// Servers on a network that loses nothing between them. They are known by their places in `up`.
 #[derive(Clone)]
-struct Schedule<'a, 'p, 'd> {
+struct FairSchedule<'a, 'p, 'd> {
     automaton: &'a Automaton<'p, 'd>,
     known: &'a KnownMembers,
     up: Vec<StateId>,
@@ -82,7 +82,7 @@ struct Schedule<'a, 'p, 'd> {
     broken: Option<Broken>,
 }
 
-impl<'a> Schedule<'a, '_, '_> {
+impl<'a> FairSchedule<'a, '_, '_> {
     /// Returns the leader under which the servers have recovered, or the reason why they do not.
     fn recover(&mut self) -> Result<Result<usize, String>, Problem> {
         let bounds = self.automaton.pool.bounds;

@@ -1,7 +1,7 @@
 //! Which servers decide, while the members change.
 //!
 //! Rafts differ here. They change by joint consensus or one server at a time, and they use a configuration when it is
-//! in the log, or when it is applied. Nothing in this file may be false of a safe way.
+//! in the log, or when it is applied. No check in this file may reject any safe way.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Guesses which messages can no longer make a difference, and checks the guesses after a search.
+//! Guesses which messages are dead (can no longer make a difference), and checks the guesses after a search.
 //!
 //! Nothing is known about the messages of another Raft. So the search guesses that a message which changes nothing
 //! now never will. Afterwards, every server that can follow gets the message. A kind of guess that was wrong once is

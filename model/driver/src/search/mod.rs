@@ -20,7 +20,7 @@ use crate::bounds::Recovery;
 use crate::interface::driver::DriverError;
 use crate::interface::input::Input;
 use crate::learning::automaton::{Automaton, Problem};
-use crate::learning::equivalence_test::{Audit, audit, verify};
+use crate::learning::equivalence_test::{Coverage, test_pairs, verify};
 use crate::learning::event::{Event, Path};
 use crate::learning::transitions::StateId;
 use crate::replay::{ReplayError, play};
@@ -31,19 +31,19 @@ use crate::search::fair_schedule::needs_recovery;
 use crate::search::history::History;
 use crate::search::message_relevance::Guesses;
 use crate::search::property_checks::{check_step, severe, wanted};
-use crate::search::recovery_checks::Recoveries;
+use crate::search::recovery_checks::RecoveryChecks;
 
 /// The numbers of states that the small searches expand, breadth first.
 const SMALL: [u64; 3] = [100, 1_000, 5_000];
 
-/// The number of states that are expanded to find a shorter run, or one with worse damage.
+/// The number of states that are expanded to find a shorter run, or a more severe violation.
 const FURTHER: u64 = 20_000;
 
-/// The least time that the audit before a verdict has for further pairs.
-const AUDIT_TIME: Duration = Duration::from_secs(1);
+/// The least time that the equivalence test before a verdict has for further pairs.
+const LEAST_TEST_TIME: Duration = Duration::from_secs(1);
 
-/// The least number of pairs that an audit may try before a verdict, or before a search goes on.
-pub(crate) const AUDITED: usize = 2_000;
+/// The least number of pairs that are tested before a verdict, or before a search resumes, if there are so many.
+pub(crate) const LEAST_PAIRS: usize = 2_000;
 
 /// The options of a check.
 #[derive(Clone, Debug)]
@@ -55,9 +55,10 @@ pub struct Options {
     pub symmetry: bool,
     /// Properties that are not checked.
     pub except: PropertySet,
-    /// Whether every path into a known view is compared at every input. Otherwise some of each kind are.
+    /// Whether the equivalence test tries every path into a known view with every input. Otherwise it takes a sample.
     pub compare_all: bool,
-    /// Whether steps that no other server can notice are postponed. It changes counts, and no verdict.
+    /// Whether partial-order reduction postpones steps that no other server can notice. It changes counts, and no
+    /// verdict.
     pub postpone: bool,
     /// Where the search is saved.
     pub checkpoints: Option<Checkpoints>,
@@ -94,8 +95,8 @@ impl<P: Into<Problem>> From<P> for Failure {
 pub(crate) struct Reached {
     pub(crate) kept: Kept,
     pub(crate) witnessed: WitnessSet,
-    /// The last audit, if everything was explored and every guess was right.
-    pub(crate) complete: Option<Audit>,
+    /// The coverage of the last equivalence test, if everything was explored and every guess was right.
+    pub(crate) complete: Option<Coverage>,
     pub(crate) run: Option<Run>,
     /// Whether a search has ended that lacked only the recoveries from some states.
     pub(crate) has_previewed: bool,
@@ -107,7 +108,7 @@ enum Extent {
     /// So many states, breadth first.
     First(u64),
     /// All states with quiet steps postponed, ahead of a search that may postpone none. It takes a fraction of the
-    /// time, and finds every violation but some stalls.
+    /// time, and finds every violation except some failures to recover.
     Preview,
     /// All states. Only this search writes a checkpoint.
     Whole,
@@ -127,7 +128,7 @@ type Violation = (Property, Vec<(usize, Event)>);
 /// The searches on one table.
 pub(crate) struct Search<'s, 'p, 'd> {
     pub(crate) automaton: &'s Automaton<'p, 'd>,
-    pub(crate) recoveries: &'s Recoveries<'p, 'd>,
+    pub(crate) recoveries: &'s RecoveryChecks<'p, 'd>,
     pub(crate) start: Vec<StateId>,
     pub(crate) guesses: Guesses,
     pub(crate) options: &'s Options,
@@ -166,13 +167,13 @@ impl Search<'_, '_, '_> {
             let is_complete = has_ended && extent != Extent::Preview;
             reached.has_previewed |= has_ended && extent == Extent::Preview;
             self.guesses = checked;
-            let audit = if is_complete {
-                self.last_audit(started.elapsed())?
+            let coverage = if is_complete {
+                self.final_test(started.elapsed())?
             } else {
-                audit(self.automaton, 0, self.control)?
+                test_pairs(self.automaton, 0, self.control)?
             };
             let is_stopped = self.control.stopped().is_some();
-            reached.complete = (is_complete && !is_stopped).then_some(audit);
+            reached.complete = (is_complete && !is_stopped).then_some(coverage);
             if reached.complete.is_some()
                 || (is_stopped && (extent == Extent::Whole || self.folder.is_none()))
             {
@@ -181,21 +182,23 @@ impl Search<'_, '_, '_> {
         }
     }
 
-    /// Tries a fixed share of the pairs, and then as many as fit into a quarter of the time that the search took.
-    fn last_audit(&self, searched: Duration) -> Result<Audit, Problem> {
+    /// Tests a sample of a fixed size. Tests a larger one if the time allows at least twice as many pairs. The
+    /// allowance is a quarter of the time that the search took.
+    fn final_test(&self, searched: Duration) -> Result<Coverage, Problem> {
         let share = if self.options.compare_all {
             usize::MAX
         } else {
-            AUDITED.max(self.automaton.table.asked() / 2)
+            LEAST_PAIRS.max(self.automaton.table.asked() / 2)
         };
         let started = Instant::now();
-        let first = audit(self.automaton, share, self.control)?;
-        let times = AUDIT_TIME.max(searched / 4).as_micros() / started.elapsed().as_micros().max(1);
+        let first = test_pairs(self.automaton, share, self.control)?;
+        let times =
+            LEAST_TEST_TIME.max(searched / 4).as_micros() / started.elapsed().as_micros().max(1);
         if first.tried == first.all || times < 2 {
             return Ok(first);
         }
         let more = share.saturating_mul(usize::try_from(times).unwrap_or(usize::MAX));
-        audit(self.automaton, more, self.control)
+        test_pairs(self.automaton, more, self.control)
     }
 
     fn wanted(&self) -> PropertySet {
@@ -237,7 +240,7 @@ impl Search<'_, '_, '_> {
         Ok(Pass { kept: outcome.kept, witnessed, is_complete: outcome.complete, violation })
     }
 
-    /// Looks for worse damage, and then for a shorter run. Returns the best that real servers take.
+    /// Looks for a more severe violation, and then for a shorter run. Returns the best that real servers take.
     fn best_run(&self, found: &Violation) -> Result<Run, Problem> {
         let mut run = self.on_real_servers(found)?;
         // One real run is the verdict, whatever stands in the way of another one.

@@ -1,4 +1,4 @@
-//! The recoveries of a search: from which states they are tried, and how each has ended.
+//! Chooses the states from which the fair schedule runs, and caches how each attempt to recover has ended.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,20 +7,20 @@ use raft_view::properties::{Property, PropertySet};
 use rustc_hash::FxHashMap;
 
 use crate::learning::automaton::{Automaton, Problem};
+use crate::learning::connection_pool::Pool;
 use crate::learning::equivalence_test::verify;
 use crate::learning::event::Path;
-use crate::learning::pool::Pool;
 use crate::learning::symmetry::place;
 use crate::learning::transitions::{Identity, State, StateId, Table};
 use crate::search::fair_schedule::attempt;
 use crate::search::history::History;
 use crate::search::membership::KnownMembers;
 
-/// All that decides how a recovery ends.
+/// The key of the cache: the servers that are up, and their members. Nothing else decides how a recovery ends.
 type Majority = (Vec<StateId>, Arc<KnownMembers>);
 
 /// The recoveries from the states of one table.
-pub(crate) struct Recoveries<'p, 'd> {
+pub(crate) struct RecoveryChecks<'p, 'd> {
     /// Recoveries go beyond the bounds, and seldom meet a renaming of a state. So they have a table of their own.
     automaton: Automaton<'p, 'd>,
     adopted: Mutex<FxHashMap<StateId, StateId>>,
@@ -31,9 +31,9 @@ pub(crate) struct Recoveries<'p, 'd> {
     has_failed: AtomicBool,
 }
 
-impl<'p, 'd> Recoveries<'p, 'd> {
-    pub(crate) fn new(pool: &'p Pool<'d>) -> Recoveries<'p, 'd> {
-        Recoveries {
+impl<'p, 'd> RecoveryChecks<'p, 'd> {
+    pub(crate) fn new(pool: &'p Pool<'d>) -> RecoveryChecks<'p, 'd> {
+        RecoveryChecks {
             automaton: Automaton::plain(pool, Identity::ByView),
             adopted: Mutex::default(),
             outcomes: Mutex::default(),

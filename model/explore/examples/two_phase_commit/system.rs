@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use raft_explore::{Findings, Initial, Input, MAX_SERVERS, Relevance, Step, System};
+use raft_explore::{Findings, Initial, Input, MAX_SERVERS, Relevance, ServerStep, System};
 use serde::{Deserialize, Serialize};
 
 /// Two-phase commit, correct or with a mistake.
@@ -118,7 +118,7 @@ impl System for TwoPhaseCommit {
         actions.into_iter().map(|action| (action, ())).collect()
     }
 
-    fn step(&self, server: &Server, input: Input<'_, Self>) -> Option<Step<Self>> {
+    fn step(&self, server: &Server, input: Input<'_, Self>) -> Option<ServerStep<Self>> {
         let mut sent = Vec::new();
         let mut to_all = |message: fn(usize) -> Message| {
             sent.extend((1..=self.participants).map(message));
@@ -150,7 +150,7 @@ impl System for TwoPhaseCommit {
             },
             (decided, _) => decided,
         };
-        Some(Step { server, sent, facts: Vec::new(), findings: Findings::default() })
+        Some(ServerStep { server, sent, facts: Vec::new(), findings: Findings::default() })
     }
 
     fn record(&self, (): &mut (), (): &()) -> Findings {

@@ -1,7 +1,7 @@
-//! The kept states: for each tuple, the states whose message sets are maximal.
+//! Subsumption: the visited set is one antichain for each tuple, the states whose message sets are maximal.
 //!
-//! A state can do everything that a state with the same tuple and fewer messages can. So a state
-//! with fewer messages need not be visited.
+//! A state *subsumes* one with the same tuple and a subset of its messages: it can do everything that the other one
+//! can. So a subsumed state need not be visited.
 
 use std::sync::{Mutex, MutexGuard};
 
@@ -9,14 +9,15 @@ use hashbrown::HashTable;
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 
-use super::definitions::{Defined, Definitions, Translation};
+use super::id_translation::{Defined, Definitions, Translation};
 use super::inbox::Inboxes;
-use super::state::{Canonical, Messages, State, Tuple};
+use super::state::{Messages, State, Tuple};
+use super::symmetry_reduction::Canonical;
 use crate::hash::mix;
 use crate::intern::number;
-use crate::local::Local;
 use crate::lock::lock;
 use crate::system::{Findings, System};
+use crate::transition_cache::Cache;
 
 /// The id of a kept state: its process, its shard, and its place in the shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -63,7 +64,7 @@ struct TupleStates {
     progress: u64,
     /// The number of tuples that are equal up to renaming, this one included.
     orbit: u32,
-    /// The places of the states of this tuple that are part of no other one.
+    /// The places of the states of this tuple that no other one subsumes.
     kept: Vec<u32>,
 }
 
@@ -86,11 +87,11 @@ pub(crate) struct ShardContent {
 pub struct Kept {
     /// The number of distinct tuples of servers, budgets and history, up to renaming.
     pub tuples: u64,
-    /// The number of these tuples without folding renamings.
+    /// The number of these tuples without symmetry reduction.
     pub unfolded_tuples: u64,
     /// The number of states with maximal message sets, up to renaming.
     pub states: u64,
-    /// The number of these states without folding renamings.
+    /// The number of these states without symmetry reduction.
     pub unfolded: u64,
     /// The number of steps from these states, without idle steps.
     pub steps: u64,
@@ -123,11 +124,11 @@ impl TupleStates {
 
 impl Shard {
     /// Adds the last tuple to `places`. Returns its place.
-    fn index_last_tuple<S: System>(&mut self, local: &Local<S>) -> u32 {
+    fn index_last_tuple<S: System>(&mut self, cache: &Cache<S>) -> u32 {
         let Shard { places, tuples, .. } = self;
         let hash = |place: &u32| {
             let Tuple { servers, used, history } = &tuples[*place as usize].tuple;
-            local.tuple_hash(&servers[..local.server_count()], *used, *history)
+            cache.tuple_hash(&servers[..cache.server_count()], *used, *history)
         };
         let last = number(tuples.len() - 1);
         places.insert_unique(hash(&last), last, hash);
@@ -175,23 +176,23 @@ impl Antichains {
         let shard = &mut *shard;
         let same = |place: &u32| shard.tuples[*place as usize].tuple == *tuple;
         let place = shard.places.find(*hash, same).copied().unwrap_or_else(|| {
-            let orbit = number(inboxes.local.renamings.len() / alike);
+            let orbit = number(inboxes.cache.renamings.len() / alike);
             let progress = first(tuple);
             shard.tuples.push(TupleStates { tuple: *tuple, progress, orbit, kept: Vec::new() });
-            shard.index_last_tuple(&inboxes.local)
+            shard.index_last_tuple(&inboxes.cache)
         });
         let entry = &mut shard.tuples[place as usize];
         let states = &mut shard.states;
         let covered = entry.kept.iter().any(|kept| {
             let kept = &states[*kept as usize].messages;
-            variants.iter().any(|variant| inboxes.is_part(variant, kept))
+            variants.iter().any(|variant| inboxes.is_subset(variant, kept))
         });
         if covered {
             return None;
         }
         entry.kept.retain(|kept| {
             let kept = &states[*kept as usize].messages;
-            !variants.iter().any(|variant| inboxes.is_part(kept, variant))
+            !variants.iter().any(|variant| inboxes.is_subset(kept, variant))
         });
         let id = states.len();
         entry.kept.push(number(id));
@@ -199,7 +200,7 @@ impl Antichains {
         Some((StateId::new(self.process, index, id), entry.progress))
     }
 
-    /// Returns a state, unless it has become part of another one.
+    /// Returns a state, unless another one has subsumed it since.
     pub(crate) fn maximal<S: System>(&self, inboxes: &Inboxes<S>, id: StateId) -> Option<State> {
         let (tuple, messages) = {
             let shard = self.lock(id.shard());
@@ -231,11 +232,8 @@ impl Antichains {
     /// no time for more.
     pub(crate) fn count_roughly(&self) -> Kept {
         let shards = (0..SHARDS).map(|shard| {
-            self.lock(shard)
-                .tuples
-                .iter()
-                .map(TupleStates::count_roughly)
-                .fold(Kept::default(), add)
+            let shard = self.lock(shard);
+            shard.tuples.iter().map(TupleStates::count_roughly).fold(Kept::default(), add)
         });
         shards.fold(Kept::default(), add)
     }
@@ -258,12 +256,12 @@ impl Antichains {
     pub(crate) fn content<S: System>(
         &self,
         shard: usize,
-        local: &Local<S>,
+        cache: &Cache<S>,
         defined: &mut Defined,
     ) -> (ShardContent, Definitions<S>) {
         let Shard { tuples, states, .. } = &*self.lock(shard);
         let messages = states.iter().map(|state| &state.messages);
-        let definitions = defined.define(local, tuples.iter().map(|it| &it.tuple), messages);
+        let definitions = defined.define(cache, tuples.iter().map(|it| &it.tuple), messages);
         (ShardContent { tuples: tuples.clone(), states: states.clone() }, definitions)
     }
 
@@ -273,10 +271,10 @@ impl Antichains {
         &self,
         shard: usize,
         content: ShardContent,
-        local: &Local<S>,
+        cache: &Cache<S>,
         translation: &Translation,
     ) -> Option<()> {
-        let count = local.server_count();
+        let count = cache.server_count();
         let mut shard = lock(self.shards.get(shard)?);
         let ShardContent { tuples, mut states } = content;
         for state in &mut states {
@@ -289,7 +287,7 @@ impl Antichains {
                 |kept: &u32| states.get(*kept as usize).is_some_and(|s| s.tuple as usize == place);
             tuple.kept.iter().all(own).then_some(())?;
             shard.tuples.push(tuple);
-            shard.index_last_tuple(local);
+            shard.index_last_tuple(cache);
         }
         shard.states = states;
         Some(())

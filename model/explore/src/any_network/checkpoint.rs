@@ -18,11 +18,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::antichains::{Antichains, SHARDS, ShardContent};
-use super::definitions::{Defined, Definitions, Translation};
 use super::expansion::{Observed, Parent};
+use super::id_translation::{Defined, Definitions, Translation};
 use super::peers::read_exactly;
-use crate::local::Local;
 use crate::system::System;
+use crate::transition_cache::Cache;
 
 /// Where and when a search is saved.
 #[derive(Clone, Debug)]
@@ -261,17 +261,17 @@ impl CheckpointFolder {
     pub(crate) fn write<S: System>(
         &self,
         round: Round,
-        local: &Local<S>,
+        cache: &Cache<S>,
         antichains: &Antichains,
         position: Position,
     ) -> Result<(), CheckpointError> {
         let mut defined = Defined::default();
         let shards = (0..SHARDS).map(|number| {
-            let (content, definitions) = antichains.content(number, local, &mut defined);
+            let (content, definitions) = antichains.content(number, cache, &mut defined);
             Frame::Shard { number, definitions, content }
         });
         let frames = shards.chain([Frame::Position(position), Frame::End]);
-        let saved = local.system.save();
+        let saved = cache.system.save();
         let written =
             saved.and_then(|()| self.write_file(round, &mut frames.map(|it| encode(&it))));
         self.finish(round, written)
@@ -368,7 +368,7 @@ impl CheckpointFolder {
     pub(crate) fn read<S: System>(
         &self,
         round: Round,
-        local: &Local<S>,
+        cache: &Cache<S>,
         antichains: &Antichains,
     ) -> Result<Position, CheckpointError> {
         let path = self.file(round.number);
@@ -381,8 +381,8 @@ impl CheckpointFolder {
             match read_frame::<Frame<S>>(&mut file).map_err(|source| read_failed(&path, source))? {
                 Frame::Shard { number, definitions, content } if number == shards => {
                     translation
-                        .learn(local, &definitions)
-                        .and_then(|()| antichains.restore(number, content, local, &translation))
+                        .learn(cache, &definitions)
+                        .and_then(|()| antichains.restore(number, content, cache, &translation))
                         .ok_or_else(|| damaged("its states contradict each other"))?;
                     shards += 1;
                 }

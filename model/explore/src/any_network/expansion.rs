@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::antichains::{Antichains, StateId};
 use super::inbox::Inboxes;
 use super::recent_states::RecentStates;
-use super::state::{Canonical, State, Tuple};
+use super::state::{State, Tuple};
+use super::symmetry_reduction::Canonical;
 use crate::control::Control;
 use crate::lock::lock;
 use crate::system::{Findings, System};
@@ -18,7 +19,7 @@ use crate::system::{Findings, System};
 /// The order in which states are expanded. The kept states are the same for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// By the progress of the servers ([`System::progress`]). Few states become part of others after
+    /// By the progress of the servers ([`System::progress`]). Few states are subsumed after
     /// they were expanded, so a whole exploration takes the least time.
     Progress,
     /// By the number of steps. It finds short runs early.
@@ -112,8 +113,8 @@ impl<S: System> Expansion<'_, S> {
     pub(crate) fn is_over(&self) -> bool {
         let broken = lock(&self.observed).findings.broken;
         self.control.stopped().is_some()
-            || self.inboxes.local.system.ends_search() & broken != 0
-            || self.inboxes.local.system.is_endless()
+            || self.inboxes.cache.system.ends_search() & broken != 0
+            || self.inboxes.cache.system.is_endless()
             || (self.until_broken != 0 && self.until_broken & !broken == 0)
             || self.expanded.load(Ordering::Relaxed) >= self.most_expanded
     }
@@ -130,7 +131,7 @@ impl<S: System> Expansion<'_, S> {
         for parent in states {
             if let Some(state) = self.antichains.maximal(&self.inboxes, parent.id) {
                 expanded += 1;
-                steps += if self.inboxes.local.system.postpones() {
+                steps += if self.inboxes.cache.system.postpones() {
                     self.expand_to_loud_steps(&state, *parent, &mut recent, &mut new)
                 } else {
                     self.expand_state(&state, *parent, &mut recent, &mut new)
@@ -196,7 +197,7 @@ impl<S: System> Expansion<'_, S> {
         }
     }
 
-    /// Keeps a state, unless it is part of another one.
+    /// Keeps a state, unless a kept one subsumes it.
     fn keep(&self, canonical: &Canonical, parent: Parent) -> Option<Parent> {
         let mut findings = Findings::default();
         let examine = |tuple: &Tuple| self.examine(tuple, &mut findings);
@@ -213,11 +214,11 @@ impl<S: System> Expansion<'_, S> {
     /// Returns the progress of the servers of a tuple. Adds the findings in them together to `findings`.
     fn examine(&self, tuple: &Tuple, findings: &mut Findings) -> u64 {
         let Tuple { servers, used, history } = tuple;
-        let local = &self.inboxes.local;
+        let cache = &self.inboxes.cache;
         let servers = &servers[..self.inboxes.count()];
-        findings.extend(local.check_and_examine(servers, *history));
-        let servers: Vec<&S::Server> = servers.iter().map(|id| local.server(*id)).collect();
-        local.system.progress(&servers, local.used(*used))
+        findings.extend(cache.check_and_examine(servers, *history));
+        let servers: Vec<&S::Server> = servers.iter().map(|id| cache.server(*id)).collect();
+        cache.system.progress(&servers, cache.used(*used))
     }
 
     fn note(&self, findings: Findings, parent: StateId) {

@@ -6,12 +6,12 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use crate::concurrent_map::ConcurrentMap;
 use crate::hash::content_hash;
 use crate::intern::{Interner, number, pair};
-use crate::local::{Label, Local, Sends, ServerId, UsedId};
 use crate::message_set::SetId;
 use crate::system::{Findings, System};
-use crate::table::Table;
+use crate::transition_cache::{Cache, Label, Sends, ServerId, UsedId};
 
 /// The number of an inbox.
 pub(crate) type InboxId = u32;
@@ -58,45 +58,45 @@ pub(crate) struct Actions {
 }
 
 pub(crate) struct Inboxes<S: System> {
-    pub(crate) local: Local<S>,
-    ids: Table,
+    pub(crate) cache: Cache<S>,
+    ids: ConcurrentMap,
     items: boxcar::Vec<Inbox>,
     sends: Interner<Sends>,
     arrivals: boxcar::Vec<Box<[Arrival]>>,
     /// The inbox after messages were sent to it.
-    additions: Table,
+    additions: ConcurrentMap,
     /// The inbox after an action.
-    after_actions: Table,
+    after_actions: ConcurrentMap,
     /// The inbox without messages whose refusals make no difference.
-    without_refused: Table,
-    action_ids: Table,
+    without_refused: ConcurrentMap,
+    action_ids: ConcurrentMap,
     actions: boxcar::Vec<Actions>,
 }
 
 impl<S: System> Inboxes<S> {
-    pub(crate) fn new(local: Local<S>) -> Inboxes<S> {
+    pub(crate) fn new(cache: Cache<S>) -> Inboxes<S> {
         Inboxes {
-            local,
-            ids: Table::new(),
+            cache,
+            ids: ConcurrentMap::new(),
             items: boxcar::Vec::new(),
             sends: Interner::new(),
             arrivals: boxcar::Vec::new(),
-            additions: Table::new(),
-            after_actions: Table::new(),
-            without_refused: Table::new(),
-            action_ids: Table::new(),
+            additions: ConcurrentMap::new(),
+            after_actions: ConcurrentMap::new(),
+            without_refused: ConcurrentMap::new(),
+            action_ids: ConcurrentMap::new(),
             actions: boxcar::Vec::new(),
         }
     }
 
-    /// Frees the memory of tables that have been replaced by larger ones.
-    pub(crate) fn free_old_tables(&mut self) {
+    /// Frees the memory of maps that have been replaced by larger ones.
+    pub(crate) fn free_old_maps(&mut self) {
         let Inboxes { ids, additions, after_actions, without_refused, action_ids, .. } = self;
-        for table in [ids, additions, after_actions, without_refused, action_ids] {
-            table.free_old();
+        for map in [ids, additions, after_actions, without_refused, action_ids] {
+            map.free_old();
         }
-        self.sends.free_old_tables();
-        self.local.free_old_tables();
+        self.sends.free_old_maps();
+        self.cache.free_old_maps();
     }
 
     pub(crate) fn get(&self, id: InboxId) -> &Inbox {
@@ -108,7 +108,7 @@ impl<S: System> Inboxes<S> {
     /// Adds the findings of messages that make no difference to `findings`, and those of idle
     /// messages when the inbox is made, which is the first time that they matter.
     pub(crate) fn of(&self, server: ServerId, sent: SetId, findings: &mut Findings) -> InboxId {
-        let messages = self.local.relevant(server, sent, findings);
+        let messages = self.cache.relevant(server, sent, findings);
         self.of_relevant(server, messages, findings)
     }
 
@@ -120,9 +120,9 @@ impl<S: System> Inboxes<S> {
         findings: &mut Findings,
     ) -> InboxId {
         self.ids.get_or_compute(pair(server, messages.0), || {
-            let labels = self.local.sets.messages(messages).iter().map(|id| Label::receive(*id));
+            let labels = self.cache.sets.messages(messages).iter().map(|id| Label::receive(*id));
             let idle_sends = self.idle_sends(Vec::new(), server, labels, findings);
-            self.push(server, messages, &idle_sends, self.local.refusals(server, messages))
+            self.push(server, messages, &idle_sends, self.cache.refusals(server, messages))
         })
     }
 
@@ -131,14 +131,14 @@ impl<S: System> Inboxes<S> {
         self.additions.get_or_compute(pair(id, sent.0), || {
             let inbox = self.get(id);
             let server = inbox.server;
-            let sent = self.local.relevant(server, sent, findings);
-            let messages = self.local.merge(inbox.messages, sent);
+            let sent = self.cache.relevant(server, sent, findings);
+            let messages = self.cache.merge(inbox.messages, sent);
             if messages == inbox.messages {
                 return id;
             }
             self.ids.get_or_compute(pair(server, messages.0), || {
-                let refusals = inbox.refusals | self.local.refusals(server, sent);
-                let sent = self.local.sets.messages(sent).iter().map(|id| Label::receive(*id));
+                let refusals = inbox.refusals | self.cache.refusals(server, sent);
+                let sent = self.cache.sets.messages(sent).iter().map(|id| Label::receive(*id));
                 let before = self.idle_sends_of(inbox).to_vec();
                 let idle_sends = self.idle_sends(before, server, sent, findings);
                 self.push(server, messages, &idle_sends, refusals)
@@ -157,7 +157,7 @@ impl<S: System> Inboxes<S> {
             let places = refusals & places;
             if places != 0 {
                 *id = self.without_refused.get_or_compute(pair(*id, places.into()), || {
-                    let rest = self.local.without_refused(*server, *messages, places);
+                    let rest = self.cache.without_refused(*server, *messages, places);
                     self.of_relevant(*server, rest, findings)
                 });
             }
@@ -168,7 +168,7 @@ impl<S: System> Inboxes<S> {
         let same = |sends: &Sends| sends == idle_sends;
         let idle_sends = self.sends.intern(content_hash(idle_sends), same, || idle_sends.clone());
         let arrivals = AtomicU32::new(UNKNOWN);
-        let learns_from_refusals = self.local.learns_from_refusals(server);
+        let learns_from_refusals = self.cache.learns_from_refusals(server);
         let inbox =
             Inbox { server, messages, idle_sends, arrivals, refusals, learns_from_refusals };
         number(self.items.push(inbox))
@@ -185,10 +185,10 @@ impl<S: System> Inboxes<S> {
         // Acquire and release: who sees the number also sees the list.
         let mut list = inbox.arrivals.load(Ordering::Acquire);
         if list == UNKNOWN {
-            let messages = self.local.sets.messages(inbox.messages).iter();
+            let messages = self.cache.sets.messages(inbox.messages).iter();
             let arrival = |message: &u32| {
                 let label = Label::receive(*message);
-                let (id, known) = self.local.known(inbox.server, label);
+                let (id, known) = self.cache.known(inbox.server, label);
                 let transition = known.transition.as_ref().filter(|_| !known.is_idle)?;
                 let next = self.of(transition.server, inbox.messages, findings);
                 Some(Arrival { transition: id, next })
@@ -208,8 +208,8 @@ impl<S: System> Inboxes<S> {
     ) -> &Actions {
         let id = self.action_ids.get_or_compute(pair(server, used), || {
             let (mut idle, mut steps) = (Vec::new(), Vec::new());
-            for (label, after) in self.local.action_list(server, used) {
-                let (transition, known) = self.local.known(server, label);
+            for (label, after) in self.cache.action_list(server, used) {
+                let (transition, known) = self.cache.known(server, label);
                 if after == used && known.is_idle {
                     idle.push(label);
                 } else if known.transition.is_some() {
@@ -229,7 +229,7 @@ impl<S: System> Inboxes<S> {
         transition: u32,
         findings: &mut Findings,
     ) -> InboxId {
-        let after = self.local.listed_transition(transition).server;
+        let after = self.cache.listed_transition(transition).server;
         self.after_actions
             .get_or_compute(pair(id, after), || self.of(after, self.get(id).messages, findings))
     }
@@ -243,14 +243,14 @@ impl<S: System> Inboxes<S> {
         findings: &mut Findings,
     ) -> Sends {
         for label in labels {
-            let (_, known) = self.local.known(server, label);
+            let (_, known) = self.cache.known(server, label);
             let Some(transition) = known.transition.as_ref().filter(|_| known.is_idle) else {
                 continue;
             };
             findings.extend(transition.findings);
             for (to, sent) in &transition.sends {
                 match sends.iter_mut().find(|(place, _)| place == to) {
-                    Some((_, set)) => *set = self.local.union(*set, *sent),
+                    Some((_, set)) => *set = self.cache.union(*set, *sent),
                     None => sends.push((*to, *sent)),
                 }
             }

@@ -1,4 +1,4 @@
-//! The processes that explore together.
+//! Distributed search: the connections between the processes that explore together.
 //!
 //! They work in rounds: each process sends one block to every other one, and waits for theirs. After a
 //! round all processes know the same statuses, so all take the same decisions. Blocks go over TCP, one
@@ -9,6 +9,8 @@
 //! `timely` was considered. Its progress tracking is of no use to rounds, and it reports the loss of a
 //! peer as a panic in a background thread, while the worker waits on.
 
+mod listen;
+
 use std::io::{self, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -17,7 +19,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::listen::{NAME_TIME, listen};
+use self::listen::{NAME_TIME, listen};
 use crate::control::{Control, StopReason};
 use crate::hash::content_hash;
 
@@ -183,9 +185,9 @@ impl Peers {
         let mut streams: Vec<Option<TcpStream>> = addresses.iter().map(|_| None).collect();
         let later = process + 1..addresses.len();
         // The last process waits for nobody, so it need not listen.
-        let listener = if later.is_empty() { None } else { Some(open(hosts, control)?) };
+        let listener = if later.is_empty() { None } else { Some(open_listener(hosts, control)?) };
         for (to, address) in addresses.iter().enumerate().take(*process) {
-            streams[to] = Some(reach(address, to, own, control)?);
+            streams[to] = Some(dial(address, to, own, control)?);
         }
         while let Some(listener) = &listener
             && let Some(absent) = later.clone().find(|other| streams[*other].is_none())
@@ -237,7 +239,7 @@ impl Peers {
     }
 
     /// Returns the failure of a process that sends blocks which contradict each other.
-    pub(crate) fn is_wrong(&self, process: usize) -> PeerError {
+    pub(crate) fn invalid_block(&self, process: usize) -> PeerError {
         let address = self.links[process].as_ref().map_or("this process", |link| &link.address);
         let source = io::Error::new(io::ErrorKind::InvalidData, "its block contradicts itself");
         PeerError::Lost { process, address: address.to_owned(), source }
@@ -279,7 +281,7 @@ impl Link {
     }
 
     fn send<T: Serialize>(&mut self, value: &T) -> io::Result<()> {
-        let block = postcard::to_stdvec(&(kind::<T>(), value)).map_err(io::Error::other)?;
+        let block = postcard::to_stdvec(&(type_tag::<T>(), value)).map_err(io::Error::other)?;
         self.stream.write_all(&(block.len() as u64).to_le_bytes())?;
         self.stream.write_all(&block)
     }
@@ -288,7 +290,7 @@ impl Link {
         let closed = || io::Error::from(io::ErrorKind::UnexpectedEof);
         let block = self.blocks.recv().map_err(|_| closed())??;
         let (sent, rest) = postcard::take_from_bytes::<u64>(&block).map_err(io::Error::other)?;
-        if sent != kind::<T>() {
+        if sent != type_tag::<T>() {
             return Err(io::Error::other("it is at another step of the search"));
         }
         postcard::from_bytes(rest).map_err(io::Error::other)
@@ -306,9 +308,9 @@ impl Drop for Link {
     }
 }
 
-/// Returns a number for the kind of a block's value. Processes that have lost step send different
-/// kinds, and bytes of one kind can look like another one.
-fn kind<T>() -> u64 {
+/// Returns a number for the type of a block's value. Processes that are out of step send different
+/// types, and the bytes of one type may decode as another one.
+fn type_tag<T>() -> u64 {
     content_hash(&std::any::type_name::<T>())
 }
 
@@ -347,7 +349,7 @@ fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
 }
 
 /// Listens at the address of this process.
-fn open(hosts: &Hosts, control: &Control) -> Result<TcpListener, PeerError> {
+fn open_listener(hosts: &Hosts, control: &Control) -> Result<TcpListener, PeerError> {
     let address = &hosts.addresses[hosts.process];
     let wait = |reason: &io::Error| {
         let minutes = NAME_TIME.as_secs() / 60;
@@ -370,7 +372,7 @@ fn stop_if_asked(control: &Control, process: usize, address: &str) -> Result<(),
 }
 
 /// Connects to a process, as soon as it listens.
-fn reach(
+fn dial(
     address: &str,
     process: usize,
     own: Greeting,

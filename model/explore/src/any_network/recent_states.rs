@@ -1,8 +1,8 @@
-//! The states that a thread has reached last.
+//! A direct-mapped cache of the states that a thread has reached last.
 //!
 //! Steps of different servers lead to the same state in either order. So about half of all steps lead
 //! to a state that was reached shortly before. Such a state need not be compared with the kept ones
-//! again: it is part of one of them.
+//! again: one of them subsumes it.
 
 use std::hash::BuildHasher;
 

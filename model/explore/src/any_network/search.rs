@@ -2,7 +2,7 @@
 //!
 //! States are expanded in an order ([`Order`]), about a thousand at a time. In the order of their servers'
 //! progress, nearly every tuple has all of its messages before its states are expanded. So few of the
-//! expanded states become part of other states later.
+//! expanded states are subsumed later.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
@@ -10,18 +10,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::antichains::{Antichains, Kept, StateId, add};
 use super::checkpoint::{CheckpointFolder, Checkpoints};
+use super::dead_message_check::removals_hold;
 use super::expansion::{Expansion, Observed, Order};
 use super::inbox::Inboxes;
 use super::peers::{Hosts, Peers};
 use super::recent_states::RecentStates;
-use super::removal_check::removals_hold;
-use super::rounds::{Rounds, SearchError};
+use super::search_loop::{SearchError, SearchLoop};
 use super::state::Tuple;
-use super::{run, summary};
+use super::{counterexample, merge_results};
 use crate::control::Control;
 use crate::hash::{content_hash, mix};
-use crate::local::{Class, Local, Removed};
 use crate::system::{Findings, Input, RunStep, System};
+use crate::transition_cache::{Cache, Class, Removed};
 
 /// The options of a search.
 #[derive(Clone, Copy, Debug)]
@@ -59,7 +59,7 @@ pub struct Outcome<S: System> {
     /// The kept states, in numbers. Their steps and their hash are counted only if everything was
     /// explored.
     pub kept: Kept,
-    /// The number of expanded states, including those that became part of other states later.
+    /// The number of expanded states, including those that were subsumed later.
     pub expanded: u64,
     /// The number of distinct pairs of a server and an input, up to a renaming of the servers.
     pub local_transitions: u64,
@@ -87,7 +87,7 @@ pub struct Exploration<S: System> {
 impl<S: System> Exploration<S> {
     /// Returns the system that was explored.
     pub fn system(&self) -> &S {
-        &self.inboxes.local.system
+        &self.inboxes.cache.system
     }
 
     /// Returns a run that breaks the property of a bit, if the search has found one. No step can be
@@ -97,17 +97,18 @@ impl<S: System> Exploration<S> {
     pub fn run_to(&self, bit: u32) -> Option<Vec<RunStep<S>>> {
         let parent = *self.first.get(&bit)?;
         let chain =
-            summary::chain(&self.inboxes, &self.antichains, &mut Peers::alone(), parent).ok()??;
-        run::find(&self.inboxes, &chain, 1 << bit)
+            merge_results::chain(&self.inboxes, &self.antichains, &mut Peers::alone(), parent)
+                .ok()??;
+        counterexample::find(&self.inboxes, &chain, 1 << bit)
     }
 
     /// Calls `look` with every tuple of servers, budgets and history that was reached. With
     /// symmetry, calls it with one tuple of each class.
     pub fn for_each_tuple(&self, mut look: impl FnMut(Vec<&S::Server>, S::Used, &S::History)) {
-        let local = &self.inboxes.local;
+        let cache = &self.inboxes.cache;
         for Tuple { servers, used, history } in self.antichains.tuples() {
-            let servers = servers[..self.inboxes.count()].iter().map(|id| local.server(*id));
-            look(servers.collect(), local.used(used), local.history(history));
+            let servers = servers[..self.inboxes.count()].iter().map(|id| cache.server(*id));
+            look(servers.collect(), cache.used(used), cache.history(history));
         }
     }
 
@@ -115,14 +116,14 @@ impl<S: System> Exploration<S> {
     /// transitions that differ only by a renaming of the servers are one class. A message that makes
     /// no difference to the server is no input.
     pub fn local_transitions(&self) -> Vec<(&S::Server, Input<'_, S>)> {
-        self.inboxes.local.describe(&self.local_transitions)
+        self.inboxes.cache.describe(&self.local_transitions)
     }
 
     /// Returns the same, and also those at messages that make no difference to the server or that other
     /// messages replace. A search that went on from a checkpoint, or with other processes, has not seen all of
     /// them.
     pub fn all_local_transitions(&self) -> Vec<(&S::Server, Input<'_, S>)> {
-        self.inboxes.local.describe(&self.inboxes.local.classes(Removed::Included))
+        self.inboxes.cache.describe(&self.inboxes.cache.classes(Removed::Included))
     }
 }
 
@@ -205,9 +206,9 @@ pub fn explore_at_scale<S: System>(
         Some(hosts) => Peers::connect(hosts, identity, control)?,
         None => Peers::alone(),
     };
-    let local = Local::new(Arc::clone(system), options.symmetry, options.prune);
+    let cache = Cache::new(Arc::clone(system), options.symmetry, options.prune);
     let mut expansion = Expansion {
-        inboxes: Inboxes::new(local),
+        inboxes: Inboxes::new(cache),
         antichains: Antichains::new(place.0),
         control,
         order: options.order,
@@ -218,7 +219,7 @@ pub fn explore_at_scale<S: System>(
         recent: (0..options.threads.max(1)).map(|_| Mutex::new(RecentStates::new())).collect(),
         process: place,
     };
-    let complete = pool.install(|| Rounds::new(&mut expansion, &mut peers, folder).run())?;
+    let complete = pool.install(|| SearchLoop::new(&mut expansion, &mut peers, folder).run())?;
     pool.install(|| sum_up(options, expansion, complete, &mut peers))
 }
 
@@ -230,23 +231,23 @@ fn sum_up<S: System>(
     peers: &mut Peers,
 ) -> Result<Exploration<S>, SearchError> {
     let Expansion { inboxes, antichains, expanded, observed, .. } = expansion;
-    let system = &inboxes.local.system;
+    let system = &inboxes.cache.system;
     let kept = if complete { antichains.count(&inboxes) } else { antichains.count_roughly() };
     let kept = peers.share(kept)?.into_iter().fold(Kept::default(), add);
     let observed = observed.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let (observed, expanded) = summary::observed(peers, observed, expanded.into_inner())?;
+    let (observed, expanded) = merge_results::observed(peers, observed, expanded.into_inner())?;
     // The check of removals looks at pairs of servers and messages that did not meet.
-    let local_transitions = inboxes.local.classes(Removed::LeftOut);
-    let classes = summary::local_transitions(peers, &local_transitions)?;
+    let local_transitions = inboxes.cache.classes(Removed::LeftOut);
+    let classes = merge_results::local_transitions(peers, &local_transitions)?;
     let is_due = complete && options.prune && !system.checks_relevance_itself();
     let mut removals_hold = !is_due || removals_hold(&inboxes, &antichains.tuples(), peers)?;
     let first = observed.first.iter().min_by_key(|(bit, _)| system.ends_search() & 1 << **bit == 0);
     let mut violation = None;
     if let Some((bit, parent)) = first {
-        let chain = summary::chain(&inboxes, &antichains, peers, *parent)?;
+        let chain = merge_results::chain(&inboxes, &antichains, peers, *parent)?;
         let chain = chain.filter(|_| peers.process == 0);
-        violation =
-            chain.and_then(|chain| Some((run::find(&inboxes, &chain, 1 << bit)?, 1 << bit)));
+        violation = chain
+            .and_then(|chain| Some((counterexample::find(&inboxes, &chain, 1 << bit)?, 1 << bit)));
         // If no run breaks the property, a message did that replaces others and was never sent.
         let is_real = violation.is_some() || peers.process != 0;
         removals_hold &= peers.all(is_real)?;

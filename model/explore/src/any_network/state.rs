@@ -1,12 +1,13 @@
-//! States over any network: servers, budgets, history, and the sent messages by receiver.
+//! States over any network: servers, budgets, history, and the sent messages by receiver. Every state is
+//! saturated with idle steps.
 
 use serde::{Deserialize, Serialize};
 
 use super::inbox::{InboxId, Inboxes};
 use crate::hash::mix;
-use crate::local::{HistoryId, ServerId, UsedId};
 use crate::message_set::SetId;
 use crate::system::{Findings, MAX_SERVERS, System};
+use crate::transition_cache::{HistoryId, ServerId, UsedId};
 
 /// Everything in a state except its messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -38,7 +39,7 @@ impl State {
 
 /// A step of one server that is not idle.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct StateStep {
+pub(crate) struct EnabledStep {
     pub(crate) place: usize,
     pub(crate) transition: u32,
     /// The inbox of the server after the step, without messages that the step sends.
@@ -47,45 +48,32 @@ pub(crate) struct StateStep {
     pub(crate) used: UsedId,
 }
 
-/// A tuple in its canonical form: the least one under all renamings.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Canonical {
-    pub(crate) tuple: Tuple,
-    /// A hash of the tuple's contents, which is the same in every process.
-    pub(crate) hash: u64,
-    /// The messages under each of the renamings that lead to this tuple, without duplicates.
-    /// Several renamings lead to the same tuple if servers are alike.
-    pub(crate) variants: Vec<Messages>,
-    /// The number of renamings that lead to this tuple.
-    pub(crate) alike: usize,
-}
-
 impl<S: System> Inboxes<S> {
     /// Returns the number of servers.
     pub(crate) fn count(&self) -> usize {
-        self.local.server_count()
+        self.cache.server_count()
     }
 
-    /// Returns the initial state, closed under idle steps.
+    /// Returns the initial state, saturated with idle steps.
     pub(crate) fn initial(&self, findings: &mut Findings) -> State {
-        let initial = self.local.system.initial();
+        let initial = self.cache.system.initial();
         findings.extend(initial.findings);
-        let sent = initial.sent.iter().map(|message| self.local.intern_message(message));
+        let sent = initial.sent.iter().map(|message| self.cache.intern_message(message));
         let mut messages = [SetId::EMPTY; MAX_SERVERS];
-        for (to, set) in self.local.by_receiver(&sent.collect::<Vec<_>>()) {
+        for (to, set) in self.cache.by_receiver(&sent.collect::<Vec<_>>()) {
             messages[usize::from(to)] = set;
         }
         let (mut inboxes, mut without_messages) = ([0; MAX_SERVERS], [0; MAX_SERVERS]);
         for (place, server) in initial.servers.iter().enumerate() {
-            let server = self.local.intern_server(server);
+            let server = self.cache.intern_server(server);
             inboxes[place] = self.of(server, messages[place], findings);
             without_messages[place] = self.of(server, SetId::EMPTY, findings);
         }
-        let used = self.local.intern_used(initial.used);
-        let history = self.local.intern_history(&initial.history);
+        let used = self.cache.intern_used(initial.used);
+        let history = self.cache.intern_history(&initial.history);
         let mut state = State { inboxes, used, history };
         let all = (1 << self.count()) - 1;
-        self.close(&mut state, without_messages, &[], (all, all), findings);
+        self.saturate(&mut state, without_messages, &[], (all, all), findings);
         state
     }
 
@@ -104,13 +92,13 @@ impl<S: System> Inboxes<S> {
     /// changes neither server nor history nor budgets. So every step that was possible before is
     /// still possible after it. At the end, messages are removed whose refusals make no difference.
     ///
-    /// `closed` are the inboxes at the last closure: the messages that their idle arrivals send were sent
+    /// `saturated` are the inboxes at the last saturation: the messages that their idle arrivals send were sent
     /// then. `arrive` has a bit for each place whose inbox has changed since. `act` has a bit for each
     /// place whose possible actions may have changed.
-    fn close(
+    fn saturate(
         &self,
         state: &mut State,
-        mut closed: [InboxId; MAX_SERVERS],
+        mut saturated: [InboxId; MAX_SERVERS],
         sent: &[(u8, SetId)],
         (mut arrive, mut act): (u32, u32),
         findings: &mut Findings,
@@ -122,7 +110,7 @@ impl<S: System> Inboxes<S> {
             for (place, id) in inboxes.iter().enumerate().take(self.count()) {
                 let inbox = self.get(*id);
                 if arrive & 1 << place != 0 {
-                    let before = self.get(std::mem::replace(&mut closed[place], *id));
+                    let before = self.get(std::mem::replace(&mut saturated[place], *id));
                     if !inbox.has_same_idle_sends(before) {
                         self.send(&mut pending, self.idle_sends_of(inbox));
                     }
@@ -150,7 +138,7 @@ impl<S: System> Inboxes<S> {
     fn send(&self, pending: &mut Messages, sent: &[(u8, SetId)]) {
         for (to, sent) in sent {
             let pending = &mut pending[usize::from(*to)];
-            *pending = self.local.union(*pending, *sent);
+            *pending = self.cache.union(*pending, *sent);
         }
     }
 
@@ -159,7 +147,7 @@ impl<S: System> Inboxes<S> {
         &self,
         state: &State,
         findings: &mut Findings,
-        mut take: impl FnMut(StateStep),
+        mut take: impl FnMut(EnabledStep),
     ) {
         for place in 0..self.count() {
             self.steps_at(state, place, findings, &mut take);
@@ -172,25 +160,25 @@ impl<S: System> Inboxes<S> {
         state: &State,
         place: usize,
         findings: &mut Findings,
-        mut take: impl FnMut(StateStep),
+        mut take: impl FnMut(EnabledStep),
     ) {
         let id = state.inboxes[place];
         let used = state.used;
         for arrival in self.arrivals(id, findings) {
             let (transition, next) = (arrival.transition, arrival.next);
-            take(StateStep { place, transition, next, used });
+            take(EnabledStep { place, transition, next, used });
         }
         for (transition, used) in &self.actions(self.get(id).server, used, findings).steps {
             let next = self.after_action(id, *transition, findings);
-            take(StateStep { place, transition: *transition, next, used: *used });
+            take(EnabledStep { place, transition: *transition, next, used: *used });
         }
     }
 
-    /// Returns the state after a step, closed under idle steps.
-    pub(crate) fn after(&self, state: &State, step: StateStep, findings: &mut Findings) -> State {
-        let StateStep { place, transition: id, next, used } = step;
-        let transition = self.local.listed_transition(id);
-        let (history, by_history) = self.local.history_step(state.history, id, &transition.facts);
+    /// Returns the state after a step, saturated with idle steps.
+    pub(crate) fn after(&self, state: &State, step: EnabledStep, findings: &mut Findings) -> State {
+        let EnabledStep { place, transition: id, next, used } = step;
+        let transition = self.cache.listed_transition(id);
+        let (history, by_history) = self.cache.history_step(state.history, id, &transition.facts);
         findings.extend(transition.findings);
         findings.extend(by_history);
         let mut after = State { used, history, ..*state };
@@ -198,76 +186,18 @@ impl<S: System> Inboxes<S> {
         // All servers share the budgets: a change can affect the actions of every server.
         let all = (1 << self.count()) - 1;
         let act = if used == state.used { 1 << place } else { all };
-        self.close(&mut after, state.inboxes, &transition.sends, (1 << place, act), findings);
+        self.saturate(&mut after, state.inboxes, &transition.sends, (1 << place, act), findings);
         after
-    }
-
-    /// Returns the canonical form of a state.
-    pub(crate) fn canonical(&self, state: &State) -> Canonical {
-        let local = &self.local;
-        let count = self.count();
-        let (mut servers, mut messages) = ([0; MAX_SERVERS], [SetId::EMPTY; MAX_SERVERS]);
-        let mut hashes: [&[u64]; MAX_SERVERS] = [&[]; MAX_SERVERS];
-        for (place, id) in state.inboxes[..count].iter().enumerate() {
-            let inbox = self.get(*id);
-            (servers[place], messages[place]) = (inbox.server, inbox.messages);
-            hashes[place] = local.server_hashes(inbox.server);
-        }
-        // Place by place, only the renamings with the least hash stay.
-        let mut tied: Vec<usize> = (0..local.renamings.len()).collect();
-        for to in 0..count {
-            let hash = |renaming: &usize| hashes[local.origins[*renaming][to]][*renaming];
-            let least = tied.iter().map(hash).min();
-            tied.retain(|renaming| Some(hash(renaming)) == least);
-            if tied.len() == 1 {
-                break;
-            }
-        }
-        let rename_servers = |renaming: usize| {
-            let mut renamed = [0; MAX_SERVERS];
-            for (renamed, from) in renamed.iter_mut().zip(&local.origins[renaming]) {
-                *renamed = local.rename_server(renaming, servers[*from]);
-            }
-            renamed
-        };
-        let (used, history) = (state.used, state.history);
-        let first = tied[0];
-        let tuple = Tuple { servers: rename_servers(first), used, history };
-        // Different servers can have the same hash, so the servers themselves are compared as well.
-        tied.retain(|renaming| *renaming == first || rename_servers(*renaming) == tuple.servers);
-        let rename = |renaming: &usize| {
-            let mut renamed = [SetId::EMPTY; MAX_SERVERS];
-            for (renamed, from) in renamed.iter_mut().zip(&local.origins[*renaming]) {
-                *renamed = local.rename_set(*renaming, messages[*from]);
-            }
-            renamed
-        };
-        let mut variants: Vec<Messages> = tied.iter().map(rename).collect();
-        variants.sort_unstable();
-        variants.dedup();
-        let hash = local.tuple_hash(&tuple.servers[..count], used, history);
-        Canonical { tuple, hash, variants, alike: tied.len() }
     }
 
     /// Returns a hash that decides which process owns a tuple. It depends only on a part of the tuple,
     /// which most steps leave as it is. So most states after a step belong to the same process.
     pub(crate) fn partition(&self, tuple: &Tuple) -> u64 {
-        mix(self.local.tuple_hash(&tuple.servers[..1], tuple.used, tuple.history))
+        mix(self.cache.tuple_hash(&tuple.servers[..1], tuple.used, tuple.history))
     }
 
     /// Returns whether every message of `part` is also in `whole`.
-    pub(crate) fn is_part(&self, part: &Messages, whole: &Messages) -> bool {
-        part.iter().zip(whole).all(|(part, whole)| self.local.sets.is_subset(*part, *whole))
-    }
-
-    /// Returns a hash of the contents of a state. The hash is the same for every variant.
-    pub(crate) fn state_hash(&self, canonical: &Canonical) -> u64 {
-        let count = self.count();
-        let hash = |messages: &Messages| {
-            let sets = messages[..count].iter();
-            sets.fold(0, |hash, set| mix(hash ^ self.local.sets.hash(*set)))
-        };
-        let least = canonical.variants.iter().map(hash).min().unwrap_or_default();
-        mix(canonical.hash ^ least)
+    pub(crate) fn is_subset(&self, part: &Messages, whole: &Messages) -> bool {
+        part.iter().zip(whole).all(|(part, whole)| self.cache.sets.is_subset(*part, *whole))
     }
 }

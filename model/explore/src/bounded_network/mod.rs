@@ -7,7 +7,7 @@
 //! Properties of one server's step are checked when the local transition is computed. Properties of
 //! all servers are checked when a change can affect them.
 
-pub mod level;
+pub mod level_bfs;
 pub mod path;
 mod state;
 #[cfg(feature = "stateright")]
@@ -16,12 +16,14 @@ pub mod stateright;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::concurrent_map::ConcurrentMap;
 use crate::hash::mix;
 use crate::intern::pair;
-use crate::local::{Label, Local, Removed, ServerId, Transition, UsedId};
 use crate::message_set::MessageId;
 use crate::system::{Findings, Initial, Input, MAX_SERVERS, RunStep, System};
-use crate::table::Table;
+use crate::transition_cache::{Cache, Label, Removed, ServerId, Transition, UsedId};
+#[doc(hidden)]
+pub use level_bfs as level;
 pub use state::MAX_IN_FLIGHT;
 use state::{Action, Network, State};
 
@@ -39,7 +41,7 @@ pub struct Bounds {
 pub struct Counts {
     /// Visited states.
     pub distinct: u64,
-    /// The number of states that they stand for, if states were folded.
+    /// The number of states that they stand for, with symmetry reduction.
     pub orbit: u64,
     /// Enabled actions of visited states that change something.
     pub transitions: u64,
@@ -52,9 +54,9 @@ pub struct Counts {
 /// A system over a bounded network.
 pub struct Model<S: System> {
     bounds: Bounds,
-    local: Local<S>,
+    cache: Cache<S>,
     /// The actions of a server, by server and budgets.
-    action_ids: Table,
+    action_ids: ConcurrentMap,
     actions: boxcar::Vec<Box<[(Label, UsedId)]>>,
     observed: Observed,
 }
@@ -83,8 +85,8 @@ impl<S: System> Model<S> {
     pub fn new(system: Arc<S>, bounds: Bounds, symmetry: bool) -> Model<S> {
         Model {
             bounds,
-            local: Local::new(system, symmetry, false),
-            action_ids: Table::new(),
+            cache: Cache::new(system, symmetry, false),
+            action_ids: ConcurrentMap::new(),
             actions: boxcar::Vec::new(),
             observed: Observed::default(),
         }
@@ -92,14 +94,14 @@ impl<S: System> Model<S> {
 
     /// Returns the system.
     pub fn system(&self) -> &S {
-        &self.local.system
+        &self.cache.system
     }
 
     /// Returns one local transition of each class: a server, and its input. With symmetry,
     /// transitions that differ only by a renaming of the servers are one class. The order of the
     /// threads decides which of them it is.
     pub fn local_transitions(&self) -> Vec<(&S::Server, Input<'_, S>)> {
-        self.local.describe(&self.local.classes(Removed::LeftOut))
+        self.cache.describe(&self.cache.classes(Removed::LeftOut))
     }
 
     /// Returns the findings of all transitions, including violations that do not end a search.
@@ -117,33 +119,33 @@ impl<S: System> Model<S> {
 
     /// Returns the state in which the search begins.
     pub(crate) fn init(&self) -> State {
-        let local = &self.local;
-        let Initial { servers, sent, used, history, findings } = local.system.initial();
+        let cache = &self.cache;
+        let Initial { servers, sent, used, history, findings } = cache.system.initial();
         let mut ids = [0; MAX_SERVERS];
         for (id, server) in ids.iter_mut().zip(&servers) {
-            *id = local.intern_server(server);
+            *id = cache.intern_server(server);
         }
-        let history = local.intern_history(&history);
+        let history = cache.intern_history(&history);
         let mut network = Network::EMPTY;
         for message in &sent {
             // A system may have sent more than the cap allows; the network loses the excess.
-            network.put(local.intern_message(message), self.bounds.in_flight);
+            network.put(cache.intern_message(message), self.bounds.in_flight);
         }
         let mut state = State {
             servers: ids,
             network,
             history,
-            used: local.intern_used(used),
+            used: cache.intern_used(used),
             repeats: 0,
-            broken: findings.broken & local.system.ends_search(),
+            broken: findings.broken & cache.system.ends_search(),
             orbit: 1,
             sum: 0,
             fingerprint: 0,
         };
-        let servers = self.server_ids(&state).iter().map(|id| local.server_hashes(*id)[0]);
-        let messages = state.network.messages().iter().map(|id| local.message_hashes(*id)[0]);
+        let servers = self.server_ids(&state).iter().map(|id| cache.server_hashes(*id)[0]);
+        let messages = state.network.messages().iter().map(|id| cache.message_hashes(*id)[0]);
         state.sum = servers.chain(messages).fold(0, u64::wrapping_add);
-        self.seal(&mut state);
+        self.set_fingerprint(&mut state);
         state
     }
 
@@ -169,7 +171,7 @@ impl<S: System> Model<S> {
 
     fn actions(&self, server: ServerId, used: UsedId) -> &[(Label, UsedId)] {
         let id = self.action_ids.get_or_compute(pair(server, used), || {
-            let list = self.local.action_list(server, used).into();
+            let list = self.cache.action_list(server, used).into();
             crate::intern::number(self.actions.push(list))
         });
         &self.actions[id as usize]
@@ -182,29 +184,29 @@ impl<S: System> Model<S> {
         match action {
             Action::Drop(message) => {
                 next.network.take(message);
-                next.sum = next.sum.wrapping_sub(self.local.message_hashes(message)[0]);
+                next.sum = next.sum.wrapping_sub(self.cache.message_hashes(message)[0]);
             }
             Action::Duplicate(message) => {
                 if !next.network.put(message, self.bounds.in_flight) {
                     return Next::Blocked;
                 }
                 next.repeats += 1;
-                next.sum = next.sum.wrapping_add(self.local.message_hashes(message)[0]);
+                next.sum = next.sum.wrapping_add(self.cache.message_hashes(message)[0]);
             }
             Action::Deliver(message) => {
-                let server = self.local.receiver(message);
+                let server = self.cache.receiver(message);
                 let (id, transition) =
-                    self.local.transition(state.servers[server], Label::receive(message));
+                    self.cache.transition(state.servers[server], Label::receive(message));
                 let Some(transition) = transition else { return Next::Idle };
                 next.network.take(message);
-                next.sum = next.sum.wrapping_sub(self.local.message_hashes(message)[0]);
+                next.sum = next.sum.wrapping_sub(self.cache.message_hashes(message)[0]);
                 if !self.react(&mut next, server, id, transition, &mut findings) {
                     return Next::Blocked;
                 }
             }
             Action::Act { server, label, used } => {
                 let server = usize::from(server);
-                let (id, transition) = self.local.transition(state.servers[server], label);
+                let (id, transition) = self.cache.transition(state.servers[server], label);
                 let Some(transition) = transition else { return Next::Idle };
                 if self.changes_nothing(state, server, id, transition) {
                     return Next::Idle;
@@ -215,7 +217,7 @@ impl<S: System> Model<S> {
                 next.used = used;
             }
         }
-        self.seal(&mut next);
+        self.set_fingerprint(&mut next);
         Next::State(next, findings)
     }
 
@@ -231,7 +233,7 @@ impl<S: System> Model<S> {
         transition.server == state.servers[place]
             && transition.sent.is_empty()
             && transition.findings.broken == 0
-            && self.local.history_step(state.history, id, &transition.facts).0 == state.history
+            && self.cache.history_step(state.history, id, &transition.facts).0 == state.history
     }
 
     /// Lets one server do its local transition. Returns false if the network has no room for its
@@ -244,12 +246,12 @@ impl<S: System> Model<S> {
         transition: &Transition<S>,
         findings: &mut Findings,
     ) -> bool {
-        let hash = |id: ServerId| self.local.server_hashes(id)[0];
+        let hash = |id: ServerId| self.cache.server_hashes(id)[0];
         for message in &transition.sent {
             if !next.network.put(*message, self.bounds.in_flight) {
                 return false;
             }
-            next.sum = next.sum.wrapping_add(self.local.message_hashes(*message)[0]);
+            next.sum = next.sum.wrapping_add(self.cache.message_hashes(*message)[0]);
         }
         let before = next.servers[place];
         if transition.server != before {
@@ -259,39 +261,39 @@ impl<S: System> Model<S> {
         findings.extend(transition.findings);
         if !transition.facts.is_empty() {
             let (history, by_history) =
-                self.local.history_step(next.history, id, &transition.facts);
+                self.cache.history_step(next.history, id, &transition.facts);
             next.history = history;
             findings.extend(by_history);
         }
         if transition.affects_check {
             findings.extend(self.check(next));
         }
-        next.broken = findings.broken & self.local.system.ends_search();
+        next.broken = findings.broken & self.cache.system.ends_search();
         true
     }
 
     fn check(&self, state: &State) -> Findings {
         let ids = self.server_ids(state);
-        let mut servers = [self.local.server(state.servers[0]); MAX_SERVERS];
+        let mut servers = [self.cache.server(state.servers[0]); MAX_SERVERS];
         for (server, id) in servers.iter_mut().zip(ids) {
-            *server = self.local.server(*id);
+            *server = self.cache.server(*id);
         }
-        self.local.system.check(&servers[..ids.len()], self.local.history(state.history))
+        self.cache.system.check(&servers[..ids.len()], self.cache.history(state.history))
     }
 
     /// Computes the fingerprint of a state and, with symmetry, the number of states that it stands
     /// for.
-    fn seal(&self, state: &mut State) {
-        let rest = mix(self.local.used_hash(state.used).wrapping_add(u64::from(state.repeats)))
-            .wrapping_add(self.local.history_hash(state.history))
+    fn set_fingerprint(&self, state: &mut State) {
+        let rest = mix(self.cache.used_hash(state.used).wrapping_add(u64::from(state.repeats)))
+            .wrapping_add(self.cache.history_hash(state.history))
             .wrapping_add(mix(state.broken));
-        let renamings = self.local.renamings.len();
+        let renamings = self.cache.renamings.len();
         if renamings == 1 {
             state.fingerprint = mix(state.sum.wrapping_add(rest));
             return;
         }
-        let servers = self.server_ids(state).iter().map(|id| self.local.server_hashes(*id));
-        let messages = state.network.messages().iter().map(|id| self.local.message_hashes(*id));
+        let servers = self.server_ids(state).iter().map(|id| self.cache.server_hashes(*id));
+        let messages = state.network.messages().iter().map(|id| self.cache.message_hashes(*id));
         let mut sums = [rest; RENAMINGS];
         let sums = &mut sums[..renamings];
         for hashes in servers.chain(messages) {
@@ -308,7 +310,7 @@ impl<S: System> Model<S> {
     }
 
     fn server_ids<'s>(&self, state: &'s State) -> &'s [ServerId] {
-        &state.servers[..self.local.server_count()]
+        &state.servers[..self.cache.server_count()]
     }
 
     /// Returns the step of an action.
@@ -317,12 +319,12 @@ impl<S: System> Model<S> {
     ///
     /// If the action was made for another model.
     pub(crate) fn step(&self, action: Action) -> RunStep<S> {
-        let message = |id: MessageId| self.local.message(id).clone();
+        let message = |id: MessageId| self.cache.message(id).clone();
         match action {
             Action::Deliver(id) => RunStep::Receive(message(id)),
             Action::Drop(id) => RunStep::Lose(message(id)),
             Action::Duplicate(id) => RunStep::Repeat(message(id)),
-            Action::Act { server, label, .. } => match self.local.input(label) {
+            Action::Act { server, label, .. } => match self.cache.input(label) {
                 Input::Act(action) => RunStep::Act(usize::from(server), action),
                 Input::Receive(_) => unreachable!("an action has the label of an action"),
             },
@@ -333,14 +335,14 @@ impl<S: System> Model<S> {
     /// that the step to it broke, and those that [`System::examine`] finds. Adds all findings of the
     /// latter to `findings`.
     pub(crate) fn examine(&self, state: &State, findings: &mut Findings) -> u64 {
-        let system = &self.local.system;
+        let system = &self.cache.system;
         if !system.examines() {
             return state.broken;
         }
-        let servers = self.server_ids(state).iter().map(|id| self.local.server(*id));
-        let in_flight = state.network.messages().iter().map(|id| self.local.message(*id));
+        let servers = self.server_ids(state).iter().map(|id| self.cache.server(*id));
+        let in_flight = state.network.messages().iter().map(|id| self.cache.message(*id));
         let (servers, in_flight): (Vec<_>, Vec<_>) = (servers.collect(), in_flight.collect());
-        let examined = system.examine(&servers, &in_flight, self.local.history(state.history));
+        let examined = system.examine(&servers, &in_flight, self.cache.history(state.history));
         findings.extend(examined);
         state.broken | examined.broken & system.ends_search()
     }

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 
-use super::level::{Fingerprint, Goal};
+use super::level_bfs::{FingerprintHasher, Goal};
 use super::{Action, Model, Next, State};
 use crate::control::Control;
 use crate::system::{Findings, RunStep, System};
@@ -19,7 +19,7 @@ pub struct Path<S: System> {
     pub broken: u64,
 }
 
-type Parents = HashMap<u64, u64, BuildHasherDefault<Fingerprint>>;
+type Parents = HashMap<u64, u64, BuildHasherDefault<FingerprintHasher>>;
 
 /// Finds a shortest path to the goal, of at most `depth` steps. Returns none if there is none or if
 /// the search is interrupted.

@@ -2,9 +2,9 @@
 
 use std::hash::{Hash, Hasher};
 
-use crate::local::{HistoryId, Label, ServerId, UsedId};
 use crate::message_set::MessageId;
 use crate::system::MAX_SERVERS;
+use crate::transition_cache::{HistoryId, Label, ServerId, UsedId};
 
 /// The most messages that can be in flight.
 pub const MAX_IN_FLIGHT: usize = 16;

@@ -40,7 +40,7 @@ pub struct Outcome<S: System> {
 }
 
 /// The model as stateright sees it.
-struct Explored<S: System> {
+struct Adapter<S: System> {
     model: Arc<Model<S>>,
     counters: Arc<Counters>,
     /// Whether a stop is presented to stateright as a violation, because nothing else ends a
@@ -86,7 +86,7 @@ impl Counters {
     }
 }
 
-impl<S: System + 'static> stateright::Model for Explored<S> {
+impl<S: System + 'static> stateright::Model for Adapter<S> {
     type State = State;
     type Action = Action;
 
@@ -131,20 +131,20 @@ impl<S: System + 'static> stateright::Model for Explored<S> {
         // property.
         let mut conditions = vec![Condition::always(HOLDS, |_, state: &State| state.broken == 0)];
         if self.model.system().examines() {
-            let examined = |explored: &Self, state: &State| {
-                if explored.counters.stop.load(Ordering::Relaxed) {
+            let examined = |adapter: &Self, state: &State| {
+                if adapter.counters.stop.load(Ordering::Relaxed) {
                     return true;
                 }
                 let mut findings = Findings::default();
-                let broken = explored.model.examine(state, &mut findings);
-                explored.model.note(findings);
+                let broken = adapter.model.examine(state, &mut findings);
+                adapter.model.note(findings);
                 broken == state.broken
             };
             conditions.push(Condition::always(EXAMINED, examined));
         }
         if self.simulates {
-            conditions.push(Condition::always(GOES_ON, |explored: &Self, _| {
-                !explored.counters.stop.load(Ordering::Relaxed)
+            conditions.push(Condition::always(GOES_ON, |adapter: &Self, _| {
+                !adapter.counters.stop.load(Ordering::Relaxed)
             }));
         }
         conditions
@@ -161,7 +161,7 @@ const EXAMINED: &str = "nothing is broken in the examined state";
 const GOES_ON: &str = "the simulation goes on";
 
 /// The interval at which limits are checked and progress is reported.
-const PATROL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs one of stateright's strategies.
 pub fn search<S: System + 'static>(
@@ -174,13 +174,13 @@ pub fn search<S: System + 'static>(
         threads: (0..COUNTERS).map(|_| ThreadCounters::default()).collect(),
         stop: AtomicBool::new(false),
     });
-    let explored = Explored {
+    let adapter = Adapter {
         model: Arc::clone(model),
         counters: Arc::clone(&counters),
         simulates: matches!(strategy, Strategy::Simulation { .. }),
     };
     let builder =
-        explored.checker().threads(threads.max(1)).finish_when(HasDiscoveries::AnyFailures);
+        adapter.checker().threads(threads.max(1)).finish_when(HasDiscoveries::AnyFailures);
     match strategy {
         Strategy::Bfs => supervise(builder.spawn_bfs(), &counters, control, model, true),
         Strategy::Dfs => supervise(builder.spawn_dfs(), &counters, control, model, true),
@@ -194,7 +194,7 @@ pub fn search<S: System + 'static>(
 /// Waits for stateright, and stops it if the control says so. To stop it, the model returns no more
 /// actions: then every search comes to its end.
 fn supervise<S: System + 'static>(
-    mut checker: impl Checker<Explored<S>>,
+    mut checker: impl Checker<Adapter<S>>,
     counters: &Counters,
     control: &Control,
     model: &Model<S>,
@@ -202,7 +202,7 @@ fn supervise<S: System + 'static>(
 ) -> Outcome<S> {
     let handles = checker.handles();
     while handles.iter().any(|thread| !thread.is_finished()) {
-        std::thread::park_timeout(PATROL);
+        std::thread::park_timeout(POLL_INTERVAL);
         let progress = &control.progress;
         let (distinct, expanded) =
             (checker.unique_state_count() as u64, counters.sum(|c| &c.expanded));

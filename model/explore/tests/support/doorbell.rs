@@ -1,7 +1,7 @@
 //! A visitor rings or knocks once, and a host who is awake takes note of it. An arrival changes nothing
 //! but the history, and that only at a host who is awake.
 
-use raft_explore::{Findings, Initial, Input, Relevance, Step, System};
+use raft_explore::{Findings, Initial, Input, Relevance, ServerStep, System};
 use serde::{Deserialize, Serialize};
 
 /// A visitor and a host.
@@ -74,7 +74,7 @@ impl System for Doorbell {
         }
     }
 
-    fn step(&self, server: &Server, input: Input<'_, Self>) -> Option<Step<Self>> {
+    fn step(&self, server: &Server, input: Input<'_, Self>) -> Option<ServerStep<Self>> {
         let (server, sent, facts) = match input {
             Input::Act(Action::Call(call)) => {
                 (Server::Visitor { has_called: true }, vec![call], vec![])
@@ -85,7 +85,7 @@ impl System for Doorbell {
             }
             Input::Receive(_) => (*server, vec![], vec![]),
         };
-        Some(Step { server, sent, facts, findings: Findings::default() })
+        Some(ServerStep { server, sent, facts, findings: Findings::default() })
     }
 
     fn record(&self, (rings, knocks): &mut Noted, call: &Call) -> Findings {

@@ -2,7 +2,7 @@
 //! waiting list, and then a refusal names the list. A customer who hears of the list joins it. Nobody joins a
 //! list that does not exist.
 
-use raft_explore::{Findings, Initial, Input, Relevance, Step, System};
+use raft_explore::{Findings, Initial, Input, Relevance, ServerStep, System};
 use serde::{Deserialize, Serialize};
 
 /// A customer and a restaurant.
@@ -68,7 +68,7 @@ impl System for Restaurant {
         }
     }
 
-    fn step(&self, server: &Server, input: Input<'_, Self>) -> Option<Step<Self>> {
+    fn step(&self, server: &Server, input: Input<'_, Self>) -> Option<ServerStep<Self>> {
         let (server, sent) = match (input, *server) {
             (Input::Act(Action::Ask), _) => {
                 (Server::Customer { has_asked: true, is_on_list: false }, vec![Message::Request])
@@ -85,7 +85,7 @@ impl System for Restaurant {
             }
             (Input::Receive(_), _) => (*server, vec![]),
         };
-        Some(Step { server, sent, facts: vec![], findings: Findings::default() })
+        Some(ServerStep { server, sent, facts: vec![], findings: Findings::default() })
     }
 
     fn record(&self, (): &mut (), (): &()) -> Findings {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use itertools::Itertools as _;
 use raft_checker::config::ConfigError;
-use raft_cli::kind::{Kind, mistaken};
+use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::name;
 use raft_cli::options::positive_duration;
 use raft_driver::{ANY, Bounds, CHECKED, Members, Pipe, Property, Recovery};

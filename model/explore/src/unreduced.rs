@@ -1,5 +1,4 @@
-//! A model of a [`System`] with explicit message sets and without reductions, for stateright's
-//! search.
+//! The reference search: stateright's depth-first search over explicit message sets, without reductions.
 //!
 //! The reductions are compared with this search. It visits every reachable state. Two different states
 //! count as one only if their 64-bit hashes are equal.
@@ -13,7 +12,7 @@ use stateright::{Checker, Model, Property};
 
 use crate::hash::content_hash;
 use crate::lock::lock;
-use crate::system::{Findings, Initial, Input, Step, System};
+use crate::system::{Findings, Initial, Input, ServerStep, System};
 
 /// Servers, budgets and history.
 type Tuple<S> = (Vec<<S as System>::Server>, <S as System>::Used, <S as System>::History);
@@ -55,7 +54,7 @@ type Arrivals<S> = HashMap<
     Option<Arc<SharedStep<S>>>,
 >;
 
-/// A [`Step`] whose parts are shared.
+/// A [`ServerStep`] whose parts are shared.
 struct SharedStep<S: System> {
     server: Shared<S::Server>,
     sent: Vec<Shared<S::Message>>,
@@ -83,7 +82,7 @@ impl<S: System> ExplicitNetwork<S> {
     }
 
     fn step(&self, server: &S::Server, input: Input<S>) -> Option<Arc<SharedStep<S>>> {
-        let Step { server, sent, facts, findings } = self.system.step(server, input)?;
+        let ServerStep { server, sent, facts, findings } = self.system.step(server, input)?;
         let sent = sent.into_iter().map(Shared::new).collect();
         Some(Arc::new(SharedStep { server: Shared::new(server), sent, facts, findings }))
     }

@@ -1,5 +1,5 @@
-//! The contents behind numbers, for readers that have other numbers: another process, or the process
-//! that goes on from a checkpoint.
+//! Translates the numbers of interned values for a reader that has other numbers: another process, or the
+//! process that resumes from a checkpoint.
 //!
 //! A writer sends each content once, before the first number that refers to it. A reader interns
 //! the content and notes its own number for it. So states are compared as exactly as within one
@@ -11,9 +11,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 
 use super::state::{Messages, Tuple};
-use crate::local::{HistoryId, Local, ServerId, UsedId};
 use crate::message_set::{MessageId, SetId};
 use crate::system::{MAX_SERVERS, System};
+use crate::transition_cache::{Cache, HistoryId, ServerId, UsedId};
 
 /// The contents of numbers, in the order in which they refer to each other.
 #[derive(Serialize, Deserialize)]
@@ -40,22 +40,22 @@ impl Defined {
     /// Returns the contents that the reader lacks for these tuples and messages. From now on it has them.
     pub(crate) fn define<'s, S: System>(
         &mut self,
-        local: &Local<S>,
+        cache: &Cache<S>,
         tuples: impl Iterator<Item = &'s Tuple> + Clone,
         messages: impl Iterator<Item = &'s Messages>,
     ) -> Definitions<S> {
-        let count = local.server_count();
+        let count = cache.server_count();
         let sets = messages.flat_map(|sets| &sets[..count]).copied();
-        let sets = new_contents(&mut self.sets, sets, |id| local.sets.messages(id).to_vec());
+        let sets = new_contents(&mut self.sets, sets, |id| cache.sets.messages(id).to_vec());
         let messages = sets.iter().flat_map(|(_, messages)| messages).copied();
         let servers = tuples.clone().flat_map(|tuple| &tuple.servers[..count]).copied();
         let (used, histories) = (tuples.clone().map(|it| it.used), tuples.map(|it| it.history));
         Definitions {
-            messages: new_contents(&mut self.messages, messages, |id| local.message(id).clone()),
+            messages: new_contents(&mut self.messages, messages, |id| cache.message(id).clone()),
             sets,
-            servers: new_contents(&mut self.servers, servers, |id| local.server(id).clone()),
-            used: new_contents(&mut self.used, used, |id| local.used(id)),
-            histories: new_contents(&mut self.histories, histories, |id| local.history(id).clone()),
+            servers: new_contents(&mut self.servers, servers, |id| cache.server(id).clone()),
+            used: new_contents(&mut self.used, used, |id| cache.used(id)),
+            histories: new_contents(&mut self.histories, histories, |id| cache.history(id).clone()),
         }
     }
 }
@@ -84,27 +84,27 @@ impl Translation {
     /// content, or if a message has a receiver that does not exist.
     pub(crate) fn learn<S: System>(
         &mut self,
-        local: &Local<S>,
+        cache: &Cache<S>,
         definitions: &Definitions<S>,
     ) -> Option<()> {
         for (id, message) in &definitions.messages {
-            if local.system.receiver(message) >= local.server_count() {
+            if cache.system.receiver(message) >= cache.server_count() {
                 return None;
             }
-            self.messages.insert(*id, local.intern_message(message));
+            self.messages.insert(*id, cache.intern_message(message));
         }
         for (id, messages) in &definitions.sets {
             let own: Option<Vec<_>> = messages.iter().map(|id| self.messages.get(id)).collect();
-            self.sets.insert(*id, local.set_of(own?.into_iter().copied()));
+            self.sets.insert(*id, cache.set_of(own?.into_iter().copied()));
         }
         for (id, server) in &definitions.servers {
-            self.servers.insert(*id, local.intern_server(server));
+            self.servers.insert(*id, cache.intern_server(server));
         }
         for (id, used) in &definitions.used {
-            self.used.insert(*id, local.intern_used(*used));
+            self.used.insert(*id, cache.intern_used(*used));
         }
         for (id, history) in &definitions.histories {
-            self.histories.insert(*id, local.intern_history(history));
+            self.histories.insert(*id, cache.intern_history(history));
         }
         Some(())
     }

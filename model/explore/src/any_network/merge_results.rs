@@ -1,16 +1,16 @@
-//! The results of all processes together, after the last round.
+//! Merges the results of all processes after the last round.
 
 use std::collections::HashSet;
 use std::iter::once;
 
 use super::antichains::{Antichains, StateId};
-use super::definitions::{Defined, Translation};
 use super::expansion::Observed;
+use super::id_translation::{Defined, Translation};
 use super::inbox::Inboxes;
 use super::peers::{PeerError, Peers};
 use super::state::State;
-use crate::local::Class;
 use crate::system::System;
+use crate::transition_cache::Class;
 
 /// Adds up what the processes have found and the numbers of states that they have expanded.
 pub(crate) fn observed(
@@ -58,7 +58,7 @@ pub(crate) fn chain<S: System>(
         let describe = || {
             let (tuple, messages, parent) = antichains.get(id);
             let definitions =
-                Defined::default().define(&inboxes.local, once(&tuple), once(&messages));
+                Defined::default().define(&inboxes.cache, once(&tuple), once(&messages));
             (definitions, tuple, messages, parent)
         };
         let values = (0..peers.count()).map(|_| antichains.has(id).then(describe)).collect();
@@ -67,7 +67,7 @@ pub(crate) fn chain<S: System>(
             return Ok(None);
         };
         let (mut translation, count) = (Translation::default(), inboxes.count());
-        let own = translation.learn(&inboxes.local, &definitions).and_then(|()| {
+        let own = translation.learn(&inboxes.cache, &definitions).and_then(|()| {
             Some((translation.tuple(&tuple, count)?, translation.messages(&messages, count)?))
         });
         let Some((tuple, messages)) = own else {

@@ -1,4 +1,4 @@
-//! Quiet steps are postponed until their server takes a step that others can notice.
+//! Partial-order reduction: quiet steps are postponed until their server takes a step that others can notice.
 //!
 //! A step is *quiet* in a state if the system allows that ([`System::may_postpone`]), and if it changes nothing but
 //! its own server: no budget, no history, and no inbox of another server. No step of another server needs it, and
@@ -8,7 +8,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::inbox::Inboxes;
-use super::state::{State, StateStep};
+use super::state::{EnabledStep, State};
 use crate::system::{Findings, System};
 
 impl<S: System> Inboxes<S> {
@@ -41,7 +41,7 @@ impl<S: System> Inboxes<S> {
     }
 
     /// Returns every step that a server can take after quiet ones: all these steps, and the state after them.
-    pub(crate) fn step_sequences(&self, state: &State) -> Vec<(Vec<StateStep>, State)> {
+    pub(crate) fn step_sequences(&self, state: &State) -> Vec<(Vec<EnabledStep>, State)> {
         let mut sequences = Vec::new();
         for place in 0..self.count() {
             let mut paths = FxHashMap::from_iter([(*state, Vec::new())]);
@@ -62,7 +62,7 @@ impl<S: System> Inboxes<S> {
         state: &State,
         place: usize,
         findings: &mut Findings,
-        mut look: impl FnMut(&State, StateStep, &State, bool),
+        mut look: impl FnMut(&State, EnabledStep, &State, bool),
     ) {
         let mut reached = vec![state.inboxes[place]];
         let mut known = FxHashSet::from_iter([state.inboxes[place]]);
@@ -104,8 +104,8 @@ impl<S: System> Inboxes<S> {
         findings.extend(shown);
     }
 
-    fn is_quiet(&self, before: &State, step: StateStep, after: &State) -> bool {
+    fn is_quiet(&self, before: &State, step: EnabledStep, after: &State) -> bool {
         *after == before.with(step.place, after.inboxes[step.place])
-            && self.local.listed_transition(step.transition).may_postpone
+            && self.cache.listed_transition(step.transition).may_postpone
     }
 }

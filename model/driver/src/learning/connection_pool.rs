@@ -16,21 +16,21 @@ use crate::learning::well_formed::normalise;
 pub(crate) struct Pool<'d> {
     driver: &'d dyn Driver,
     pub(crate) bounds: &'d Bounds,
-    free: Mutex<Vec<Line<'d>>>,
+    free: Mutex<Vec<Session<'d>>>,
     requests: AtomicU64,
 }
 
-/// A state of a table, which is known by a number that no other table has.
+/// The number of an automaton, and a state of its table.
 pub(crate) type Position = (u64, StateId);
 
 /// A connection with its server.
-pub(crate) struct Line<'d> {
+pub(crate) struct Session<'d> {
     connection: Box<dyn Connection + 'd>,
     /// The state of the server and the path that it took, if it can go on.
     pub(crate) at: Option<(Position, Path)>,
 }
 
-/// A request in the numbers of a table: what does a server do at the last event of a path?
+/// An output query, in the numbers of a table: what does a server do at the last event of a path?
 #[derive(Clone, Copy)]
 pub(crate) struct Question<'q> {
     pub(crate) table: &'q Table,
@@ -52,29 +52,29 @@ impl<'d> Pool<'d> {
     }
 
     pub(crate) fn about(&self) -> Result<About, DriverError> {
-        let line = self.take(None)?;
-        let about = line.connection.about();
-        self.give_back(line);
+        let session = self.take(None)?;
+        let about = session.connection.about();
+        self.give_back(session);
         Ok(about)
     }
 
     /// Takes a connection; if possible, one whose server is at a position.
-    pub(crate) fn take(&self, wanted: Option<Position>) -> Result<Line<'d>, DriverError> {
+    pub(crate) fn take(&self, wanted: Option<Position>) -> Result<Session<'d>, DriverError> {
         let mut free = self.free.lock().unwrap_or_else(PoisonError::into_inner);
-        let there = free.iter().rposition(|line| line.at.as_ref().map(|at| at.0) == wanted);
-        let line = there.map(|place| free.remove(place)).or_else(|| free.pop());
+        let there = free.iter().rposition(|session| session.at.as_ref().map(|at| at.0) == wanted);
+        let session = there.map(|place| free.remove(place)).or_else(|| free.pop());
         drop(free);
-        line.map_or_else(|| Ok(Line { connection: self.driver.connect()?, at: None }), Ok)
+        session.map_or_else(|| Ok(Session { connection: self.driver.connect()?, at: None }), Ok)
     }
 
-    pub(crate) fn give_back(&self, line: Line<'d>) {
-        self.free.lock().unwrap_or_else(PoisonError::into_inner).push(line);
+    pub(crate) fn give_back(&self, session: Session<'d>) {
+        self.free.lock().unwrap_or_else(PoisonError::into_inner).push(session);
     }
 
     /// Asks a question on a connection.
     pub(crate) fn ask(
         &self,
-        line: &mut Line<'d>,
+        session: &mut Session<'d>,
         question: Question<'_>,
     ) -> Result<Observation, DriverError> {
         let Question { table, server, path, only, restart } = question;
@@ -82,9 +82,9 @@ impl<'d> Pool<'d> {
         let request = only.map_or_else(whole, |event| self.request(table, None, &[event]));
         let shown =
             |request: Request, error| DriverError { request: Some(request.to_string()), ..error };
-        line.at = None;
+        session.at = None;
         let (output, view) =
-            match self.send(line, &request, path).map_err(|error| shown(whole(), error))? {
+            match self.send(session, &request, path).map_err(|error| shown(whole(), error))? {
                 Answer::Done(output, view) => (output, Arc::<View>::from(view)),
                 Answer::Panicked(text) => return Ok(Observation::Panicked(text)),
             };
@@ -94,7 +94,7 @@ impl<'d> Pool<'d> {
         let restart = Event::from(Local::Restart);
         let (request, path) = (self.request(table, None, &[restart]), path.then(restart));
         let answer = self
-            .send(line, &request, &path)
+            .send(session, &request, &path)
             .map_err(|error| shown(self.request(table, Some(server), &path.events()), error))?;
         let restarted = match answer {
             Answer::Done(_, restarted) => restarted.into(),
@@ -107,12 +107,12 @@ impl<'d> Pool<'d> {
     /// Sends a request, after which the server has taken a path.
     fn send(
         &self,
-        line: &mut Line<'d>,
+        session: &mut Session<'d>,
         request: &Request,
         path: &Path,
     ) -> Result<Answer, DriverError> {
         self.requests.fetch_add(1, Ordering::Relaxed);
-        let mut answer = line.connection.ask(request)?;
+        let mut answer = session.connection.ask(request)?;
         if let Answer::Done(output, view) = &mut answer {
             normalise(output, view, self.bounds.servers, path)?;
         }

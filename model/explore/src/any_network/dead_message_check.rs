@@ -1,4 +1,4 @@
-//! The check that the removed messages make no difference to the code that was explored.
+//! The inductive check that the messages which a search has removed are dead: they make no difference.
 //!
 //! [`System::relevance`] is a claim about all states that can follow. The search takes the claim for
 //! true while it runs. Afterwards it is checked, by induction over the transitions of each server. In every
@@ -20,9 +20,9 @@ use rustc_hash::FxHashMap;
 use super::inbox::Inboxes;
 use super::peers::{PeerError, Peers};
 use super::state::Tuple;
-use crate::local::{Label, Local, Relevant, ServerId};
 use crate::message_set::MessageId;
 use crate::system::System;
+use crate::transition_cache::{Cache, Label, Relevant, ServerId};
 
 /// The servers that were reached at a place, and the messages to it.
 #[derive(Clone, Default)]
@@ -45,33 +45,33 @@ pub(crate) fn removals_hold<S: System>(
     tuples: &[Tuple],
     peers: &mut Peers,
 ) -> Result<bool, PeerError> {
-    let local = &inboxes.local;
-    let own = local.message_ids().map(|id| local.message(id).clone());
+    let cache = &inboxes.cache;
+    let own = cache.message_ids().map(|id| cache.message(id).clone());
     for message in peers.share(own.collect::<Vec<_>>())?.iter().flatten() {
-        local.intern_message(message);
+        cache.intern_message(message);
     }
     let places = places(inboxes, tuples);
-    let refusals = if claims_last(local, &places) { refusals_of_all(local, &places) } else { None };
-    let content = |(a, b): &Refusals| (local.message(*a).clone(), local.message(*b).clone());
+    let refusals = if claims_last(cache, &places) { refusals_of_all(cache, &places) } else { None };
+    let content = |(a, b): &Refusals| (cache.message(*a).clone(), cache.message(*b).clone());
     let own: Vec<_> = refusals.iter().flatten().map(content).collect();
     let all = peers.share(own)?;
     // The refusals are those of one server of each class. The others send the same, renamed.
     let renamed = |(a, b): &(S::Message, S::Message)| {
-        let (a, b) = (local.intern_message(a), local.intern_message(b));
-        let renamings = 0..local.renamings.len();
-        renamings.map(move |by| (local.rename_message(by, a), local.rename_message(by, b)))
+        let (a, b) = (cache.intern_message(a), cache.intern_message(b));
+        let renamings = 0..cache.renamings.len();
+        renamings.map(move |by| (cache.rename_message(by, a), cache.rename_message(by, b)))
     };
     let all: BTreeSet<Refusals> = all.iter().flatten().flat_map(renamed).collect();
-    let holds = refusals.is_some() && refusals_do_the_same(local, &places, &all);
+    let holds = refusals.is_some() && refusals_do_the_same(cache, &places, &all);
     peers.all(holds)
 }
 
 /// Returns the places with all known messages and their renamings.
 fn places<S: System>(inboxes: &Inboxes<S>, tuples: &[Tuple]) -> Vec<Place> {
-    let local = &inboxes.local;
-    for id in local.message_ids() {
-        for renaming in 0..local.renamings.len() {
-            local.rename_message(renaming, id);
+    let cache = &inboxes.cache;
+    for id in cache.message_ids() {
+        for renaming in 0..cache.renamings.len() {
+            cache.rename_message(renaming, id);
         }
     }
     let mut places = vec![Place::default(); inboxes.count()];
@@ -80,21 +80,21 @@ fn places<S: System>(inboxes: &Inboxes<S>, tuples: &[Tuple]) -> Vec<Place> {
             place.servers.insert(id);
         }
     }
-    for id in local.message_ids() {
-        places[local.receiver(id)].messages.push(id);
+    for id in cache.message_ids() {
+        places[cache.receiver(id)].messages.push(id);
     }
     places
 }
 
 /// Returns whether the claims about each server agree with those about the servers after it.
-fn claims_last<S: System>(local: &Local<S>, places: &[Place]) -> bool {
+fn claims_last<S: System>(cache: &Cache<S>, places: &[Place]) -> bool {
     let mut changes: BTreeMap<ServerId, BTreeSet<ServerId>> = BTreeMap::new();
-    for (from, to) in local.changes() {
+    for (from, to) in cache.changes() {
         changes.entry(from).or_default().insert(to);
     }
     places.iter().all(|Place { servers, messages }| {
         let claims = |server: &ServerId| {
-            let claims = messages.iter().map(|id| local.claimed_relevance(*server, *id));
+            let claims = messages.iter().map(|id| cache.claimed_relevance(*server, *id));
             (*server, claims.collect::<Box<[Relevant]>>())
         };
         let claims: FxHashMap<ServerId, _> = servers.par_iter().map(claims).collect();
@@ -102,7 +102,7 @@ fn claims_last<S: System>(local: &Local<S>, places: &[Place]) -> bool {
             messages.iter().enumerate().map(|(column, id)| (*id, column)).collect();
         let relevance = |server: ServerId, id: MessageId| {
             let known = claims.get(&server).zip(columns.get(&id));
-            known.map_or_else(|| local.claimed_relevance(server, id), |(row, column)| row[*column])
+            known.map_or_else(|| cache.claimed_relevance(server, id), |(row, column)| row[*column])
         };
         let lasts = |id: MessageId, from: ServerId, to: ServerId| {
             let before = relevance(from, id);
@@ -114,7 +114,7 @@ fn claims_last<S: System>(local: &Local<S>, places: &[Place]) -> bool {
             after.message() == replaced
                 && (!before.is_refused() || after.is_refused() || replaced.is_none())
         };
-        let learns = |server: ServerId| local.learns_from_refusals(server);
+        let learns = |server: ServerId| cache.learns_from_refusals(server);
         servers.par_iter().all(|from| {
             changes.get(from).into_iter().flatten().all(|to| {
                 (learns(*from) || !learns(*to)) && messages.iter().all(|id| lasts(*id, *from, *to))
@@ -125,18 +125,18 @@ fn claims_last<S: System>(local: &Local<S>, places: &[Place]) -> bool {
 
 /// Returns the refusals of one server of each class, where renamings make no difference; none if a message
 /// that was removed makes one.
-fn refusals_of_all<S: System>(local: &Local<S>, places: &[Place]) -> Option<BTreeSet<Refusals>> {
+fn refusals_of_all<S: System>(cache: &Cache<S>, places: &[Place]) -> Option<BTreeSet<Refusals>> {
     let representative = |(place, id): (usize, &ServerId)| {
-        let hashes = local.server_hashes(*id).iter().enumerate();
+        let hashes = cache.server_hashes(*id).iter().enumerate();
         let (least, _) = hashes.min_by_key(|(_, hash)| **hash)?;
-        Some((local.renamings[least][place], local.rename_server(least, *id)))
+        Some((cache.renamings[least][place], cache.rename_server(least, *id)))
     };
     let servers = places.iter().enumerate();
     let servers = servers.flat_map(|(place, at)| at.servers.iter().map(move |id| (place, id)));
     let representatives: BTreeSet<(usize, ServerId)> = servers.filter_map(representative).collect();
     let refusals = representatives
         .par_iter()
-        .map(|(place, server)| refusals(local, *server, &places[*place].messages));
+        .map(|(place, server)| refusals(cache, *server, &places[*place].messages));
     refusals.try_reduce(BTreeSet::new, |mut all, mut more| {
         all.append(&mut more);
         Some(all)
@@ -145,7 +145,7 @@ fn refusals_of_all<S: System>(local: &Local<S>, places: &[Place]) -> Option<BTre
 
 /// Returns the refusals of a server; none if a message that was removed makes a difference.
 fn refusals<S: System>(
-    local: &Local<S>,
+    cache: &Cache<S>,
     server: ServerId,
     messages: &[MessageId],
 ) -> Option<BTreeSet<Refusals>> {
@@ -153,20 +153,20 @@ fn refusals<S: System>(
     // One message replaces many.
     let mut of_others: FxHashMap<MessageId, Option<Vec<MessageId>>> = FxHashMap::default();
     for message in messages.iter().copied() {
-        let relevant = local.claimed_relevance(server, message);
+        let relevant = cache.claimed_relevance(server, message);
         let Some(other) = relevant.message() else {
-            makes_no_difference(local, server, message).then_some(())?;
+            makes_no_difference(cache, server, message).then_some(())?;
             continue;
         };
         if relevant.is_refused() {
-            let sent = idle_sends(local, server, message)?;
+            let sent = idle_sends(cache, server, message)?;
             let expected =
-                of_others.entry(other).or_insert_with(|| idle_sends(local, server, other));
+                of_others.entry(other).or_insert_with(|| idle_sends(cache, server, other));
             let expected = expected.clone()?;
             (sent.len() == expected.len()).then_some(())?;
             refusals.extend(sent.into_iter().zip(expected));
         } else {
-            local.do_the_same(server, message, other).then_some(())?;
+            cache.do_the_same(server, message, other).then_some(())?;
         }
     }
     Some(refusals)
@@ -175,39 +175,39 @@ fn refusals<S: System>(
 /// Returns whether the refusals of messages do what the refusals of their replacements do, and make no
 /// difference to servers that learn nothing from them.
 fn refusals_do_the_same<S: System>(
-    local: &Local<S>,
+    cache: &Cache<S>,
     places: &[Place],
     refusals: &BTreeSet<Refusals>,
 ) -> bool {
     refusals.par_iter().all(|(a, b)| {
-        let place = local.receiver(*a);
-        place == local.receiver(*b)
+        let place = cache.receiver(*a);
+        place == cache.receiver(*b)
             && places[place].servers.iter().all(|server| {
                 // The search may never have sent the refusals to those who learn nothing from them.
-                let refusals_matter = local.learns_from_refusals(*server);
-                local.do_the_same(*server, *a, *b)
-                    && (refusals_matter || makes_no_difference(local, *server, *a))
+                let refusals_matter = cache.learns_from_refusals(*server);
+                cache.do_the_same(*server, *a, *b)
+                    && (refusals_matter || makes_no_difference(cache, *server, *a))
             })
     })
 }
 
 /// Returns whether a server stays as it is at a message, sends nothing, and breaks nothing.
-fn makes_no_difference<S: System>(local: &Local<S>, server: ServerId, message: MessageId) -> bool {
-    idle_sends(local, server, message).is_some_and(|sent| sent.is_empty())
+fn makes_no_difference<S: System>(cache: &Cache<S>, server: ServerId, message: MessageId) -> bool {
+    idle_sends(cache, server, message).is_some_and(|sent| sent.is_empty())
 }
 
 /// Returns the messages that a server sends at a message that changes and breaks nothing; none if it
 /// does.
 fn idle_sends<S: System>(
-    local: &Local<S>,
+    cache: &Cache<S>,
     server: ServerId,
     message: MessageId,
 ) -> Option<Vec<MessageId>> {
-    local.look_at(server, Label::receive(message), |known| {
+    cache.look_at(server, Label::receive(message), |known| {
         let Some(transition) = &known.transition else {
             return Some(Vec::new());
         };
-        let sets = transition.sends.iter().map(|(_, set)| local.sets.messages(*set));
+        let sets = transition.sends.iter().map(|(_, set)| cache.sets.messages(*set));
         let breaks = transition.findings.broken != 0;
         (known.is_idle && !breaks).then(|| sets.flatten().copied().collect())
     })

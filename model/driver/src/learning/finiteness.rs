@@ -1,4 +1,4 @@
-//! The check that views repeat: a counter in a view would make the search endless.
+//! The check that a server has finitely many views: a counter in a view would make the search endless.
 
 use std::collections::{BTreeMap, BTreeSet};
 

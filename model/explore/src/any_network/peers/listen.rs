@@ -1,13 +1,13 @@
-//! Listens at the address of this process.
+//! Binds the address of this process, and waits for DNS if it has to.
 //!
-//! The name in the address may be younger than the process: until it is known, it leads nowhere, or to the
-//! machine that had it before. Both end by themselves, so this process waits.
+//! The DNS record of the address may be created after the process has started. Until then, the name does not resolve,
+//! or resolves to the machine that had it before. Both end by themselves, so this process tries again.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
 
-/// The time after which a name counts as wrong that does not lead to this machine.
+/// How long this process waits for its name to resolve to this machine.
 pub(super) const NAME_TIME: Duration = Duration::from_mins(5);
 
 /// Listens at an address. `look_up` returns what its name stands for. `wait` gets the reason before each new

@@ -1,17 +1,18 @@
-//! Numbers for servers, messages and histories, and the local transitions of servers.
+//! State collapsing and transition caching: numbers for servers, messages and histories, and the local transitions.
 //!
 //! A step depends only on the server and its input. So every local transition is computed once and
-//! looked up afterwards (SPIN's collapse mode and the transition caching of `LTSmin`).
+//! looked up afterwards (SPIN's collapse mode and the transition caching of `LTSmin`). So is the relevance of each
+//! message to each server, by which dead messages are removed.
 
 use std::sync::Arc;
 
 use itertools::Itertools as _;
 
+use crate::concurrent_map::ConcurrentMap;
 use crate::hash::{content_hash, mix};
 use crate::intern::{Interner, number, pair};
 use crate::message_set::{MessageId, MessageSets, SetId};
-use crate::system::{Findings, Input, Relevance, Step, System};
-use crate::table::Table;
+use crate::system::{Findings, Input, Relevance, ServerStep, System};
 
 /// The number of a server's state.
 pub(crate) type ServerId = u32;
@@ -58,7 +59,7 @@ pub(crate) type Class = (u64, ServerId, Label);
 pub(crate) struct Relevant(u32);
 
 impl Relevant {
-    /// The message can make no difference. It is the largest number that a [`Table`] holds.
+    /// The message can make no difference. It is the largest number that a [`ConcurrentMap`] holds.
     const DEAD: Relevant = Relevant(u32::MAX - 1);
     const REFUSED: u32 = 1 << 31;
 
@@ -115,7 +116,7 @@ struct KnownMessage<S: System> {
 }
 
 /// The parts of all states of a system, and its local transitions.
-pub(crate) struct Local<S: System> {
+pub(crate) struct Cache<S: System> {
     pub(crate) system: Arc<S>,
     /// The renamings, each with the new place of the server at every place. Without symmetry, only
     /// the first renaming, which moves nothing.
@@ -130,19 +131,19 @@ pub(crate) struct Local<S: System> {
     used: Interner<(S::Used, u64)>,
     actions: Interner<S::Action>,
     pub(crate) sets: MessageSets,
-    transition_ids: Table,
+    transition_ids: ConcurrentMap,
     transitions: boxcar::Vec<KnownTransition<S>>,
     /// By server and message: [`Relevant`].
-    relevant: Table,
-    history_step_ids: Table,
+    relevant: ConcurrentMap,
+    history_step_ids: ConcurrentMap,
     history_steps: boxcar::Vec<(HistoryId, Findings)>,
-    renamed_servers: Table,
-    renamed_messages: Table,
-    renamed_sets: Table,
+    renamed_servers: ConcurrentMap,
+    renamed_messages: ConcurrentMap,
+    renamed_sets: ConcurrentMap,
 }
 
-impl<S: System> Local<S> {
-    pub(crate) fn new(system: Arc<S>, symmetry: bool, prune: bool) -> Local<S> {
+impl<S: System> Cache<S> {
+    pub(crate) fn new(system: Arc<S>, symmetry: bool, prune: bool) -> Cache<S> {
         let mut renamings = system.renamings();
         renamings.truncate(if symmetry { renamings.len() } else { 1 });
         let origins = renamings.iter().map(|places| {
@@ -150,7 +151,7 @@ impl<S: System> Local<S> {
                 .filter_map(|to| places.iter().position(|place| *place == to))
                 .collect()
         });
-        Local {
+        Cache {
             system,
             origins: origins.collect(),
             renamings,
@@ -161,14 +162,14 @@ impl<S: System> Local<S> {
             used: Interner::new(),
             actions: Interner::new(),
             sets: MessageSets::new(),
-            transition_ids: Table::new(),
-            relevant: Table::new(),
+            transition_ids: ConcurrentMap::new(),
+            relevant: ConcurrentMap::new(),
             transitions: boxcar::Vec::new(),
-            history_step_ids: Table::new(),
+            history_step_ids: ConcurrentMap::new(),
             history_steps: boxcar::Vec::new(),
-            renamed_servers: Table::new(),
-            renamed_messages: Table::new(),
-            renamed_sets: Table::new(),
+            renamed_servers: ConcurrentMap::new(),
+            renamed_messages: ConcurrentMap::new(),
+            renamed_sets: ConcurrentMap::new(),
         }
     }
 
@@ -177,12 +178,12 @@ impl<S: System> Local<S> {
         self.renamings[0].len()
     }
 
-    /// Frees the memory of tables that have been replaced by larger ones.
-    pub(crate) fn free_old_tables(&mut self) {
-        self.servers.free_old_tables();
-        self.messages.free_old_tables();
-        self.histories.free_old_tables();
-        self.sets.free_old_tables();
+    /// Frees the memory of maps that have been replaced by larger ones.
+    pub(crate) fn free_old_maps(&mut self) {
+        self.servers.free_old_maps();
+        self.messages.free_old_maps();
+        self.histories.free_old_maps();
+        self.sets.free_old_maps();
         self.transition_ids.free_old();
         self.relevant.free_old();
         self.history_step_ids.free_old();
@@ -452,7 +453,7 @@ impl<S: System> Local<S> {
     }
 
     fn compute(&self, from: ServerId, label: Label) -> Option<Transition<S>> {
-        let Step { server, sent, facts, findings } =
+        let ServerStep { server, sent, facts, findings } =
             self.system.step(self.server(from), self.input(label))?;
         let before = self.server(from);
         let affects_check = !facts.is_empty() || self.system.affects_check(before, &server);

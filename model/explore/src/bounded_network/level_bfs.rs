@@ -1,4 +1,4 @@
-//! Breadth-first search, one level after the other, on any number of threads.
+//! Level-synchronous breadth-first search, on any number of threads.
 //!
 //! The visited set holds fingerprints only, and no state records how it was reached.
 //! [`path`](super::path) makes a shortest path to the goal afterwards.
@@ -214,7 +214,7 @@ impl<S: System> Level<'_, S> {
 
 /// The fingerprints of all visited states, in parts with a lock each.
 struct Visited {
-    parts: Vec<Mutex<HashSet<u64, BuildHasherDefault<Fingerprint>>>>,
+    parts: Vec<Mutex<HashSet<u64, BuildHasherDefault<FingerprintHasher>>>>,
 }
 
 const PARTS: usize = 1024;
@@ -234,9 +234,9 @@ impl Visited {
 
 /// A hasher for fingerprints. A fingerprint is its own hash.
 #[derive(Default)]
-pub(super) struct Fingerprint(u64);
+pub(super) struct FingerprintHasher(u64);
 
-impl Hasher for Fingerprint {
+impl Hasher for FingerprintHasher {
     fn write(&mut self, _: &[u8]) {
         unreachable!("fingerprints are 64-bit numbers");
     }

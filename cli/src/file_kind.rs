@@ -28,7 +28,8 @@ pub enum Kind {
     Bounds,
 }
 
-/// Each kind, with a text (without blanks) that no kind below it contains, its name, and what reads it.
+/// Each kind, with its signature, its name, and what reads it. A signature is a text without blanks that no
+/// file of a later kind contains.
 const KINDS: [(Kind, &str, &str, &str); 12] = [
     (
         Kind::Trace,
@@ -59,7 +60,7 @@ const KINDS: [(Kind, &str, &str, &str); 12] = [
     ),
 ];
 
-/// The number of letters in which a kind shows.
+/// The number of characters at the start of a text in which its kind is looked for.
 const HEAD: usize = 1 << 16;
 
 /// Explains why a text could not be read as the wanted kind: it is empty, or of another kind. Returns

@@ -1,4 +1,4 @@
-//! Construction of a run that breaks a property: a sequence of real steps, of which none can be
+//! Reconstructs and shrinks a counterexample: a run of real steps that breaks a property, of which none can be
 //! left out.
 //!
 //! The search stores only the parent of each state, up to renaming. It leaves out idle steps and
@@ -11,10 +11,11 @@ use std::convert::Infallible;
 use raft_support::shrink::sweep;
 
 use super::inbox::Inboxes;
-use super::state::{Canonical, State, StateStep, Tuple};
-use crate::local::{HistoryId, Label, Local, ServerId, UsedId};
+use super::state::{EnabledStep, State, Tuple};
+use super::symmetry_reduction::Canonical;
 use crate::message_set::MessageId;
 use crate::system::{Findings, Input, MAX_SERVERS, RunStep, System};
+use crate::transition_cache::{Cache, HistoryId, Label, ServerId, UsedId};
 
 /// An input, with the place of the server that takes it.
 type Move = (usize, Label);
@@ -29,10 +30,10 @@ pub(crate) fn find<S: System>(
     chain: &[State],
     broken: u64,
 ) -> Option<Vec<RunStep<S>>> {
-    let local = &inboxes.local;
+    let cache = &inboxes.cache;
     let (run, state) = along(inboxes, chain)?;
     let breaking = |steps: &[Move]| {
-        (0..local.renamings.len()).find_map(|by| replay(local, &renamed(local, by, steps), broken))
+        (0..cache.renamings.len()).find_map(|by| replay(cache, &renamed(cache, by, steps), broken))
     };
     let steps = breaking(&run.taken).or_else(|| {
         inboxes.step_sequences(&state).iter().find_map(|(steps, _)| {
@@ -41,17 +42,17 @@ pub(crate) fn find<S: System>(
             breaking(&run.taken)
         })
     })?;
-    let step = |(place, label): Move| match local.input(label) {
+    let step = |(place, label): Move| match cache.input(label) {
         Input::Receive(message) => RunStep::Receive(message.clone()),
         Input::Act(action) => RunStep::Act(place, action),
     };
-    Some(minimal(local, steps, broken).into_iter().map(step).collect())
+    Some(minimal(cache, steps, broken).into_iter().map(step).collect())
 }
 
 /// Returns a run along a chain of canonical states, including idle steps, and the state at its end.
 fn along<'a, S: System>(inboxes: &'a Inboxes<S>, chain: &[State]) -> Option<(Run<'a, S>, State)> {
     let mut state = inboxes.initial(&mut Findings::default());
-    let mut run = Run::new(&inboxes.local);
+    let mut run = Run::new(&inboxes.cache);
     run.take_idle_steps();
     for wanted in chain.iter().skip(1) {
         let wanted = inboxes.canonical(wanted);
@@ -64,22 +65,22 @@ fn along<'a, S: System>(inboxes: &'a Inboxes<S>, chain: &[State]) -> Option<(Run
     Some((run, state))
 }
 
-fn renamed<S: System>(local: &Local<S>, renaming: usize, steps: &[Move]) -> Vec<Move> {
+fn renamed<S: System>(cache: &Cache<S>, renaming: usize, steps: &[Move]) -> Vec<Move> {
     let step = |(place, label): &Move| {
         let label = match label.message() {
-            Some(message) => Label::receive(local.rename_message(renaming, message)),
+            Some(message) => Label::receive(cache.rename_message(renaming, message)),
             None => *label,
         };
-        (local.renamings[renaming][*place], label)
+        (cache.renamings[renaming][*place], label)
     };
     steps.iter().map(step).collect()
 }
 
 /// Shrinks a run: removes steps one by one, as long as the remaining steps still break the property.
-fn minimal<S: System>(local: &Local<S>, mut steps: Vec<Move>, broken: u64) -> Vec<Move> {
+fn minimal<S: System>(cache: &Cache<S>, mut steps: Vec<Move>, broken: u64) -> Vec<Move> {
     while let Ok(Some(_)) = sweep::<Infallible>(steps.len(), 1, 1, |range| {
         let fewer = [&steps[..range.start], &steps[range.end..]].concat();
-        Ok(replay(local, &fewer, broken).map(|shorter| {
+        Ok(replay(cache, &fewer, broken).map(|shorter| {
             steps = shorter;
             steps.len()
         }))
@@ -89,8 +90,8 @@ fn minimal<S: System>(local: &Local<S>, mut steps: Vec<Move>, broken: u64) -> Ve
 
 /// Takes the possible ones of the steps, up to the first that breaks the property. Returns the
 /// steps taken, which are none if the initial state breaks it; `None` if the property is not broken.
-fn replay<S: System>(local: &Local<S>, steps: &[Move], broken: u64) -> Option<Vec<Move>> {
-    let mut run = Run::new(local);
+fn replay<S: System>(cache: &Cache<S>, steps: &[Move], broken: u64) -> Option<Vec<Move>> {
+    let mut run = Run::new(cache);
     if run.findings.broken & broken != 0 {
         return Some(Vec::new());
     }
@@ -105,7 +106,7 @@ fn replay<S: System>(local: &Local<S>, steps: &[Move], broken: u64) -> Option<Ve
 
 /// An unfinished run, with every message that was sent.
 struct Run<'a, S: System> {
-    local: &'a Local<S>,
+    cache: &'a Cache<S>,
     tuple: Tuple,
     sent: HashSet<MessageId>,
     /// The messages by receiver, in the order of their sending.
@@ -122,19 +123,19 @@ impl<S: System> Clone for Run<'_, S> {
 }
 
 impl<'a, S: System> Run<'a, S> {
-    fn new(local: &'a Local<S>) -> Run<'a, S> {
-        let initial = local.system.initial();
+    fn new(cache: &'a Cache<S>) -> Run<'a, S> {
+        let initial = cache.system.initial();
         let mut servers = [0; MAX_SERVERS];
         for (id, server) in servers.iter_mut().zip(&initial.servers) {
-            *id = local.intern_server(server);
+            *id = cache.intern_server(server);
         }
-        let used = local.intern_used(initial.used);
-        let history = local.intern_history(&initial.history);
+        let used = cache.intern_used(initial.used);
+        let history = cache.intern_history(&initial.history);
         let tuple = Tuple { servers, used, history };
         let (sent, inboxes, taken) = Default::default();
-        let mut run = Run { local, tuple, sent, inboxes, taken, findings: initial.findings };
+        let mut run = Run { cache, tuple, sent, inboxes, taken, findings: initial.findings };
         for message in initial.sent {
-            run.send(local.intern_message(&message));
+            run.send(cache.intern_message(&message));
         }
         run.check();
         run
@@ -143,7 +144,7 @@ impl<'a, S: System> Run<'a, S> {
     fn send(&mut self, message: MessageId) -> bool {
         let new = self.sent.insert(message);
         if new {
-            self.inboxes[self.local.receiver(message)].push(message);
+            self.inboxes[self.cache.receiver(message)].push(message);
         }
         new
     }
@@ -154,13 +155,13 @@ impl<'a, S: System> Run<'a, S> {
         if let Some(message) = label.message() {
             return self.sent.contains(&message).then_some(self.tuple.used);
         }
-        let actions = self.local.action_list(self.tuple.servers[place], self.tuple.used);
+        let actions = self.cache.action_list(self.tuple.servers[place], self.tuple.used);
         actions.into_iter().find_map(|(action, after)| (action == label).then_some(after))
     }
 
     /// Returns the inputs that a server can get now: the messages to it, and then its actions.
     fn inputs(&self, place: usize) -> Vec<Label> {
-        let actions = self.local.action_list(self.tuple.servers[place], self.tuple.used);
+        let actions = self.cache.action_list(self.tuple.servers[place], self.tuple.used);
         let arrivals = self.inboxes[place].iter().copied().map(Label::receive);
         arrivals.chain(actions.into_iter().map(|(label, _)| label)).collect()
     }
@@ -195,18 +196,18 @@ impl<'a, S: System> Run<'a, S> {
         place: usize,
         label: Label,
     ) -> Option<(ServerId, HistoryId, Findings, Vec<MessageId>)> {
-        let (id, transition) = self.local.transition(self.tuple.servers[place], label);
+        let (id, transition) = self.cache.transition(self.tuple.servers[place], label);
         let transition = transition?;
         let (history, by_history) =
-            self.local.history_step(self.tuple.history, id, &transition.facts);
+            self.cache.history_step(self.tuple.history, id, &transition.facts);
         let mut findings = transition.findings;
         findings.extend(by_history);
-        let sets = transition.sends.iter().map(|(_, set)| self.local.sets.messages(*set));
+        let sets = transition.sends.iter().map(|(_, set)| self.cache.sets.messages(*set));
         Some((transition.server, history, findings, sets.flatten().copied().collect()))
     }
 
     /// Takes steps like those of the search, and the idle steps after each.
-    fn follow(&mut self, steps: &[StateStep]) {
+    fn follow(&mut self, steps: &[EnabledStep]) {
         for step in steps {
             self.take_like(step);
             self.take_idle_steps();
@@ -216,15 +217,15 @@ impl<'a, S: System> Run<'a, S> {
     /// Takes a step with the same effect as a step of the search: a possible delivery or action
     /// that changes the server and the history in the same way. The message of the search's step
     /// may be one that replaces others, and need not have been sent in this run.
-    fn take_like(&mut self, step: &StateStep) {
-        let wanted = self.local.listed_transition(step.transition);
+    fn take_like(&mut self, step: &EnabledStep) {
+        let wanted = self.cache.listed_transition(step.transition);
         let (history, _) =
-            self.local.history_step(self.tuple.history, step.transition, &wanted.facts);
+            self.cache.history_step(self.tuple.history, step.transition, &wanted.facts);
         let wanted = (wanted.server, history);
         let server = self.tuple.servers[step.place];
         let mut possible = self.inputs(step.place);
         possible.retain(|label| self.permits(step.place, *label) == Some(step.used));
-        let is_same = |label: &&Label| self.local.transition(server, **label).0 == step.transition;
+        let is_same = |label: &&Label| self.cache.transition(server, **label).0 == step.transition;
         let is_like = |label: &&Label| {
             self.outcome(step.place, **label).is_some_and(|o| (o.0, o.1) == wanted)
         };
@@ -238,7 +239,7 @@ impl<'a, S: System> Run<'a, S> {
     fn take_idle_steps(&mut self) {
         loop {
             let before = self.sent.len();
-            for place in 0..self.local.server_count() {
+            for place in 0..self.cache.server_count() {
                 for label in self.inputs(place) {
                     if self.is_idle(place, label) {
                         self.take(place, label);
@@ -253,12 +254,12 @@ impl<'a, S: System> Run<'a, S> {
 
     fn is_idle(&self, place: usize, label: Label) -> bool {
         let server = self.tuple.servers[place];
-        self.local.known(server, label).1.is_idle
+        self.cache.known(server, label).1.is_idle
             && self.permits(place, label) == Some(self.tuple.used)
     }
 
     fn check(&mut self) {
-        let servers = &self.tuple.servers[..self.local.server_count()];
-        self.findings.extend(self.local.check_and_examine(servers, self.tuple.history));
+        let servers = &self.tuple.servers[..self.cache.server_count()];
+        self.findings.extend(self.cache.check_and_examine(servers, self.tuple.history));
     }
 }

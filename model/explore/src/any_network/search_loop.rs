@@ -1,4 +1,4 @@
-//! The rounds of a search.
+//! The main loop of a search. It is bulk-synchronous: it goes in rounds.
 //!
 //! In a round, each process expands some of its states, sends the states after them to the processes
 //! that own their tuples, and keeps what it receives. After a round no state is on its way. So a round
@@ -13,13 +13,13 @@ use std::time::Instant;
 use serde::{Deserialize, Serialize};
 
 use super::checkpoint::{CheckpointError, CheckpointFolder, Position, Round, Start};
-use super::definitions::{Defined, Definitions, Translation};
 use super::expansion::{Expansion, Parent, Successor, Successors};
+use super::id_translation::{Defined, Definitions, Translation};
 use super::peers::{PeerError, Peers};
 use crate::control::StopReason;
-use crate::local::Local;
 use crate::lock::lock;
 use crate::system::{Findings, System};
+use crate::transition_cache::Cache;
 
 /// The number of states that a process expands in a round, if it has so many. A smaller number follows
 /// the order of progress more closely but leaves threads without work.
@@ -74,12 +74,12 @@ struct Block<S: System> {
 
 impl<S: System> Block<S> {
     /// Puts the numbers of this process into the states. Returns `None` if a number has no content.
-    fn translate(&mut self, local: &Local<S>, translation: &mut Translation) -> Option<()> {
-        translation.learn(local, &self.definitions)?;
+    fn translate(&mut self, cache: &Cache<S>, translation: &mut Translation) -> Option<()> {
+        translation.learn(cache, &self.definitions)?;
         for Successor { canonical, .. } in &mut self.states {
-            canonical.tuple = translation.tuple(&canonical.tuple, local.server_count())?;
+            canonical.tuple = translation.tuple(&canonical.tuple, cache.server_count())?;
             for messages in &mut canonical.variants {
-                *messages = translation.messages(messages, local.server_count())?;
+                *messages = translation.messages(messages, cache.server_count())?;
             }
             (!canonical.variants.is_empty() && canonical.alike > 0).then_some(())?;
         }
@@ -99,7 +99,7 @@ struct Status {
 }
 
 /// A search in rounds.
-pub(crate) struct Rounds<'a, 's, S: System> {
+pub(crate) struct SearchLoop<'a, 's, S: System> {
     expansion: &'a mut Expansion<'s, S>,
     peers: &'a mut Peers,
     /// By process: the numbers of this process that it knows.
@@ -114,16 +114,26 @@ pub(crate) struct Rounds<'a, 's, S: System> {
     saved: Instant,
 }
 
-impl<'a, 's, S: System> Rounds<'a, 's, S> {
+impl<'a, 's, S: System> SearchLoop<'a, 's, S> {
     pub(crate) fn new(
         expansion: &'a mut Expansion<'s, S>,
         peers: &'a mut Peers,
         checkpoints: Option<CheckpointFolder>,
-    ) -> Rounds<'a, 's, S> {
+    ) -> SearchLoop<'a, 's, S> {
         let (defined, translations) =
             (0..peers.count()).map(|_| (Defined::default(), Translation::default())).unzip();
         let (queue, saved, round, run) = (Queue::default(), Instant::now(), 0, 0);
-        Rounds { expansion, peers, defined, translations, checkpoints, queue, round, run, saved }
+        SearchLoop {
+            expansion,
+            peers,
+            defined,
+            translations,
+            checkpoints,
+            queue,
+            round,
+            run,
+            saved,
+        }
     }
 
     /// Expands states until none is left or the search is over. Returns whether everything was
@@ -133,7 +143,7 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
         loop {
             self.round += 1;
             let batch = self.queue.next_batch();
-            self.expansion.inboxes.free_old_tables();
+            self.expansion.inboxes.free_old_maps();
             let Successors { waiting, elsewhere } = self.expansion.expand(&batch);
             self.queue.extend(waiting);
             let statuses = self.exchange(elsewhere)?;
@@ -146,7 +156,7 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
             for status in &statuses {
                 findings.extend(status.findings);
             }
-            if findings.broken & self.expansion.inboxes.local.system.ends_search() != 0 {
+            if findings.broken & self.expansion.inboxes.cache.system.ends_search() != 0 {
                 return Ok(false);
             }
             let is_over = statuses.iter().any(|status| status.is_over);
@@ -172,21 +182,21 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
             stopped: self.expansion.control.stopped(),
             checkpoint_is_due: self.checkpoints.as_ref().is_some_and(due),
         };
-        let mut by_owner: Vec<_> = (0..self.peers.count()).map(|_| Vec::new()).collect();
+        let mut by_owner: Vec<Vec<_>> = (0..self.peers.count()).map(|_| Vec::new()).collect();
         for (owner, state) in elsewhere {
             by_owner[owner].push(state);
         }
-        let local = &self.expansion.inboxes.local;
+        let cache = &self.expansion.inboxes.cache;
         let block = |(states, defined): (Vec<Successor>, &mut Defined)| {
             let tuples = states.iter().map(|state| &state.canonical.tuple);
             let messages = states.iter().flat_map(|state| &state.canonical.variants);
-            Block { status, definitions: defined.define(local, tuples, messages), states }
+            Block { status, definitions: defined.define(cache, tuples, messages), states }
         };
-        let blocks = by_owner.into_iter().zip(&mut self.defined).map(block).collect();
+        let blocks: Vec<_> = by_owner.into_iter().zip(&mut self.defined).map(block).collect();
         let mut statuses = Vec::new();
         for (from, mut block) in self.peers.exchange(blocks)?.into_iter().enumerate() {
-            let translated = block.translate(local, &mut self.translations[from]);
-            translated.ok_or_else(|| self.peers.is_wrong(from))?;
+            let translated = block.translate(cache, &mut self.translations[from]);
+            translated.ok_or_else(|| self.peers.invalid_block(from))?;
             self.queue.extend(self.expansion.keep_all(&block.states));
             statuses.push(block.status);
         }
@@ -206,7 +216,7 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
             waiting: self.queue.states.values().flatten().copied().collect(),
         };
         let Expansion { inboxes, antichains, .. } = &*self.expansion;
-        let written = folder.write(round, &inboxes.local, antichains, position);
+        let written = folder.write(round, &inboxes.cache, antichains, position);
         let all_have_written = self.peers.all(written.is_ok())?;
         match written {
             Ok(()) if all_have_written => folder.keep_only(round)?,
@@ -232,12 +242,12 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
             let Expansion { inboxes, antichains, .. } = &*self.expansion;
             // The check of removed messages looks at those of the initial state as well.
             inboxes.initial(&mut Findings::default());
-            let position = folder.read(round, &inboxes.local, antichains)?;
+            let position = folder.read(round, &inboxes.cache, antichains)?;
             // Nobody removes anything before all have read.
             self.peers.share(())?;
             folder.keep_only(round)?;
             (self.round, self.run) = (round.number, round.run);
-            self.go_on(position);
+            self.resume(position);
         } else {
             // Older checkpoints stay until there is a newer one of all.
             let numbers = rounds.iter().flat_map(|(_, rounds)| rounds).map(|round| round.number);
@@ -249,7 +259,7 @@ impl<'a, 's, S: System> Rounds<'a, 's, S> {
         Ok(())
     }
 
-    fn go_on(&mut self, position: Position) {
+    fn resume(&mut self, position: Position) {
         let Position { observed, expanded, waiting } = position;
         *lock(&self.expansion.observed) = observed;
         self.expansion.expanded.store(expanded, Ordering::Relaxed);

@@ -10,8 +10,8 @@ use std::sync::{Mutex, OnceLock};
 use crate::hash::mix;
 use crate::lock::lock;
 
-/// The table. Entries are never removed. Values are less than 2^32 - 1.
-pub(crate) struct Table {
+/// The map. Entries are never removed. Values are less than 2^32 - 1.
+pub(crate) struct ConcurrentMap {
     /// The versions of the table. Each is twice as large as the one before and starts with a copy
     /// of its entries. Only the newest is read.
     generations: [OnceLock<Box<[Slot]>>; GENERATIONS],
@@ -52,12 +52,12 @@ const GENERATIONS: usize = 32;
 /// The number of slots of the first generation.
 const SMALLEST: usize = 1 << 10;
 
-impl Table {
-    /// Returns an empty table.
-    pub(crate) fn new() -> Table {
+impl ConcurrentMap {
+    /// Returns an empty map.
+    pub(crate) fn new() -> ConcurrentMap {
         let generations = [const { OnceLock::new() }; GENERATIONS];
         generations[0].get_or_init(|| empty(SMALLEST));
-        Table { generations, newest: AtomicUsize::new(0), len: Mutex::new(0) }
+        ConcurrentMap { generations, newest: AtomicUsize::new(0), len: Mutex::new(0) }
     }
 
     /// Returns the value of a key, if it has one.
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn what_was_inserted_first_stays_while_the_table_grows() {
-        let table = Table::new();
+        let table = ConcurrentMap::new();
         for key in 0..100_000u32 {
             let spread = mix(u64::from(key));
             assert_eq!(table.get(spread), None);
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn threads_agree_on_every_value() {
-        let table = Table::new();
+        let table = ConcurrentMap::new();
         std::thread::scope(|scope| {
             for thread in 0..4u32 {
                 let table = &table;

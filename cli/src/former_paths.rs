@@ -1,0 +1,3 @@
+//! The names of earlier releases. Programs that use them keep compiling.
+
+pub use crate::file_kind as kind;
