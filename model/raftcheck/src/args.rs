@@ -135,7 +135,8 @@ mod tests {
     #[test]
     fn explore_is_another_name_of_step_through() {
         for name in ["step-through", "explore"] {
-            let command = Args::parse_from(["raftcheck", name, "figure-7"]).command;
+            let command =
+                Args::try_parse_from(["raftcheck", name, "figure-7"]).expect(name).command;
             let Some(Command::StepThrough(args)) = command else { panic!("{command:?}") };
             assert_eq!(args.config.as_deref(), Some("figure-7"));
         }
