@@ -15,6 +15,17 @@ pub enum Answer {
     Value(u64),
 }
 
+impl Answer {
+    /// Returns it as it is shown: `yes`, `no` or `= 3`.
+    pub(crate) fn text(self) -> String {
+        match self {
+            Answer::Holds(true) => "yes".to_owned(),
+            Answer::Holds(false) => "no".to_owned(),
+            Answer::Value(value) => format!("= {value}"),
+        }
+    }
+}
+
 /// The paper's rules, which record their answers.
 #[derive(Debug, Default)]
 pub struct Listening {

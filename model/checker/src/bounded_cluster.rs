@@ -8,11 +8,11 @@
 //!   of times, and heartbeats use no budget.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use itertools::Itertools;
-use raft_core::{NodeId, Paper, Role, Term};
+use raft_core::{NodeId, Paper, Term};
 use raft_explore::{
     Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, ServerStep, System, bounded_network,
 };
@@ -25,12 +25,13 @@ use raft_view::protocol::{Protocol, SharedProtocol};
 use raft_view::verdict::Network;
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::Cluster;
 use crate::cluster::budget::Used;
 use crate::cluster::local_action::LocalAction;
 use crate::cluster::rename::Renaming;
-use crate::cluster::server::Server;
+use crate::cluster::server::{Server, leadership};
+use crate::cluster::{Cluster, place};
 use crate::config::BoundedConfig;
+use crate::fingerprint::fingerprint;
 use crate::growth::Growth;
 use crate::message_relevance::relevance;
 use crate::node_properties::UnfoldedServer;
@@ -108,8 +109,8 @@ pub type BoundedModel = bounded_network::Model<BoundedCluster>;
 
 /// Returns the cluster of a configuration over a bounded network, with a protocol on its servers.
 ///
-/// If the configuration is for any network, this one only has the shortest runs. Then what may happen any number of
-/// times happens once.
+/// For a configuration over any network, this model serves only to find shortest runs. An action without a bound then
+/// happens at most once.
 pub fn bounded_model(
     config: &BoundedConfig,
     symmetry: bool,
@@ -142,14 +143,18 @@ pub fn script(config: &BoundedConfig) -> Vec<Action> {
 pub fn as_actions<'t>(
     transitions: Vec<(&'t ViewedServer, Input<'t, BoundedCluster>)>,
 ) -> impl Iterator<Item = (&'t Server, Action)> {
-    transitions.into_iter().map(|(ViewedServer { server, .. }, input)| match input {
-        Input::Receive(message) => (server, Action::Deliver(message.clone())),
-        Input::Act(action) => (server, action.of(server.id)),
-    })
+    transitions.into_iter().map(|(it, input)| (&it.server, as_action(it.server.id, &input)))
 }
 
-/// Returns the servers that are down between a crash and the restart that is one step with it: one of those that
-/// differ only by a renaming.
+fn as_action(server: NodeId, input: &Input<'_, BoundedCluster>) -> Action {
+    match *input {
+        Input::Receive(message) => Action::Deliver(message.clone()),
+        Input::Act(action) => action.of(server),
+    }
+}
+
+/// Returns the states that a server has between a crash and a restart that form one step ([`restart_after`]). Of
+/// states that differ only by a renaming, returns one.
 pub(crate) fn down_within_steps(
     config: &BoundedConfig,
     transitions: &[(&ViewedServer, Input<'_, BoundedCluster>)],
@@ -163,15 +168,9 @@ pub(crate) fn down_within_steps(
         server.act(&config.settings, &Paper, &crash).ok()?;
         let renamed = renamings.iter().map(|renaming| renaming.server(&server));
         // Which transition stands for its class depends on the order of threads.
-        renamed.min_by_key(content_hash)
+        renamed.min_by_key(|server| fingerprint(server))
     };
     transitions.iter().filter_map(down).unique().collect()
-}
-
-fn content_hash(server: &Server) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    server.hash(&mut hasher);
-    hasher.finish()
 }
 
 impl BoundedCluster {
@@ -190,14 +189,12 @@ impl BoundedCluster {
         network: Network,
         protocol: SharedProtocol,
     ) -> BoundedCluster {
-        let renamings = config.renamings();
-        let known_recoveries = KnownRecoveries::default();
         BoundedCluster {
+            renamings: config.renamings(),
             config,
             network,
             protocol,
-            renamings,
-            known_recoveries,
+            known_recoveries: KnownRecoveries::default(),
             restarts_apart: false,
             ends_search: PropertySet::all().that_end_search(),
             growth: None,
@@ -233,8 +230,8 @@ impl BoundedCluster {
         &self.config
     }
 
-    /// Returns a server after an action once more, if the action may happen any number of times.
-    fn again(&self, server: &Server, action: &Action) -> Option<Server> {
+    /// Repeats an action that has no bound, and returns the server after it.
+    fn repeat(&self, server: &Server, action: &Action) -> Option<Server> {
         let BoundedConfig { settings, bounds, .. } = &self.config;
         let first = match action {
             Action::Deliver(_) | Action::Heartbeat { .. } | Action::CheckQuorum { .. } => None,
@@ -253,11 +250,7 @@ impl BoundedCluster {
     }
 }
 
-fn place(id: NodeId) -> usize {
-    usize::try_from(id.0.saturating_sub(1)).unwrap_or(usize::MAX)
-}
-
-fn findings(broken: PropertySet, witnessed: WitnessSet) -> Findings {
+fn findings((broken, witnessed): (PropertySet, WitnessSet)) -> Findings {
     Findings { broken: broken.bits(), witnessed: witnessed.bits() }
 }
 
@@ -271,17 +264,16 @@ impl System for BoundedCluster {
 
     fn initial(&self) -> Initial<Self> {
         let Start { cluster, used, broken, .. } = self.config.script().start(&*self.protocol);
-        let copies = |(message, copies): (Envelope, usize)| std::iter::repeat_n(message, copies);
         Initial {
+            sent: cluster.in_flight().cloned().collect(),
             servers: cluster.servers.into_iter().map(ViewedServer::from).collect(),
-            sent: cluster.network.into_iter().flat_map(copies).collect(),
             used: match self.network {
                 // Repetitions are counted by the network.
                 Network::Bounded => Used { duplicates: 0, ..used },
                 Network::Any => Used { heartbeats: 0, duplicates: 0, ..used },
             },
             history: cluster.history,
-            findings: findings(broken, WitnessSet::default()),
+            findings: Findings { broken: broken.bits(), witnessed: 0 },
         }
     }
 
@@ -291,23 +283,26 @@ impl System for BoundedCluster {
 
     fn actions(&self, server: &ViewedServer, used: Used) -> Vec<(NumberedAction, Used)> {
         let BoundedConfig { settings, bounds, .. } = &self.config;
-        let actions = bounds.local_actions(&server.server, settings).into_iter();
-        let within = actions.filter_map(|action| match action {
-            LocalAction::Heartbeat if self.network == Network::Any => Some((action, 0, used)),
-            _ if !bounds.allow(used, action) => None,
-            LocalAction::Propose => Some((action, used.proposals, bounds.count(used, action))),
-            LocalAction::Read => Some((action, used.reads, bounds.count(used, action))),
-            _ => Some((action, 0, bounds.count(used, action))),
-        });
-        within.map(|(action, number, after)| (NumberedAction { action, number }, after)).collect()
+        let actions = bounds.local_actions(&server.server, settings);
+        let within_bounds = |action| {
+            let number = match action {
+                LocalAction::Propose => used.proposals,
+                LocalAction::Read => used.reads,
+                _ => 0,
+            };
+            let numbered = NumberedAction { action, number };
+            if action == LocalAction::Heartbeat && self.network == Network::Any {
+                return Some((numbered, used));
+            }
+            let action = numbered.of(server.server.id);
+            bounds.allow(used, &action).then(|| (numbered, bounds.count(used, &action)))
+        };
+        actions.into_iter().filter_map(within_bounds).collect()
     }
 
     fn step(&self, server: &ViewedServer, input: Input<'_, Self>) -> Option<ServerStep<Self>> {
         let mut after = server.server.clone();
-        let action = match input {
-            Input::Receive(message) => Action::Deliver(message.clone()),
-            Input::Act(action) => action.of(after.id),
-        };
+        let action = as_action(after.id, &input);
         let settings = &self.config.settings;
         let CheckedAction { mut reaction, mut broken, mut witnessed } =
             after.act(settings, &*self.protocol, &action).ok()?;
@@ -323,18 +318,18 @@ impl System for BoundedCluster {
             }
         }
         if let Some(growth) = self.growth.as_ref().filter(|_| after != server.server) {
-            growth.watch(&after, |server| self.again(server, &action));
+            growth.watch(&after, |server| self.repeat(server, &action));
         }
         Some(ServerStep {
             server: ViewedServer::from(after),
             sent: reaction.sent,
             facts: reaction.facts,
-            findings: findings(broken, witnessed),
+            findings: findings((broken, witnessed)),
         })
     }
 
     fn record(&self, history: &mut History, fact: &Fact) -> Findings {
-        findings(broken_by(history.record(fact)), WitnessSet::default())
+        Findings { broken: broken_by(history.record(fact)).bits(), witnessed: 0 }
     }
 
     fn check(&self, servers: &[&ViewedServer], history: &History) -> Findings {
@@ -342,8 +337,7 @@ impl System for BoundedCluster {
         for (view, server) in views.iter_mut().zip(servers) {
             *view = &server.view;
         }
-        let (broken, witnessed) = check_cluster(&views[..servers.len()], history);
-        findings(broken, witnessed)
+        findings(check_cluster(&views[..servers.len()], history))
     }
 
     fn affects_check(&self, before: &ViewedServer, after: &ViewedServer) -> bool {
@@ -363,26 +357,21 @@ impl System for BoundedCluster {
         in_flight: &[&Envelope],
         history: &History,
     ) -> Findings {
-        let mut network: BTreeMap<Envelope, usize> = BTreeMap::new();
-        for message in in_flight {
-            *network.entry((*message).clone()).or_default() += 1;
-        }
         let servers = servers.iter().map(|server| server.server.clone()).collect();
-        let cluster = Cluster { servers, network, history: history.clone() };
-        let settings = &self.config.settings;
-        let (mut broken, mut witnessed) = check_stability(settings, &*self.protocol, &cluster);
+        let mut cluster = Cluster { servers, network: BTreeMap::new(), history: history.clone() };
+        for message in in_flight {
+            cluster.put((*message).clone());
+        }
+        let (settings, protocol) = (&self.config.settings, &*self.protocol);
+        let mut all = findings(check_stability(settings, protocol, &cluster));
         if self.config.recover {
-            let (stuck, recovered) =
-                check_recovery(settings, &*self.protocol, &cluster, &self.known_recoveries);
-            broken.extend(stuck);
-            witnessed.extend(recovered);
+            let known = &self.known_recoveries;
+            all.extend(findings(check_recovery(settings, protocol, &cluster, known)));
         }
         if self.config.recover_on_any_graph {
-            let (unsettled, elected) = check_graphs(settings, &*self.protocol, &cluster);
-            broken.extend(unsettled);
-            witnessed.extend(elected);
+            all.extend(findings(check_graphs(settings, protocol, &cluster)));
         }
-        findings(broken, witnessed)
+        all
     }
 
     fn ends_search(&self) -> u64 {
@@ -396,15 +385,10 @@ impl System for BoundedCluster {
     fn progress(&self, servers: &[&ViewedServer], used: Used) -> u64 {
         let mut sums = [0u64; 7];
         for ViewedServer { server, view } in servers {
-            let process = server.process.as_ref();
-            let applied = server.state_machine.len() as u64 + server.disk.log.last_index().0;
+            let applied = server.applied().0 + server.disk.log.last_index().0;
             let matched: u64 = view.matches.iter().map(|(_, index)| index.0).sum();
-            let next = process.map_or(0, |process| match &process.node.role {
-                Role::Leader(leadership) => {
-                    leadership.followers.values().map(|f| f.next_index.0).sum()
-                }
-                _ => 0,
-            });
+            let followers = server.node().and_then(leadership).map(|it| it.followers.values());
+            let next = followers.map_or(0, |all| all.map(|follower| follower.next_index.0).sum());
             let votes = view.votes.len() + 2 * usize::from(view.leads.is_some());
             let terms = view.term.0 + view.disk_term.0;
             let of_server =
@@ -504,8 +488,7 @@ pub(crate) fn with_repetitions(
 /// Returns the findings in any number of servers together and the history.
 pub(crate) fn check_servers(servers: &[&ViewedServer], history: &History) -> Findings {
     let views: Vec<&UnfoldedServer> = servers.iter().map(|server| &server.view).collect();
-    let (broken, witnessed) = check_cluster(&views, history);
-    findings(broken, witnessed)
+    findings(check_cluster(&views, history))
 }
 
 /// Returns the properties of the bits of findings.
@@ -520,9 +503,9 @@ pub fn reached_witnesses(bits: u64) -> WitnessSet {
 
 /// Returns the restart that is one step with a crash, if servers crash any number of times over any network.
 ///
-/// A server that is down does nothing, and can restart at any time. One that has restarted and does nothing differs
-/// from it in nothing that other servers or properties see. So no state needs a server that is down, unless the run
-/// begins with one, and there are far fewer states.
+/// A server that is down does nothing, and can restart at any time. Neither other servers nor properties can tell it
+/// from one that has restarted and is idle. So the search can leave out the states in which a server is down, unless
+/// the run begins with one. That leaves far fewer states.
 fn restart_after(config: &BoundedConfig, action: &Action) -> Option<Action> {
     match action {
         Action::Crash { server, .. } if config.bounds.crashes == ANY => {

@@ -1,13 +1,14 @@
 //! One configuration from start to verdict.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use itertools::Itertools as _;
 use raft_core::{Paper, Rule};
 use raft_explore::any_network::{self, Kept, Scale, SearchError};
 use raft_explore::bounded_network::level_bfs::{self, Goal};
-use raft_explore::bounded_network::{Counts, path, stateright};
+use raft_explore::bounded_network::path::{self, Path};
+use raft_explore::bounded_network::{Counts, stateright};
 use raft_explore::control::{Control, StopReason};
 use raft_trace::{Action, ClusterTrace};
 use raft_view::bounds::ANY;
@@ -22,11 +23,12 @@ use crate::bounded_cluster::{
 };
 use crate::cluster::server::Server;
 use crate::config::BoundedConfig;
+use crate::fingerprint::fingerprint;
 
 /// The way to go through the states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strategy {
-    /// This crate's search in level order.
+    /// A breadth-first search, level by level.
     Level,
     /// One of stateright's strategies.
     Stateright(stateright::Strategy),
@@ -39,7 +41,7 @@ pub struct Options {
     pub strategy: Strategy,
     /// The number of threads.
     pub threads: usize,
-    /// Whether states that differ by a renaming of the servers count as one.
+    /// Whether to use symmetry reduction: states that differ by a renaming of the servers count as one.
     pub symmetry: bool,
     /// The network, if it is not the one of the configuration.
     pub network: Option<Network>,
@@ -107,6 +109,8 @@ struct FoundRun {
     actions: Vec<Action>,
     /// The properties that its last step breaks.
     broken: PropertySet,
+    /// Whether it is known to be a shortest one.
+    shortest: bool,
 }
 
 /// What an exploration has found.
@@ -119,10 +123,9 @@ struct Explored {
     noted: PropertySet,
     blocked: u64,
     rules_asked: Option<Vec<Rule>>,
-    /// Whether a property is broken; there need not have been time to make a run of it.
+    /// Whether a property is broken. `run` may still be none, if the limits left no time to find it.
     violated: bool,
-    /// The run, the properties that it breaks, and whether it is known to be a shortest one.
-    run: Option<(FoundRun, bool)>,
+    run: Option<FoundRun>,
     complete: bool,
     /// The part of a server that grows without end.
     growing_counter: Option<String>,
@@ -135,7 +138,8 @@ fn over_any_network(
     control: &Control,
     look: &mut Look<'_>,
 ) -> Result<Explored, SearchError> {
-    let identity = identity(config, scale.identity);
+    // A checkpoint or another process has to belong to the same program and the same configuration.
+    let identity = fingerprint((scale.identity, format!("{config:?}")));
     let scale = Scale { identity, ..scale.clone() };
     let rules = Noting::default();
     let system = BoundedCluster::new(config.clone(), Network::Any, rules.clone());
@@ -144,7 +148,7 @@ fn over_any_network(
     let how = any_network::Options { threads, symmetry, ..any_network::Options::default() };
     let mut explored = any_network::explore_at_scale(&system, how, &scale, control)?;
     if !explored.outcome.removals_hold {
-        // The code was changed such that Raft's rules about old messages do not hold in it.
+        // The removal of dead messages is not sound for this code, so the search keeps all messages.
         // The checkpoints are those of the search that removes messages.
         let all = any_network::Options { prune: false, ..how };
         let scale = Scale { checkpoints: None, ..scale.clone() };
@@ -160,17 +164,17 @@ fn over_any_network(
     let broken = broken_properties(outcome.findings.broken);
     let mut run = outcome.violation.map(|(steps, bit)| {
         let actions = any_network_actions(config, &Paper, steps);
-        (FoundRun { actions, broken: broken_properties(bit) }, false)
+        FoundRun { actions, broken: broken_properties(bit), shortest: false }
     });
     let is_first = scale.hosts.as_ref().is_none_or(|hosts| hosts.place().0 == 0);
     if is_first && !broken.is_empty() {
-        // The bounded network has shorter runs, if it is enough to break something.
+        // If the bounded network is enough to break a property, it gives a shortest run.
         let level = Options { strategy: Strategy::Level, ..options };
         run = over_bounded_network(config, level, control, &mut |_| {}).run.or(run);
     }
     let is_part = scale.hosts.is_some()
         || scale.checkpoints.is_some_and(|c| c.start != any_network::Start::Beginning);
-    // Nobody knows what other processes have asked, or this one before it was stopped.
+    // This process does not know the rules that were asked in other processes, or before a checkpoint.
     let rules_asked = (!is_part).then(|| rules.asked());
     Ok(Explored {
         network: Network::Any,
@@ -194,13 +198,6 @@ fn over_any_network(
     })
 }
 
-/// Returns the identity of the exploration of a configuration by a program.
-fn identity(config: &BoundedConfig, program: u64) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    (program, format!("{config:?}")).hash(&mut hasher);
-    hasher.finish()
-}
-
 fn over_bounded_network(
     config: &BoundedConfig,
     options: Options,
@@ -209,62 +206,61 @@ fn over_bounded_network(
 ) -> Explored {
     let rules = Noting::default();
     let model = Arc::new(bounded_model(config, options.symmetry, rules.clone()));
-    let found = match options.strategy {
-        Strategy::Level => by_level(config, &model, options, control),
+    let (counts, complete, violated, run) = match options.strategy {
+        Strategy::Level => {
+            let outcome = level_bfs::search(&model, Goal::Violation, options.threads, control);
+            let run = |depth| run_of_depth(config, Goal::Violation, depth, options, control);
+            let found_at = outcome.found_at;
+            (outcome.counts, outcome.complete, found_at.is_some(), found_at.and_then(run))
+        }
         Strategy::Stateright(strategy) => {
             let outcome = stateright::search(&model, strategy, options.threads, control);
-            let run = outcome.violation.map(|path| run_from_the_start(config, path));
-            let run = run.map(|run| search_shortest(config, run, options, control));
-            let (counts, complete) = (outcome.counts, outcome.complete);
-            Found { counts, violated: run.is_some(), run, complete }
+            // A run of stateright need not be a shortest one. Look for one, as far as the limits allow.
+            let run = outcome.violation.map(|path| {
+                let shortest = shortest_run(config, Goal::Violation, options, control);
+                shortest.unwrap_or_else(|| run_of_path(config, path, false))
+            });
+            (outcome.counts, outcome.complete, run.is_some(), run)
         }
     };
     let noted = broken_properties(model.findings().broken);
-    let run = found.run.or_else(|| {
-        let noted = noted.iter().next().filter(|_| found.complete);
-        noted.and_then(|property| trace_noted(config, property, options, control))
+    // A rejection or a halt does not end a search. It gets a run if no other property is broken.
+    let run = run.or_else(|| {
+        let property = noted.iter().next().filter(|_| complete)?;
+        shortest_run(config, Goal::Breaks(property.bit()), options, control)
     });
-    if found.complete {
+    if complete {
         look(&mut as_actions(model.local_transitions()));
     }
     Explored {
         network: Network::Bounded,
-        counts: found.counts,
+        counts,
         kept: None,
         local_transitions: model.local_transitions().len() as u64,
         witnessed: reached_witnesses(model.findings().witnessed),
         noted,
         blocked: model.blocked(),
         rules_asked: Some(rules.asked()),
-        violated: found.violated,
+        violated,
         run,
-        complete: found.complete,
+        complete,
         growing_counter: None,
     }
 }
 
-struct Found {
-    counts: Counts,
-    violated: bool,
-    run: Option<(FoundRun, bool)>,
-    complete: bool,
-}
-
-fn by_level(
+/// Finds a shortest run to a goal, by a search in level order.
+fn shortest_run(
     config: &BoundedConfig,
-    model: &BoundedModel,
+    goal: Goal,
     options: Options,
     control: &Control,
-) -> Found {
-    let outcome = level_bfs::search(model, Goal::Violation, options.threads, control);
-    let run = outcome
-        .found_at
-        .and_then(|depth| shortest(config, Goal::Violation, depth, options, control));
-    let (violated, complete) = (outcome.found_at.is_some(), outcome.complete);
-    Found { counts: outcome.counts, violated, run: run.map(|run| (run, true)), complete }
+) -> Option<FoundRun> {
+    let outcome = level_bfs::search(&fresh(config, options), goal, options.threads, control);
+    run_of_depth(config, goal, outcome.found_at?, options, control)
 }
 
-fn shortest(
+/// Finds a run to a goal that a search in level order has reached at this depth.
+fn run_of_depth(
     config: &BoundedConfig,
     goal: Goal,
     depth: u64,
@@ -272,45 +268,16 @@ fn shortest(
     control: &Control,
 ) -> Option<FoundRun> {
     let path = path::shortest(&fresh(config, options), goal, depth, control)?;
-    Some(run_from_the_start(config, path))
+    Some(run_of_path(config, path, true))
 }
 
-/// Returns a run from the first start of the cluster on.
-fn run_from_the_start(config: &BoundedConfig, path: path::Path<BoundedCluster>) -> FoundRun {
+fn run_of_path(config: &BoundedConfig, path: Path<BoundedCluster>, shortest: bool) -> FoundRun {
     let actions = actions(config, &Paper, path.steps);
-    FoundRun { actions, broken: broken_properties(path.broken) }
+    FoundRun { actions, broken: broken_properties(path.broken), shortest }
 }
 
 fn fresh(config: &BoundedConfig, options: Options) -> BoundedModel {
     bounded_model(config, options.symmetry, Paper)
-}
-
-/// Looks for a shorter run in level order, as far as the limits allow, because stateright's runs
-/// need not be shortest.
-fn search_shortest(
-    config: &BoundedConfig,
-    run: FoundRun,
-    options: Options,
-    control: &Control,
-) -> (FoundRun, bool) {
-    let model = fresh(config, options);
-    let outcome = level_bfs::search(&model, Goal::Violation, options.threads, control);
-    let found = outcome
-        .found_at
-        .and_then(|depth| shortest(config, Goal::Violation, depth, options, control));
-    found.map_or((run, false), |shortest| (shortest, true))
-}
-
-/// Finds a shortest run to a rejection or a halt, when no other property was broken.
-fn trace_noted(
-    config: &BoundedConfig,
-    property: Property,
-    options: Options,
-    control: &Control,
-) -> Option<(FoundRun, bool)> {
-    let goal = Goal::Breaks(property.bit());
-    let outcome = level_bfs::search(&fresh(config, options), goal, options.threads, control);
-    Some((shortest(config, goal, outcome.found_at?, options, control)?, true))
 }
 
 fn report(
@@ -321,13 +288,8 @@ fn report(
     elapsed: Duration,
 ) -> Report {
     let Explored { network, counts, complete, violated, noted, run, .. } = explored;
-    let broken = run.as_ref().map(|(run, _)| run.broken);
     let tested = PropertySet::tested_by(explored.witnessed);
-    let missed = if complete {
-        config.properties.unwrap_or_default().without(tested)
-    } else {
-        PropertySet::default()
-    };
+    let missed = config.properties.filter(|_| complete).unwrap_or_default().without(tested);
     let verdict = if violated || !noted.is_empty() {
         Verdict::Violated
     } else if !complete {
@@ -337,18 +299,14 @@ fn report(
     } else {
         Verdict::Vacuous
     };
-    let mut all: PropertySet = broken.into_iter().flat_map(PropertySet::iter).collect();
+    let mut all = run.as_ref().map(|run| run.broken).unwrap_or_default();
     all.extend(noted);
     let mut all = all.iter();
     Report {
         name: config.name.clone(),
         verdict,
-        incomplete_because: (verdict == Verdict::Incomplete).then(|| {
-            explored
-                .growing_counter
-                .as_deref()
-                .map_or_else(|| why_incomplete(options, control), why_endless)
-        }),
+        incomplete_because: (verdict == Verdict::Incomplete)
+            .then(|| why_incomplete(explored.growing_counter.as_deref(), options, control)),
         network,
         any_crashes: config.bounds.crashes == ANY && network == config.network,
         server_tuples: explored.kept.map(|kept| kept.tuples),
@@ -376,30 +334,28 @@ fn report(
         also_broken: all.collect(),
         trace: None,
         rules_asked: explored.rules_asked,
-        violation: run.map(|(run, shortest)| Violation {
-            trace: trace(config, run.actions, &describe(config, run.broken)),
-            shortest,
+        violation: run.map(|FoundRun { actions, broken, shortest }| {
+            let names = broken.iter().map(Property::name).join(", ");
+            let about = format!("{} breaks {names}", config.name);
+            Violation { trace: trace(config, actions, &about), shortest }
         }),
     }
 }
 
-fn why_incomplete(options: Options, control: &Control) -> &'static str {
+fn why_incomplete(growing: Option<&str>, options: Options, control: &Control) -> &'static str {
+    if let Some(counter) = growing {
+        let advice = "bound the action that raises it, or use --network bounded";
+        // Reports hold static texts, so this one is leaked, once for a check.
+        return format!("{counter} grows without end; {advice}").leak();
+    }
+    let is_simulation =
+        matches!(options.strategy, Strategy::Stateright(stateright::Strategy::Simulation { .. }));
     match control.stopped() {
         Some(StopReason::Interrupted) => StopReason::Interrupted.sentence(),
-        _ if is_simulation(options) => "a simulation visits states again, and never all of them",
+        _ if is_simulation => "a simulation visits states again, and never all of them",
         Some(reason) => reason.sentence(),
         None => "the search did not come to its end",
     }
-}
-
-/// Reports hold static texts, so this one is leaked, once for a check.
-fn why_endless(counter: &str) -> &'static str {
-    let advice = "bound the action that raises it, or use --network bounded";
-    format!("{counter} grows without end; {advice}").leak()
-}
-
-fn is_simulation(options: Options) -> bool {
-    matches!(options.strategy, Strategy::Stateright(stateright::Strategy::Simulation { .. }))
 }
 
 /// Returns the probability that two of `n` fingerprints of 64 bits are equal: n^2 / 2^65.
@@ -407,11 +363,6 @@ fn collision_odds(distinct: u64) -> f64 {
     #[expect(clippy::cast_precision_loss, reason = "odds need two digits")]
     let distinct = distinct as f64;
     distinct * distinct / 2f64.powi(65)
-}
-
-fn describe(config: &BoundedConfig, broken: PropertySet) -> String {
-    let names: Vec<&str> = broken.iter().map(Property::name).collect();
-    format!("{} breaks {}", config.name, names.join(", "))
 }
 
 /// Makes a trace of a run of a configuration.
@@ -436,7 +387,8 @@ pub fn witness_run(
     if let Some(reason) = control.stopped() {
         return Err(reason);
     }
-    let run = outcome.found_at.and_then(|depth| shortest(config, goal, depth, options, control));
+    let run =
+        outcome.found_at.and_then(|depth| run_of_depth(config, goal, depth, options, control));
     // The search for the path may have been interrupted.
     if control.is_interrupted() {
         return Err(StopReason::Interrupted);

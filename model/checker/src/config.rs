@@ -21,11 +21,11 @@ use crate::embedded::embedded;
 use crate::node_properties::recovers_on_any_graph;
 use crate::script::{BadLine, Script};
 
-/// How much time a configuration is worth.
+/// A group of configurations, by the time that they take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Tier {
-    /// All together at most a minute on two cores: for every change.
+    /// The default configurations, for every change: all together at most a minute on two cores.
     Smoke,
     /// All together at most half an hour.
     Nightly,
@@ -49,7 +49,7 @@ impl Tier {
 pub struct BoundedConfig {
     /// Its name, which is that of its file.
     pub name: String,
-    /// How much time it is worth.
+    /// Its group, by the time that it takes.
     pub tier: Tier,
     /// What it is for.
     pub about: String,
@@ -60,16 +60,16 @@ pub struct BoundedConfig {
     pub properties: Option<PropertySet>,
     /// The cluster.
     pub settings: Settings,
-    /// The network that a check explores. The bounds on messages and heartbeats then hold for runs
-    /// that have to be shortest ones, and for mutants.
+    /// The network that a check explores. If that is any network, the bounds on messages and heartbeats apply only
+    /// to mutants and to the search for a shortest run.
     pub network: Network,
     /// The tier in which a check explores any network as well, if the network has bounds.
     pub any_network_in: Option<Tier>,
     /// How much may happen.
     pub bounds: Bounds,
-    /// Whether every state is asked whether every majority can recover from it.
+    /// Whether to check in every state that every majority can recover from it.
     pub recover: bool,
-    /// Whether every state is asked whether a leader is elected and stays on every graph of links.
+    /// Whether to check in every state that a leader is elected and stays on every graph of links.
     pub recover_on_any_graph: bool,
     /// What happens before the search begins, line by line; empty if it begins with the first start
     /// of the cluster.
@@ -140,7 +140,6 @@ pub enum ConfigError {
 struct File {
     tier: Tier,
     about: String,
-    #[serde(rename = "leaves-out")]
     leaves_out: String,
     properties: Option<Vec<Property>>,
     servers: u64,
@@ -166,7 +165,7 @@ struct File {
 
 /// The number of reads that a leader of a bounded cluster keeps waiting at most; higher than any
 /// bound on reads.
-const READS_WAITING: usize = 1024;
+pub(crate) const READS_WAITING: usize = 1024;
 
 impl BoundedConfig {
     /// Reads a configuration from the text of its file.
@@ -226,7 +225,39 @@ impl BoundedConfig {
     ///
     /// The first line that is not possible.
     pub fn check_script(&self) -> Result<(), ConfigError> {
-        self.try_script()
+        let bad = |line: BadLine| ConfigError::Script {
+            name: self.name.clone(),
+            step: line.step,
+            line: line.line,
+            possible: line.possible.join("; "),
+        };
+        self.script().check(&Cluster::boot(&self.settings, &Paper)).map_err(bad)?;
+        let waiting = self.script().start(&Paper).cluster.in_flight().count();
+        if waiting > self.bounds.in_flight {
+            let reason = format!(
+                "the script ends with {waiting} messages on the network, and in_flight = {}",
+                self.bounds.in_flight
+            );
+            return Err(ConfigError::Bounds { name: self.name.clone(), reason });
+        }
+        Ok(())
+    }
+
+    /// Returns the renamings of the servers that symmetry reduction may use. Entries, snapshots and
+    /// the history contain the members of the cluster and are not renamed, so each set of members that can
+    /// occur has to stay as it is.
+    pub fn renamings(&self) -> Vec<Renaming> {
+        let founders = self.settings.founders();
+        let wanted =
+            self.bounds.members.iter().flat_map(|members| [&members.voters, &members.learners]);
+        let sets: Vec<_> = std::iter::once(&founders).chain(wanted).collect();
+        let keeps = |renaming: &Renaming| sets.iter().all(|set| renaming.set(set) == **set);
+        Renaming::all(self.settings.servers).into_iter().filter(keeps).collect()
+    }
+
+    /// Returns the script that leads to the start of the search.
+    pub(crate) fn script(&self) -> Script<'_> {
+        Script { settings: &self.settings, bounds: &self.bounds, lines: &self.script }
     }
 
     /// Returns whether the file says that it is for this property.
@@ -288,44 +319,6 @@ pub(crate) fn wrong_members(settings: &Settings, bounds: &Bounds) -> Option<Stri
     wrong.then(|| "members must be servers of the cluster, with a voter, each once".to_owned())
 }
 
-impl BoundedConfig {
-    /// Returns the renamings of the servers under which the cluster behaves alike. Entries, snapshots and
-    /// the history contain the members of the cluster and are not renamed, so each set of members that can
-    /// occur has to stay as it is.
-    pub fn renamings(&self) -> Vec<Renaming> {
-        let founders = self.settings.founders();
-        let wanted =
-            self.bounds.members.iter().flat_map(|members| [&members.voters, &members.learners]);
-        let sets: Vec<_> = std::iter::once(&founders).chain(wanted).collect();
-        let keeps = |renaming: &Renaming| sets.iter().all(|set| renaming.set(set) == **set);
-        Renaming::all(self.settings.servers).into_iter().filter(keeps).collect()
-    }
-
-    /// Returns the script that leads to the start of the search.
-    pub(crate) fn script(&self) -> Script<'_> {
-        Script { settings: &self.settings, bounds: &self.bounds, lines: &self.script }
-    }
-
-    fn try_script(&self) -> Result<(), ConfigError> {
-        let bad = |line: BadLine| ConfigError::Script {
-            name: self.name.clone(),
-            step: line.step,
-            line: line.line,
-            possible: line.possible.join("; "),
-        };
-        self.script().check(&Cluster::boot(&self.settings, &Paper)).map_err(bad)?;
-        let waiting: usize = self.script().start(&Paper).cluster.network.values().sum();
-        if waiting > self.bounds.in_flight {
-            let reason = format!(
-                "the script ends with {waiting} messages on the network, and in_flight = {}",
-                self.bounds.in_flight
-            );
-            return Err(ConfigError::Bounds { name: self.name.clone(), reason });
-        }
-        Ok(())
-    }
-}
-
 /// Configurations to choose from.
 pub struct Catalog {
     configs: Vec<BoundedConfig>,
@@ -385,7 +378,7 @@ impl Catalog {
         Catalog { configs }
     }
 
-    /// Returns all configurations, smoke first.
+    /// Returns all configurations, the default ones first.
     pub fn all(&self) -> &[BoundedConfig] {
         &self.configs
     }
@@ -396,8 +389,8 @@ impl Catalog {
     }
 
     /// Returns the configurations with these names and those of a tier, each once. Without names
-    /// and without a tier, returns those of the smoke tier. A configuration that belongs to the tier
-    /// over any network only has this network.
+    /// and without a tier, returns the default configurations. A configuration whose `any_network_in` is the
+    /// tier is returned with any network.
     ///
     /// # Errors
     ///
@@ -407,10 +400,8 @@ impl Catalog {
         names: &[String],
         tier: Option<Tier>,
     ) -> Result<Vec<BoundedConfig>, ConfigError> {
-        let mut configs = Vec::new();
-        for name in names {
-            configs.push(self.find(name)?);
-        }
+        let mut configs =
+            names.iter().map(|name| self.find(name)).collect::<Result<Vec<_>, _>>()?;
         if let Some(tier) = tier.or(names.is_empty().then_some(Tier::Smoke)) {
             let mut of_tier = self.tier(tier);
             let also = self.configs.iter().filter(|config| config.any_network_in == Some(tier));
@@ -562,7 +553,7 @@ mod tests {
     }
 
     #[test]
-    fn each_embedded_configuration_says_what_it_is_for_and_smoke_is_for_everything() {
+    fn each_embedded_configuration_says_what_it_is_for_and_the_default_ones_are_for_everything() {
         let catalog = Catalog::embedded().expect("they are sound");
         let mut smoke = PropertySet::default();
         for config in catalog.all() {

@@ -8,6 +8,8 @@ use std::cell::{Cell, RefCell};
 use raft_core::{Paper, Rule, Rules};
 use serde::{Deserialize, Serialize};
 
+use crate::asked_rules::Answer;
+
 /// The numbers of answers of a rule, one for each question in a local transition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -41,8 +43,8 @@ pub(crate) fn ask<R: PartialEq>(
     let answers = asked.map(|(question, (rule, answer))| {
         let changes = |change: &Change| run(&ChangedAnswer::to(question, *change)) != result;
         let (condition, decisive) = match answer {
-            Answer::Condition(holds) => (holds, changes(&Change::Not)),
-            Answer::Number => {
+            Answer::Holds(holds) => (holds, changes(&Change::Not)),
+            Answer::Value(_) => {
                 (true, [Change::Less, Change::More, Change::Zero].iter().any(changes))
             }
         };
@@ -59,12 +61,6 @@ pub(crate) struct ChangedAnswer {
     asked: RefCell<Vec<(Rule, Answer)>>,
     questions: Cell<usize>,
     change: Option<(usize, Change)>,
-}
-
-#[derive(Clone, Copy)]
-enum Answer {
-    Condition(bool),
-    Number,
 }
 
 #[derive(Clone, Copy)]
@@ -93,12 +89,12 @@ impl ChangedAnswer {
 impl Rules for ChangedAnswer {
     fn holds(&self, rule: Rule, answer: bool) -> bool {
         let answer = Paper.holds(rule, answer);
-        answer != self.ask(rule, Answer::Condition(answer)).is_some()
+        answer != self.ask(rule, Answer::Holds(answer)).is_some()
     }
 
     fn value(&self, rule: Rule, value: u64) -> u64 {
         let value = Paper.value(rule, value);
-        match self.ask(rule, Answer::Number) {
+        match self.ask(rule, Answer::Value(value)) {
             Some(Change::Less) => value.saturating_sub(1),
             Some(Change::More) => value.saturating_add(1),
             Some(Change::Zero) => 0,

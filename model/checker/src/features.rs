@@ -10,88 +10,57 @@ use raft_trace::{ApplyMode, DiskMode};
 
 use crate::config::BoundedConfig;
 
-/// A part of Raft, or of what surrounds it, that a configuration has or lacks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Feature {
-    /// More than one term.
-    Elections,
-    /// Commands of clients.
-    Commands,
-    /// Crashes and restarts.
-    Crashes,
-    /// Snapshots that servers take.
-    Snapshots,
-    /// Linearizable reads.
-    Reads,
-    /// Transfers of the leadership.
-    Transfers,
-    /// Changes of the members.
-    Members,
-    /// Writes that wait for the disk.
-    QueuedDisk,
-    /// A state machine that lags behind.
-    SeparateApply,
-    /// Pre-vote.
-    PreVote,
-    /// Check quorum.
-    CheckQuorum,
-    /// Four servers or more.
-    FourServers,
+macro_rules! features {
+    ($($(#[$about:meta])+ $feature:ident $name:literal $is_in:expr;)+) => {
+        /// A part of Raft, or of what surrounds it, that a configuration has or lacks.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Feature {
+            $($(#[$about])+ $feature,)+
+        }
+
+        impl Feature {
+            /// All features, in the order of the page.
+            pub const ALL: [Feature; [$($name),+].len()] = [$(Feature::$feature),+];
+
+            /// Returns its name on the page.
+            pub const fn name(self) -> &'static str {
+                match self { $(Feature::$feature => $name,)+ }
+            }
+
+            /// Returns whether a configuration has it.
+            pub fn is_in(self, config: &BoundedConfig) -> bool {
+                let is_in: fn(&BoundedConfig) -> bool = match self { $(Feature::$feature => $is_in,)+ };
+                is_in(config)
+            }
+        }
+    };
 }
 
-impl Feature {
-    /// All features, in the order of the page.
-    pub const ALL: [Feature; 12] = [
-        Feature::Elections,
-        Feature::Commands,
-        Feature::Crashes,
-        Feature::Snapshots,
-        Feature::Reads,
-        Feature::Transfers,
-        Feature::Members,
-        Feature::QueuedDisk,
-        Feature::SeparateApply,
-        Feature::PreVote,
-        Feature::CheckQuorum,
-        Feature::FourServers,
-    ];
-
-    /// Returns its name on the page.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Feature::Elections => "several terms",
-            Feature::Commands => "commands",
-            Feature::Crashes => "crashes",
-            Feature::Snapshots => "snapshots",
-            Feature::Reads => "reads",
-            Feature::Transfers => "transfers",
-            Feature::Members => "changes of members",
-            Feature::QueuedDisk => "a queued disk",
-            Feature::SeparateApply => "a state machine that lags behind",
-            Feature::PreVote => "pre-vote",
-            Feature::CheckQuorum => "check quorum",
-            Feature::FourServers => "four or five servers",
-        }
-    }
-
-    /// Returns whether a configuration has it.
-    pub fn is_in(self, config: &BoundedConfig) -> bool {
-        let BoundedConfig { settings, bounds, .. } = config;
-        match self {
-            Feature::Elections => bounds.max_term > 1,
-            Feature::Commands => bounds.proposals > 0,
-            Feature::Crashes => bounds.crashes > 0,
-            Feature::Snapshots => bounds.snapshots > 0,
-            Feature::Reads => bounds.reads > 0,
-            Feature::Transfers => bounds.transfers > 0,
-            Feature::Members => bounds.changes > 0,
-            Feature::QueuedDisk => settings.disk == DiskMode::Queued,
-            Feature::SeparateApply => settings.apply == ApplyMode::Separate,
-            Feature::PreVote => settings.stability.pre_vote,
-            Feature::CheckQuorum => settings.stability.check_quorum,
-            Feature::FourServers => settings.servers > 3,
-        }
-    }
+features! {
+    /// More than one term.
+    Elections "several terms" |it| it.bounds.max_term > 1;
+    /// Commands of clients.
+    Commands "commands" |it| it.bounds.proposals > 0;
+    /// Crashes and restarts.
+    Crashes "crashes" |it| it.bounds.crashes > 0;
+    /// Snapshots that servers take.
+    Snapshots "snapshots" |it| it.bounds.snapshots > 0;
+    /// Linearizable reads.
+    Reads "reads" |it| it.bounds.reads > 0;
+    /// Transfers of the leadership.
+    Transfers "transfers" |it| it.bounds.transfers > 0;
+    /// Changes of the members.
+    Members "changes of members" |it| it.bounds.changes > 0;
+    /// Writes that wait for the disk.
+    QueuedDisk "a queued disk" |it| it.settings.disk == DiskMode::Queued;
+    /// A state machine that lags behind.
+    SeparateApply "a state machine that lags behind" |it| it.settings.apply == ApplyMode::Separate;
+    /// Pre-vote.
+    PreVote "pre-vote" |it| it.settings.stability.pre_vote;
+    /// Check quorum.
+    CheckQuorum "check quorum" |it| it.settings.stability.check_quorum;
+    /// Four servers or more.
+    FourServers "four or five servers" |it| it.settings.servers > 3;
 }
 
 /// Returns the pairs of features, each with the configurations that have both.

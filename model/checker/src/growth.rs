@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::cluster::budget::Bounds;
 use crate::cluster::server::Server;
 
-/// All fields are looked at after one of so many steps. A counter that grows makes new steps all the time.
+/// The fields are sampled once in this many steps. That is enough, because a growing counter keeps making new steps.
 const SAMPLE: u64 = 61;
 
 /// The number of values that a field may have beyond those for terms, entries and reads.
@@ -54,11 +54,11 @@ impl Growth {
     ///
     /// The search alone would take too long to raise a counter far: it tries every set of messages with lower values.
     pub(crate) fn watch(&self, server: &Server, again: impl Fn(&Server) -> Option<Server>) {
-        let Some(process) = &server.process else { return };
+        let Some(node) = server.node() else { return };
         // Each further term or entry multiplies the states, so these two cannot wait for many values.
-        if process.node.current_term.0 > self.most_terms {
+        if node.current_term.0 > self.most_terms {
             self.found("node.current_term");
-        } else if process.node.log.last_index().0 > self.most_entries {
+        } else if node.log.last_index().0 > self.most_entries {
             self.found("node.log");
         } else if self.steps.fetch_add(1, Ordering::Relaxed).is_multiple_of(SAMPLE) {
             let changed = |before: &Server| again(before).filter(|after| after != before);

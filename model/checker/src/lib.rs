@@ -27,6 +27,7 @@ pub mod coverage;
 pub mod decisive_answers;
 mod embedded;
 pub mod features;
+mod fingerprint;
 mod former_paths;
 mod growth;
 mod message_relevance;

@@ -1,4 +1,5 @@
-//! Messages that can no longer make a difference, over a network that repeats every message without limit.
+//! Dead and equivalent messages: those that can no longer make a difference, over a network that repeats every message
+//! without limit. The search removes them.
 //!
 //! The rules compare with what is on the disk of the receiver, because a crash can undo the rest. They are
 //! claims about all states that can follow, and the search checks them for the code that it has explored.
@@ -21,8 +22,7 @@ pub(crate) fn relevance(
 ) -> Relevance<Envelope> {
     match &message.message {
         // The answer to a pre-vote names the term of the request, so no other request stands for it.
-        // There are few orders to hold an election. They stay, so that servers are seen to refuse those of
-        // older terms.
+        // There are few TimeoutNow messages. They stay, so that the search sees servers refuse those of older terms.
         Message::PreVote(_) | Message::TimeoutNow(_) => Relevance::Live,
         Message::RequestVote(_) | Message::AppendEntries(_) | Message::InstallSnapshot(_) => {
             relevance_of_request(config, message, receiver)
@@ -66,7 +66,7 @@ fn is_late_candidate(message: &Envelope, receiver: &Server) -> bool {
         && disk.voted_for.is_some_and(|candidate| candidate != message.from)
 }
 
-/// Returns the least of all requests that the sender may have sent to the receiver.
+/// Returns the request that stands for all refused ones from this sender: the least one that it may have sent.
 fn least_request(message: &Envelope) -> Envelope {
     let last_log = LogPosition { term: Term::ZERO, index: Index::ZERO };
     let request = RequestVote { term: Term(1), last_log, leadership_transfer: false };
@@ -109,8 +109,8 @@ fn heartbeat_after(request: &AppendEntries) -> AppendEntries {
 /// and answers of followers to the leader. A server that has left such a role never returns to it within
 /// the term. To all others, a reply only shows its term, and the refusal of a stale request never shows more.
 fn is_awaited(reply: &Message, receiver: &Server) -> bool {
-    let node = receiver.process.as_ref().map(|process| &process.node);
-    let role = node.filter(|node| node.current_term == reply.term()).map(|node| &node.role);
+    let role =
+        receiver.node().filter(|node| node.current_term == reply.term()).map(|node| &node.role);
     // A candidate can still become the leader.
     let can_lead = matches!(role, Some(Role::Candidate { .. } | Role::Leader(_)));
     match reply {

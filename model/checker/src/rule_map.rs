@@ -44,7 +44,7 @@ file at given offset\" (3), \"reply and wait for more data chunks if done is fal
 says when to reset them.
 ";
 
-/// Writes the map as a document, from the accepted results of the smoke tier.
+/// Writes the map as a document, from the accepted results of the default configurations.
 pub fn document(baseline: &Baseline) -> String {
     let mutants = mutants::all();
     let mut out = ABOUT.to_owned();

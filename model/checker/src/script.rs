@@ -7,7 +7,7 @@
 
 use raft_core::Paper;
 use raft_trace::{Action, Settings};
-use raft_view::notation;
+use raft_view::notation::describe_action;
 use raft_view::properties::PropertySet;
 use raft_view::protocol::Protocol;
 
@@ -84,19 +84,16 @@ impl Script<'_> {
         // A leader refuses some changes of the members.
         possible
             .retain(|action| start.cluster.clone().act(self.settings, protocol, action).is_ok());
-        let describe = |action: &Action| notation::describe_action(action);
-        let exact = possible.iter().position(|action| describe(action) == line);
-        let begins = || possible.iter().position(|action| describe(action).starts_with(line));
-        match exact.or_else(begins) {
-            Some(place) => Ok(possible[place].clone()),
-            None => Err(possible.iter().map(describe).collect()),
-        }
+        let texts: Vec<String> = possible.iter().map(describe_action).collect();
+        let exact = texts.iter().position(|text| text == line);
+        let found = exact.or_else(|| texts.iter().position(|text| text.starts_with(line)));
+        found.map(|place| possible.swap_remove(place)).ok_or(texts)
     }
 
     fn act(self, start: &mut Start, protocol: &dyn Protocol, action: Action) {
         if let Ok(seen) = start.cluster.act(self.settings, protocol, &action) {
             start.broken.extend(seen.broken.that_end_search());
-            start.used = self.bounds.count_action(start.used, &action);
+            start.used = self.bounds.count(start.used, &action);
             start.actions.push(action);
         }
     }
@@ -104,10 +101,6 @@ impl Script<'_> {
 
 /// Returns the start before the first line.
 fn before(cluster: &Cluster) -> Start {
-    Start {
-        cluster: cluster.clone(),
-        used: Used::default(),
-        actions: Vec::new(),
-        broken: PropertySet::default(),
-    }
+    let (used, actions, broken) = Default::default();
+    Start { cluster: cluster.clone(), used, actions, broken }
 }

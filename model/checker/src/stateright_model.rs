@@ -34,19 +34,6 @@ impl StaterightModel {
     pub fn new(config: BoundedConfig) -> StaterightModel {
         StaterightModel { config }
     }
-
-    fn step(&self, state: &StaterightState, action: &Action) -> Option<StaterightState> {
-        let bounds = &self.config.bounds;
-        let mut next = state.clone();
-        let observation = next.cluster.act(&self.config.settings, &Paper, action).ok()?;
-        let in_flight: usize = next.cluster.network.values().sum();
-        if in_flight > bounds.in_flight || next.cluster == state.cluster {
-            return None;
-        }
-        next.used = bounds.count_action(next.used, action);
-        next.broken = observation.broken.that_end_search();
-        Some(next)
-    }
 }
 
 impl Model for StaterightModel {
@@ -64,7 +51,12 @@ impl Model for StaterightModel {
     }
 
     fn next_state(&self, state: &StaterightState, action: Action) -> Option<StaterightState> {
-        self.step(state, &action)
+        let BoundedConfig { settings, bounds, .. } = &self.config;
+        let mut cluster = state.cluster.clone();
+        let broken = cluster.act(settings, &Paper, &action).ok()?.broken.that_end_search();
+        let is_step = cluster.in_flight().count() <= bounds.in_flight && cluster != state.cluster;
+        let used = bounds.count(state.used, &action);
+        is_step.then_some(StaterightState { cluster, broken, used })
     }
 
     fn properties(&self) -> Vec<Condition<Self>> {

@@ -4,8 +4,8 @@ use raft_support::quantity::counted_as;
 
 /// The bound on crashes, snapshots or transfers that may happen any number of times; `"any"` in a file.
 ///
-/// Such an action is not counted. It leads from one server state to another out of finitely many, as long as
-/// terms and entries are bounded, so the search ends all the same.
+/// Such an action is not counted. The search still ends, because a server has finitely many states as long as terms
+/// and entries are bounded.
 pub const ANY: u8 = u8::MAX;
 
 /// Something that clients, operators or disks do a bounded number of times.
@@ -44,19 +44,18 @@ impl Budget {
 ///
 /// `any network, any number of crashes; up to 2 terms and 1 client command`
 pub fn claim(network: &str, terms: u64, budgets: &[(Budget, u8)]) -> String {
-    let free: Vec<String> = free(budgets).map(str::to_owned).collect();
-    let free =
-        if free.is_empty() { String::new() } else { format!(", any number of {}", list(&free)) };
+    let free = list(unbounded(budgets).map(str::to_owned));
+    let free = if free.is_empty() { free } else { format!(", any number of {free}") };
     let limits = std::iter::once(counted_as(terms, "term", "terms")).chain(limits(budgets));
-    format!("{network}{free}; up to {}", list(&limits.collect::<Vec<_>>()))
+    format!("{network}{free}; up to {}", list(limits))
 }
 
 /// Returns each budget that allows something, in words: `1 crash`, `any number of snapshots`.
 pub fn in_words(budgets: &[(Budget, u8)]) -> Vec<String> {
-    limits(budgets).chain(free(budgets).map(|many| format!("any number of {many}"))).collect()
+    limits(budgets).chain(unbounded(budgets).map(|many| format!("any number of {many}"))).collect()
 }
 
-fn free(budgets: &[(Budget, u8)]) -> impl Iterator<Item = &'static str> {
+fn unbounded(budgets: &[(Budget, u8)]) -> impl Iterator<Item = &'static str> {
     budgets.iter().filter(|(_, bound)| *bound == ANY).map(|(budget, _)| budget.words().1)
 }
 
@@ -65,8 +64,9 @@ fn limits(budgets: &[(Budget, u8)]) -> impl Iterator<Item = String> {
     limited.map(|(budget, bound)| counted_as((*bound).into(), budget.words().0, budget.words().1))
 }
 
-fn list(parts: &[String]) -> String {
-    match parts {
+/// Joins parts as in `a, b and c`.
+fn list(parts: impl Iterator<Item = String>) -> String {
+    match parts.collect::<Vec<_>>().as_slice() {
         [] => String::new(),
         [one] => one.clone(),
         [first @ .., last] => format!("{} and {last}", first.join(", ")),
@@ -103,7 +103,7 @@ pub mod number_or_any {
         deserializer.deserialize_any(Bound { raises: None })
     }
 
-    /// Reads the bound on an action that has to have one: each adds an entry, or a number of its own.
+    /// Reads the bound on an action that cannot be unbounded, because each such action raises a counter.
     ///
     /// # Errors
     ///

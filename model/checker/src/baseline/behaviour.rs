@@ -7,8 +7,8 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash, Hasher};
 
+use itertools::Itertools as _;
 use raft_core::{AppendOutcome, InstallOutcome, Message};
 use raft_trace::{Action, Envelope};
 use raft_view::notation::{action_kind, describe_action, describe_envelope, role_name};
@@ -19,6 +19,7 @@ use crate::cluster::server::{Reaction, Server};
 use crate::cluster::server_view::describe_server_in_detail;
 use crate::config::BoundedConfig;
 use crate::decisive_answers::{self, RuleAnswers};
+use crate::fingerprint::fingerprint;
 
 /// The behaviour of the servers in an exploration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,7 +39,7 @@ pub struct Class {
     pub count: u64,
     /// A hash of all of them, which does not depend on their order.
     pub hash: u64,
-    /// One of them: that whose server and input have the least hash. So the examples of two configurations are
+    /// The one whose server and input have the least hash. So the examples of two configurations are
     /// rarely alike, and a change that concerns few transitions meets some of them.
     pub example: Example,
 }
@@ -61,12 +62,11 @@ impl Example {
     /// Describes the server after the step and the messages that it sends, in one line.
     pub fn effect(&self) -> String {
         let after = if self.after == self.server { "no change" } else { &self.after };
-        let parts = std::iter::once(after.to_owned());
         let sends = self.sends.iter().map(|message| format!("sends {message}"));
-        parts.chain(sends).collect::<Vec<_>>().join("; ")
+        std::iter::once(after.to_owned()).chain(sends).join("; ")
     }
 
-    /// Returns whether another step is of the same server at the same input.
+    /// Returns whether another step has the same server and the same input.
     pub fn has_cause_of(&self, other: &Example) -> bool {
         self.server == other.server && self.input == other.input
     }
@@ -122,7 +122,7 @@ impl Behaviour {
                 behaviour.listed.insert(step.clone());
             }
             let class = class_name(&server, &action, &after, &reaction);
-            let hash = hash(&(&server, &action, &after, &reaction.sent));
+            let hash = fingerprint((&server, &action, &after, &reaction.sent));
             for (rule, answers) in answers {
                 behaviour.rules.entry(rule.name()).or_default().add(answers);
             }
@@ -164,13 +164,7 @@ impl Class {
 
 /// Returns the order in which steps are preferred as examples.
 fn order(step: &Example) -> (u64, &Example) {
-    (hash(&(&step.server, &step.input)), step)
-}
-
-fn hash(content: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    content.hash(&mut hasher);
-    hasher.finish()
+    (fingerprint((&step.server, &step.input)), step)
 }
 
 /// One of the transitions that differ only by a renaming of the servers.
@@ -191,7 +185,7 @@ fn canonical(renamings: &[Renaming], server: &Server, action: &Action) -> Canoni
         Canonical { texts, server, action }
     });
     // Different servers may have the same text.
-    let key = |c: &Canonical| (c.texts.clone(), hash(&(&c.server, &c.action)));
+    let key = |c: &Canonical| (c.texts.clone(), fingerprint((&c.server, &c.action)));
     renamed.min_by_key(key).expect("one renaming changes nothing")
 }
 
@@ -218,25 +212,25 @@ fn class_name(before: &Server, action: &Action, after: &Server, reaction: &React
     if role != role_after {
         effects.push(format!("becomes {role_after}"));
     }
-    let kinds = |messages: &[&Envelope]| {
-        let kinds = messages.iter().map(|envelope| message_kind(&envelope.message));
-        kinds.collect::<BTreeSet<_>>()
-    };
     if matches!(action, Action::Sync { .. }) {
         // Which messages have waited for a write says little about the write.
         effects.extend((!reaction.sent.is_empty()).then(|| "sends what waited".to_owned()));
     } else {
-        let sent = kinds(&reaction.sent.iter().collect::<Vec<_>>());
+        let sent = kinds(&reaction.sent);
         effects.extend(sent.into_iter().map(|kind| format!("sends {kind}")));
-        let waiting = kinds(&newly_waiting(before, after));
+        let waiting = kinds(newly_waiting(before, after));
         effects.extend(waiting.into_iter().map(|kind| format!("{kind} waits for the disk")));
     }
-    effects.extend(changes(before, after).into_iter().map(str::to_owned));
+    effects.extend(changes(before, after).map(str::to_owned));
     if !effects.is_empty() {
         name += ": ";
         name += &effects.join(", ");
     }
     name
+}
+
+fn kinds<'m>(messages: impl IntoIterator<Item = &'m Envelope>) -> BTreeSet<&'static str> {
+    messages.into_iter().map(|envelope| message_kind(&envelope.message)).collect()
 }
 
 /// Returns the name of a message, and of its answer if it is a reply.
@@ -263,35 +257,26 @@ fn message_kind(message: &Message) -> &'static str {
     }
 }
 
-/// Returns the messages that wait for writes since a transition.
-fn newly_waiting<'s>(before: &Server, after: &'s Server) -> Vec<&'s Envelope> {
+/// Returns the messages that a transition has added to those that wait for writes.
+fn newly_waiting<'s>(before: &'s Server, after: &'s Server) -> impl Iterator<Item = &'s Envelope> {
     let outbox = |server: &'s Server| server.process.iter().flat_map(|process| &process.outbox);
-    let waited = before.process.as_ref().map(|process| process.outbox.as_slice());
-    let waited = waited.unwrap_or_default();
-    outbox(after)
-        .filter(|waiting| !waited.contains(waiting))
-        .map(|(_, envelope)| envelope)
-        .collect()
+    let added = outbox(after).filter(move |waiting| outbox(before).all(|old| old != *waiting));
+    added.map(|(_, envelope)| envelope)
 }
 
 /// Returns the parts of a server that a transition has changed.
-fn changes(before: &Server, after: &Server) -> Vec<&'static str> {
-    let mut changes = Vec::new();
-    let mut compare = |differs: bool, name: &'static str| {
-        if differs {
-            changes.push(name);
-        }
-    };
-    compare(before.disk != after.disk, "disk");
-    if let (Some(before), Some(after)) = (&before.process, &after.process) {
-        let (node, now) = (&before.node, &after.node);
-        compare(node.current_term != now.current_term, "term");
-        compare(node.voted_for != now.voted_for && now.voted_for.is_some(), "vote");
-        compare(now.log.last_index() > node.log.last_index(), "longer log");
-        compare(now.log.last_index() < node.log.last_index(), "shorter log");
-        compare(now.log.base() != node.log.base(), "log base");
-        compare(now.commit_index != node.commit_index, "commit");
+fn changes(before: &Server, after: &Server) -> impl Iterator<Item = &'static str> {
+    let mut parts = vec![("disk", before.disk != after.disk)];
+    if let (Some(was), Some(is)) = (before.node(), after.node()) {
+        parts.extend([
+            ("term", was.current_term != is.current_term),
+            ("vote", was.voted_for != is.voted_for && is.voted_for.is_some()),
+            ("longer log", is.log.last_index() > was.log.last_index()),
+            ("shorter log", is.log.last_index() < was.log.last_index()),
+            ("log base", is.log.base() != was.log.base()),
+            ("commit", is.commit_index != was.commit_index),
+        ]);
     }
-    compare(before.state_machine != after.state_machine, "state machine");
-    changes
+    parts.push(("state machine", before.state_machine != after.state_machine));
+    parts.into_iter().filter_map(|(part, differs)| differs.then_some(part))
 }

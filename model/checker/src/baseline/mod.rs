@@ -9,6 +9,7 @@ pub mod behaviour;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use raft_cli::file_kind::{Kind, mistaken};
@@ -73,7 +74,7 @@ pub enum BaselineError {
         /// Its contents.
         text: String,
         /// The place of the mistake in the contents, in bytes.
-        span: std::ops::Range<usize>,
+        span: Range<usize>,
         /// The mistake.
         message: String,
     },
@@ -142,26 +143,28 @@ impl Baseline {
     ///
     /// [`BaselineError`], except [`BaselineError::Io`].
     pub fn parse(path: &Path, text: &str) -> Result<Baseline, BaselineError> {
-        let syntax = |error: &toml::de::Error| BaselineError::Syntax {
+        let mistake = |span: Option<Range<usize>>, message| BaselineError::Syntax {
             path: path.to_owned(),
             text: text.to_owned(),
-            span: error.span().unwrap_or(0..0),
-            message: mistaken(text, Kind::Baseline).unwrap_or_else(|| error.message().to_owned()),
+            span: span.unwrap_or(0..0),
+            message,
         };
-        let AnySchema { schema } = toml::from_str(text).map_err(|error| syntax(&error))?;
+        let syntax = |error: toml::de::Error| {
+            let message = mistaken(text, Kind::Baseline);
+            mistake(error.span(), message.unwrap_or_else(|| error.message().to_owned()))
+        };
+        let AnySchema { schema } = toml::from_str(text).map_err(syntax)?;
         if schema != SCHEMA {
             return Err(BaselineError::Schema { path: path.to_owned(), found: schema });
         }
-        let file: File = toml::from_str(text).map_err(|error| syntax(&error))?;
+        let file: File = toml::from_str(text).map_err(syntax)?;
         let mut entries = Vec::new();
         for entry in file.configuration {
             let mut classes = BTreeMap::new();
             for (name, ClassInFile { count, hash, example }) in entry.transitions {
-                let hash = u64::from_str_radix(&hash, 16).map_err(|_| BaselineError::Syntax {
-                    path: path.to_owned(),
-                    text: text.to_owned(),
-                    span: text.find(&hash).map_or(0..0, |start| start..start + hash.len()),
-                    message: format!("{hash:?} is no hash of 16 hexadecimal digits"),
+                let hash = u64::from_str_radix(&hash, 16).map_err(|_| {
+                    let span = text.find(&hash).map(|start| start..start + hash.len());
+                    mistake(span, format!("{hash:?} is no hash of 16 hexadecimal digits"))
                 })?;
                 classes.insert(name, Class { count, hash, example });
             }
@@ -204,7 +207,7 @@ impl Baseline {
 }
 
 impl Entry {
-    /// Makes the result of an exploration that has come to its end; none of another one.
+    /// Makes the result of an exploration. Returns none if the exploration did not visit all states.
     pub fn new(report: &Report, behaviour: Behaviour) -> Option<Entry> {
         let mut counts = BTreeMap::from([
             ("states".to_owned(), report.distinct_states),
@@ -228,8 +231,7 @@ impl Entry {
         })
     }
 
-    /// Returns whether a step is one of the examples, or what the same server does now at the same
-    /// input.
+    /// Returns whether one of the examples has the same server and the same input as a step.
     pub fn has_example_like(&self, step: &Example) -> bool {
         self.classes.values().any(|class| class.example.has_cause_of(step))
     }
@@ -284,8 +286,7 @@ pub struct Changes {
     pub counts: Vec<Change<u64>>,
     /// The rules that answer otherwise.
     pub rules: Vec<Change<RuleAnswers>>,
-    /// The classes of local transitions that differ. If the count of a class is the same, its
-    /// transitions are others.
+    /// The classes of local transitions that differ. A class whose count is the same has other transitions.
     pub transitions: Vec<Change<u64>>,
     /// A local transition that differs.
     pub example: Option<ChangedStep>,

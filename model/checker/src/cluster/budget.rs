@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use raft_core::{Bytes, NodeId, ReadId, Role, Term};
+use raft_core::{Bytes, NodeId, ReadId, Term};
 use raft_trace::{Action, Settings};
 pub use raft_view::bounds::{ANY, number_or_any};
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
-use super::local_action::LocalAction;
+use super::local_action::{self, LocalAction};
 use super::server::Server;
 
 /// The bounds of a configuration. They are guards inside the actions: an action beyond them is not
@@ -45,7 +45,7 @@ pub struct Bounds {
     /// The members for which the operator asks.
     #[serde(default)]
     pub members: Vec<Members>,
-    /// How many messages are on the network at once. Beyond that, what sends is not possible.
+    /// How many messages are on the network at once. An action that would send more is not possible.
     pub in_flight: usize,
 }
 
@@ -77,8 +77,8 @@ pub struct Used {
 
 impl Used {
     /// Returns an action in full, given that this much was used before it. The k-th proposal of a
-    /// run proposes the k-th value. The values stand for any distinct commands, and numbering them
-    /// in this order folds their symmetry.
+    /// run proposes the k-th value. This is a symmetry reduction: the values stand for any
+    /// distinct commands, so one order of them is enough.
     pub(crate) fn complete(self, server: NodeId, action: LocalAction) -> Action {
         match action {
             LocalAction::ElectionTimeout => Action::ElectionTimeout { server },
@@ -103,27 +103,6 @@ impl Used {
             LocalAction::Restart => Action::Restart { server },
         }
     }
-
-    /// Returns the counter of an action, if it has one.
-    fn counter(&mut self, action: LocalAction) -> Option<&mut u8> {
-        match action {
-            LocalAction::Propose => Some(&mut self.proposals),
-            LocalAction::Heartbeat => Some(&mut self.heartbeats),
-            LocalAction::Read => Some(&mut self.reads),
-            LocalAction::Crash { .. } => Some(&mut self.crashes),
-            LocalAction::StartSnapshot => Some(&mut self.snapshots),
-            LocalAction::TransferLeadership { .. } => Some(&mut self.transfers),
-            LocalAction::ChangeMembers { .. } => Some(&mut self.changes),
-            LocalAction::ElectionTimeout
-            | LocalAction::LeaderSilent
-            | LocalAction::CheckQuorum
-            | LocalAction::EndTransfer
-            | LocalAction::Sync { .. }
-            | LocalAction::Apply
-            | LocalAction::FinishSnapshot
-            | LocalAction::Restart => None,
-        }
-    }
 }
 
 /// Returns all actions that are possible in a cluster within the bounds. Some of them may change
@@ -136,68 +115,47 @@ pub(crate) fn possible(
 ) -> Vec<Action> {
     let mut actions = Vec::new();
     for server in &cluster.servers {
-        let local = bounds.local_actions(server, settings);
-        let allowed = local.into_iter().filter(|action| bounds.allow(used, *action));
-        actions.extend(allowed.map(|action| used.complete(server.id, action)));
+        let local = bounds.local_actions(server, settings).into_iter();
+        actions.extend(local.map(|action| used.complete(server.id, action)));
     }
-    let is_up = |id| cluster.server(id).is_some_and(|server| server.process.is_some());
     for envelope in cluster.network.keys() {
-        if is_up(envelope.to) {
+        if cluster.is_up(envelope.to) {
             actions.push(Action::Deliver(envelope.clone()));
         }
-        actions.push(Action::Drop(envelope.clone()));
-        if bounds.allow_duplicate(used) {
-            actions.push(Action::Duplicate(envelope.clone()));
-        }
+        actions.extend([Action::Drop(envelope.clone()), Action::Duplicate(envelope.clone())]);
     }
+    actions.retain(|action| bounds.allow(used, action));
     actions
 }
 
 impl Bounds {
     /// Returns all actions that a server can do by itself, in a fixed order, with the requests of operators.
     pub(crate) fn local_actions(&self, server: &Server, settings: &Settings) -> Vec<LocalAction> {
-        let mut actions = server.local_actions(settings, self.max_term());
-        let node = server.process.as_ref().map(|process| &process.node);
-        if let Some(node) = node.filter(|node| matches!(node.role, Role::Leader(_))) {
-            let now = (&node.membership.voters, &node.membership.learners);
-            let wanted =
-                self.members.iter().filter(|members| now != (&members.voters, &members.learners));
-            actions.extend(wanted.map(|members| {
-                let (voters, learners) = ((&members.voters).into(), (&members.learners).into());
-                LocalAction::ChangeMembers { voters, learners }
+        let mut actions = local_action::enabled(server, settings, Term(self.max_term));
+        if let Some(leader) = server.node().filter(|node| node.is_leader()) {
+            let now = (&leader.membership.voters, &leader.membership.learners);
+            let asked = self.members.iter().map(|members| (&members.voters, &members.learners));
+            actions.extend(asked.filter(|asked| *asked != now).map(|(voters, learners)| {
+                LocalAction::ChangeMembers { voters: voters.into(), learners: learners.into() }
             }));
         }
         actions
     }
 
-    pub(crate) fn max_term(&self) -> Term {
-        Term(self.max_term)
-    }
-
-    /// Returns the bound on an action, if it has one. The bound on terms is checked elsewhere.
-    fn bound(&self, action: LocalAction) -> Option<u8> {
-        let Bounds { proposals, heartbeats, reads, crashes, snapshots, transfers, changes, .. } =
-            *self;
-        let mut bounds = Used {
-            proposals,
-            heartbeats,
-            reads,
-            crashes,
-            duplicates: 0,
-            snapshots,
-            transfers,
-            changes,
-        };
-        bounds.counter(action).copied()
-    }
-
-    /// Returns whether an action may happen any number of times. Then it is not counted.
-    fn is_free(&self, action: LocalAction) -> bool {
+    /// Returns the counter of an action and its bound; none if the action is not counted.
+    /// [`local_actions`](Bounds::local_actions) checks the bound on terms.
+    fn budget<'u>(&self, used: &'u mut Used, action: &Action) -> Option<(&'u mut u8, u8)> {
+        let unless_any = |counter: &'u mut u8, bound| (bound != ANY).then_some((counter, bound));
         match action {
-            LocalAction::Crash { .. } => self.crashes == ANY,
-            LocalAction::StartSnapshot => self.snapshots == ANY,
-            LocalAction::TransferLeadership { .. } => self.transfers == ANY,
-            _ => false,
+            Action::Propose { .. } => Some((&mut used.proposals, self.proposals)),
+            Action::Heartbeat { .. } => Some((&mut used.heartbeats, self.heartbeats)),
+            Action::Read { .. } => Some((&mut used.reads, self.reads)),
+            Action::ChangeMembers { .. } => Some((&mut used.changes, self.changes)),
+            Action::Duplicate(_) => Some((&mut used.duplicates, self.duplicates)),
+            Action::Crash { .. } => unless_any(&mut used.crashes, self.crashes),
+            Action::StartSnapshot { .. } => unless_any(&mut used.snapshots, self.snapshots),
+            Action::TransferLeadership { .. } => unless_any(&mut used.transfers, self.transfers),
+            _ => None,
         }
     }
 
@@ -211,64 +169,16 @@ impl Bounds {
     }
 
     /// Decides whether an action is still within the budgets.
-    pub(crate) fn allow(&self, mut used: Used, action: LocalAction) -> bool {
-        match (self.bound(action), used.counter(action)) {
-            (Some(bound), Some(count)) => self.is_free(action) || *count < bound,
-            _ => true,
-        }
+    pub(crate) fn allow(&self, mut used: Used, action: &Action) -> bool {
+        self.budget(&mut used, action).is_none_or(|(counter, bound)| *counter < bound)
     }
 
     /// Returns the counters after an action.
-    pub(crate) fn count(&self, mut used: Used, action: LocalAction) -> Used {
-        if !self.is_free(action)
-            && let Some(count) = used.counter(action)
-        {
-            *count = count.saturating_add(1);
+    pub(crate) fn count(&self, mut used: Used, action: &Action) -> Used {
+        if let Some((counter, _)) = self.budget(&mut used, action) {
+            *counter = counter.saturating_add(1);
         }
         used
-    }
-
-    /// Returns the counters after an action of a run.
-    pub(crate) fn count_action(&self, used: Used, action: &Action) -> Used {
-        match local_action(action) {
-            Some(local) => self.count(used, local),
-            None if matches!(action, Action::Duplicate(_)) => {
-                Used { duplicates: used.duplicates.saturating_add(1), ..used }
-            }
-            None => used,
-        }
-    }
-
-    /// Decides whether the network may repeat one more message.
-    pub(crate) fn allow_duplicate(&self, used: Used) -> bool {
-        used.duplicates < self.duplicates
-    }
-}
-
-/// Returns the local action behind an action of a trace, if it is one of a server.
-fn local_action(action: &Action) -> Option<LocalAction> {
-    match action {
-        Action::ElectionTimeout { .. } => Some(LocalAction::ElectionTimeout),
-        Action::Heartbeat { .. } => Some(LocalAction::Heartbeat),
-        Action::LeaderSilent { .. } => Some(LocalAction::LeaderSilent),
-        Action::CheckQuorum { .. } => Some(LocalAction::CheckQuorum),
-        Action::TransferLeadership { to, .. } => Some(LocalAction::TransferLeadership { to: *to }),
-        Action::EndTransfer { .. } => Some(LocalAction::EndTransfer),
-        Action::ChangeMembers { voters, learners, .. } => {
-            let (voters, learners) = (voters.into(), learners.into());
-            Some(LocalAction::ChangeMembers { voters, learners })
-        }
-        Action::Propose { .. } => Some(LocalAction::Propose),
-        Action::Read { .. } => Some(LocalAction::Read),
-        Action::Sync { writes, .. } => Some(LocalAction::Sync { writes: *writes }),
-        Action::Apply { .. } => Some(LocalAction::Apply),
-        Action::StartSnapshot { .. } => Some(LocalAction::StartSnapshot),
-        Action::FinishSnapshot { .. } => Some(LocalAction::FinishSnapshot),
-        Action::Crash { writes_kept, applied_kept, .. } => {
-            Some(LocalAction::Crash { writes_kept: *writes_kept, applied_kept: *applied_kept })
-        }
-        Action::Restart { .. } => Some(LocalAction::Restart),
-        Action::Deliver(_) | Action::Drop(_) | Action::Duplicate(_) => None,
     }
 }
 

@@ -1,10 +1,13 @@
-//! The actions that a server can do by itself, without the details that its cluster fills in.
+//! The actions that a server can do by itself, and which of them are enabled in a state.
 
 use std::collections::BTreeSet;
 
-use raft_core::{Index, NodeId};
+use raft_core::{Index, NodeId, Role, Term};
+use raft_trace::Settings;
 
-/// An action of one server, small and `Copy`.
+use super::server::Server;
+
+/// An action of one server, without the details that its cluster fills in. It is small and `Copy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum LocalAction {
     ElectionTimeout,
@@ -22,6 +25,43 @@ pub(crate) enum LocalAction {
     FinishSnapshot,
     Crash { writes_kept: usize, applied_kept: Index },
     Restart,
+}
+
+/// Returns the enabled actions of a server in a fixed order, except for changes of the members. Leaves out those that
+/// cannot change anything, and those that lead beyond `max_term`.
+pub(super) fn enabled(server: &Server, settings: &Settings, max_term: Term) -> Vec<LocalAction> {
+    let Some(process) = &server.process else { return vec![LocalAction::Restart] };
+    let node = &process.node;
+    let has_next_term = node.current_term < max_term;
+    let mut actions = Vec::new();
+    if let Role::Leader(leadership) = &node.role {
+        actions.extend([LocalAction::Heartbeat, LocalAction::Propose, LocalAction::Read]);
+        actions.extend(node.config.stability.check_quorum.then_some(LocalAction::CheckQuorum));
+        if leadership.transfer.is_some() {
+            actions.push(LocalAction::EndTransfer);
+        } else if has_next_term {
+            let voters = node.membership.voters.iter().filter(|voter| **voter != node.id());
+            actions.extend(voters.map(|to| LocalAction::TransferLeadership { to: *to }));
+        }
+    } else {
+        let in_contact = matches!(node.role, Role::Follower { in_contact: true, .. });
+        actions.extend(has_next_term.then_some(LocalAction::ElectionTimeout));
+        actions.extend(in_contact.then_some(LocalAction::LeaderSilent));
+    }
+    let waiting = process.writes.len();
+    actions.extend((1..=waiting).map(|writes| LocalAction::Sync { writes }));
+    actions.extend(process.can_apply().then_some(LocalAction::Apply));
+    actions.extend(server.can_start_snapshot().then_some(LocalAction::StartSnapshot));
+    actions.extend(process.storing.is_some().then_some(LocalAction::FinishSnapshot));
+    let mut disk = server.disk.clone();
+    for writes_kept in 0..=waiting {
+        let crash = |applied| LocalAction::Crash { writes_kept, applied_kept: Index(applied) };
+        actions.extend(server.applied_after_crash(settings, &disk).map(crash));
+        if let Some((_, write)) = process.writes.get(writes_kept) {
+            disk.write(write);
+        }
+    }
+    actions
 }
 
 /// A set of the servers n1 to n16, one bit for each.

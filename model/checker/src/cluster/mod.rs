@@ -1,11 +1,12 @@
 //! The cluster model: servers that may crash and lose writes, the network between them, and the
-//! history that the properties need.
+//! history variables that the properties need.
 //!
-//! [`Cluster`] is the plain form. It does one action after the other, without bounds. Replays,
-//! tests and the [stepper](crate::runs::stepper) use it. The checker explores the same servers with [`raft_explore`] (see
+//! [`Cluster`] is the plain form. It does one action after the other, without bounds. Replays, tests and the
+//! [stepper](crate::runs::stepper) use it. The checker explores the same servers with [`raft_explore`] (see
 //! [`crate::bounded_cluster`]).
 
 pub mod budget;
+mod execution;
 mod impossible;
 pub(crate) mod local_action;
 pub mod rename;
@@ -56,6 +57,16 @@ impl Cluster {
         found.ok_or(Impossible::NoSuchServer(id))
     }
 
+    /// Returns whether a server exists and is up.
+    pub(crate) fn is_up(&self, id: NodeId) -> bool {
+        self.server(id).is_some_and(|server| server.process.is_some())
+    }
+
+    /// Returns the messages on the network, each copy by itself.
+    pub(crate) fn in_flight(&self) -> impl Iterator<Item = &Envelope> {
+        self.network.iter().flat_map(|(envelope, copies)| std::iter::repeat_n(envelope, *copies))
+    }
+
     /// Returns the entries that a message may still add to the receiver's log, and their places. A receiver
     /// refuses the messages of earlier terms.
     pub(crate) fn arriving_entries(&self) -> impl Iterator<Item = (Index, &Entry)> {
@@ -86,4 +97,9 @@ impl Cluster {
             }
         }
     }
+}
+
+/// Returns the place of a server among all servers, counted from 0.
+pub(crate) fn place(id: NodeId) -> usize {
+    usize::try_from(id.0.saturating_sub(1)).unwrap_or(usize::MAX)
 }

@@ -1,6 +1,5 @@
-//! Renaming of servers. Nothing in Raft depends on the names of the servers, so clusters that
-//! differ only by a renaming behave alike. Symmetry reduction relies on this, and a test of the
-//! server model checks it.
+//! Renaming of servers, for symmetry reduction. Nothing in Raft depends on the names of the servers, so clusters that
+//! differ only by a renaming behave alike. A test of the server model checks this.
 //!
 //! Entries, snapshots and the history are not renamed. Where the members of a cluster change, entries contain
 //! sets of servers. So only those renamings are used that leave each of these sets as it is.
@@ -8,10 +7,10 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools;
-use raft_core::{LogWrite, Node, NodeId, Role, VoteRecord, Write};
+use raft_core::{Node, NodeId, Role};
 use raft_trace::{Action, Envelope};
 
-use super::server::{Process, Server};
+use super::server::Server;
 
 /// A renaming of the servers n1, n2, ..
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,17 +97,13 @@ impl Renaming {
         node.voted_for = node.voted_for.map(|id| self.id(id));
         match &mut node.role {
             Role::Follower { leader, .. } => *leader = leader.map(|id| self.id(id)),
-            Role::PreCandidate { pre_votes } => {
-                *pre_votes = pre_votes.iter().map(|id| self.id(*id)).collect();
-            }
-            Role::Candidate { votes, .. } => {
-                *votes = votes.iter().map(|id| self.id(*id)).collect();
-            }
+            Role::PreCandidate { pre_votes } => *pre_votes = self.set(pre_votes),
+            Role::Candidate { votes } => *votes = self.set(votes),
             Role::Leader(leadership) => {
                 let followers = std::mem::take(&mut leadership.followers);
                 leadership.followers =
                     followers.into_iter().map(|(id, progress)| (self.id(id), progress)).collect();
-                leadership.answered = leadership.answered.iter().map(|id| self.id(*id)).collect();
+                leadership.answered = self.set(&leadership.answered);
                 leadership.transfer = leadership.transfer.map(|id| self.id(id));
             }
         }
@@ -118,43 +113,22 @@ impl Renaming {
     /// Returns a server with every id in it renamed, also on its disk and in its waiting writes and
     /// messages.
     pub fn server(&self, server: &Server) -> Server {
-        let Server { id, disk, state_machine, process, released_vote } = server.clone();
-        let mut disk = disk;
-        disk.voted_for = disk.voted_for.map(|id| self.id(id));
-        Server {
-            id: self.id(id),
-            disk,
-            state_machine,
-            process: process.map(|process| self.process(process)),
-            released_vote: released_vote.map(|(term, id)| (term, self.id(id))),
+        let mut server = server.clone();
+        server.id = self.id(server.id);
+        server.disk.voted_for = server.disk.voted_for.map(|id| self.id(id));
+        server.released_vote = server.released_vote.map(|(term, id)| (term, self.id(id)));
+        if let Some(process) = &mut server.process {
+            process.node = self.node(&process.node);
+            for vote in process.writes.iter_mut().filter_map(|(_, write)| write.vote.as_mut()) {
+                vote.voted_for = vote.voted_for.map(|id| self.id(id));
+            }
+            for (_, envelope) in &mut process.outbox {
+                (envelope.from, envelope.to) = (self.id(envelope.from), self.id(envelope.to));
+            }
+            process.outbox.sort();
+            process.memory =
+                process.memory.iter().map(|(id, index)| (self.id(*id), *index)).collect();
         }
-    }
-
-    fn process(&self, process: Process) -> Process {
-        let Process { node, writes, outbox, apply_queue, storing, memory } = process;
-        let writes = writes.into_iter().map(|(mark, write)| (mark, self.write(write)));
-        let memory = memory.into_iter().map(|(id, index)| (self.id(id), index)).collect();
-        let outbox = outbox
-            .iter()
-            .map(|(mark, envelope)| (*mark, self.envelope(envelope)))
-            .sorted()
-            .collect();
-        Process {
-            node: self.node(&node),
-            writes: writes.collect(),
-            outbox,
-            apply_queue,
-            storing,
-            memory,
-        }
-    }
-
-    fn write(&self, write: Write) -> Write {
-        let rename = |vote: VoteRecord| VoteRecord {
-            voted_for: vote.voted_for.map(|id| self.id(id)),
-            ..vote
-        };
-        let log: Option<LogWrite> = write.log;
-        Write { vote: write.vote.map(rename), log }
+        server
     }
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use itertools::Itertools as _;
 use raft_core::{Index, LogPosition, NodeId, Pace, PersistentState, Role};
-use raft_support::quantity::counted_as;
+use raft_support::quantity::{counted, counted_as};
 use raft_view::notation::{describe_envelope, describe_server};
 use raft_view::{View, Viewed};
 
@@ -30,8 +30,8 @@ impl Viewed for Server {
 /// Describes a server like [`describe_server`], with the state that only its role has, its disk if this
 /// differs from the process, and the messages that wait for writes.
 ///
-/// Of a candidate, `votes n2 n3`; of a pre-candidate, `pre-votes n2`. Of a leader, the progress of each follower: `n2 1<3` is match index
-/// 1 and next index 3, and `n2 1<3?` the same while the leader probes.
+/// A candidate shows `votes n2 n3`, and a pre-candidate `pre-votes n2`. A leader shows the progress of each follower:
+/// `n2 1<3` is match index 1 and next index 3, and `n2 1<3?` the same while the leader probes.
 pub fn describe_server_in_detail(server: &Server) -> String {
     let mut text = describe_server(server);
     let Some(Process { node, writes, outbox, apply_queue, .. }) = &server.process else {
@@ -86,11 +86,8 @@ fn details(server: &Server, process: &Process) -> Vec<String> {
         details.push(of_disk(&server.disk));
     }
     if !apply_queue.is_empty() {
-        details.push(counted_as(
-            apply_queue.len() as u64,
-            "task of the state machine",
-            "tasks of the state machine",
-        ));
+        let tasks = counted(apply_queue.len() as u64, "task");
+        details.push(format!("{tasks} of the state machine"));
     }
     let waits =
         |(_, envelope): &(_, _)| format!("sent after a write: {}", describe_envelope(envelope));

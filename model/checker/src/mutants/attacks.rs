@@ -7,7 +7,8 @@ use raft_core::{AppendOutcome, Effect, Index, Input, LogWrite, Message, Node, Ro
 use raft_view::properties::Property;
 use raft_view::snapshot_data::encode;
 
-use super::{Change, Moment, Mutant, Origin, Outcome, unfolded};
+use super::{Change, Moment, Mutant, Origin, Outcome};
+use crate::node_properties::unfolded;
 
 fn attack(id: &str, wrong: &'static str) -> Mutant {
     Mutant::new(Origin::Attack, id, "", wrong)
@@ -15,9 +16,7 @@ fn attack(id: &str, wrong: &'static str) -> Mutant {
 
 /// Returns all attacks.
 pub(super) fn all() -> Vec<Mutant> {
-    let mut all = about_votes_and_logs();
-    all.extend(about_disks_and_reads());
-    all
+    [about_votes_and_logs(), about_disks_and_reads()].concat()
 }
 
 fn about_votes_and_logs() -> Vec<Mutant> {
@@ -95,8 +94,8 @@ fn about_disks_and_reads() -> Vec<Mutant> {
 
 /// Returns the leader's `commit_index` as it stands in the request.
 pub(super) fn leader_commit(moment: &Moment<'_>, value: u64) -> u64 {
-    match moment.input {
-        Input::Receive { message: Message::AppendEntries(request), .. } => request.leader_commit.0,
+    match moment.received() {
+        Some(Message::AppendEntries(request)) => request.leader_commit.0,
         _ => value,
     }
 }

@@ -9,7 +9,8 @@ use raft_core::{
 use raft_view::properties::Property;
 use raft_view::snapshot_data::encode;
 
-use super::{Change, Moment, Mutant, Origin, Outcome, unfolded};
+use super::{Change, Moment, Mutant, Origin, Outcome};
+use crate::node_properties::unfolded;
 
 pub(super) fn bug(id: &str, seen_in: &'static str, wrong: &'static str) -> Mutant {
     Mutant::new(Origin::Bug, id, seen_in, wrong)
@@ -22,8 +23,8 @@ pub(super) fn all() -> Vec<Mutant> {
 }
 
 fn asked_vote<'a>(moment: &'a Moment<'_>) -> Option<&'a LogPosition> {
-    match moment.input {
-        Input::Receive { message: Message::RequestVote(request), .. } => Some(&request.last_log),
+    match moment.received() {
+        Some(Message::RequestVote(request)) => Some(&request.last_log),
         _ => None,
     }
 }
@@ -92,9 +93,7 @@ fn elections() -> Vec<Mutant> {
 }
 
 fn answer_in_the_candidates_term(moment: &Moment<'_>, outcome: Outcome<'_>) {
-    let Input::Receive { message: Message::RequestVote(request), .. } = moment.input else {
-        return;
-    };
+    let Some(Message::RequestVote(request)) = moment.received() else { return };
     for effect in outcome.effects {
         if let Effect::Send { message: Message::RequestVoteReply(reply), .. } = effect {
             reply.term = request.term;
@@ -208,9 +207,7 @@ fn commitment() -> Vec<Mutant> {
 
 fn persistence() -> Vec<Mutant> {
     let not_for_entries = |moment: &Moment<'_>, answer: bool| {
-        let entries =
-            matches!(moment.input, Input::Receive { message: Message::AppendEntries(_), .. });
-        answer && !entries
+        answer && !matches!(moment.received(), Some(Message::AppendEntries(_)))
     };
     vec![
         bug("PE-01", "hashicorp", "the term is durable, the vote is not")
@@ -301,8 +298,8 @@ pub(super) fn truncates_first(moment: &Moment<'_>, outcome: Outcome<'_>) {
 }
 
 fn snapshots() -> Vec<Mutant> {
-    let any_entry = |moment: &Moment<'_>, answer: bool| match moment.input {
-        Input::Receive { message: Message::InstallSnapshot(request), .. } => {
+    let any_entry = |moment: &Moment<'_>, answer: bool| match moment.received() {
+        Some(Message::InstallSnapshot(request)) => {
             let here = moment.before.log.term_at(request.snapshot.last_included_index);
             matches!(here, TermAt::Present(_))
         }
@@ -374,9 +371,7 @@ fn empty_instead_of_snapshot(moment: &Moment<'_>, outcome: Outcome<'_>) {
 }
 
 fn takes_the_snapshots_term(moment: &Moment<'_>, outcome: Outcome<'_>) {
-    let Input::Receive { message: Message::InstallSnapshot(request), .. } = moment.input else {
-        return;
-    };
+    let Some(Message::InstallSnapshot(request)) = moment.received() else { return };
     if outcome.node.log.base().index == moment.before.log.base().index {
         return;
     }

@@ -17,7 +17,7 @@ pub(super) fn all() -> Vec<Mutant> {
         bug(id, "students", wrong).with(Change::After(change)).breaks(property).on(&["election-3"])
     };
     vec![
-        // Its blank entry keeps this leader from voting again. A leader of the lab has none.
+        // The blank entry of this leader keeps it from voting again. A leader in the lab appends no blank entry.
         lab("LA-01", "a new leader forgets its vote", leader_forgets, Property::VotesAreFacts),
         lab(
             "LA-02",
@@ -69,10 +69,6 @@ fn forget_vote(mut outcome: Outcome<'_>) {
     }
 }
 
-fn is_append(input: &Input) -> bool {
-    matches!(input, Input::Receive { message: Message::AppendEntries(_), .. })
-}
-
 fn write_of(effects: &mut [Effect]) -> Option<&mut Write> {
     if let [Effect::Persist { write, .. }, ..] = effects { Some(write) } else { None }
 }
@@ -84,7 +80,8 @@ fn leader_forgets(moment: &Moment<'_>, outcome: Outcome<'_>) {
 }
 
 fn follower_forgets(moment: &Moment<'_>, outcome: Outcome<'_>) {
-    if is_append(moment.input) && outcome.node.voted_for != Some(outcome.node.id()) {
+    let is_append = matches!(moment.received(), Some(Message::AppendEntries(_)));
+    if is_append && outcome.node.voted_for != Some(outcome.node.id()) {
         forget_vote(outcome);
     }
 }

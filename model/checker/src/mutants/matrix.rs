@@ -1,10 +1,9 @@
 //! The kill matrix, as a document. It contains no times, and nothing that depends on the order of
 //! threads.
 
-#![expect(clippy::single_match_else, reason = "killed or not: two cases of one weight")]
-
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
 use raft_view::properties::Property;
 use raft_view::verdict::Network;
 
@@ -64,62 +63,45 @@ fn row(mutant: &Mutant, trial: &Trial) -> String {
     }
     let seen =
         if mutant.seen_in.is_empty() { String::new() } else { format!(" ({})", mutant.seen_in) };
-    let result = match trial.kill(mutant) {
-        Some(kill) => {
-            let (rejected, halted) = trial
-                .kill(mutant)
-                .into_iter()
-                .chain(&trial.named)
-                .fold((false, false), |(rejected, halted), kill| {
-                    (rejected | kill.rejected, halted | kill.halted)
-                });
-            let also = match (rejected, halted) {
-                (false, false) => "",
-                (true, false) => "rejected",
-                (false, true) => "halted",
-                (true, true) => "rejected, halted",
-            };
-            let named = match (&trial.named, mutant.breaks) {
-                (Some(named), Some(property)) => {
-                    format!("{}: {}, {}", property.name(), named.config, depth(named))
-                }
-                (None, Some(property)) if !trial.is_killed_as_named(mutant) => {
-                    format!("{}: not within these bounds", property.name())
-                }
-                _ => String::new(),
-            };
-            let broken: Vec<&str> = kill.properties.iter().map(|p| Property::name(*p)).collect();
-            format!(
-                "{} | {} | {} | {} | {also} | {named}",
-                broken.join(", "),
-                place(mutant, kill),
-                depth(kill),
-                kill.states
-            )
-        }
-        None => {
-            let explored: Vec<String> = trial
-                .survived
-                .iter()
-                .map(|(config, states)| format!("{config} ({states})"))
-                .collect();
-            let reason = mutant.survives.unwrap_or("UNEXPLAINED");
-            format!("survives | {} | | | | {reason}", explored.join(", "))
-        }
+    let result = if let Some(kill) = trial.kill(mutant) {
+        cells_of_kill(mutant, trial, kill)
+    } else {
+        let reason = mutant.survives.unwrap_or("UNEXPLAINED");
+        format!("survives | {} | | | | {reason}", explored(&trial.survived))
     };
-    let any_network = over_any_network(&trial.any_network);
+    let any_network = match &trial.any_network {
+        AnyNetworkTrial { killed: Some(kill), .. } => format!("{} ({})", broken(kill), kill.states),
+        AnyNetworkTrial { survived, .. } if survived.is_empty() => String::new(),
+        AnyNetworkTrial { survived, .. } => format!("survives {}", explored(survived)),
+    };
     format!("| {name} | {}{seen} | {result} | {any_network} |", mutant.wrong.trim_end_matches('.'))
 }
 
-fn over_any_network(trial: &AnyNetworkTrial) -> String {
-    if let Some(kill) = &trial.killed {
-        let broken: Vec<&str> = kill.properties.iter().map(|p| Property::name(*p)).collect();
-        return format!("{} ({})", broken.join(", "), kill.states);
-    }
-    let survived = trial.survived.iter();
-    let survived: Vec<String> =
-        survived.map(|(config, states)| format!("{config} ({states})")).collect();
-    if survived.is_empty() { String::new() } else { format!("survives {}", survived.join(", ")) }
+/// Returns the cells from `first broken` to `named`.
+fn cells_of_kill(mutant: &Mutant, trial: &Trial, kill: &Kill) -> String {
+    let kills = || std::iter::once(kill).chain(&trial.named);
+    let rejected = kills().any(|kill| kill.rejected).then_some("rejected");
+    let halted = kills().any(|kill| kill.halted).then_some("halted");
+    let also = rejected.into_iter().chain(halted).join(", ");
+    let named = match (&trial.named, mutant.breaks) {
+        (Some(named), Some(property)) => {
+            format!("{}: {}, {}", property.name(), named.config, depth(named))
+        }
+        (None, Some(property)) if !trial.is_killed_as_named(mutant) => {
+            format!("{}: not within these bounds", property.name())
+        }
+        _ => String::new(),
+    };
+    [broken(kill), place(mutant, kill), depth(kill), kill.states.to_string(), also, named]
+        .join(" | ")
+}
+
+fn broken(kill: &Kill) -> String {
+    kill.properties.iter().map(|property| property.name()).join(", ")
+}
+
+fn explored(survived: &[(String, u64)]) -> String {
+    survived.iter().map(|(config, states)| format!("{config} ({states})")).join(", ")
 }
 
 fn place(mutant: &Mutant, kill: &Kill) -> String {

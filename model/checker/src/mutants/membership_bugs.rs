@@ -1,9 +1,11 @@
-//! Bugs that real systems have shipped in changes of the members of a cluster.
+//! Bugs that real systems have shipped in changes of the members of a cluster, by joint consensus.
 //!
-//! R-14 has no place here: configurations hold from the log, not when they are applied. R-18 is a reply that
-//! moves `match_index` beyond what a follower has, as in RE-06 and RE-09. R-19 is an index into progress that
-//! is not sorted, and `quorum.rs` sorts; CO-05 has another wrong number. R-24 needs addresses, which the
-//! transition functions do not know.
+//! Four known bugs have no mutant here:
+//!
+//! - R-14 needs configurations that take effect when they are applied. Here they take effect in the log.
+//! - R-18 is a reply that moves `match_index` beyond what a follower has, as in RE-06 and RE-09.
+//! - R-19 picks the commit index from unsorted progress, and `quorum.rs` sorts. CO-05 also picks a wrong index.
+//! - R-24 needs addresses, which the transition functions do not know.
 
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 

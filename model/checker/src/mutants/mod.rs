@@ -1,13 +1,12 @@
-//! Versions of Raft with a mistake, which show that a success of the checker means something.
+//! Mutation testing: versions of Raft with a mistake, which show that the checker finds mistakes.
 //!
 //! A mutant runs the same transition functions, but changes the answer of a [rule](Rule), the input
 //! of a step, or its results. So no mutant needs a change of raft-core, and a build without the
 //! checker contains none.
 //!
-//! [`removal`] removes each rule in turn. [`bugs`], [`stable_leader_bugs`] and [`membership_bugs`] are
-//! mistakes that real systems have shipped.
-//! [`attacks`] were found by looking for ways to break raft-core. [`negative_controls`] look wrong
-//! but are correct: a suite that reports them is wrong itself.
+//! [`removal`] removes each rule in turn. [`bugs`], [`stable_leader_bugs`] and [`membership_bugs`] are mistakes that
+//! real systems have shipped, and [`lab_bugs`] are those of students. [`attacks`] were found by looking for ways to
+//! break raft-core. [`negative_controls`] look wrong but are correct: a suite that reports them is wrong itself.
 
 pub mod attacks;
 pub mod bugs;
@@ -20,11 +19,10 @@ pub mod stable_leader_bugs;
 pub mod trial;
 
 use raft_core::{
-    Config, Effect, Entry, HaltReason, Index, Input, Log, Node, PersistentState, Rule, Rules,
+    Config, Effect, HaltReason, Index, Input, Message, Node, PersistentState, Rule, Rules,
 };
 use raft_view::properties::Property;
 use raft_view::protocol::{Memory, Protocol};
-use raft_view::snapshot_data::decode;
 use raft_view::verdict::Network;
 
 /// A version of Raft with a mistake.
@@ -70,6 +68,13 @@ pub(crate) struct Moment<'a> {
     pub(crate) input: &'a Input,
 }
 
+impl<'a> Moment<'a> {
+    /// Returns the message that the node receives, if the input is one.
+    fn received(&self) -> Option<&'a Message> {
+        if let Input::Receive { message, .. } = self.input { Some(message) } else { None }
+    }
+}
+
 /// The results of a step.
 pub(crate) struct Outcome<'a> {
     pub(crate) node: &'a mut Node,
@@ -77,7 +82,7 @@ pub(crate) struct Outcome<'a> {
     pub(crate) effects: &'a mut Vec<Effect>,
 }
 
-/// A change of the protocol.
+/// A mutation: one change of the protocol.
 #[derive(Clone, Copy)]
 pub(crate) enum Change {
     /// Another answer where a rule asks for its condition.
@@ -163,12 +168,12 @@ pub fn all() -> Vec<Mutant> {
 }
 
 /// The rules of one step under a mutant.
-struct Wrong<'a> {
+struct MutatedRules<'a> {
     changes: &'a [Change],
     moment: Moment<'a>,
 }
 
-impl Rules for Wrong<'_> {
+impl Rules for MutatedRules<'_> {
     fn holds(&self, rule: Rule, answer: bool) -> bool {
         self.changes.iter().fold(answer, |answer, change| match change {
             Change::Answer(changed, how) if *changed == rule => how(&self.moment, answer),
@@ -192,8 +197,8 @@ impl Protocol for Mutant {
         });
         let before = node.clone();
         let moment = || Moment { before: &before, input: &input };
-        let wrong = Wrong { changes: &self.changes, moment: moment() };
-        raft_core::step(&wrong, node, input.clone(), effects);
+        let rules = MutatedRules { changes: &self.changes, moment: moment() };
+        raft_core::step(&rules, node, input.clone(), effects);
         for change in &self.changes {
             if let Change::After(how) = change {
                 how(&moment(), Outcome { node, memory, effects });
@@ -210,8 +215,8 @@ impl Protocol for Mutant {
         // Nothing but the configuration is known before the start.
         let blank = Node::boot(&raft_core::Paper, config.clone())?;
         let moment = Moment { before: &blank, input: &Input::Heartbeat };
-        let wrong = Wrong { changes: &self.changes, moment };
-        let mut node = Node::restart(&wrong, config, disk, applied)?;
+        let rules = MutatedRules { changes: &self.changes, moment };
+        let mut node = Node::restart(&rules, config, disk, applied)?;
         for change in &self.changes {
             if let Change::Start(how) = change {
                 how(&mut node);
@@ -219,11 +224,4 @@ impl Protocol for Mutant {
         }
         Ok(node)
     }
-}
-
-/// Returns all entries of a log, those in its snapshot included.
-fn unfolded(log: &Log) -> Vec<Entry> {
-    let mut entries = decode(&log.snapshot().handle);
-    entries.extend_from_slice(log.entries());
-    entries
 }

@@ -1,6 +1,6 @@
 //! Changes that look wrong but are correct. A suite that reports one of these is wrong itself.
 
-use raft_core::{Effect, Index, Input, LogWrite, Message, Rule, TermAt, Unsynced, Write};
+use raft_core::{Effect, Index, LogWrite, Message, Rule, TermAt, Unsynced, Write};
 
 use super::{Change, Moment, Mutant, Origin, Outcome, bugs};
 
@@ -39,9 +39,7 @@ pub(super) fn all() -> Vec<Mutant> {
 
 /// Installs a snapshot that the rules have refused because of its sender's term.
 fn installs_anyway(moment: &Moment<'_>, outcome: Outcome<'_>) {
-    let Input::Receive { message: Message::InstallSnapshot(request), .. } = moment.input else {
-        return;
-    };
+    let Some(Message::InstallSnapshot(request)) = moment.received() else { return };
     let (node, snapshot) = (outcome.node, &request.snapshot);
     let base = snapshot.last_included_index;
     let agrees = node.log.term_at(base) == TermAt::Present(snapshot.last_included_term);

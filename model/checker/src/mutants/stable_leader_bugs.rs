@@ -1,7 +1,7 @@
 //! Bugs that real systems have shipped in what keeps a working leader in office: pre-vote, check quorum and
 //! leadership transfer.
 //!
-//! Three that are known have no place here. P-14 needs members that change, P-15 reads by lease, and P-17 a
+//! Three known bugs cannot be expressed here. P-14 needs members that change, P-15 reads by lease, and P-17 a
 //! clock.
 
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
@@ -17,13 +17,10 @@ pub(super) fn all() -> Vec<Mutant> {
     [pre_votes(), check_quorum(), transfers()].into_iter().flatten().collect()
 }
 
-fn is_pre_vote_reply(input: &Input) -> bool {
-    matches!(input, Input::Receive { message: Message::PreVoteReply(_), .. })
-}
-
 fn pre_votes() -> Vec<Mutant> {
-    let not_from_pre_votes =
-        |moment: &Moment<'_>, answer: bool| answer && !is_pre_vote_reply(moment.input);
+    let not_from_pre_votes = |moment: &Moment<'_>, answer: bool| {
+        answer && !matches!(moment.received(), Some(Message::PreVoteReply(_)))
+    };
     let not_the_known_leader = |moment: &Moment<'_>, answer: bool| {
         let leader = moment.before.known_leader();
         answer && !matches!(moment.input, Input::Receive { from, .. } if Some(*from) == leader)
@@ -84,26 +81,28 @@ fn pre_votes() -> Vec<Mutant> {
 }
 
 fn drops_stale_pre_votes(moment: &Moment<'_>, outcome: Outcome<'_>) {
-    if let Input::Receive { message: Message::PreVote(request), .. } = moment.input
+    if let Some(Message::PreVote(request)) = moment.received()
         && request.term < moment.before.current_term
     {
         outcome.effects.clear();
     }
 }
 
+fn gives_pre_vote(effect: &Effect) -> bool {
+    matches!(effect, Effect::Send { message: Message::PreVoteReply(reply), .. } if reply.granted)
+}
+
 fn pre_votes_are_contact(moment: &Moment<'_>, outcome: Outcome<'_>) {
-    let gives = |effect: &Effect| matches!(effect, Effect::Send { message: Message::PreVoteReply(reply), .. } if reply.granted);
     if let Role::Follower { leader: Some(_), in_contact } = &mut outcome.node.role
         && matches!(moment.input, Input::Receive { .. })
-        && outcome.effects.iter().any(gives)
+        && outcome.effects.iter().any(gives_pre_vote)
     {
         *in_contact = true;
     }
 }
 
 fn given_pre_votes_restart_the_timer(_: &Moment<'_>, outcome: Outcome<'_>) {
-    let gives = |effect: &Effect| matches!(effect, Effect::Send { message: Message::PreVoteReply(reply), .. } if reply.granted);
-    if outcome.effects.iter().any(gives) {
+    if outcome.effects.iter().any(gives_pre_vote) {
         outcome.effects.push(Effect::ResetElectionTimer);
     }
 }

@@ -15,6 +15,7 @@ use super::Mutant;
 use crate::bounded_cluster::{
     BoundedCluster, actions, any_network_actions, bounded_model, broken_properties,
 };
+use crate::check::trace;
 use crate::config::BoundedConfig;
 
 /// The result of a mutant's trial.
@@ -45,7 +46,7 @@ pub struct AnyNetworkTrial {
     pub survived: Vec<(String, u64)>,
 }
 
-/// The number of states in which a short run is looked for.
+/// The number of states that the breadth-first search for a short run expands.
 const SHORT: u64 = 50_000;
 
 /// A violation.
@@ -96,11 +97,7 @@ impl Kill {
             states,
             rejected: noted.contains(Property::NothingRejected),
             halted: noted.contains(Property::NobodyHalts),
-            trace: ClusterTrace {
-                settings: config.settings.clone(),
-                about: mutant.wrong.to_owned(),
-                actions: actions.to_vec(),
-            },
+            trace: trace(config, actions.to_vec(), mutant.wrong),
         }
     }
 }
@@ -155,7 +152,7 @@ impl Trial {
     ) {
         let was_killed = self.killed.is_some();
         for config in configs {
-            // Any network reaches all that the bounded one reaches, so a mutant survives there if it survives here.
+            // Any network reaches all that the bounded one reaches, so it is enough for a mutant that has to survive.
             let is_covered = mutant.survives.is_some() && config.network == Network::Any;
             if self.killed.is_none() && !is_covered {
                 self.killed = first_violation(self, mutant, config, threads, control);
@@ -226,7 +223,7 @@ fn first_violation(
 }
 
 /// Explores any network until a property is broken, on one thread, so that the same run is found each
-/// time: first by the number of steps, because most runs are short, and then all of it.
+/// time. A limited breadth-first search comes before the full one, because most runs are short.
 fn kill_over_any_network(
     survived: &mut Vec<(String, u64)>,
     mutant: &Mutant,
@@ -245,7 +242,7 @@ fn kill_over_any_network(
         outcome = any_network::search(&system, all, control);
     }
     if !outcome.removals_hold {
-        // The mutant uses messages that Raft ignores.
+        // The mutant uses messages that Raft ignores, so the removal of dead messages is not sound for it.
         outcome = any_network::search(&system, Options { prune: false, ..all }, control);
     }
     let Some((steps, bit)) = outcome.violation else {
@@ -255,8 +252,7 @@ fn kill_over_any_network(
         return None;
     };
     let actions = any_network_actions(config, mutant, steps);
-    let (broken, noted) = (bit, outcome.findings.broken);
-    Some(Kill::of(mutant, config, &actions, broken, noted, outcome.kept.states))
+    Some(Kill::of(mutant, config, &actions, bit, outcome.findings.broken, outcome.kept.states))
 }
 
 /// Whether other models have such a step.

@@ -1,28 +1,29 @@
 //! **Can recover** (paper, sections 5.4.3 and 5.6): as long as a majority can talk to each other,
 //! the cluster can elect a leader and make progress.
 //!
-//! Exactly: start from the state, lift all bounds, and do the following for *every* majority, with
-//! the other servers down. If the members of the cluster change, a majority is a set of servers with a
-//! majority of each configuration that may be in force: the latest committed one, and all later ones in some
-//! log or in a message that may still reach one. Restart the majority's servers. In each round, finish their writes,
-//! deliver every message, end leadership transfers and let leaders send heartbeats. If no live leader made
-//! progress, followers lose contact and one election timeout fires; the servers take turns. When everything in their logs is committed, which
-//! needs no client, propose a new command. Within [`rounds`] such rounds that command is committed,
-//! and all live members have the same log, and have committed and applied all of it. The leader
-//! is one of them, and no configuration is joint any more. A live leader of the newest term among the live servers makes progress in every round, without another
-//! election.
+//! This is bounded liveness, checked in every state under one fair schedule. Exactly: start from the state, lift all
+//! bounds, and do the following for *every* majority, with the other servers down.
 //!
-//! An explicit-state checker can check this liveness statement state by state: for every state it
-//! decides whether recovery is still possible.
+//! 1. Restart the majority's servers.
+//! 2. In each round, finish their writes, deliver every message, end leadership transfers and let leaders send
+//!    heartbeats. If no live leader made progress, followers lose contact and one election timeout fires; the servers
+//!    take turns.
+//! 3. When everything in their logs is committed, which needs no client, propose a new command.
+//!
+//! Within [`rounds`] such rounds that command is committed, and all live members have the same log, and have committed
+//! and applied all of it. The leader is one of them, and no configuration is joint any more. A live leader of the
+//! newest term among the live servers makes progress in every round, without another election.
+//!
+//! If the members of the cluster change, a majority is a set of servers with a majority of each configuration that
+//! may be in force: the latest committed one, and all later ones in some log or in a message that may still reach one.
 //!
 //! Witness: a majority recovered from a state in which none of its servers led.
 
 use std::collections::HashSet;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use itertools::Itertools;
-use raft_core::{Bytes, Entry, Index, Membership, NodeId, Payload, Term};
+use raft_core::{Bytes, Entry, Index, Membership, Node, NodeId, Payload, Term};
 use raft_trace::{Action, Settings};
 use raft_view::history::History;
 pub use raft_view::properties::liveness::rounds_to_recover as rounds;
@@ -30,6 +31,7 @@ use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
 use crate::cluster::server::Server;
+use crate::fingerprint::fingerprint;
 use crate::node_properties::fair_schedule::FairSchedule;
 use crate::node_properties::unfolded_server::UnfoldedServer;
 
@@ -129,9 +131,9 @@ struct Recovery<'a> {
     schedule: FairSchedule<'a>,
     /// The term in which the command was proposed last, so that each leader proposes it once.
     proposed_in: Term,
-    /// How often in a row an election timeout fires at a server whose turn it is and that does not win. While
-    /// the members change, a server may not ask one that has become a voter, and so does not tell it the new
-    /// term. That one then needs a second attempt to get beyond the term.
+    /// The number of election timeouts that a server gets in its turn, unless it wins. While the members change, a
+    /// candidate may not know that another server has become a voter, and so does not tell it the new term. The new
+    /// voter then needs a second attempt to get beyond that term.
     attempts: usize,
 }
 
@@ -144,33 +146,25 @@ impl<'a> Recovery<'a> {
     ) -> Recovery<'a> {
         let live = cluster.servers.iter().filter(|server| majority.contains(&server.id)).cloned();
         let mut schedule = FairSchedule::new(settings, protocol, live.collect());
-        for (envelope, copies) in &cluster.network {
-            schedule.network.extend(std::iter::repeat_n(envelope.clone(), *copies));
-        }
+        schedule.send(cluster.in_flight().cloned());
         schedule.all(|server| Action::Restart { server });
         Recovery { schedule, proposed_in: Term::ZERO, attempts: 1 }
     }
 
     fn succeeds(&mut self, known: &KnownRecoveries) -> bool {
         self.schedule.settle();
-        let recovery = self.hash();
-        let succeeds = known.contains(recovery) || self.goes_on();
+        // These decide how the recovery goes on.
+        let Recovery { schedule, proposed_in, attempts } = &*self;
+        let recovery = fingerprint((&schedule.servers, &schedule.network, proposed_in, attempts));
+        let succeeds = known.contains(recovery) || self.agrees_in_time();
         if succeeds {
             known.insert(recovery);
         }
         succeeds
     }
 
-    /// Returns a hash of everything that decides how the recovery goes on.
-    fn hash(&self) -> u64 {
-        let Recovery { schedule, proposed_in, attempts } = self;
-        let mut hasher = DefaultHasher::new();
-        (&schedule.servers, &schedule.network, proposed_in, attempts).hash(&mut hasher);
-        hasher.finish()
-    }
-
     /// Returns whether the servers agree after some rounds.
-    fn goes_on(&mut self) -> bool {
+    fn agrees_in_time(&mut self) -> bool {
         let mut next_to_campaign = (0..self.live().len()).cycle();
         for _ in 0..rounds(self.live().len()) {
             if self.agreed() {
@@ -181,13 +175,12 @@ impl<'a> Recovery<'a> {
             self.schedule.all(|server| Action::Heartbeat { server });
             // The command is proposed only when everything else is committed: a leader needs no
             // client for that (section 8).
-            if let Some((place, term)) = self.leader()
+            if let Some((server, term)) = self.leader().map(|it| (it.id, it.current_term()))
                 && term > self.proposed_in
                 && self.all_committed()
             {
-                let (server, command) = (self.live()[place].id, Bytes::from(COMMAND));
                 self.proposed_in = term;
-                self.schedule.act(&Action::Propose { server, command });
+                self.schedule.act(&Action::Propose { server, command: Bytes::from(COMMAND) });
             }
             if !self.schedule.settle() {
                 return false;
@@ -217,75 +210,54 @@ impl<'a> Recovery<'a> {
     }
 
     /// Returns the live leader of the highest term.
-    fn leader(&self) -> Option<(usize, Term)> {
-        let leads = |server: &Server| {
-            let node = &server.process.as_ref()?.node;
-            node.is_leader().then_some(node.current_term)
-        };
-        let leaders = self.live().iter().enumerate();
-        leaders.filter_map(|(place, server)| Some((place, leads(server)?))).max_by_key(|l| l.1)
+    fn leader(&self) -> Option<&Server> {
+        self.live().iter().filter(|server| server.is_leader()).max_by_key(|it| it.current_term())
     }
 
     /// Returns whether a live leader has the newest term among the live servers. Such a leader has
     /// to succeed without another election.
     fn leads_newest_term(&self) -> bool {
-        let term = |server: &Server| server.process.as_ref().map(|p| p.node.current_term);
-        self.leader().map(|(_, term)| term) >= self.live().iter().filter_map(term).max()
+        let terms = self.live().iter().filter_map(Server::node).map(|node| node.current_term);
+        self.leader().map(Server::current_term) >= terms.max()
     }
 
     /// Returns the values that change when a leader makes progress: its term, and the commit index
     /// and last index of every live server.
     fn progress(&self) -> Option<(Term, Vec<(Index, Index)>)> {
-        let (_, term) = self.leader()?;
-        let reached = self.live().iter().filter_map(|server| {
-            let node = &server.process.as_ref()?.node;
-            Some((node.commit_index, node.log.last_index()))
-        });
-        Some((term, reached.collect()))
+        let nodes = self.live().iter().filter_map(Server::node);
+        let reached = nodes.map(|node| (node.commit_index, node.log.last_index()));
+        Some((self.leader()?.current_term(), reached.collect()))
     }
 
     /// Returns the live servers that are members of the cluster in the configuration of the live leader of the
     /// highest term.
     fn members(&self) -> Vec<&Server> {
-        let Some((place, _)) = self.leader() else { return Vec::new() };
-        let leader = self.live()[place].process.as_ref();
-        let members = leader.map(|process| process.node.membership.members()).unwrap_or_default();
+        let Some(leader) = self.leader().and_then(Server::node) else { return Vec::new() };
+        let members = leader.membership.members();
         self.live().iter().filter(|server| members.contains(&server.id)).collect()
     }
 
     /// Returns whether all live members have committed all entries in their logs.
     fn all_committed(&self) -> bool {
-        self.members().iter().all(|server| {
-            let node = server.process.as_ref().map(|process| &process.node);
-            node.is_some_and(|node| node.commit_index == node.log.last_index())
-        })
+        let has_committed_all = |node: &Node| node.commit_index == node.log.last_index();
+        self.members().iter().all(|server| server.node().is_some_and(has_committed_all))
     }
 
     /// Returns whether all live members have the same log and have committed and applied all of it,
     /// and whether it holds the command of the current leader. The configuration must not be joint.
     fn agreed(&self) -> bool {
-        let Some((_, term)) = self.leader() else {
-            return false;
-        };
-        let command = Payload::Command(Bytes::from(COMMAND));
-        let recovered = Entry { term, payload: command };
         let members = self.members();
-        let Some(first) = members.first() else {
-            return false;
+        let (Some(leader), Some(first)) = (self.leader(), members.first()) else { return false };
+        let term = leader.current_term();
+        let recovered = Entry { term, payload: Payload::Command(Bytes::from(COMMAND)) };
+        let agrees = |server: &&Server| {
+            server.node().is_some_and(|node| !node.membership.is_joint())
+                && server.applied() == server.log().last_index()
+                && server.state_machine == first.state_machine
         };
-        if !members.iter().any(|server| server.is_leader() && server.current_term() == term) {
-            return false;
-        }
-        first.state_machine.contains(&recovered)
-            && members.iter().all(|server| {
-                let Some(process) = &server.process else {
-                    return false;
-                };
-                let last = process.node.log.last_index();
-                !process.node.membership.is_joint()
-                    && process.node.commit_index == last
-                    && server.state_machine.len() as u64 == last.0
-                    && server.state_machine == first.state_machine
-            })
+        members.iter().any(|server| server.is_leader() && server.current_term() == term)
+            && first.state_machine.contains(&recovered)
+            && self.all_committed()
+            && members.iter().all(agrees)
     }
 }

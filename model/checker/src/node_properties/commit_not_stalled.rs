@@ -15,12 +15,9 @@ pub fn broken(after: &Node, disk: &PersistentState) -> bool {
     let own_term = TermAt::Present(after.current_term);
     let is_own_and_durable =
         |index: Index| disk.log.term_at(index) == own_term && after.log.term_at(index) == own_term;
-    let durable = (after.commit_index.0 + 1..=after.log.last_index().0)
-        .map(Index)
-        .filter(|index| is_own_and_durable(*index))
-        .max()
-        .unwrap_or(Index::ZERO);
-    (after.commit_index.0 + 1..=after.log.last_index().0).map(Index).any(|index| {
+    let uncommitted = || (after.commit_index.0 + 1..=after.log.last_index().0).map(Index);
+    let durable = uncommitted().rfind(|index| is_own_and_durable(*index)).unwrap_or(Index::ZERO);
+    uncommitted().any(|index| {
         after.log.term_at(index) == own_term
             && leader.knows_majority(&after.membership, durable, index)
     })

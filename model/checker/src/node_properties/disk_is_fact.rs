@@ -40,8 +40,6 @@ fn agree_up_to_durable(log: &Log, disk: &Log, durable: u64) -> bool {
 
 /// Returns whether a change of the log waits for the disk.
 pub fn witnessed(server: &Server) -> bool {
-    let waits = |writes: &std::collections::VecDeque<(raft_core::Mark, raft_core::Write)>| {
-        writes.iter().any(|(_, write)| matches!(write.log, Some(LogWrite::Append { .. })))
-    };
-    server.process.as_ref().is_some_and(|process| waits(&process.writes))
+    let mut writes = server.process.iter().flat_map(|process| &process.writes);
+    writes.any(|(_, write)| matches!(write.log, Some(LogWrite::Append { .. })))
 }

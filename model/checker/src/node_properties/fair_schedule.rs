@@ -1,6 +1,5 @@
-//! A schedule that is fair: writes finish, entries are applied, and every message arrives, or every
-//! message that a link carries. Statements about what a cluster can still do are checked with it, state by
-//! state.
+//! A fair schedule: writes finish, entries are applied, and every message that a link carries arrives. The properties
+//! of bounded liveness run it from each state.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -11,8 +10,7 @@ use raft_view::protocol::Protocol;
 use crate::cluster::server::{Event, Observer, Server};
 use crate::node_properties::connectivity::Connectivity;
 
-/// A limit above the deliveries that a cluster takes to come to rest. If it is reached, servers send each
-/// other messages for ever.
+/// More deliveries than a cluster needs to come to rest. A cluster that reaches this limit is in a livelock.
 const DELIVERIES: usize = 10_000;
 
 /// Servers that can talk to each other. Messages to other servers are lost.

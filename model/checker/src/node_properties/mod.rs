@@ -25,3 +25,4 @@ mod unfolded_server;
 pub mod votes_are_facts;
 
 pub use unfolded_server::UnfoldedServer;
+pub(crate) use unfolded_server::unfolded;

@@ -12,7 +12,7 @@ use raft_trace::{Action, Envelope, Settings};
 use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
-use crate::cluster::server::{Process, Server};
+use crate::cluster::server::{Server, leadership};
 
 /// Returns whether all leaders of a state step down if they hear from nobody between two checks.
 pub fn holds(settings: &Settings, protocol: &dyn Protocol, cluster: &Cluster) -> bool {
@@ -21,9 +21,8 @@ pub fn holds(settings: &Settings, protocol: &dyn Protocol, cluster: &Cluster) ->
 }
 
 fn steps_down(settings: &Settings, protocol: &dyn Protocol, server: &Server) -> bool {
-    let decides_alone =
-        |process: &Process| process.node.membership.has_majority(|id| id == server.id);
-    if !server.is_leader() || server.process.as_ref().is_some_and(decides_alone) {
+    let decides_alone = |node: &Node| node.membership.has_majority(|id| id == server.id);
+    if !server.is_leader() || server.node().is_some_and(decides_alone) {
         return true;
     }
     let (mut server, id) = (server.clone(), server.id);
@@ -42,10 +41,7 @@ pub fn witnessed(before: &Node, after: &Node, action: &Action) -> bool {
 
 /// Returns whether a step counts an answer of an earlier leadership, or one that is no answer.
 pub fn broken(before: &Node, after: &Node, action: &Action) -> bool {
-    let answered = |node: &Node| match &node.role {
-        raft_core::Role::Leader(leadership) => leadership.answered.len(),
-        _ => 0,
-    };
+    let answered = |node: &Node| leadership(node).map_or(0, |leadership| leadership.answered.len());
     let grows = before.current_term == after.current_term && answered(after) > answered(before);
     let is_answer = match action {
         Action::Deliver(Envelope { message, .. }) => {

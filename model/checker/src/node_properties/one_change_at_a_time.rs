@@ -1,5 +1,5 @@
-//! **One change at a time** (paper, section 6; thesis, section 4.3): the voters change only through a joint
-//! configuration, and a configuration follows another one only when that is committed.
+//! **One change at a time** (paper, section 6; thesis, section 4.3): the voters change only through joint
+//! consensus, and a configuration follows another one only when that is committed.
 //!
 //! Exactly: when a leader appends a configuration, it has committed all earlier ones in its log. After a
 //! configuration that is not joint comes one with the same voters, or a joint one whose old voters they are.

@@ -1,8 +1,8 @@
 //! **Recovers on any graph** (thesis, sections 6.2 and 9.6): whichever links between servers are cut, as
 //! long as a majority is mutually connected, a leader is elected, commits, and stays.
 //!
-//! Exactly: start from the state, lift all bounds, and do the following on *every* graph of links that
-//! leaves a majority mutually connected, and for *every* order of the servers.
+//! This is bounded liveness. Exactly: start from the state, lift all bounds, and do the following on *every* graph of
+//! links that leaves a majority mutually connected, and for *every* order of the servers.
 //!
 //! - A graph says which pairs of servers are linked. A message between servers that are not linked is lost,
 //!   also one that is under way. A server that is down is up again: to be down is to have no links.
@@ -32,10 +32,9 @@
 //! all rounds. If it changes from round to round at first, and then remains, the cluster settles as well,
 //! because the first rounds end in a state that is reachable.
 //!
-//! A state is no more symmetric than its servers are, so all labelled graphs are tried, not one of each
-//! class. An exploration that visits one state for all that are equal up to renaming tries all graphs and
-//! all orders on it, so that no combination is left out: the renamed combination is tried on the state that
-//! is visited. Only the order in which messages of one moment arrive follows the names.
+//! All labelled graphs are tried, not one of each isomorphism class, because the servers of a state differ from each
+//! other. So symmetry reduction leaves out no combination: for a renamed state, the renamed graph and order are tried
+//! on the state that is visited. Only the order in which messages of one moment arrive follows the names.
 //!
 //! Without check quorum or without pre-vote the statement is false. The tests have the graphs.
 //!
@@ -55,7 +54,7 @@ use crate::cluster::server::Server;
 use crate::node_properties::connectivity::Connectivity;
 use crate::node_properties::fair_schedule::FairSchedule;
 
-/// The most servers of a cluster whose every state is asked: five have 1,024 graphs and 120 orders.
+/// The most servers for which every state is checked: five have 1,024 graphs and 120 orders.
 pub const MOST_SERVERS: u64 = 4;
 
 /// Returns whether the property is claimed for every state of a cluster with these settings.
@@ -101,9 +100,8 @@ pub struct Settled {
     decisive: BTreeSet<(NodeId, NodeId)>,
 }
 
-/// Tries all graphs with a mutually connected majority, in all orders. Tries nothing if the members of the
-/// cluster have changed. Returns whether on one of them a
-/// leader was elected and stays although a server beyond its reach is linked to one that it reaches.
+/// Tries all graphs with a mutually connected majority, in all orders. Returns whether the witness was reached on one
+/// of them. Tries nothing if the members of the cluster have changed.
 ///
 /// # Errors
 ///
@@ -113,14 +111,10 @@ pub fn check(
     protocol: &dyn Protocol,
     cluster: &Cluster,
 ) -> Result<bool, Unsettled> {
-    // Which servers are a majority is another question while the members change.
-    let log = |server: &Server| {
-        let running = server.process.as_ref().map(|process| process.node.log.clone());
-        running.unwrap_or_else(|| server.disk.log.clone())
-    };
-    let names_members = |log: Log| log.membership_at(log.last_index()).is_some();
+    // The graphs count majorities of all servers, which is wrong once the members change.
+    let names_members = |log: &Log| log.membership_at(log.last_index()).is_some();
     let arrives = cluster.arriving_entries().any(|(_, entry)| entry.membership().is_some());
-    if arrives || cluster.servers.iter().map(log).any(names_members) {
+    if arrives || cluster.servers.iter().map(Server::log).any(names_members) {
         return Ok(false);
     }
     let mut witnessed = false;
@@ -134,7 +128,8 @@ pub fn check(
     Ok(witnessed)
 }
 
-/// Tries a graph in all orders that make a difference. Returns how the cluster settles.
+/// Tries a graph in all orders that make a difference, as a partial-order reduction does. Returns how the cluster
+/// settles.
 ///
 /// # Errors
 ///
@@ -192,9 +187,7 @@ impl<'a> Rounds<'a> {
     ) -> Rounds<'a> {
         let mut schedule =
             FairSchedule::new(settings, protocol, cluster.servers.clone()).over(graph);
-        for (envelope, copies) in &cluster.network {
-            schedule.send(std::iter::repeat_n(envelope.clone(), *copies));
-        }
+        schedule.send(cluster.in_flight().cloned());
         schedule.all(|server| Action::Restart { server });
         let first_leaders = leaders(&schedule.servers).collect();
         let endless = !schedule.settle();
@@ -343,9 +336,9 @@ fn leaders(servers: &[Server]) -> impl Iterator<Item = (NodeId, Term)> {
 
 /// Returns whether a server follows a leader of a term.
 fn follows(server: &Server, leader: NodeId, term: Term) -> bool {
-    server.process.as_ref().is_some_and(|process| {
-        process.node.current_term == term
-            && matches!(process.node.role, Role::Follower { leader: Some(id), .. } if id == leader)
+    server.node().is_some_and(|node| {
+        node.current_term == term
+            && matches!(node.role, Role::Follower { leader: Some(id), .. } if id == leader)
     })
 }
 

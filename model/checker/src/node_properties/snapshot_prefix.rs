@@ -4,7 +4,7 @@
 //! Exactly: after a server accepts an InstallSnapshot (one that reaches beyond its commit index),
 //! the term at the last included index is the snapshot's. And a snapshot at the base of a log on a
 //! disk, or one from which a state machine is restored, is the result of applying exactly the
-//! entries up to its last included index, and names the members that the last of them with members names.
+//! entries up to its last included index, and has the latest configuration among them.
 //!
 //! Witness: a follower replaced its log by a snapshot.
 

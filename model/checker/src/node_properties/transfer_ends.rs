@@ -20,15 +20,12 @@ pub use raft_view::properties::liveness::ROUNDS_TO_TRANSFER as ROUNDS;
 use raft_view::protocol::Protocol;
 
 use crate::cluster::Cluster;
-use crate::cluster::server::{Process, Server};
+use crate::cluster::server::{Process, Server, leadership};
 use crate::node_properties::fair_schedule::FairSchedule;
 
 /// Returns the server to which a node hands over.
 fn target(node: &Node) -> Option<NodeId> {
-    match &node.role {
-        Role::Leader(leadership) => leadership.transfer,
-        _ => None,
-    }
+    leadership(node)?.transfer
 }
 
 /// Returns whether a step of a server breaks the property.
@@ -76,12 +73,12 @@ pub fn check(
 ) -> Result<(), NodeId> {
     let newest = cluster.servers.iter().map(Server::current_term).max();
     for leader in &cluster.servers {
-        let node = leader.process.as_ref().map(|process| &process.node);
+        let node = leader.node();
         let Some(to) = node.and_then(target).filter(|_| Some(leader.current_term()) == newest)
         else {
             continue;
         };
-        let is_up = |id| cluster.server(id).is_some_and(|server| server.process.is_some());
+        let is_up = |id| cluster.is_up(id);
         if is_up(to) && node.is_some_and(|node| node.membership.has_majority(is_up)) {
             let mut schedule = FairSchedule::new(settings, protocol, cluster.servers.clone());
             let succeeds = (0..ROUNDS).any(|_| {

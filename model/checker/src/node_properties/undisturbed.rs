@@ -1,10 +1,9 @@
 //! **Undisturbed** (thesis, sections 4.2.3 and 9.6): while a leader is in contact with a majority, a
 //! server outside that majority neither deposes it nor raises the term within the majority.
 //!
-//! Exactly: a leader of term T that is not handing over has a majority in contact if it and the followers of term T that name it as
-//! their leader, and are in contact with it, are a majority. All other servers are *outsiders*. All
-//! messages of before are lost, also those that still wait for a disk, and the majority stays in contact.
-//! Then
+//! Exactly: take a leader of term T that is not handing over, and the followers of term T that are in contact with
+//! it. Suppose that together they are a majority. All other servers are *outsiders*. All earlier messages are lost,
+//! also those that still wait for a disk, and the majority stays in contact. Then
 //!
 //! - with check quorum, a RequestVote of any outsider, of any term and with the best log, changes neither
 //!   term nor role nor contact of a server of the majority;
@@ -12,13 +11,13 @@
 //!   that is up runs out, the leader sends heartbeats, and all messages are delivered. Afterwards the
 //!   leader leads, and nobody in the majority is in another term.
 //!
-//! A message of before can do harm once. A pre-vote that was given before contact began may make an outsider
+//! An earlier message can do harm once. A pre-vote that was given before contact began may make an outsider
 //! a candidate of term T + 1; it then refuses the leader's messages, and the next leader needs a later
 //! term. Time alone excludes that, and the core has no clock.
 //!
 //! Witness: a leader is in contact with a majority and an outsider is up.
 
-use raft_core::{Leadership, LogPosition, Message, NodeId, RequestVote, Role};
+use raft_core::{Leadership, Message, Node, NodeId, RequestVote, Role};
 use raft_trace::{Action, Envelope, Settings};
 use raft_view::protocol::Protocol;
 
@@ -65,20 +64,15 @@ pub fn check(
 
 /// Returns the leader and the followers that are in contact with it, if they are a majority.
 fn majority_in_contact(leader: &Server, cluster: &Cluster) -> Option<Vec<NodeId>> {
-    let node = &leader.process.as_ref()?.node;
+    let node = leader.node()?;
     let Role::Leader(Leadership { transfer: None, .. }) = node.role else {
         return None;
     };
-    let in_contact = |server: &&Server| {
-        server.id == leader.id
-            || server.process.as_ref().is_some_and(|process| {
-                process.node.current_term == node.current_term
-                    && matches!(
-                        process.node.role,
-                        Role::Follower { leader: Some(id), in_contact: true } if id == leader.id
-                    )
-            })
+    let follows = |other: &Node| {
+        other.current_term == node.current_term
+            && other.role == Role::Follower { leader: Some(leader.id), in_contact: true }
     };
+    let in_contact = |it: &&Server| it.id == leader.id || it.node().is_some_and(follows);
     let majority: Vec<NodeId> = cluster.servers.iter().filter(in_contact).map(|s| s.id).collect();
     // A leader that is not in the new configuration steps down by itself.
     let stays = node.membership.voters.contains(&leader.id);
@@ -97,32 +91,20 @@ impl LeaderInContact<'_> {
     fn withstands_request(&self, cluster: &Cluster, outsider: NodeId) -> bool {
         let terms = cluster.servers.iter().map(Server::current_term);
         let term = terms.max().unwrap_or_default().next();
-        let logs = cluster.servers.iter().filter_map(|server| server.process.as_ref());
-        let last_log = logs.map(|process| process.node.log.last()).max();
-        let request = RequestVote {
-            term,
-            last_log: last_log.unwrap_or(LogPosition::default()),
-            leadership_transfer: false,
-        };
-        self.majority.iter().all(|id| {
-            let Some(mut server) = cluster.servers.iter().find(|s| s.id == *id).cloned() else {
-                return true;
-            };
-            let before = server.process.as_ref().map(|process| process.node.clone());
+        let nodes = cluster.servers.iter().filter_map(Server::node);
+        let last_log = nodes.map(|node| node.log.last()).max().unwrap_or_default();
+        let request = RequestVote { term, last_log, leadership_transfer: false };
+        self.majority.iter().filter_map(|id| cluster.server(*id)).all(|before| {
             let message = Message::RequestVote(request.clone());
-            let envelope = Envelope { from: outsider, to: *id, message };
-            let done = server.run(self.settings, self.protocol, &Action::Deliver(envelope)).is_ok();
-            let after = server.process.as_ref().map(|process| process.node.clone());
-            done && before == after
+            let delivery = Action::Deliver(Envelope { from: outsider, to: before.id, message });
+            let mut after = before.clone();
+            let done = after.run(self.settings, self.protocol, &delivery).is_ok();
+            done && after.node() == before.node()
         })
     }
 
     fn withstands_attempts(&self, cluster: &Cluster) -> bool {
-        let Some(led) =
-            cluster.servers.iter().find(|s| s.id == self.leader).map(Server::current_term)
-        else {
-            return true;
-        };
+        let Some(led) = cluster.server(self.leader).map(Server::current_term) else { return true };
         if cluster.servers.iter().any(|server| server.current_term() > led) {
             return true;
         }

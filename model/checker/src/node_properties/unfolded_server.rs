@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use raft_core::{Entry, Index, Membership, Node, NodeId, Role, Term};
+use raft_core::{Entry, Index, Log, Membership, Node, NodeId, Role, Term};
 use raft_view::snapshot_data::decode;
 use raft_view::{LogView, View};
 
@@ -54,13 +54,8 @@ impl UnfoldedServer {
 
     /// Unfolds a server.
     pub fn of(server: &Server) -> UnfoldedServer {
-        let unfold = |log: &raft_core::Log| {
-            let mut entries = decode(&log.snapshot().handle);
-            entries.extend_from_slice(log.entries());
-            entries
-        };
-        let node = server.process.as_ref().map(|process| &process.node);
-        let durable = unfold(&server.disk.log);
+        let node = server.node();
+        let durable = unfolded(&server.disk.log);
         let is_command = |entry: &&Entry| matches!(entry.payload, raft_core::Payload::Command(_));
         let (votes, matches) = match node.map(|node| &node.role) {
             Some(Role::Candidate { votes, .. }) => (votes.iter().copied().collect(), Vec::new()),
@@ -80,7 +75,7 @@ impl UnfoldedServer {
             votes,
             matches,
             commit: node.map_or(Index::ZERO, |node| node.commit_index),
-            log: node.map_or_else(|| durable.clone(), |node| unfold(&node.log)),
+            log: node.map_or_else(|| durable.clone(), |node| unfolded(&node.log)),
             durable,
             leads: node.filter(|node| node.is_leader()).map(|node| node.current_term),
             elected_in: node.filter(|node| node.is_leader()).map(elected_in),
@@ -89,11 +84,17 @@ impl UnfoldedServer {
     }
 }
 
+/// Returns all entries of a log from index 1 on, those in its snapshot included.
+pub(crate) fn unfolded(log: &Log) -> Vec<Entry> {
+    let mut entries = decode(&log.snapshot().handle);
+    entries.extend_from_slice(log.entries());
+    entries
+}
+
 /// Returns the members that the log of a leader named before it created the first entry of its term.
 fn elected_in(leader: &Node) -> Arc<Membership> {
-    let mut before = decode(&leader.log.snapshot().handle);
-    before.extend_from_slice(leader.log.entries());
-    let before = before.iter().take_while(|entry| entry.term < leader.current_term);
+    let log = unfolded(&leader.log);
+    let before = log.iter().take_while(|entry| entry.term < leader.current_term);
     let named = before.filter_map(Entry::membership).last();
     named.cloned().unwrap_or_else(|| Membership::of_voters(leader.config.voters.clone()).into())
 }

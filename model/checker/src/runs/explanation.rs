@@ -3,12 +3,12 @@
 
 use std::fmt::Write as _;
 
-use raft_core::{NodeId, Rule};
+use itertools::Itertools as _;
+use raft_core::Rule;
 use raft_support::text_width::wrap_to;
 use raft_view::notation::describe_action;
 use raft_view::properties::{Property, committed_on_majority};
 
-use crate::asked_rules::Answer;
 use crate::node_properties::UnfoldedServer;
 use crate::runs::replay::{Replay, ReplayedStep};
 
@@ -33,8 +33,8 @@ pub fn explain(replay: &Replay, width: usize) -> String {
             }
         }
         if let (Property::CanRecover, Some(stuck)) = (property, &replay.stuck) {
-            let majority: Vec<String> = stuck.majority.iter().map(NodeId::to_string).collect();
-            let _ = writeln!(out, "    {} cannot recover alone.", majority.join(" and "));
+            let majority = stuck.majority.iter().join(" and ");
+            let _ = writeln!(out, "    {majority} cannot recover alone.");
         }
         if let (Property::RecoversOnAnyGraph, Some(unsettled)) = (property, &replay.unsettled) {
             let _ = writeln!(out, "{}", wrap_to(&unsettled.to_string(), "    ", width));
@@ -59,11 +59,7 @@ fn explain_rules(step: &ReplayedStep, place: usize, width: usize) -> String {
         out.push_str("    none was asked\n");
     }
     for (rule, answer) in &step.asked {
-        let answer = match answer {
-            Answer::Holds(true) => "yes".to_owned(),
-            Answer::Holds(false) => "no".to_owned(),
-            Answer::Value(value) => format!("= {value}"),
-        };
+        let answer = answer.text();
         let _ = writeln!(out, "    {answer:5} {}  ({})", rule.name(), rule.text().source);
     }
     let not_asked: Vec<String> = step.not_asked().into_iter().map(Rule::name).collect();

@@ -26,10 +26,10 @@ pub struct Replay {
     pub steps: Vec<ReplayedStep>,
     /// The majority that cannot recover from the end of the run, if there is one.
     pub stuck: Option<can_recover::Stuck>,
-    /// The schedule after the end of the run in which no leader stays, if there is one and the settings claim
-    /// that there is none.
+    /// A schedule from the end of the run in which no leader stays. It is looked for only if
+    /// [`recovers_on_any_graph`] is claimed for the settings.
     pub unsettled: Option<recovers_on_any_graph::Unsettled>,
-    /// The properties of leaders that stay and hand over that do not hold at the end.
+    /// The properties of leader stability and leadership transfer that are broken in the last state.
     pub broken_at_end: PropertySet,
 }
 
@@ -142,18 +142,14 @@ impl Replay {
             let place = self.steps.iter().position(broken)?;
             Some((place, self.steps[place].broken))
         };
-        let stuck = || {
+        let at_end = || {
             let last = self.steps.len().checked_sub(1)?;
             let mut broken = self.broken_at_end;
-            if self.stuck.is_some() {
-                broken.insert(Property::CanRecover);
-            }
-            if self.unsettled.is_some() {
-                broken.insert(Property::RecoversOnAnyGraph);
-            }
+            broken.insert_if(Property::CanRecover, self.stuck.is_some());
+            broken.insert_if(Property::RecoversOnAnyGraph, self.unsettled.is_some());
             (!broken.is_empty()).then_some((last, broken))
         };
-        first(PropertySet::that_end_search).or_else(stuck).or_else(|| first(|broken| broken))
+        first(PropertySet::that_end_search).or_else(at_end).or_else(|| first(|broken| broken))
     }
 
     /// Returns the earlier step, counted from 0, that the violation contradicts: the first of two
@@ -207,9 +203,7 @@ impl ReplayedStep {
 
     /// Returns the rules that the table lists for the step's handler and that were not asked.
     pub fn not_asked(&self) -> Vec<Rule> {
-        let Some(handler) = self.handler() else {
-            return Vec::new();
-        };
+        let Some(handler) = self.handler() else { return Vec::new() };
         let asked = |rule: &Rule| self.asked.iter().any(|(known, _)| known == rule);
         let listed = Rule::ALL.iter().copied();
         listed.filter(|rule| rule.text().handlers.contains(&handler) && !asked(rule)).collect()

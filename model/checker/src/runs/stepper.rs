@@ -27,7 +27,6 @@ use crate::cluster::server_view::describe_server_in_detail;
 use crate::config::BoundedConfig;
 use crate::runs::replay::{self, Replay, ReplayError};
 use crate::scenario::file::Scenario;
-use crate::script::Start;
 
 /// The most steps of a run.
 pub const MOST_STEPS: usize = 200;
@@ -148,7 +147,7 @@ pub struct PropertyState {
 /// The reason why a run cannot be shown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StepperError {
-    /// The cluster is none that can be explored.
+    /// A cluster with these settings cannot be explored.
     #[error("a cluster has 1 to {MAX_SERVERS} servers, and batch and window are at least 1")]
     Settings,
     /// There are too many steps.
@@ -176,23 +175,17 @@ impl Stepper {
         };
         let settings = config.settings.clone();
         let script = config.script().start(&Paper).actions;
-        Stepper {
-            start: Cluster::boot(&settings, &Paper),
-            settings,
-            bounds,
-            script,
-            scenario: None,
-        }
+        let start = Cluster::boot(&settings, &Paper);
+        Stepper { settings, bounds, start, script, scenario: None }
     }
 
     /// Makes the stepper of a scenario. Its conditions hold after its script.
     pub fn of_scenario(scenario: &Scenario) -> Stepper {
-        let Start { actions, .. } = scenario.script().start_from(&scenario.start, &Paper);
         Stepper {
             settings: scenario.config.settings.clone(),
             bounds: scenario.config.bounds.clone(),
             start: scenario.start.clone(),
-            script: actions,
+            script: scenario.after_script(&Paper).actions,
             scenario: Some(scenario.clone()),
         }
     }
@@ -209,10 +202,9 @@ impl Stepper {
         if !known.contains(servers) || limits.batch == 0 || limits.window == 0 {
             return Err(StepperError::Settings);
         }
-        let timeouts = actions.iter().filter(|action| is_election_timeout(action));
         let more = u8::MAX;
         let bounds = Bounds {
-            max_term: timeouts.count() as u64 + 3,
+            max_term: election_timeouts(actions) as u64 + 3,
             proposals: more,
             heartbeats: more,
             reads: more,
@@ -254,14 +246,10 @@ impl Stepper {
         let committed = decided.map(|decided| &decided.entry);
         let waiting = now.network.iter();
         let possible = || {
-            let count = |used, action| self.bounds.count_action(used, action);
+            let count = |used, action| self.bounds.count(used, action);
             let used = all[..at].iter().fold(Used::default(), count);
             let chosen = &all[self.script.len()..at];
-            self.possible(
-                now,
-                used,
-                chosen.iter().filter(|action| is_election_timeout(action)).count(),
-            )
+            self.possible(now, used, election_timeouts(chosen))
         };
         Ok(Screen {
             script: self.script.len(),
@@ -293,8 +281,7 @@ impl Stepper {
         let changes = |action: &Action| {
             let mut after = cluster.clone();
             let is_possible = after.act(&self.settings, &Paper, action).is_ok();
-            let in_flight: usize = after.network.values().sum();
-            is_possible && after != *cluster && in_flight <= self.bounds.in_flight
+            is_possible && after != *cluster && after.in_flight().count() <= self.bounds.in_flight
         };
         let all = budget::possible(cluster, &self.settings, &self.bounds, used).into_iter();
         all.filter(permitted).filter(changes).map(possible).collect()
@@ -306,20 +293,19 @@ fn members(action: &Action) -> Option<Members> {
     Some(Members { voters: voters.clone(), learners: learners.clone() })
 }
 
-fn is_election_timeout(action: &Action) -> bool {
-    matches!(action, Action::ElectionTimeout { .. })
+fn election_timeouts(actions: &[Action]) -> usize {
+    actions.iter().filter(|action| matches!(action, Action::ElectionTimeout { .. })).count()
 }
 
-/// Checks what the replay does not.
+/// Checks the length of a run and of its commands, which a replay does not check.
 fn check_sizes(actions: &[Action]) -> Result<(), StepperError> {
     if actions.len() > MOST_STEPS {
         return Err(StepperError::TooLong(actions.len()));
     }
-    let is_long = |action: &Action| matches!(action, Action::Propose { command, .. } if command.as_slice().len() > LONGEST_COMMAND);
-    match actions.iter().position(is_long) {
-        Some(place) => Err(StepperError::LongCommand(place + 1)),
-        None => Ok(()),
-    }
+    let too_long = actions.iter().position(|action| {
+        matches!(action, Action::Propose { command, .. } if command.as_slice().len() > LONGEST_COMMAND)
+    });
+    too_long.map_or(Ok(()), |place| Err(StepperError::LongCommand(place + 1)))
 }
 
 fn describe(cluster: &Cluster, server: fn(&Server) -> String) -> Vec<String> {
@@ -329,7 +315,7 @@ fn describe(cluster: &Cluster, server: fn(&Server) -> String) -> Vec<String> {
 fn step(step: &replay::ReplayedStep) -> ShownStep {
     let rule = |(rule, answer): &(raft_core::Rule, Answer)| AskedRule {
         name: rule.name(),
-        answer: answer_text(*answer),
+        answer: answer.text(),
         sentence: rule.text().sentence,
         source: rule.text().source,
     };
@@ -353,14 +339,6 @@ fn possible(action: Action) -> Possible {
         message,
         text: describe_action(&action),
         action,
-    }
-}
-
-fn answer_text(answer: Answer) -> String {
-    match answer {
-        Answer::Holds(true) => "yes".to_owned(),
-        Answer::Holds(false) => "no".to_owned(),
-        Answer::Value(value) => format!("= {value}"),
     }
 }
 

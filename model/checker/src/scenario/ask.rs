@@ -139,7 +139,7 @@ fn answer(
     let options = Options { threads, symmetry: false, until_broken, ..Options::default() };
     let mut explored = explore(&system, options, control);
     if !explored.outcome.removals_hold {
-        // The code was changed such that Raft's rules about old messages do not hold in it.
+        // The removal of dead messages is not sound for this code, so the search keeps all messages.
         explored = explore(&system, Options { prune: false, ..options }, control);
     }
     let outcome = &explored.outcome;
@@ -204,11 +204,7 @@ fn witness(
 ) -> Option<Witness> {
     let steps = explored.run_to(AskedCluster::bit(goal))?;
     let steps: Vec<Action> = steps.into_iter().map(AskedCluster::action).collect();
-    let Start { cluster, mut actions, .. } =
-        scenario.script().start_from(&scenario.start, protocol);
-    let settings = &scenario.config.settings;
-    let steps = with_repetitions(settings, protocol, cluster, &steps);
-    let witness = Witness { steps: steps.len(), actions: Vec::new() };
-    actions.extend(steps);
-    Some(Witness { actions, ..witness })
+    let Start { cluster, actions, .. } = scenario.after_script(protocol);
+    let steps = with_repetitions(&scenario.config.settings, protocol, cluster, &steps);
+    Some(Witness { steps: steps.len(), actions: [actions, steps].concat() })
 }

@@ -6,7 +6,8 @@
 //!
 //! A system has at most [`MAX_SERVERS`] places. If there are more servers, some of them share a place:
 //! the state of a place is that of its servers, and a step of a place is a step of one of them. The states of
-//! servers that share a place multiply, so those share one that the partition leaves least to do.
+//! servers that share a place multiply. So the servers in the smallest groups of the partition share one, because
+//! they can do least.
 
 use raft_core::NodeId;
 use raft_explore::{Findings, Initial, Input, MAX_SERVERS, Relevance, RunStep, ServerStep, System};
@@ -20,9 +21,9 @@ use serde::{Deserialize, Serialize};
 use super::file::Scenario;
 use super::predicate::{Predicate, Reads};
 use crate::bounded_cluster::{BoundedCluster, NumberedAction, ViewedServer, check_servers};
-use crate::cluster::Cluster;
 use crate::cluster::budget::Used;
 use crate::cluster::server::Server;
+use crate::cluster::{Cluster, place};
 use crate::script::Start;
 
 /// The cluster of a scenario, with the predicates that are looked for.
@@ -72,8 +73,9 @@ impl AskedCluster {
         protocol: SharedProtocol,
         predicates: Vec<Predicate>,
     ) -> AskedCluster {
-        let Start { cluster, used, .. } = scenario.script().start_from(&scenario.start, &*protocol);
-        let mut asked = AskedCluster {
+        let Start { mut cluster, used, .. } = scenario.after_script(&*protocol);
+        cluster.network.retain(|message, _| scenario.gets_through(message));
+        AskedCluster {
             cluster: BoundedCluster::running(scenario.config.clone(), Network::Any, protocol)
                 .with_restarts_apart(),
             places: places(scenario, cluster.servers.len()),
@@ -82,11 +84,7 @@ impl AskedCluster {
             scenario: scenario.clone(),
             predicates,
             goes_on: false,
-        };
-        let mut network = std::mem::take(&mut asked.start.network);
-        network.retain(|message, _| scenario.gets_through(message));
-        asked.start.network = network;
-        asked
+        }
     }
 
     /// Lets the search go on when a property is broken, to find what follows from a mistake.
@@ -114,8 +112,7 @@ impl AskedCluster {
     }
 
     fn place(&self, id: NodeId) -> usize {
-        let server = usize::try_from(id.0.saturating_sub(1));
-        server.ok().and_then(|server| self.places.get(server)).copied().unwrap_or(0)
+        self.places.get(place(id)).copied().unwrap_or(0)
     }
 
     /// Returns all servers, n1 first.
@@ -245,7 +242,7 @@ impl System for AskedCluster {
         self.cluster.progress(&AskedCluster::servers(places), used.used)
     }
 
-    /// Predicates name servers, so no two servers are alike.
+    /// There is no symmetry reduction, because predicates name servers.
     fn renamings(&self) -> Vec<Vec<usize>> {
         vec![(0..self.place_count()).collect()]
     }

@@ -1,6 +1,6 @@
 //! A scenario and its file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -8,10 +8,11 @@ use itertools::Itertools;
 use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::options::{did_you_mean, similar};
 use raft_cli::text;
-use raft_core::{Entry, LeaderStability, Limits, NodeId};
+use raft_core::{LeaderStability, Limits, NodeId, Paper};
+use raft_support::quantity::counted;
 use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
 use raft_view::bounds::{in_words, number_or_any};
-use raft_view::snapshot_data::decode;
+use raft_view::protocol::Protocol;
 use raft_view::verdict::Network;
 use serde::Deserialize;
 use toml::Spanned;
@@ -24,9 +25,9 @@ use super::servers::{ServerStart, check_names, cluster};
 use crate::claim::budgets;
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, Members};
-use crate::cluster::server::Server;
-use crate::config::{BoundedConfig, Tier, wrong_members};
-use crate::script::Script;
+use crate::config::{BoundedConfig, READS_WAITING, Tier, wrong_members};
+use crate::node_properties::unfolded;
+use crate::script::Start;
 
 /// The most servers of a scenario.
 pub const MOST_SERVERS: usize = 7;
@@ -36,7 +37,7 @@ pub const MOST_SERVERS: usize = 7;
 pub struct Scenario {
     /// The cluster, its bounds, its script, and what the file says about them.
     pub config: BoundedConfig,
-    /// Where the expected answers are from.
+    /// The source of the expected answers.
     pub source: String,
     /// The servers before the script.
     pub start: Cluster,
@@ -101,14 +102,10 @@ struct File {
     about: String,
     leaves_out: String,
     source: String,
-    #[serde(default = "Limit::batch")]
-    batch: Spanned<usize>,
-    #[serde(default = "Limit::window")]
-    window: Spanned<usize>,
-    #[serde(default = "Limit::disk")]
-    disk: DiskMode,
-    #[serde(default = "Limit::apply")]
-    apply: ApplyMode,
+    batch: Option<Spanned<usize>>,
+    window: Option<Spanned<usize>>,
+    disk: Option<DiskMode>,
+    apply: Option<ApplyMode>,
     #[serde(default)]
     script: Vec<Spanned<String>>,
     #[serde(default)]
@@ -117,8 +114,7 @@ struct File {
     lost: Vec<Spanned<String>>,
     #[serde(default)]
     stay_down: Vec<Spanned<String>>,
-    #[serde(default = "Limit::spares")]
-    spares: Spanned<u64>,
+    spares: Option<Spanned<u64>>,
     servers: BTreeMap<Spanned<String>, Spanned<String>>,
     bounds: FileBounds,
     question: Vec<FileQuestion>,
@@ -150,34 +146,6 @@ struct FileQuestion {
     ask: Spanned<String>,
     answer: Option<Spanned<String>>,
 }
-
-/// The settings of a file that names none.
-struct Limit;
-
-impl Limit {
-    fn batch() -> Spanned<usize> {
-        Spanned::new(0..0, 16)
-    }
-
-    fn window() -> Spanned<usize> {
-        Spanned::new(0..0, 1)
-    }
-
-    fn spares() -> Spanned<u64> {
-        Spanned::new(0..0, 0)
-    }
-
-    fn disk() -> DiskMode {
-        DiskMode::Atomic
-    }
-
-    fn apply() -> ApplyMode {
-        ApplyMode::AtOnce
-    }
-}
-
-/// The number of reads that a leader keeps waiting at most; higher than any bound on reads.
-const READS_WAITING: usize = 1024;
 
 impl Scenario {
     /// Reads a scenario from the text of its file.
@@ -220,22 +188,46 @@ impl Scenario {
     pub fn bounds(&self) -> String {
         let bounds = &self.config.bounds;
         let mut parts = vec![format!("terms up to {}", bounds.max_term)];
-        parts.extend(self.election_timeouts.filter(|count| *count > 0).map(|count| match count {
-            1 => "1 election timeout".to_owned(),
-            count => format!("{count} election timeouts"),
-        }));
+        let timeouts = self.election_timeouts.filter(|count| *count > 0);
+        parts.extend(timeouts.map(|count| counted(count.into(), "election timeout")));
         parts.extend(in_words(&budgets(bounds)));
         if !self.partition.is_empty() {
-            let names = |group: &Vec<NodeId>| group.iter().map(NodeId::to_string).join(" ");
-            let groups = self.partition.iter().map(names).join(" and ");
+            let groups = self.partition.iter().map(|group| group.iter().join(" ")).join(" and ");
             parts.push(format!("no message between {groups}"));
         }
         if !self.stay_down.is_empty() {
-            let names = self.stay_down.iter().map(NodeId::to_string).join(" ");
-            parts.push(format!("{names} never up"));
+            parts.push(format!("{} never up", self.stay_down.iter().join(" ")));
         }
         parts.extend(self.lost.iter().map(|kind| format!("{} is always lost", kind.name())));
         parts.join(", ")
+    }
+
+    /// Returns whether a message can arrive after the script: its kind is not lost, and the partition lets
+    /// it through.
+    pub fn gets_through(&self, message: &Envelope) -> bool {
+        let has = |group: &Vec<NodeId>, id| group.contains(&id);
+        let is_in_group =
+            || self.partition.iter().any(|g| has(g, message.from) && has(g, message.to));
+        !self.lost.contains(&MessageKind::of(&message.message))
+            && (self.partition.is_empty() || is_in_group())
+    }
+
+    /// Returns whether an action can happen after the script, when this many election timeouts have
+    /// happened there.
+    pub fn permits(&self, action: &Action, election_timeouts: usize) -> bool {
+        match action {
+            Action::Deliver(message) | Action::Duplicate(message) => self.gets_through(message),
+            Action::Restart { server } => !self.stay_down.contains(server),
+            Action::ElectionTimeout { .. } => {
+                self.election_timeouts.is_none_or(|most| election_timeouts < usize::from(most))
+            }
+            _ => true,
+        }
+    }
+
+    /// Returns the start of the search, to which the script leads from the given servers.
+    pub(crate) fn after_script(&self, protocol: &dyn Protocol) -> Start {
+        self.config.script().start_from(&self.start, protocol)
     }
 }
 
@@ -250,23 +242,7 @@ impl File {
         if servers == 0 {
             return Err(Mistake::new(place_of(text, "[servers]"), "there is no server"));
         }
-        let spares = *self.spares.get_ref();
-        if spares >= servers {
-            let message = "at least one server belongs to the cluster at first";
-            return Err(Mistake::new(self.spares.span(), message));
-        }
-        let settings = Settings {
-            servers,
-            spares,
-            limits: Limits {
-                batch: *self.batch.get_ref(),
-                window: *self.window.get_ref(),
-                reads: READS_WAITING,
-            },
-            stability: LeaderStability::off(),
-            disk: self.disk,
-            apply: self.apply,
-        };
+        let settings = self.settings(servers)?;
         let values: Vec<&Spanned<String>> = self.servers.values().collect();
         let mut starts = Vec::new();
         for value in &values {
@@ -280,13 +256,14 @@ impl File {
         if let Some(reason) = wrong_members(&settings, &bounds) {
             return Err(Mistake::new(place_of(text, "[bounds]"), reason));
         }
+        let stay_down = self.stay_down.iter().map(|name| server(text, name, servers));
         let mut scenario = Scenario {
             source: self.source.clone(),
             start,
             election_timeouts: self.bounds.election_timeouts,
             partition: self.groups(text, servers)?,
-            lost: self.lost(text)?,
-            stay_down: self.stay_down(text, servers)?,
+            lost: self.lost.iter().map(|name| message_kind(text, name)).try_collect()?,
+            stay_down: stay_down.try_collect()?,
             questions,
             config: BoundedConfig {
                 name,
@@ -304,15 +281,33 @@ impl File {
             },
         };
         let start = self.check_script(text, &scenario)?;
-        let logs: Vec<Vec<Entry>> = start.servers.iter().map(whole_log).collect();
+        let logs: Vec<_> = start.servers.iter().map(|server| unfolded(server.log())).collect();
         for asked in &mut scenario.questions {
             asked.question = asked.question.clone().with_logs(&logs);
         }
         Ok(scenario)
     }
 
+    /// Returns the settings, with the defaults for what the file leaves out.
+    fn settings(&self, servers: u64) -> Result<Settings, Mistake> {
+        if let Some(spares) = self.spares.as_ref().filter(|spares| *spares.get_ref() >= servers) {
+            let message = "at least one server belongs to the cluster at first";
+            return Err(Mistake::new(spares.span(), message));
+        }
+        let batch = self.batch.clone().map_or(16, Spanned::into_inner);
+        let window = self.window.clone().map_or(1, Spanned::into_inner);
+        Ok(Settings {
+            servers,
+            spares: self.spares.clone().map_or(0, Spanned::into_inner),
+            limits: Limits { batch, window, reads: READS_WAITING },
+            stability: LeaderStability::off(),
+            disk: self.disk.unwrap_or(DiskMode::Atomic),
+            apply: self.apply.unwrap_or(ApplyMode::AtOnce),
+        })
+    }
+
     fn check_numbers(&self, text: &str) -> Result<(), Mistake> {
-        for number in [&self.batch, &self.window] {
+        for number in self.batch.iter().chain(&self.window) {
             if *number.get_ref() == 0 {
                 let message = "it must be at least 1, or nothing is ever replicated";
                 return Err(Mistake::new(number.span(), message));
@@ -348,21 +343,19 @@ impl File {
     }
 
     fn groups(&self, text: &str, servers: u64) -> Result<Vec<Vec<NodeId>>, Mistake> {
-        let mut groups: Vec<Vec<NodeId>> = Vec::new();
-        for group in &self.partition {
-            groups.push(Vec::new());
-            for name in group {
+        let (mut groups, mut seen) = (Vec::new(), BTreeSet::new());
+        for names in &self.partition {
+            let mut group = Vec::new();
+            for name in names {
                 let id = server(text, name, servers)?;
-                if groups.iter().flatten().any(|other| *other == id) {
-                    let message = format!("{id} is in two groups");
-                    return Err(Mistake::new(name.span(), message));
+                if !seen.insert(id) {
+                    return Err(Mistake::new(name.span(), format!("{id} is in two groups")));
                 }
-                groups.last_mut().into_iter().for_each(|group| group.push(id));
+                group.push(id);
             }
+            groups.push(group);
         }
-        let missing =
-            (1..=servers).map(NodeId).find(|id| !groups.iter().flatten().any(|g| g == id));
-        match missing {
+        match (1..=servers).map(NodeId).find(|id| !seen.contains(id)) {
             Some(id) if !groups.is_empty() => {
                 let message = format!("{id} is in no group of the partition");
                 Err(Mistake::new(place_of(text, "partition"), message))
@@ -371,42 +364,17 @@ impl File {
         }
     }
 
-    fn lost(&self, text: &str) -> Result<Vec<MessageKind>, Mistake> {
-        let mut all = Vec::new();
-        for name in &self.lost {
-            let word = name.get_ref().as_str();
-            let known = MessageKind::ALL.iter().find(|kind| kind.name() == word);
-            let kind = known.ok_or_else(|| {
-                let names = MessageKind::ALL.map(MessageKind::name);
-                let otherwise = format!("the messages are {}", names.join(", "));
-                let mistake = Mistake::new(0..word.len(), "there is no such message")
-                    .with_help(did_you_mean(&similar(word, names), &otherwise));
-                inside(text, name, mistake)
-            })?;
-            all.push(*kind);
-        }
-        Ok(all)
-    }
-
-    fn stay_down(&self, text: &str, servers: u64) -> Result<Vec<NodeId>, Mistake> {
-        let mut all = Vec::new();
-        for name in &self.stay_down {
-            all.push(server(text, name, servers)?);
-        }
-        Ok(all)
-    }
-
     /// Returns the cluster after the script.
     fn check_script(&self, text: &str, scenario: &Scenario) -> Result<Cluster, Mistake> {
-        if let Err(bad) = scenario.script().check(&scenario.start) {
+        if let Err(bad) = scenario.config.script().check(&scenario.start) {
             let message = "this step of the script is not possible";
             let help = format!("possible are: {}", bad.possible.join("; "));
             let span = self.script.get(bad.step - 1).map_or(0..0, Spanned::span);
             return Err(Mistake::new(span, message).with_help(help));
         }
-        let cluster = scenario.script().start_from(&scenario.start, &raft_core::Paper).cluster;
+        let cluster = scenario.after_script(&Paper).cluster;
         for (id, name) in scenario.stay_down.iter().zip(&self.stay_down) {
-            if cluster.server(*id).is_some_and(|server| server.process.is_some()) {
+            if cluster.is_up(*id) {
                 let message = format!("{id} is up");
                 let mistake = Mistake::new(0..name.get_ref().len(), message)
                     .with_help(format!("write {id} = \"down T..\", or let it crash in the script"));
@@ -455,41 +423,15 @@ impl FileQuestion {
     }
 }
 
-impl Scenario {
-    /// Returns whether a message can arrive after the script: its kind is not lost, and the partition lets
-    /// it through.
-    pub fn gets_through(&self, message: &Envelope) -> bool {
-        let has = |group: &Vec<NodeId>, id| group.contains(&id);
-        let is_in_group =
-            || self.partition.iter().any(|g| has(g, message.from) && has(g, message.to));
-        !self.lost.contains(&MessageKind::of(&message.message))
-            && (self.partition.is_empty() || is_in_group())
-    }
-
-    /// Returns whether an action can happen after the script, when this many election timeouts have
-    /// happened there.
-    pub fn permits(&self, action: &Action, election_timeouts: usize) -> bool {
-        match action {
-            Action::Deliver(message) | Action::Duplicate(message) => self.gets_through(message),
-            Action::Restart { server } => !self.stay_down.contains(server),
-            Action::ElectionTimeout { .. } => {
-                self.election_timeouts.is_none_or(|most| election_timeouts < usize::from(most))
-            }
-            _ => true,
-        }
-    }
-
-    /// Returns the script that leads from the given servers to the start of the search.
-    pub(crate) fn script(&self) -> Script<'_> {
-        self.config.script()
-    }
-}
-
-/// Returns the log of a server from index 1 on, with the entries that its snapshot replaced.
-fn whole_log(server: &Server) -> Vec<Entry> {
-    let node = server.process.as_ref().map(|process| &process.node);
-    let log = node.map_or(&server.disk.log, |node| &node.log);
-    decode(&log.snapshot().handle).into_iter().chain(log.entries().iter().cloned()).collect()
+fn message_kind(text: &str, name: &Spanned<String>) -> Result<MessageKind, Mistake> {
+    let word = name.get_ref().as_str();
+    MessageKind::ALL.into_iter().find(|kind| kind.name() == word).ok_or_else(|| {
+        let names = MessageKind::ALL.map(MessageKind::name);
+        let otherwise = format!("the messages are {}", names.join(", "));
+        let mistake = Mistake::new(0..word.len(), "there is no such message")
+            .with_help(did_you_mean(&similar(word, names), &otherwise));
+        inside(text, name, mistake)
+    })
 }
 
 fn server(text: &str, name: &Spanned<String>, servers: u64) -> Result<NodeId, Mistake> {

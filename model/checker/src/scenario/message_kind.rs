@@ -2,9 +2,32 @@
 
 use raft_core::Message;
 
-/// A kind of message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MessageKind {
+macro_rules! kinds {
+    ($($(#[$about:meta])+ $kind:ident,)+) => {
+        /// A kind of message.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum MessageKind {
+            $($(#[$about])+ $kind,)+
+        }
+
+        impl MessageKind {
+            /// All kinds.
+            pub const ALL: [MessageKind; [$(stringify!($kind)),+].len()] = [$(MessageKind::$kind),+];
+
+            /// Returns the kind of a message.
+            pub fn of(message: &Message) -> MessageKind {
+                match message { $(Message::$kind(_) => MessageKind::$kind,)+ }
+            }
+
+            /// Returns its name in files.
+            pub const fn name(self) -> &'static str {
+                match self { $(MessageKind::$kind => stringify!($kind),)+ }
+            }
+        }
+    };
+}
+
+kinds! {
     /// A candidate's request for a vote.
     RequestVote,
     /// The reply to RequestVote.
@@ -23,49 +46,4 @@ pub enum MessageKind {
     PreVoteReply,
     /// A leader's request to start an election at once.
     TimeoutNow,
-}
-
-impl MessageKind {
-    /// All kinds.
-    pub const ALL: [MessageKind; 9] = [
-        MessageKind::RequestVote,
-        MessageKind::RequestVoteReply,
-        MessageKind::AppendEntries,
-        MessageKind::AppendEntriesReply,
-        MessageKind::InstallSnapshot,
-        MessageKind::InstallSnapshotReply,
-        MessageKind::PreVote,
-        MessageKind::PreVoteReply,
-        MessageKind::TimeoutNow,
-    ];
-
-    /// Returns the kind of a message.
-    pub fn of(message: &Message) -> MessageKind {
-        match message {
-            Message::RequestVote(_) => MessageKind::RequestVote,
-            Message::RequestVoteReply(_) => MessageKind::RequestVoteReply,
-            Message::AppendEntries(_) => MessageKind::AppendEntries,
-            Message::AppendEntriesReply(_) => MessageKind::AppendEntriesReply,
-            Message::InstallSnapshot(_) => MessageKind::InstallSnapshot,
-            Message::InstallSnapshotReply(_) => MessageKind::InstallSnapshotReply,
-            Message::PreVote(_) => MessageKind::PreVote,
-            Message::PreVoteReply(_) => MessageKind::PreVoteReply,
-            Message::TimeoutNow(_) => MessageKind::TimeoutNow,
-        }
-    }
-
-    /// Returns its name in files.
-    pub const fn name(self) -> &'static str {
-        match self {
-            MessageKind::RequestVote => "RequestVote",
-            MessageKind::RequestVoteReply => "RequestVoteReply",
-            MessageKind::AppendEntries => "AppendEntries",
-            MessageKind::AppendEntriesReply => "AppendEntriesReply",
-            MessageKind::InstallSnapshot => "InstallSnapshot",
-            MessageKind::InstallSnapshotReply => "InstallSnapshotReply",
-            MessageKind::PreVote => "PreVote",
-            MessageKind::PreVoteReply => "PreVoteReply",
-            MessageKind::TimeoutNow => "TimeoutNow",
-        }
-    }
 }

@@ -11,7 +11,7 @@
 //! | [`servers`] | the terms, votes and logs at the start, and whether they are possible |
 //! | [`predicate`] | a statement about the servers, true or false in a state |
 //! | [`mistake`] | a mistake at a place of a text |
-//! | [`message_kind`] | the six messages of the paper, by name |
+//! | [`message_kind`] | the kinds of messages, by name |
 //! | [`question`] | a question, and its possible answers |
 //! | [`parser`] | the language of questions |
 //! | [`asked_cluster`] | the cluster of a scenario as a system for [`raft_explore`] |

@@ -29,7 +29,7 @@ use super::question::Question;
 ///
 /// The first mistake, with its place in the text.
 pub fn question(text: &str, servers: u64) -> Result<Question, Mistake> {
-    let mut parser = Parser { tokens: tokens(text)?, place: 0, end: text.len(), servers };
+    let mut parser = Parser { tokens: tokens(text)?, next: 0, end: text.len(), servers };
     let question = parser.question()?;
     match parser.peek() {
         None => Ok(question),
@@ -92,7 +92,8 @@ fn tokens(text: &str) -> Result<Vec<Token<'_>>, Mistake> {
 
 struct Parser<'a> {
     tokens: Vec<Token<'a>>,
-    place: usize,
+    /// The number of tokens that were taken.
+    next: usize,
     /// The length of the text.
     end: usize,
     servers: u64,
@@ -145,20 +146,14 @@ impl<'a> Parser<'a> {
     }
 
     fn simple(&mut self) -> Result<Predicate, Mistake> {
-        let who = match self.peek() {
-            Some("anybody") => Some(Who::Anybody),
-            Some("majority") => Some(Who::Majority),
-            Some("everybody") => Some(Who::Everybody),
-            Some(word) if is_server(word) => Some(Who::One(self.server()?)),
-            _ => None,
-        };
-        if let Some(who) = who {
-            if !matches!(who, Who::One(_)) {
-                self.place += 1;
-            }
-            return self.claim(who);
+        if self.peek().and_then(server_number).is_some() {
+            let server = self.server()?;
+            return self.claim(Who::One(server));
         }
         match self.one_of(&BEGINNINGS)? {
+            "anybody" => self.claim(Who::Anybody),
+            "majority" => self.claim(Who::Majority),
+            "everybody" => self.claim(Who::Everybody),
             "not" => Ok(Predicate::Not(Box::new(self.simple()?))),
             "(" => {
                 let inside = self.predicate()?;
@@ -168,7 +163,7 @@ impl<'a> Parser<'a> {
                     Err(self.unexpected(&[")", "and", "or"]))
                 }
             }
-            "committed" => self.at(Predicate::Committed),
+            "committed" => self.place().map(Predicate::Committed),
             "read" => self.one_of(&["served"]).map(|_| Predicate::ReadServed),
             _ => {
                 self.one_of(&["read"])?;
@@ -178,8 +173,7 @@ impl<'a> Parser<'a> {
     }
 
     fn claim(&mut self, who: Who) -> Result<Predicate, Mistake> {
-        let word = self.one_of(&CLAIMS)?;
-        let claim = match word {
+        let claim = match self.one_of(&CLAIMS)? {
             "leads" => Claim::Leads(self.in_term()?),
             "campaigns" => Claim::Campaigns(self.in_term()?),
             "voted" => {
@@ -190,13 +184,9 @@ impl<'a> Parser<'a> {
                 "up" => Claim::IsUp,
                 _ => Claim::IsDown,
             },
-            "at" => return self.at(|place| Predicate::Servers(who, Claim::At(place))),
-            "committed" => {
-                return self.at(|place| Predicate::Servers(who, Claim::Committed(place)));
-            }
-            "applied" if !self.comparison_follows() => {
-                return self.at(|place| Predicate::Servers(who, Claim::Applied(place)));
-            }
+            "at" => Claim::At(self.place()?),
+            "committed" => Claim::Committed(self.place()?),
+            "applied" if !self.comparison_follows() => Claim::Applied(self.place()?),
             word => {
                 let number = match word {
                     "term" => Number::Term,
@@ -215,20 +205,16 @@ impl<'a> Parser<'a> {
         has_term.then(|| self.number().map(Term)).transpose()
     }
 
-    /// Parses a place, and makes a predicate of it.
-    fn at(&mut self, predicate: impl FnOnce(Place) -> Predicate) -> Result<Predicate, Mistake> {
+    fn place(&mut self) -> Result<Place, Mistake> {
         let index = self.index()?;
-        let entry = match self.peek() {
-            Some("=") => Wanted::This(self.next_entry()?),
-            Some("!=") => Wanted::Other(self.next_entry()?),
-            _ => Wanted::Any,
+        let entry = if self.accept("=") {
+            Wanted::This(self.entry()?)
+        } else if self.accept("!=") {
+            Wanted::Other(self.entry()?)
+        } else {
+            Wanted::Any
         };
-        Ok(predicate(Place { index, entry }))
-    }
-
-    fn next_entry(&mut self) -> Result<Entry, Mistake> {
-        self.place += 1;
-        self.entry()
+        Ok(Place { index, entry })
     }
 
     fn entry(&mut self) -> Result<Entry, Mistake> {
@@ -281,22 +267,22 @@ impl<'a> Parser<'a> {
 
     fn accept(&mut self, word: &str) -> bool {
         let is_next = self.peek() == Some(word);
-        self.place += usize::from(is_next);
+        self.next += usize::from(is_next);
         is_next
     }
 
     fn take<T>(&mut self, value: T) -> T {
-        self.place += 1;
+        self.next += 1;
         value
     }
 
     fn peek(&self) -> Option<&'a str> {
-        self.tokens.get(self.place).map(|token| token.text)
+        self.tokens.get(self.next).map(|token| token.text)
     }
 
     /// Returns the place of the next word, or of the end of the text.
     fn span(&self) -> Range<usize> {
-        self.tokens.get(self.place).map_or(self.end..self.end, |token| token.span.clone())
+        self.tokens.get(self.next).map_or(self.end..self.end, |token| token.span.clone())
     }
 
     fn expected(&self, what: &str) -> Mistake {
@@ -323,11 +309,6 @@ impl<'a> Parser<'a> {
                 .with_help(format!("it goes on with {all}")),
         }
     }
-}
-
-/// Returns whether a word looks like the name of a server.
-fn is_server(word: &str) -> bool {
-    server_number(word).is_some()
 }
 
 /// Returns the number in a server's name.

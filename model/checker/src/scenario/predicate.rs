@@ -126,19 +126,14 @@ pub struct Reads {
 impl Predicate {
     /// Returns whether it is true in a state.
     pub fn holds(&self, servers: &[&Server], history: &History, reads: Reads) -> bool {
+        let holds = |part: &Predicate| part.holds(servers, history, reads);
         match self {
-            Predicate::And(a, b) => {
-                a.holds(servers, history, reads) && b.holds(servers, history, reads)
-            }
-            Predicate::Or(a, b) => {
-                a.holds(servers, history, reads) || b.holds(servers, history, reads)
-            }
-            Predicate::Not(a) => !a.holds(servers, history, reads),
+            Predicate::And(a, b) => holds(a) && holds(b),
+            Predicate::Or(a, b) => holds(a) || holds(b),
+            Predicate::Not(a) => !holds(a),
             Predicate::Servers(who, claim) => who.satisfies(claim, servers),
             Predicate::Committed(place) => {
-                let decided = number(place.index).checked_sub(1);
-                let decided = decided.and_then(|place| history.decided.get(place));
-                decided.is_some_and(|decided| place.accepts(&decided.entry))
+                place.of(&history.decided).is_some_and(|decided| place.accepts(&decided.entry))
             }
             Predicate::CommittedOtherThan(log) => {
                 history.decided.iter().zip(log).any(|(decided, entry)| decided.entry != *entry)
@@ -165,14 +160,11 @@ impl Who {
 
 impl Claim {
     fn is_true_of(&self, server: &Server) -> bool {
-        let node = server.process.as_ref().map(|process| &process.node);
-        let term = node.map_or(server.disk.current_term, |node| node.current_term);
+        let (node, term, log) = (server.node(), server.current_term(), server.log());
         let commit = node.map_or(Index::ZERO, |node| node.commit_index);
-        let applied = server.state_machine.len();
-        let log = node.map_or(&server.disk.log, |node| &node.log);
         let in_term = |wanted: &Option<Term>| wanted.is_none_or(|wanted| wanted == term);
         match self {
-            Claim::Leads(wanted) => node.is_some_and(raft_core::Node::is_leader) && in_term(wanted),
+            Claim::Leads(wanted) => server.is_leader() && in_term(wanted),
             Claim::Campaigns(wanted) => {
                 node.is_some_and(|node| matches!(node.role, Role::Candidate { .. }))
                     && in_term(wanted)
@@ -186,15 +178,13 @@ impl Claim {
             Claim::At(place) => place.is_in(log),
             Claim::Committed(place) => commit >= place.index && place.is_in(log),
             Claim::Applied(place) => {
-                let entry = number(place.index).checked_sub(1);
-                let entry = entry.and_then(|entry| server.state_machine.get(entry));
-                entry.is_some_and(|entry| place.accepts(entry))
+                place.of(&server.state_machine).is_some_and(|entry| place.accepts(entry))
             }
             Claim::Number(field, comparison, wanted) => {
                 let number = match field {
                     Number::Term => term.0,
                     Number::Commit => commit.0,
-                    Number::Applied => applied as u64,
+                    Number::Applied => server.applied().0,
                     Number::Last => log.last_index().0,
                 };
                 comparison.holds(number, *wanted)
@@ -204,6 +194,11 @@ impl Claim {
 }
 
 impl Place {
+    /// Returns the item at this index of a list that begins with index 1.
+    fn of<'l, T>(&self, list: &'l [T]) -> Option<&'l T> {
+        list.get(usize::try_from(self.index.0.checked_sub(1)?).ok()?)
+    }
+
     fn accepts(&self, entry: &Entry) -> bool {
         match &self.entry {
             Wanted::Any => true,
@@ -214,15 +209,10 @@ impl Place {
 
     /// Returns whether a log has an acceptable entry there, maybe inside its snapshot.
     fn is_in(&self, log: &Log) -> bool {
-        let base = log.base().index;
-        let place = |from: Index| number(self.index).checked_sub(number(from) + 1);
-        if self.index > base {
-            let entry = place(base).and_then(|place| log.entries().get(place));
-            return entry.is_some_and(|entry| self.accepts(entry));
+        if self.index > log.base().index {
+            return log.entry(self.index).is_some_and(|entry| self.accepts(entry));
         }
-        let snapshot = decode(&log.snapshot().handle);
-        let entry = place(Index::ZERO).and_then(|place| snapshot.get(place));
-        entry.is_some_and(|entry| self.accepts(entry))
+        self.of(&decode(&log.snapshot().handle)).is_some_and(|entry| self.accepts(entry))
     }
 }
 
@@ -237,8 +227,4 @@ impl Comparison {
             Comparison::AtLeast => a >= b,
         }
     }
-}
-
-fn number(index: Index) -> usize {
-    usize::try_from(index.0).unwrap_or(usize::MAX)
 }

@@ -12,9 +12,9 @@ use raft_view::history::{Decided, History};
 use raft_view::snapshot_data::encode;
 
 use super::mistake::Mistake;
-use super::parser::{entry, server_number};
-use crate::cluster::Cluster;
+use super::parser::entry;
 use crate::cluster::server::Server;
+use crate::cluster::{self, Cluster};
 
 /// The latest term that a start may have.
 const LATEST_TERM: u64 = 64;
@@ -123,9 +123,8 @@ impl ServerStart {
             } else if *term < last {
                 format!("terms never decrease along a log: term {term} follows term {last}")
             } else if *term > self.current_term {
-                format!("the server is in term {}, so it has no entry of term {term}", {
-                    self.current_term
-                })
+                let current = self.current_term;
+                format!("the server is in term {current}, so it has no entry of term {term}")
             } else {
                 last = *term;
                 continue;
@@ -133,6 +132,11 @@ impl ServerStart {
             return Err(Mistake::new(span.clone(), message));
         }
         Ok(())
+    }
+
+    /// Returns whether it can have voted for a candidate in a term. A server in a later term has forgotten its vote.
+    fn can_have_voted(&self, term: Term, candidate: NodeId) -> bool {
+        self.current_term > term || self.current_term == term && self.voted_for == Some(candidate)
     }
 
     /// Returns the place of an entry in the text.
@@ -164,7 +168,7 @@ fn words(text: &str, offset: usize) -> Vec<Range<usize>> {
 pub fn check_names(names: &[&str], most: usize) -> Result<(), ServerMistake> {
     for (place, name) in names.iter().enumerate() {
         let expected = format!("n{}", place + 1);
-        if *name != expected || server_number(name).is_none() {
+        if *name != expected {
             let message = format!("{name:?} is not {expected}");
             let help = "servers are named n1, n2, n3 and so on, in this order";
             return Err((place, Mistake::new(0..name.len(), message).with_help(help)));
@@ -232,16 +236,13 @@ fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerMistak
     for (place, start) in starts.iter().enumerate() {
         let next = start.entries.first();
         // Of several candidates, one that agrees with the entry after the snapshot.
-        let agrees = |log: &&&Vec<Entry>| next.is_none() || log.get(start.base) == next;
+        let agrees = |log: &&Vec<Entry>| next.is_none() || log.get(start.base) == next;
         let longest = || whole().filter(|log| log.len() >= start.base);
-        let Some(log) = longest().find(|log| agrees(&log)).or_else(|| longest().next()) else {
+        let Some(log) = longest().find(agrees).or_else(|| longest().next()) else {
             let message = format!("no server shows the entries up to index {}", start.base);
-            return Err((
-                place,
-                Mistake::new(start.places.snapshot.clone(), message).with_help(
-                    "one server must have them in its log, so that it is known what they are",
-                ),
-            ));
+            let help = "one server must have them in its log, so that it is known what they are";
+            let mistake = Mistake::new(start.places.snapshot.clone(), message);
+            return Err((place, mistake.with_help(help)));
         };
         let snapshot = log[..start.base].iter().cloned();
         let log: Vec<Entry> = snapshot.chain(start.entries.iter().cloned()).collect();
@@ -290,47 +291,32 @@ fn check_log_matching(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(),
 fn check_votes(starts: &[ServerStart]) -> Result<(), ServerMistake> {
     for (place, start) in starts.iter().enumerate() {
         let Some(candidate) = start.voted_for else { continue };
-        let voted_for = &starts[number(candidate)];
-        let was_candidate = voted_for.current_term > start.current_term
-            || voted_for.current_term == start.current_term
-                && voted_for.voted_for == Some(candidate);
-        if !was_candidate {
+        let voted_for = &starts[cluster::place(candidate)];
+        if !voted_for.can_have_voted(start.current_term, candidate) {
             let message = format!(
                 "{candidate} was no candidate in term {}: it is in term {}{}",
                 start.current_term,
                 voted_for.current_term,
                 voted_for.voted_for.map_or(String::new(), |vote| format!(" and voted for {vote}")),
             );
-            return Err((
-                place,
-                Mistake::new(start.places.vote.clone(), message)
-                    .with_help("a candidate votes for itself in its term"),
-            ));
+            let help = "a candidate votes for itself in its term";
+            return Err((place, Mistake::new(start.places.vote.clone(), message).with_help(help)));
         }
     }
     Ok(())
 }
 
-/// Checks that a majority can have elected a leader in the term of each entry. The vote of a server
-/// that is in a later term is forgotten.
+/// Checks that a majority can have elected a leader in the term of each entry.
 fn check_leaders(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), ServerMistake> {
     let majority = quorum::majority(starts.len());
     for (place, log) in logs.iter().enumerate() {
         for (at, entry) in log.iter().enumerate() {
             let term = entry.term;
-            let can_have_voted = |candidate: NodeId| {
-                let voted = |start: &&ServerStart| {
-                    start.current_term > term
-                        || start.current_term == term && start.voted_for == Some(candidate)
-                };
-                starts.iter().filter(voted).count()
+            let can_have_won = |(candidate, own): (NodeId, &ServerStart)| {
+                let voters = starts.iter().filter(|start| start.can_have_voted(term, candidate));
+                own.can_have_voted(term, candidate) && voters.count() >= majority
             };
-            let mut candidates = (1..=starts.len() as u64).map(NodeId).filter(|candidate| {
-                let start = &starts[number(*candidate)];
-                start.current_term > term
-                    || start.current_term == term && start.voted_for == Some(*candidate)
-            });
-            if !candidates.any(|candidate| can_have_voted(candidate) >= majority) {
+            if !(1..).map(NodeId).zip(starts).any(can_have_won) {
                 let span = starts[place].place_of(at + 1);
                 let message = format!("nobody can have led term {term}, so no entry has this term");
                 let help = format!(
@@ -365,8 +351,4 @@ fn check_snapshot(
             Err((place, Mistake::new(starts[place].places.snapshot.clone(), message)))
         }
     }
-}
-
-fn number(id: NodeId) -> usize {
-    usize::try_from(id.0.saturating_sub(1)).unwrap_or(usize::MAX)
 }

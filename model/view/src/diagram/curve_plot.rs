@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
+
 use super::svg::escape;
 
 /// A curve with a name.
@@ -92,16 +94,11 @@ fn write_panel(out: &mut String, panel: &Panel, top: f64) {
     let (bottom, right) = (top + HEIGHT - BOTTOM, WIDTH - RIGHT);
     let x = |seconds: f64| LEFT + seconds / longest * (right - LEFT);
     let y = |value: f64| bottom - value / 1e3 / highest * (bottom - top - TOP);
-    let title = escape(&panel.title);
+    let (title, baseline, axis) = (escape(&panel.title), top + 22.0, top + TOP);
     let _ = writeln!(
         out,
-        "<text x=\"{LEFT}\" y=\"{}\" font-weight=\"bold\">{title}</text>",
-        top + 22.0
-    );
-    let _ = writeln!(
-        out,
-        "<path class=\"axis\" fill=\"none\" d=\"M{LEFT} {} V{bottom} H{right}\"/>",
-        top + TOP
+        "<text x=\"{LEFT}\" y=\"{baseline}\" font-weight=\"bold\">{title}</text>\n\
+         <path class=\"axis\" fill=\"none\" d=\"M{LEFT} {axis} V{bottom} H{right}\"/>"
     );
     for part in [0.0, 0.5, 1.0] {
         let (seconds, thousands) = (longest * part, highest * part);
@@ -118,27 +115,19 @@ fn write_panel(out: &mut String, panel: &Panel, top: f64) {
     let mut line = top + TOP + LINE / 2.0;
     for (number, curve) in panel.curves.iter().enumerate() {
         let colour = number % MOST_CURVES;
-        let path: Vec<String> = curve
-            .points
-            .iter()
-            .map(|(seconds, value)| format!("{:.1},{:.1}", x(*seconds), y(*value)))
-            .collect();
+        let point = |(seconds, value): &(f64, f64)| format!("{:.1},{:.1}", x(*seconds), y(*value));
+        let path = curve.points.iter().map(point).join(" ");
+        let (name, left) = (escape(&curve.name), right + 12.0);
         let _ = writeln!(
             out,
-            "<polyline class=\"curve curve-{colour}\" points=\"{}\"/>",
-            path.join(" ")
-        );
-        let name = escape(&curve.name);
-        let _ = writeln!(
-            out,
-            "<text class=\"name-{colour}\" x=\"{}\" y=\"{line}\">{name}</text>",
-            right + 12.0
+            "<polyline class=\"curve curve-{colour}\" points=\"{path}\"/>\n\
+             <text class=\"name-{colour}\" x=\"{left}\" y=\"{line}\">{name}</text>"
         );
         line += LINE;
     }
 }
 
-/// Returns the next number above that is 1, 2 or 5 times a power of ten.
+/// Rounds up to 1, 2 or 5 times a power of ten.
 fn round_up(value: f64) -> f64 {
     let mut unit = 1.0;
     while unit < value {

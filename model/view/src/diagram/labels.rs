@@ -1,5 +1,4 @@
-//! What stands at the steps of a sequence diagram, before it has a place: texts, and logs as rows of small
-//! boxes.
+//! The labels of the steps of a sequence diagram, without coordinates: texts, and logs as rows of small boxes.
 
 use raft_support::text_width::wrapped;
 
@@ -133,8 +132,7 @@ pub(super) fn box_height(boxes: &[EntryBox]) -> i32 {
 
 /// Returns the steps of a run.
 pub(super) fn rows(run: &Run) -> Vec<Row> {
-    let violation = run.violation;
-    let contradicted = run.contradicted;
+    let Run { violation, contradicted, .. } = *run;
     let mut rows = Vec::new();
     for (place, step) in run.steps.iter().enumerate() {
         let on_lifeline = step.fate().is_none_or(|fate| fate == Fate::Delivered);
@@ -205,7 +203,7 @@ fn notes(state: &ServerState) -> Vec<Label> {
     }
 }
 
-/// Returns the last index up to which two states of a server have the same entries, and know the same of them.
+/// Returns the last index up to which two states of a server agree on the entries and on which are committed.
 fn unchanged(was: &ServerState, is: &ServerState) -> u64 {
     let (before, now) = (was.snapshot.index.0, is.snapshot.index.0);
     if before != now {

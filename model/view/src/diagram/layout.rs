@@ -17,6 +17,7 @@
 
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
 use raft_core::NodeId;
 use raft_support::text_width::wrapped;
 
@@ -230,8 +231,7 @@ impl Picture {
         let mut outcome = format!("{servers} servers, {steps} steps: ");
         match run.violation {
             Some((place, broken)) => {
-                let names: Vec<&str> = broken.iter().map(Property::name).collect();
-                let names = names.join(", ");
+                let names = broken.iter().map(Property::name).join(", ");
                 let _ = write!(outcome, "step {} breaks {names}", place + 1);
             }
             None => outcome.push_str("nothing is broken"),
@@ -315,7 +315,7 @@ impl Picture {
             let x = lane.lifeline - length(&content) * style.advance() / 2;
             Text { at: Point { x, y: baseline }, content, style, lane: Some(place) }
         });
-        self.texts.extend(names.collect::<Vec<_>>());
+        self.texts.extend(names);
     }
 
     /// Returns the areas of the rows, and the end of the last one.
@@ -427,9 +427,7 @@ impl Picture {
         let Some(departure) = message.departure else { return };
         let (lost, is_copy) = (message.fate == Fate::Lost, departure.is_copy);
         let lane = |id: NodeId| self.lanes.iter().find(|lane| lane.server == id);
-        let (Some(from), Some(to)) = (lane(message.from), lane(step.server)) else {
-            return;
-        };
+        let (Some(from), Some(to)) = (lane(message.from), lane(step.server)) else { return };
         let side = if from.lifeline < to.lifeline { -1 } else { 1 };
         let leaves = places[departure.step].top + ARRIVAL + DEPARTURE;
         let ends = places[place].top + ARRIVAL;

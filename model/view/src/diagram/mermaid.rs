@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
 use raft_support::printable::printable_line;
 
 use crate::properties::Property;
@@ -29,14 +30,14 @@ pub fn mermaid(run: impl Into<Run>) -> String {
             _ => writeln!(out, "    Note over {to}: {number} {}", escape(&step.text)),
         };
         for (server, since) in step.after.iter().zip(&mut down_since) {
+            let id = server.id;
             match (server.is_down(), *since) {
                 (true, None) => {
                     *since = Some(number);
-                    let _ = writeln!(out, "    Note over {}: down from step {number}", server.id);
+                    let _ = writeln!(out, "    Note over {id}: down from step {number}");
                 }
                 (false, Some(first)) => {
                     *since = None;
-                    let id = server.id;
                     let _ =
                         writeln!(out, "    Note over {id}: was down, steps {first} to {number}");
                 }
@@ -58,8 +59,8 @@ fn write_marks(out: &mut String, run: &Run, place: usize) {
     let Some((violation, broken)) = run.violation else { return };
     let at = run.steps[place].server;
     if violation == place {
-        let names: Vec<&str> = broken.iter().map(Property::name).collect();
-        let _ = writeln!(out, "    Note over {at}: X breaks {}", names.join(", "));
+        let names = broken.iter().map(Property::name).join(", ");
+        let _ = writeln!(out, "    Note over {at}: X breaks {names}");
     }
     if run.contradicted == Some(place) {
         let step = violation + 1;
@@ -67,8 +68,8 @@ fn write_marks(out: &mut String, run: &Run, place: usize) {
     }
 }
 
-/// Escapes a text for Mermaid. It ends a text at a semicolon or a line's end, and reads codes of characters (`#`),
-/// HTML (`<`, `&`), directives (`%`) and formulas (`$`) in it.
+/// Escapes a text for Mermaid. Mermaid ends a text at a semicolon or a line break, and interprets character codes
+/// (`#`), HTML (`<`, `&`), directives (`%`) and formulas (`$`).
 fn escape(text: &str) -> String {
     let shown = |letter: char| match letter {
         '#' | ';' | '<' | '&' | '%' | '$' => format!("#{};", u32::from(letter)),

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
+
 use super::layout::{Area, Arrow, LogBox, Mark, Picture, Point, Text, TextStyle};
 use crate::run::Run;
 use crate::term_colours;
@@ -100,9 +102,8 @@ pub fn style_sheet(theme: Theme) -> String {
         for (rule, light_colour, dark_colour) in COLOURS {
             let colour = if dark { dark_colour } else { light_colour };
             let (selectors, name) = rule.split_once('{').unwrap_or((rule, ""));
-            let selectors: Vec<String> =
-                selectors.split(',').map(|selector| format!(".raft-run {selector}")).collect();
-            let _ = writeln!(rules, "{}{{{name}{colour}}}", selectors.join(","));
+            let selectors = selectors.split(',').map(|it| format!(".raft-run {it}")).join(",");
+            let _ = writeln!(rules, "{selectors}{{{name}{colour}}}");
         }
         rules
     };
@@ -136,17 +137,11 @@ fn write_box(out: &mut String, LogBox { area, colour, committed }: &LogBox) {
 }
 
 fn write_arrow(out: &mut String, arrow: &Arrow) {
-    let [first, .., before, end] = arrow.points.as_slice() else {
-        let [first, end] = arrow.points.as_slice() else { return };
-        return write_way(out, arrow, *first, *first, *end);
-    };
-    write_way(out, arrow, *first, *before, *end);
-}
-
-fn write_way(out: &mut String, arrow: &Arrow, first: Point, before: Point, end: Point) {
+    let points = arrow.points.as_slice();
+    let (&[first, ..], &[.., before, end]) = (points, points) else { return };
     let class = if arrow.lost { "lost" } else { "message" };
-    let ways: Vec<String> = arrow.points.iter().map(|Point { x, y }| format!("{x} {y}")).collect();
-    let _ = writeln!(out, "<path class=\"{class}\" d=\"M{}\"/>", ways.join("L"));
+    let way = points.iter().map(|Point { x, y }| format!("{x} {y}")).join("L");
+    let _ = writeln!(out, "<path class=\"{class}\" d=\"M{way}\"/>");
     if arrow.is_copy {
         let Point { x, y } = first;
         let _ = writeln!(out, "<circle class=\"ring\" cx=\"{x}\" cy=\"{y}\" r=\"3\"/>");
@@ -189,7 +184,6 @@ fn write_text(out: &mut String, text: &Text) {
 }
 
 /// Escapes a text for XML. XML does not allow control characters, so they become blanks.
-/// Returns a text as it stands in SVG.
 pub(super) fn escape(text: &str) -> String {
     raft_support::html::escape(text).replace(char::is_control, " ")
 }

@@ -1,0 +1,352 @@
+//! The actions of one server: they give the node an input, and carry out its effects. A crash loses writes that were
+//! not synced and may undo a part of the state machine. Messages wait for the writes that they confirm.
+
+use raft_core::{
+    Bytes, Config, Effect, Index, Input, Message, Node, NodeId, PersistentState, Role, Term,
+};
+use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
+use raft_view::history::Fact;
+use raft_view::protocol::Protocol;
+use raft_view::snapshot_data::{decode, encode};
+
+use super::impossible::Impossible;
+use super::server::{ApplyTask, Event, Observer, Process, Reaction, Server, Unobserved};
+
+impl Server {
+    /// Makes a server that starts for the first time.
+    ///
+    /// # Panics
+    ///
+    /// Never: a server that is down can be started.
+    pub fn boot(settings: &Settings, protocol: &dyn Protocol, id: NodeId) -> Server {
+        let (disk, state_machine) = (PersistentState::default(), Vec::new());
+        let mut server = Server { id, disk, state_machine, process: None, released_vote: None };
+        server.restart(settings, protocol, &mut Unobserved).expect("it is down");
+        server
+    }
+
+    /// Does an action of this server.
+    ///
+    /// # Errors
+    ///
+    /// [`Impossible`], with the server as it was, if the action cannot be done now.
+    pub fn run(
+        &mut self,
+        settings: &Settings,
+        protocol: &dyn Protocol,
+        action: &Action,
+    ) -> Result<Reaction, Impossible> {
+        self.run_observed(settings, protocol, action, &mut Unobserved)
+    }
+
+    /// Does an action of this server, and reports the events inside the action to an observer.
+    ///
+    /// # Errors
+    ///
+    /// As for [`run`](Server::run).
+    pub fn run_observed(
+        &mut self,
+        settings: &Settings,
+        protocol: &dyn Protocol,
+        action: &Action,
+        observer: &mut dyn Observer,
+    ) -> Result<Reaction, Impossible> {
+        let (reaction, refused) = (Reaction::default(), false);
+        let mut execution =
+            Execution { server: self, settings, protocol, observer, reaction, refused };
+        execution.act(action)?;
+        execution.settle();
+        execution.server.forget_what_is_settled();
+        Ok(execution.reaction)
+    }
+
+    fn running(&mut self) -> Result<&mut Process, Impossible> {
+        self.process.as_mut().ok_or(Impossible::Down(self.id))
+    }
+
+    fn restart(
+        &mut self,
+        settings: &Settings,
+        protocol: &dyn Protocol,
+        observer: &mut dyn Observer,
+    ) -> Result<(), Impossible> {
+        if self.process.is_some() {
+            return Err(Impossible::Up(self.id));
+        }
+        let config = Config::new(self.id, settings.founders(), settings.limits, settings.stability);
+        match protocol.restart(config, self.disk.clone(), self.applied()) {
+            Ok(node) => self.process = Some(Process::of(node)),
+            Err(_) => observer.observe(Event::Halts),
+        }
+        Ok(())
+    }
+}
+
+/// One action of a server while it is being done.
+struct Execution<'a> {
+    server: &'a mut Server,
+    settings: &'a Settings,
+    protocol: &'a dyn Protocol,
+    observer: &'a mut dyn Observer,
+    /// The results so far.
+    reaction: Reaction,
+    /// Whether the node has refused to replace the members of the cluster.
+    refused: bool,
+}
+
+impl Execution<'_> {
+    fn act(&mut self, action: &Action) -> Result<(), Impossible> {
+        match action {
+            Action::ElectionTimeout { .. } => self.feed(Input::ElectionTimeout),
+            Action::Heartbeat { .. } => self.feed(Input::Heartbeat),
+            Action::LeaderSilent { .. } => self.feed(Input::LeaderSilent),
+            Action::CheckQuorum { .. } => self.feed(Input::CheckQuorum),
+            Action::TransferLeadership { to, .. } => {
+                self.feed(Input::TransferLeadership { to: *to })
+            }
+            Action::EndTransfer { .. } => self.feed(Input::EndTransfer),
+            Action::ChangeMembers { voters, learners, .. } => {
+                let (voters, learners) = (voters.clone(), learners.clone());
+                self.feed(Input::ChangeMembers { voters, learners, context: Bytes::empty() })?;
+                if self.refused { Err(Impossible::MembersRefused) } else { Ok(()) }
+            }
+            Action::Propose { command, .. } => {
+                self.feed(Input::Propose { commands: vec![command.clone()] })
+            }
+            Action::Read { id, .. } => {
+                self.reaction.facts.push(Fact::ReadBegan(*id));
+                self.feed(Input::Read { id: *id })
+            }
+            Action::Deliver(Envelope { from, message, .. }) => {
+                self.feed(Input::Receive { from: *from, message: message.clone() })
+            }
+            Action::Drop(_) | Action::Duplicate(_) => Ok(()),
+            Action::Sync { writes, .. } => self.sync(*writes),
+            Action::Apply { .. } => self.apply_next(),
+            Action::Crash { writes_kept, applied_kept, .. } => {
+                self.crash(*writes_kept, *applied_kept)
+            }
+            Action::Restart { .. } => {
+                self.server.restart(self.settings, self.protocol, self.observer)
+            }
+            Action::StartSnapshot { .. } => self.start_snapshot(),
+            Action::FinishSnapshot { .. } => self.finish_snapshot(),
+        }
+    }
+
+    /// Gives the node an input and carries out its effects.
+    fn feed(&mut self, input: Input) -> Result<(), Impossible> {
+        let id = self.server.id;
+        let Process { node, memory, .. } = self.server.running()?;
+        let led = node.is_leader().then_some(node.current_term);
+        let commit_before = node.commit_index;
+        let snapshot_offered = match &input {
+            Input::Receive { message: Message::InstallSnapshot(request), .. } => {
+                Some(request.snapshot.clone())
+            }
+            _ => None,
+        };
+        let mut effects = Vec::new();
+        self.protocol.step(node, memory, input, &mut effects);
+
+        if let Some(snapshot) = &snapshot_offered {
+            self.observer.observe(Event::SnapshotOffered { snapshot, commit_before, node });
+        }
+        let leads = node.is_leader().then_some(node.current_term);
+        if let Some(term) = leads.filter(|_| leads != led) {
+            self.reaction.facts.push(Fact::Won(term));
+        }
+        // A leader that is removed commits its own removal, and does not lead after that step.
+        let led = led.filter(|term| *term == node.current_term);
+        if let Some(term) = leads.or(led).filter(|_| node.commit_index > commit_before) {
+            let first = commit_before.next();
+            let count = usize::try_from(node.commit_index.since(commit_before)).unwrap_or(0);
+            let entries = node.log.entries_from(first, count).to_vec();
+            self.reaction.facts.push(Fact::Committed { term, first, entries });
+        }
+        if let Some(term) = counts_own_vote(node) {
+            self.release_vote(term, id);
+        }
+        for effect in effects {
+            self.carry_out(effect);
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self, effect: Effect) {
+        let (from, applied) = (self.server.id, self.server.applied());
+        let Some(process) = self.server.process.as_mut() else { return };
+        match effect {
+            Effect::Persist { mark, write } => process.writes.push_back((mark, write)),
+            Effect::Send { to, message, after } => {
+                let mark = after.unwrap_or(process.node.disk.durable);
+                process.outbox.push((mark, Envelope { from, to, message }));
+                self.release_sends();
+            }
+            Effect::Apply { first, entries } => {
+                let task = |(index, entry)| ApplyTask::Entry(Index(index), entry);
+                process.apply_queue.extend((first.0..).zip(entries).map(task));
+            }
+            Effect::Restore { snapshot, after } => {
+                process.apply_queue.push_back(ApplyTask::Restore(snapshot, after));
+            }
+            Effect::ReadReady { id, .. } => self.reaction.facts.push(Fact::ReadServed(id, applied)),
+            Effect::ReadRefused { id, .. } => self.reaction.facts.push(Fact::ReadEnded(id)),
+            Effect::Rejected(_) => self.observer.observe(Event::Rejects),
+            Effect::Halt(_) => {
+                self.observer.observe(Event::Halts);
+                self.stop();
+            }
+            // The model has no clock. Schedules with timers observe the event.
+            Effect::ResetElectionTimer => self.observer.observe(Event::RestartsElectionTimer),
+            Effect::MembershipRefused { .. } => self.refused = true,
+            // The clients do not wait for answers.
+            Effect::Proposed { .. }
+            | Effect::ProposalRefused { .. }
+            | Effect::TransferRefused { .. } => {}
+        }
+    }
+
+    /// Sends every waiting message whose write is durable.
+    fn release_sends(&mut self) {
+        let Server { disk, process: Some(process), .. } = &mut *self.server else { return };
+        let durable = process.node.disk.durable;
+        let free: Vec<_> = process.outbox.extract_if(.., |(mark, _)| *mark <= durable).collect();
+        for (_, envelope) in &free {
+            self.observer.observe(Event::MessageLeaves { envelope, disk, process });
+        }
+        for (_, envelope) in free {
+            if let Message::RequestVoteReply(reply) = &envelope.message
+                && reply.granted
+            {
+                self.release_vote(reply.term, envelope.to);
+            }
+            self.reaction.sent.push(envelope);
+        }
+    }
+
+    fn release_vote(&mut self, term: Term, candidate: NodeId) {
+        let before = self.server.released_vote;
+        self.observer.observe(Event::VoteReleased { before, term, candidate });
+        if before.is_none_or(|(newest, _)| newest <= term) {
+            self.server.released_vote = Some((term, candidate));
+        }
+    }
+
+    /// Makes the oldest `count` writes durable.
+    fn sync(&mut self, count: usize) -> Result<(), Impossible> {
+        let writes = &mut self.server.running()?.writes;
+        if count == 0 || count > writes.len() {
+            return Err(Impossible::TooManyWrites(writes.len()));
+        }
+        let done: Vec<_> = writes.drain(..count).collect();
+        for (_, write) in &done {
+            self.server.disk.write(write);
+        }
+        self.feed(Input::Durable { mark: done[count - 1].0 })?;
+        self.release_sends();
+        Ok(())
+    }
+
+    /// Lets the state machine do its oldest task.
+    fn apply_next(&mut self) -> Result<(), Impossible> {
+        let process = self.server.running()?;
+        let task = if process.can_apply() { process.apply_queue.pop_front() } else { None };
+        let applied = self.server.applied();
+        let index = match task.ok_or(Impossible::NothingToApply)? {
+            ApplyTask::Entry(index, entry) => {
+                if index == applied.next() {
+                    self.server.state_machine.push(entry.clone());
+                } else {
+                    self.observer.observe(Event::AppliesOutOfOrder);
+                }
+                self.reaction.facts.push(Fact::Applied(index, entry));
+                index
+            }
+            ApplyTask::Restore(snapshot, _) => {
+                if snapshot.last_included_index < applied {
+                    self.observer.observe(Event::AppliesOutOfOrder);
+                }
+                self.observer.observe(Event::Restores(&snapshot));
+                self.server.state_machine = decode(&snapshot.handle);
+                self.reaction.facts.push(Fact::Restored(self.server.state_machine.clone()));
+                snapshot.last_included_index
+            }
+        };
+        self.feed(Input::Applied { index })
+    }
+
+    fn crash(&mut self, writes_kept: usize, applied_kept: Index) -> Result<(), Impossible> {
+        let server = &mut *self.server;
+        let mut disk = server.disk.clone();
+        let writes = &server.running()?.writes;
+        if writes_kept > writes.len() {
+            return Err(Impossible::TooManyWrites(writes.len()));
+        }
+        for (_, write) in writes.iter().take(writes_kept) {
+            disk.write(write);
+        }
+        if !server.applied_after_crash(self.settings, &disk).contains(&applied_kept.0) {
+            return Err(Impossible::BadApplied(applied_kept));
+        }
+        let base = disk.log.snapshot();
+        if applied_kept == base.last_included_index {
+            // Either the state machine kept exactly this state, or the runtime loads the snapshot at the start.
+            server.state_machine = decode(&base.handle);
+        } else {
+            server.state_machine.truncate(usize::try_from(applied_kept.0).unwrap_or(usize::MAX));
+        }
+        server.disk = disk;
+        self.stop();
+        Ok(())
+    }
+
+    /// Ends the process, and with it the reads that wait in it.
+    fn stop(&mut self) {
+        self.reaction.facts.extend(self.server.pending_reads().map(Fact::ReadEnded));
+        self.server.process = None;
+    }
+
+    fn start_snapshot(&mut self) -> Result<(), Impossible> {
+        if !self.server.can_start_snapshot() {
+            return Err(Impossible::NoSnapshot);
+        }
+        let snapshot = (self.server.applied(), encode(&self.server.state_machine));
+        self.server.running()?.storing = Some(snapshot);
+        match self.settings.apply {
+            ApplyMode::AtOnce => self.finish_snapshot(),
+            ApplyMode::Separate => Ok(()),
+        }
+    }
+
+    fn finish_snapshot(&mut self) -> Result<(), Impossible> {
+        let (index, handle) =
+            self.server.running()?.storing.take().ok_or(Impossible::NoSnapshot)?;
+        self.feed(Input::SnapshotTaken { index, handle })
+    }
+
+    /// Does the work that takes no time in these settings: writes of an atomic disk, and applying at once.
+    fn settle(&mut self) {
+        while let Some(process) = &self.server.process {
+            let writes = process.writes.len();
+            let goes_on = if self.settings.disk == DiskMode::Atomic && writes > 0 {
+                self.sync(writes).is_ok()
+            } else {
+                self.settings.apply == ApplyMode::AtOnce && self.apply_next().is_ok()
+            };
+            if !goes_on {
+                return;
+            }
+        }
+    }
+}
+
+/// Returns the term in which the node counts its own vote, if it does.
+fn counts_own_vote(node: &Node) -> Option<Term> {
+    let counted = match &node.role {
+        Role::Follower { .. } | Role::PreCandidate { .. } => false,
+        Role::Candidate { votes, .. } => votes.contains(&node.id()),
+        Role::Leader(_) => true,
+    };
+    counted.then_some(node.current_term)
+}
