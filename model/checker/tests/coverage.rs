@@ -1,4 +1,4 @@
-//! The smoke tier exercises every rule and every kind of action.
+//! The default configurations exercise every rule and every kind of action.
 
 use raft_checker::baseline::Baseline;
 use raft_checker::{coverage, rule_map};

@@ -9,7 +9,7 @@ use raft_explore::control::Control;
 use raft_testing::size;
 use raft_view::verdict::Network;
 
-/// Configurations of the smoke tier, each with three counts: tuples up to renaming, kept states up
+/// Default configurations, each with three counts: tuples up to renaming, kept states up
 /// to renaming, and kept states without folding renamings.
 const PINNED: [(&str, [u64; 3]); 10] = [
     ("any-graph-3", [2_149, 2_149, 12_750]),

@@ -139,7 +139,7 @@ fn raft_core_recovers_from_every_state_with_every_feature() {
     }
 }
 
-/// Returns the first configuration that should expose a mutant, if it is of the smoke tier and a driver can have it.
+/// Returns the first configuration that should expose a mutant, if it is a default one and a driver can have it.
 fn config_of(mutant: &Mutant) -> Option<BoundedConfig> {
     let fits = |BoundedConfig { settings, script, tier, .. }: &BoundedConfig| {
         (settings.disk, settings.apply, settings.spares, *tier)
