@@ -74,9 +74,9 @@ impl<'w> BuildFolder<'w> {
         for (module, files) in
             [("harness", IN_TESTS), ("harness", REST_OF_HARNESS), ("raftdriver", RAFTDRIVER)]
         {
-            files
-                .iter()
-                .try_for_each(|(name, text)| folder.write(&format!("{module}/{name}"), text))?;
+            for (name, text) in files {
+                folder.write(&format!("{module}/{name}"), text)?;
+            }
         }
         folder.write_copy("plain", &folder.sources.files)?;
         folder.write_libraries()?;
@@ -107,17 +107,13 @@ impl<'w> BuildFolder<'w> {
     fn write_libraries(&self) -> Result<(), Error> {
         for library in &self.sources.libraries {
             for name in library.files() {
-                self.copy(
-                    &format!("libraries/{}/{name}", library.import()),
-                    &library.dir.join(name),
-                )?;
+                let path = format!("libraries/{}/{name}", library.import());
+                self.copy(&path, &library.dir.join(name))?;
             }
-            let (module, minor) =
-                (library.module(), language(library.go_version(), self.sources.go.version.0));
-            self.write(
-                &format!("libraries/{module}/go.mod"),
-                &format!("module {module}\ngo 1.{minor}\n"),
-            )?;
+            let module = library.module();
+            let minor = language(library.go_version(), self.sources.go.version.0);
+            let go_mod = format!("module {module}\ngo 1.{minor}\n");
+            self.write(&format!("libraries/{module}/go.mod"), &go_mod)?;
         }
         Ok(())
     }
@@ -166,11 +162,8 @@ impl<'w> BuildFolder<'w> {
             );
         }
         let mut own = go.in_place(&self.solution.package, layout);
-        match build(
-            own.args(["build", "-o", "/dev/null"]),
-            self.folder.path(),
-            deadline.renewed(LONGEST_BUILD),
-        ) {
+        own.args(["build", "-o", "/dev/null"]);
+        match build(&mut own, self.folder.path(), deadline.renewed(LONGEST_BUILD)) {
             Ok(()) => Ok(Built::Nothing(format!(
                 "The solution builds, but raftcheck's copy of it does not:\n{errors}"
             ))),

@@ -95,10 +95,8 @@ impl Counterexample {
         for row in &mut run {
             row.action = printable_line(&row.action);
             row.servers.iter_mut().for_each(|cell| *cell = printable(cell).replace('\t', " "));
-            row.mark = [(played.steps.len(), 'X'), (marked, '>')]
-                .iter()
-                .find(|it| it.0 == row.number)
-                .map(|it| it.1);
+            let marks = [(played.steps.len(), 'X'), (marked, '>')];
+            row.mark = marks.iter().find(|it| it.0 == row.number).map(|it| it.1);
         }
         let script = &script.with(played.folded());
         let test_command = printable_line(&folder.sources.layout.test_command());
@@ -152,11 +150,8 @@ impl Counterexample {
             let names = (0..self.servers).map(|server| format!("S{server}")).collect_vec();
             let table = table_of_rows(&names, &self.run, width);
             parts.push(wrap("A message that does not arrive is lost or late. The entry 101@2 is command 101 of term 2."));
-            parts.push(format!(
-                "{}{}",
-                table.trim_end(),
-                if self.cut { "\n        and so on" } else { "" }
-            ));
+            let rest = if self.cut { "\n        and so on" } else { "" };
+            parts.push(format!("{}{rest}", table.trim_end()));
         }
         let verdict = if self.confirmed { "VIOLATED" } else { "SUSPECTED" };
         parts.push(wrap(&format!("{verdict} {}: {}", self.property(), self.failure.text)));

@@ -53,11 +53,8 @@ fn report(first: &str, rest: &str) -> (String, bool) {
     if first.contains("RACE") {
         let accesses = stacks.take(2).collect_vec();
         let access = |stack: &&str| {
-            format!(
-                "{} in {}",
-                stack.split(" at ").next().unwrap_or_default(),
-                places(stack, SOLUTION)
-            )
+            let kind = stack.split(" at ").next().unwrap_or_default();
+            format!("{kind} in {}", places(stack, SOLUTION))
         };
         let text = format!("{first}\n  {}", accesses.iter().map(access).join("\n  "));
         return (text, accesses.iter().any(|it| is_in_solution(it)));

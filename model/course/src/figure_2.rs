@@ -46,12 +46,8 @@ impl fmt::Display for Deviation {
 /// Returns the first deviation; none if there is none as far as the solution's names can be understood.
 pub(crate) fn first_deviation(played: &RunRecord, damage: Damage) -> Option<Deviation> {
     let servers = played.start.len();
-    let mut nodes: Vec<Node> = played
-        .start
-        .iter()
-        .enumerate()
-        .map(|(server, record)| shadow::boot(server, servers, record))
-        .collect::<Option<_>>()?;
+    let boot = |(server, record)| shadow::boot(server, servers, record);
+    let mut nodes: Vec<Node> = played.start.iter().enumerate().map(boot).collect::<Option<_>>()?;
     let mut history: Vec<Comparison<'_>> = Vec::new();
     for (number, (step, record)) in (1..=played.folded().count() + MOST_HEALING).zip(&played.steps)
     {
@@ -150,10 +146,8 @@ impl Comparison<'_> {
     }
 
     fn is_stale(&self) -> bool {
-        self.record
-            .request
-            .as_ref()
-            .is_some_and(|it| natural(it.term) < Some(self.before.current_term.0))
+        let term = Some(self.before.current_term.0);
+        self.record.request.as_ref().is_some_and(|it| natural(it.term) < term)
     }
 
     fn term(&self) -> Difference {
@@ -288,12 +282,10 @@ impl Comparison<'_> {
             _ => Rule::CommitMajority,
         };
         let (term, log) = (self.node.current_term.0, show(self.node.log.entries()));
-        Some((
-            rule,
-            format!(
-                "commits index {has} of {log} in term {term}, but its commitIndex should be {wanted}"
-            ),
-        ))
+        let text = format!(
+            "commits index {has} of {log} in term {term}, but its commitIndex should be {wanted}"
+        );
+        Some((rule, text))
     }
 
     fn request(&self, sent: &record::Message) -> Difference {

@@ -36,11 +36,8 @@ impl Listed {
 
     /// Returns the path by which it is imported.
     pub(crate) fn import(&self) -> &str {
-        self.import_path
-            .rsplit("vendor/")
-            .next()
-            .filter(|_| self.module.is_none())
-            .unwrap_or(&self.import_path)
+        let path = &self.import_path;
+        path.rsplit("vendor/").next().filter(|_| self.module.is_none()).unwrap_or(path)
     }
 
     /// Returns its module. In a GOPATH, each package counts as one.

@@ -55,12 +55,10 @@ impl Outcome {
             (_, error) if error.starts_with("there is no solution") => {
                 "has no Raft with labrpc beside it".to_owned()
             }
-            (_, error) => error
-                .trim_start_matches("the solution ")
-                .split(':')
-                .next()
-                .unwrap_or_default()
-                .to_owned(),
+            (_, error) => {
+                let cause = error.trim_start_matches("the solution ").split(':').next();
+                cause.unwrap_or_default().to_owned()
+            }
         }
     }
 

@@ -65,13 +65,9 @@ pub(crate) fn shrink(
         }
         if run.best == before {
             run.deliver_early()?;
-            let is_sure = damage != Damage::NoRecovery
-                || repeats(
-                    run.harness,
-                    &run.best,
-                    damage,
-                    deadline.renewed(Duration::from_secs(5)),
-                )?;
+            let deadline = deadline.renewed(Duration::from_secs(5));
+            let is_sure =
+                damage != Damage::NoRecovery || repeats(run.harness, &run.best, damage, deadline)?;
             return Ok(if is_sure { &run.best } else { script }.renumbered());
         }
     }
@@ -131,15 +127,9 @@ impl Shrinking<'_> {
     }
 
     fn leave_out_kinds(&mut self) -> Result<(), Error> {
+        use StepKind::{Crash, Fail, Pause, Snapshot, SnapshotNext, Start};
         self.without(|_, step| !step.what.heals())?;
-        for kind in [
-            StepKind::Snapshot,
-            StepKind::SnapshotNext,
-            StepKind::Crash,
-            StepKind::Pause,
-            StepKind::Start,
-            StepKind::Fail,
-        ] {
+        for kind in [Snapshot, SnapshotNext, Crash, Pause, Start, Fail] {
             self.without(|_, step| step.what == kind)?;
         }
         for server in 0..self.best.servers {
@@ -164,13 +154,9 @@ impl Shrinking<'_> {
 
     /// Two servers stay in the same term only if each loses a timeout.
     fn leave_out_pairs(&mut self) -> Result<(), Error> {
-        let own = self
-            .best
-            .steps
-            .iter()
-            .filter(|it| matches!(it.what, StepKind::Timeout | StepKind::Start));
-        for pair in own.cloned().combinations(2).filter(|it| it[0].what == it[1].what).collect_vec()
-        {
+        let is_local = |it: &ScriptStep| matches!(it.what, StepKind::Timeout | StepKind::Start);
+        let pairs = self.best.steps.clone().into_iter().filter(is_local).combinations(2);
+        for pair in pairs.filter(|it| it[0].what == it[1].what) {
             if self.without(|_, step| pair.contains(step))? {
                 break;
             }

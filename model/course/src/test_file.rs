@@ -77,12 +77,8 @@ fn literal(ScriptStep { n, server, what, peer, method, sent_at, nth }: &ScriptSt
     let call = (!method.is_empty())
         .then(|| format!(", Peer: {peer}, Method: {method:?}, SentAt: {sent_at}"));
     let nth = (*nth > 0).then(|| format!(", Nth: {nth}"));
-    format!(
-        "{{N: {n}, Server: {server}, Do: {:?}{}{}}}",
-        name(what),
-        call.unwrap_or_default(),
-        nth.unwrap_or_default()
-    )
+    let [call, nth] = [call, nth].map(Option::unwrap_or_default);
+    format!("{{N: {n}, Server: {server}, Do: {:?}{call}{nth}}}", name(what))
 }
 
 #[cfg(test)]

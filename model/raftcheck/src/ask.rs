@@ -1,6 +1,6 @@
 //! `raftcheck ask`: answers the questions of scenarios.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use raft_checker::cluster::server::Server;
 use raft_checker::scenario::ask::{Answered, Answers, Verdict, ask, ask_mutant, replay};
@@ -78,26 +78,20 @@ fn shown(scenarios: &[Scenario], number: u16) -> Result<usize, Failure> {
         return Err(Failure::NotForAllScenarios { option: "--show" });
     };
     let questions = scenario.questions.len();
-    let place = usize::from(number) - 1;
-    let scenario = scenario.name().to_owned();
-    if place < questions {
-        Ok(place)
-    } else {
-        Err(Failure::UnknownQuestion { scenario, number, questions })
+    if usize::from(number) > questions {
+        let scenario = scenario.name().to_owned();
+        return Err(Failure::UnknownQuestion { scenario, number, questions });
     }
+    Ok(usize::from(number) - 1)
 }
 
 /// Describes a scenario and its answers.
 fn describe(scenario: &Scenario, answers: &Answers) -> String {
     let about = wrap(scenario.config.about.trim(), "    ");
     let states = count(answers.states);
-    let explored = if answers.complete {
-        format!("All {states} states were visited")
-    } else {
-        format!("{states} states were visited")
-    };
+    let all = if answers.complete { "All " } else { "" };
     let explored = format!(
-        "{explored}, over any network, in {:.1} s. Bounds: {}.",
+        "{all}{states} states were visited, over any network, in {:.1} s. Bounds: {}.",
         answers.seconds, answers.bounds
     );
     let table = table::answers(answers);
@@ -119,7 +113,7 @@ fn show_runs(
     }
     for witness in &answered.witnesses {
         let replay = replay(scenario, witness)
-            .map_err(|source| Failure::Replay { path: PathBuf::from(scenario.name()), source })?;
+            .map_err(|source| Failure::unusable(scenario.name(), &source))?;
         let server = |server: &Server| format!("{:8}{}  {}", "", server.id, describe(server));
         parts.extend(replay.start.servers.iter().map(server));
         parts.push(format!("\n{}", raft_view::table::table(&replay, width, out.has_colours())));

@@ -12,14 +12,13 @@ use raft_checker::check::{Options, Strategy, check};
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_cli::file::FileError;
 use raft_cli::interrupt::Interrupt;
-use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
 use raft_view::diagram::curve_plot::{Curve, Panel, svg};
 use raft_view::exit_code::Exit;
 use raft_view::verdict::{Network, Verdict};
 
 use crate::args::{BenchArgs, EngineArg, SearchArgs};
-use crate::failure::Failure;
+use crate::failure::{Failure, print};
 use crate::measurement::Measurement;
 use crate::table;
 use crate::watch::Watch;
@@ -70,12 +69,18 @@ fn measure_here(
     let mut watch = Watch::new(&limits);
     let (report, peak_bytes) =
         watch.run(&config.name, |control| check(config, options(engine, threads), control));
-    let samples = watch.samples().to_vec();
-    let measurement = Measurement::of(&report, engine, threads, peak_bytes, samples);
-    let mut out = Output::stdout();
-    out.print(&serde_json::to_string(&measurement).expect("numbers and names are JSON"));
-    out.finish()?;
-    Ok(Exit::Fine)
+    let measurement = Measurement {
+        config: report.name,
+        engine,
+        threads,
+        verdict: report.verdict,
+        states: report.distinct_states,
+        steps: report.transitions,
+        seconds: report.seconds,
+        peak_bytes,
+        samples: watch.samples().to_vec(),
+    };
+    print(&serde_json::to_string(&measurement).expect("numbers and names are JSON"))
 }
 
 /// Measures every engine on every configuration. Returns whether there was time for all.
@@ -139,21 +144,17 @@ fn measure(
 }
 
 fn panels(all: &[Measurement]) -> Vec<Panel> {
-    let mut panels: Vec<Panel> = Vec::new();
-    for measured in all.iter().filter(|measured| measured.threads == 2) {
-        let title = format!("{}: states over time, two threads", measured.config);
-        if panels.last().is_none_or(|panel| panel.title != title) {
-            panels.push(Panel { title, curves: Vec::new() });
-        }
-        let points = measured.samples.iter().map(|sample| (sample.seconds, sample.states));
-        #[expect(clippy::cast_precision_loss, reason = "a picture has few digits")]
-        let points =
-            points.chain([(measured.seconds, measured.states)]).map(|(s, n)| (s, n as f64));
-        let name = measured.engine.title().to_owned();
-        let curve = Curve { name, points: points.collect() };
-        panels.last_mut().expect("one was added").curves.push(curve);
-    }
-    panels
+    #[expect(clippy::cast_precision_loss, reason = "a picture has few digits")]
+    let curve = |it: &Measurement| {
+        let points = it.samples.iter().map(|sample| (sample.seconds, sample.states));
+        let points = points.chain([(it.seconds, it.states)]).map(|(s, n)| (s, n as f64));
+        Curve { name: it.engine.title().to_owned(), points: points.collect() }
+    };
+    let panel = |of_config: &[Measurement]| Panel {
+        title: format!("{}: states over time, two threads", of_config[0].config),
+        curves: of_config.iter().filter(|it| it.threads == 2).map(curve).collect(),
+    };
+    all.chunk_by(|a, b| a.config == b.config).map(panel).collect()
 }
 
 fn markdown(all: &[Measurement], picture: Option<&Path>) -> String {

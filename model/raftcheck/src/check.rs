@@ -8,7 +8,6 @@ use raft_checker::bounded_network::stateright;
 use raft_checker::check::{Options, Strategy, check, check_at_scale};
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_cli::options::shell_word;
-use raft_cli::output::Output;
 use raft_cli::text;
 use raft_view::exit_code::Exit;
 use raft_view::verdict::{Network, Report, Verdict};
@@ -64,10 +63,19 @@ pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failu
             break;
         }
         let place = format!("{} ({} of {})", config.name, reports.len() + 1, configs.len());
-        skipped_lines(config, &mut out);
+        if let Err(error) = config.check_script() {
+            writeln!(out, "SKIPPED a line: {error}");
+        }
         let mut report = match (&scale, &mut comparison) {
-            (Some(scale), _) => explore_at_scale(config, &place, options, scale, &mut watch)?,
-            (None, None) => explore(config, &place, options, &mut watch),
+            (Some(scale), _) => {
+                let search = |control: &_| check_at_scale(config, options, scale, control);
+                let (report, peak_bytes) = watch.run(&place, search);
+                Report { peak_bytes, ..report? }
+            }
+            (None, None) => {
+                let (report, peak_bytes) = watch.run(&place, |it| check(config, options, it));
+                Report { peak_bytes, ..report }
+            }
             (None, Some(comparison)) => comparison.explore(config, &place, options, &mut watch),
         };
         let kept = traces.store(&mut report);
@@ -94,29 +102,6 @@ pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failu
     listed?;
     out.finish()?;
     not_kept.map_or_else(|| Ok(total.exit()), Err)
-}
-
-fn skipped_lines(config: &BoundedConfig, out: &mut Output) {
-    if let Err(error) = config.check_script() {
-        writeln!(out, "SKIPPED a line: {error}");
-    }
-}
-
-fn explore(config: &BoundedConfig, place: &str, options: Options, watch: &mut Watch<'_>) -> Report {
-    let (report, peak_bytes) = watch.run(place, |control| check(config, options, control));
-    Report { peak_bytes, ..report }
-}
-
-fn explore_at_scale(
-    config: &BoundedConfig,
-    place: &str,
-    options: Options,
-    scale: &Scale,
-    watch: &mut Watch<'_>,
-) -> Result<Report, Failure> {
-    let (report, peak_bytes) =
-        watch.run(place, |control| check_at_scale(config, options, scale, control));
-    Ok(Report { peak_bytes, ..report? })
 }
 
 /// Returns the arguments that make another command find the configuration of that name.

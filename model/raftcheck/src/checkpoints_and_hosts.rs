@@ -40,7 +40,7 @@ pub(crate) fn scale(
     let hosts = hosts.as_ref().map(|path| {
         let text = read(path)?;
         Hosts::new(addresses(&text), process.unwrap_or_default())
-            .map_err(|source| Failure::Hosts { path: path.clone(), source })
+            .map_err(|source| Failure::unusable(path, &source))
     });
     Ok(Some(Scale { identity: program()?, hosts: hosts.transpose()?, checkpoints }))
 }

@@ -110,8 +110,8 @@ pub(crate) fn print(
     print_never_asked(out, reports);
 }
 
-/// Returns 0 for the properties of Figure 3: a run that breaks one of them says more than a shorter one that breaks
-/// what they rest on. One that gets stuck says least.
+/// Ranks a violation; the lowest is shown. The properties of Figure 3 come first, then the invariants that they rest
+/// on, then the failures to recover.
 fn severity(property: Property) -> u8 {
     match property {
         Property::ElectionSafety

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use itertools::Itertools as _;
 use raft_checker::baseline::{Baseline, Entry};
 use raft_checker::coverage::{self, ACTIONS};
 use raft_checker::decisive_answers::RuleAnswers;
@@ -60,21 +61,14 @@ fn print_totals(out: &mut Output, baseline: &Baseline) {
     for rule in Rule::ALL {
         let RuleAnswers { yes, no, decisive } = coverage::total(baseline, *rule);
         let configs = coverage::decisive_in(baseline, *rule).len();
-        writeln!(
-            out,
-            "{:32} {yes:>9} {no:>9} {decisive:>9}  {configs} configurations",
-            rule.name()
-        );
+        let name = rule.name();
+        writeln!(out, "{name:32} {yes:>9} {no:>9} {decisive:>9}  {configs} configurations");
     }
-    writeln!(
-        out,
-        "\n{:32} {:>9} {:>9} {:>9} {:>9}",
-        "action", "follower", "candidate", "leader", "down"
-    );
+    let roles = ["follower", "candidate", "leader", "down"];
+    writeln!(out, "\n{:32} {:>9}", "action", roles.iter().format(" "));
     for (action, _) in ACTIONS {
-        let [follower, candidate, leader, down] = ["follower", "candidate", "leader", "down"]
-            .map(|role| coverage::transitions(baseline, action, role));
-        writeln!(out, "{action:32} {follower:>9} {candidate:>9} {leader:>9} {down:>9}");
+        let counts = roles.map(|role| coverage::transitions(baseline, action, role));
+        writeln!(out, "{action:32} {:>9}", counts.iter().format(" "));
     }
 }
 

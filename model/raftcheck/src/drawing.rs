@@ -38,13 +38,8 @@ impl Files {
         args: &DiagramArgs,
         trace: Option<&PathBuf>,
     ) -> Result<(Output, Files), Failure> {
-        let paths = [
-            args.svg.as_ref(),
-            args.mermaid.as_ref(),
-            args.html.as_ref(),
-            args.itf.as_ref(),
-            trace,
-        ];
+        let DiagramArgs { svg, mermaid, html, itf, .. } = args;
+        let paths = [svg.as_ref(), mermaid.as_ref(), html.as_ref(), itf.as_ref(), trace];
         let has_none = paths.iter().all(Option::is_none);
         refuse_without_effect(args.force && has_none, "--force", "without a file to write")?;
         let to_stdout = paths.iter().flatten().any(|path| path.as_os_str() == "-");
@@ -52,10 +47,9 @@ impl Files {
         let [svg, mermaid, html, itf, trace] =
             paths.map(|path| path.map(|path| Destination::forceable(path, args.force)).transpose());
         let theme = args.theme.into();
-        Ok((
-            out,
-            Files { svg: svg?, theme, mermaid: mermaid?, html: html?, itf: itf?, trace: trace? },
-        ))
+        let files =
+            Files { svg: svg?, theme, mermaid: mermaid?, html: html?, itf: itf?, trace: trace? };
+        Ok((out, files))
     }
 }
 

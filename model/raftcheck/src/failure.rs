@@ -3,15 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use miette::{LabeledSpan, MietteDiagnostic, NamedSource};
-use raft_checker::any_network::{CheckpointError, HostsError, PeerError, SearchError};
+use raft_checker::any_network::{CheckpointError, PeerError, SearchError};
 use raft_checker::baseline::BaselineError;
 use raft_checker::config::ConfigError;
-use raft_checker::runs::replay::ReplayError;
 use raft_checker::scenario::file::ScenarioError;
 use raft_checker::scenario::mistake::Mistake;
 use raft_cli::file::FileError;
 use raft_cli::options::did_you_mean;
-use raft_cli::output::{PrintError, complain, complain_with_help, complain_with_source};
+use raft_cli::output::{Output, PrintError, complain, complain_with_help, complain_with_source};
 use raft_cli::quantity::bytes;
 use raft_driver::{DriverError, Obstacle};
 use raft_trace::TraceError;
@@ -30,8 +29,6 @@ pub(crate) enum Failure {
     UnknownQuestion { scenario: String, number: u16, questions: usize },
     #[error("{}: {source}", path.display())]
     Trace { path: PathBuf, source: TraceError },
-    #[error("{}: {source}", path.display())]
-    Replay { path: PathBuf, source: ReplayError },
     #[error("{0}")]
     Bounds(String),
     #[error("the argument {name:?} has no effect with --driver")]
@@ -41,7 +38,7 @@ pub(crate) enum Failure {
     #[error("{} is a run of a driver's Raft", path.display())]
     NoDriver { path: PathBuf },
     #[error("{}: {reason}", path.display())]
-    DriverTrace { path: PathBuf, reason: String },
+    Unusable { path: PathBuf, reason: String },
     #[error("{}: step {step} is not possible: {reason}", path.display())]
     OtherRun { path: PathBuf, step: usize, reason: String },
     #[error("there is no mutant {id:?}")]
@@ -62,8 +59,6 @@ pub(crate) enum Failure {
     NotMeasured { config: String, engine: &'static str },
     #[error("{option} is for one configuration, over any network")]
     NotForAll { option: &'static str },
-    #[error("{}: {source}", path.display())]
-    Hosts { path: PathBuf, source: HostsError },
     #[error("the exploration in {} has reached its memory limit of {} before", folder.display(), bytes(*reached))]
     SameLimit { folder: PathBuf, reached: u64 },
     #[error(transparent)]
@@ -77,6 +72,11 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    /// Returns the failure for a file, or a named run, whose content cannot be used.
+    pub(crate) fn unusable(path: impl Into<PathBuf>, reason: &impl ToString) -> Failure {
+        Failure::Unusable { path: path.into(), reason: reason.to_string() }
+    }
+
     /// Prints the failure, its place, and advice.
     pub(crate) fn print(&self) {
         match self {
@@ -114,7 +114,6 @@ impl Failure {
             Failure::Scenario(ScenarioError::Unknown { nearest, .. }) => {
                 did_you_mean(nearest, "no name is like it; `raftcheck ask` answers all")
             }
-            Failure::NotForAllScenarios { .. } => "name one; nothing was explored".to_owned(),
             Failure::UnknownQuestion { questions, .. } => {
                 format!("its questions are 1 to {questions}; nothing was explored")
             }
@@ -124,36 +123,42 @@ impl Failure {
             Failure::UnknownMutant { similar, .. } => {
                 did_you_mean(similar, "no id is like it; `raftcheck mutants --list` shows all")
             }
+            Failure::File(error) => error.help()?,
+            _ => self.fixed_help()?.to_owned(),
+        })
+    }
+
+    fn fixed_help(&self) -> Option<&'static str> {
+        Some(match self {
+            Failure::NotForAllScenarios { .. } => "name one; nothing was explored",
             Failure::Config(ConfigError::Bounds { .. }) => {
-                "change the numbers in the file; nothing was explored".to_owned()
+                "change the numbers in the file; nothing was explored"
             }
-            Failure::Bounds(_) => "`raftcheck check --help` lists the bounds; nothing was explored".to_owned(),
-            Failure::ConfigWithDriver { .. } => "put the whole command in quotes, and name a file of bounds with --bounds".to_owned(),
-            Failure::NoDriver { .. } => "add --driver \"COMMAND\", as for the check that found it".to_owned(),
-            Failure::OtherRun { .. } => "this Raft does not make the recorded run; if you have repaired it, check it again".to_owned(),
-            Failure::Lab(error) => error.help()?.to_owned(),
-            Failure::Tla(error) => error.help()?.to_owned(),
-            Failure::File(error) => return error.help(),
-            Failure::Search(error) => help_with_search(error).to_owned(),
+            Failure::Bounds(_) => "`raftcheck check --help` lists the bounds; nothing was explored",
+            Failure::ConfigWithDriver { .. } => {
+                "put the whole command in quotes, and name a file of bounds with --bounds"
+            }
+            Failure::NoDriver { .. } => "add --driver \"COMMAND\", as for the check that found it",
+            Failure::OtherRun { .. } => {
+                "this Raft does not make the recorded run; if you have repaired it, check it again"
+            }
+            Failure::Lab(error) => error.help()?,
+            Failure::Tla(error) => error.help()?,
+            Failure::Search(error) => help_with_search(error),
             Failure::Baseline(BaselineError::Io { .. }) => {
                 "name it with --baseline; `raftcheck bless` writes one. Nothing was explored"
-                    .to_owned()
             }
             Failure::Baseline(BaselineError::Schema { .. }) => {
                 "remove it, and write a new one with `raftcheck bless`; nothing was explored"
-                    .to_owned()
             }
-            Failure::NotForAll { .. } => {
-                "name one, and add --network any; nothing was explored".to_owned()
-            }
+            Failure::NotForAll { .. } => "name one, and add --network any; nothing was explored",
             Failure::SameLimit { .. } => {
                 "go on with a larger --memory-limit, or begin again with more processes and another folder; \
                  nothing was explored"
-                    .to_owned()
             }
-            Failure::NoEffect { .. } => "leave it out; nothing was done".to_owned(),
+            Failure::NoEffect { .. } => "leave it out; nothing was done",
             Failure::Trace { source: TraceError::Truncated { .. }, .. } => {
-                "copy the whole file again; nothing was replayed".to_owned()
+                "copy the whole file again; nothing was replayed"
             }
             _ => return None,
         })
@@ -222,6 +227,14 @@ fn complain_about(path: &Path, text: &str, mistake: &Mistake) {
 pub(crate) fn read(path: &Path) -> Result<String, Failure> {
     raft_cli::text::read_settings(path)
         .map_err(|source| Failure::Read { path: path.to_owned(), source })
+}
+
+/// Prints the whole output of a command that has no verdict.
+pub(crate) fn print(text: &str) -> Result<Exit, Failure> {
+    let mut out = Output::stdout();
+    out.print(text);
+    out.finish()?;
+    Ok(Exit::Fine)
 }
 
 /// Returns the line and the column, from 1, of a place in a text.

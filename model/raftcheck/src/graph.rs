@@ -3,16 +3,12 @@
 use std::path::Path;
 
 use raft_checker::config::Catalog;
-use raft_cli::output::Output;
 use raft_view::exit_code::Exit;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, print};
 use crate::tla_args::GraphArgs;
 
 pub(crate) fn run(folder: Option<&Path>, args: &GraphArgs) -> Result<Exit, Failure> {
     let config = Catalog::open(folder)?.find(&args.config)?;
-    let mut out = Output::stdout();
-    out.print(&raft_tla::dot::write(&config, args.most_states)?);
-    out.finish()?;
-    Ok(Exit::Fine)
+    print(&raft_tla::dot::write(&config, args.most_states)?)
 }

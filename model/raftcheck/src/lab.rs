@@ -2,21 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
+use std::sync::Mutex;
 
 use itertools::Itertools as _;
 use raft_cli::file::{Destination, FileError};
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
-use raft_cli::progress::{INTERVAL, Progress, Share};
+use raft_cli::progress::{Progress, Share};
 use raft_cli::text::printable_line;
 use raft_course::{Error, Go, Options, Outcome, Solution, SolutionReport, Stage};
 use raft_view::exit_code::Exit;
 
 use crate::args::LabArgs;
 use crate::failure::{Failure, refuse_without_effect};
+use crate::side_by_side;
 
 pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
     let files = destinations(args)?;
@@ -25,11 +24,8 @@ pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
     let [test, log, page, json] = files;
     let solutions = raft_course::find(&args.folder)?;
     for (file, option) in [(&test, "--write-test"), (&log, "--write-log")] {
-        refuse_without_effect(
-            file.is_some() && solutions.len() > 1,
-            option,
-            "with several solutions",
-        )?;
+        let is_useless = file.is_some() && solutions.len() > 1;
+        refuse_without_effect(is_useless, option, "with several solutions")?;
     }
     let lab = Lab { args, go: Go::find()?, names: names(&args.folder, &solutions), solutions };
     let outcomes = if lab.solutions.len() == 1 {
@@ -56,10 +52,7 @@ fn destinations(args: &LabArgs) -> Result<[Option<Destination>; 4], FileError> {
     if args.force && !paths.into_iter().flatten().any(is_file) {
         return Err(FileError::NothingToForce);
     }
-    let open = |path| match Destination::new(path, args.force && is_file(path)) {
-        Err(FileError::Exists { path, .. }) => Err(FileError::Exists { path, can_force: true }),
-        opened => opened,
-    };
+    let open = |path| Destination::forceable(path, args.force && is_file(path));
     let [test, log, page, json] = paths.map(|path| path.map(open).transpose());
     Ok([test?, log?, page?, json?])
 }
@@ -85,12 +78,6 @@ struct Lab<'a> {
     names: Vec<String>,
 }
 
-/// What the check of a solution tells the thread that prints.
-enum News {
-    Begins(String),
-    Ended(usize, Box<Result<SolutionReport, Error>>),
-}
-
 impl Lab<'_> {
     fn one(
         &self,
@@ -105,11 +92,8 @@ impl Lab<'_> {
         match (&report.finding, test) {
             (Some(finding), Some(file)) => {
                 file.write(finding.test.as_bytes())?;
-                writeln!(
-                    out,
-                    "The test is written. With it beside raft.go, run: {}",
-                    finding.test_command()
-                );
+                let command = finding.test_command();
+                writeln!(out, "The test is written. With it beside raft.go, run: {command}");
             }
             (Some(_), None) => {
                 writeln!(out, "To get that test, add --write-test raftcheck_test.go");
@@ -126,11 +110,8 @@ impl Lab<'_> {
     }
 
     fn many(&self, out: &mut Output) -> Vec<Outcome> {
-        let width = self
-            .names
-            .iter()
-            .map(|name| printable_line(name).chars().count())
-            .fold("solution".len(), usize::max);
+        let widths = self.names.iter().map(|name| printable_line(name).chars().count());
+        let width = widths.fold("solution".len(), usize::max);
         let mut row = |name: &str, cells: [&str; 4], remark: &str| {
             let cells = cells.map(|cell| format!("{cell:12}")).concat();
             writeln!(out, "{}", format!("{name:width$}  {cells}{remark}").trim_end());
@@ -156,54 +137,34 @@ impl Lab<'_> {
 
     /// Checks as many solutions side by side as there are threads. `take` gets the results in their order.
     fn check_all(&self, mut take: impl FnMut(usize, Result<SolutionReport, Error>)) {
-        let (interrupt, next, all) =
-            (Interrupt::listen(), AtomicUsize::new(0), self.solutions.len());
-        let side_by_side = self.args.threads.number().min(all);
-        let (sender, news) = mpsc::sync_channel(side_by_side);
-        let work = |sender: mpsc::SyncSender<News>| {
-            let tell =
-                |news| sender.send(news).expect("news are read until all threads have ended");
+        let (interrupt, all) = (Interrupt::listen(), self.solutions.len());
+        let at_once = self.args.threads.number().min(all);
+        let activity = Mutex::new(String::new());
+        let doing = || activity.lock().expect("nothing panics while it is held");
+        let job = |place: usize| {
             let options = Options {
                 stages: if self.args.stage.is_empty() { &Stage::ALL } else { &self.args.stage },
                 time_limit: self.args.time_limit,
                 memory_limit: self.args.memory_limit.as_u64(),
-                threads: self.args.threads.number() / side_by_side,
+                threads: self.args.threads.number() / at_once,
                 race: self.args.race,
                 interrupt: &interrupt,
-                progress: &|what| tell(News::Begins(what.to_owned())),
+                progress: &|what| what.clone_into(&mut doing()),
             };
-            for place in std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed))
-                .take_while(|it| *it < all)
-            {
-                tell(News::Ended(
-                    place,
-                    Box::new(raft_course::check(&self.go, &self.solutions[place], &options)),
-                ));
-            }
+            raft_course::check(&self.go, &self.solutions[place], &options)
         };
-        thread::scope(|scope| {
-            for sender in std::iter::repeat_n(sender, side_by_side) {
-                scope.spawn(|| work(sender));
+        let (mut progress, mut taken) = (Progress::new(), 0);
+        side_by_side::run(all, at_once, job, |results| {
+            for result in results {
+                progress.clear();
+                take(taken, result);
+                taken += 1;
             }
-            let (mut progress, mut doing, mut ended, mut taken) =
-                (Progress::new(), String::new(), BTreeMap::new(), 0);
-            while taken < all {
-                progress.show(
-                    &doing,
-                    (all > 1).then_some(Share { done: taken as u64, all: all as u64 }),
-                );
-                match news.recv_timeout(INTERVAL) {
-                    Ok(News::Begins(what)) => doing = what,
-                    Ok(News::Ended(place, result)) => drop(ended.insert(place, result)),
-                    Err(RecvTimeoutError::Timeout) => {}
-                    Err(RecvTimeoutError::Disconnected) => break,
-                }
-                while let Some(result) = ended.remove(&taken) {
-                    progress.clear();
-                    take(taken, *result);
-                    taken += 1;
-                }
+            if taken < all {
+                let share = Share { done: taken as u64, all: all as u64 };
+                progress.show(doing().as_str(), (all > 1).then_some(share));
             }
+            true
         });
     }
 }

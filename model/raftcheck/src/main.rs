@@ -24,6 +24,7 @@ mod measurement;
 mod memory;
 mod mutants;
 mod replay;
+mod side_by_side;
 mod stepper;
 mod table;
 mod tla;
@@ -61,11 +62,8 @@ fn run(args: Args) -> Result<Exit, Failure> {
     let configs = args.configs.as_deref();
     let command = args.command.unwrap_or_default();
     let is_of_lab = matches!(command, Command::Lab(_) | Command::Columns(_));
-    refuse_without_effect(
-        is_of_lab && configs.is_some(),
-        "--configs",
-        "on a lab solution or its log",
-    )?;
+    let is_useless = is_of_lab && configs.is_some();
+    refuse_without_effect(is_useless, "--configs", "on a lab solution or its log")?;
     match command {
         Command::Check(args) => match args.driver.pipe() {
             Some((command, pipe)) => check_driver::run(configs, &args, command, &pipe),

@@ -1,7 +1,7 @@
 //! The measurement of one exploration by one engine.
 
 use raft_cli::quantity::count;
-use raft_view::verdict::{Report, Verdict};
+use raft_view::verdict::Verdict;
 use serde::{Deserialize, Serialize};
 
 use crate::args::EngineArg;
@@ -18,48 +18,21 @@ pub(crate) struct Sample {
 /// What one engine did on one configuration.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Measurement {
-    /// The configuration.
     pub(crate) config: String,
-    /// The engine.
     pub(crate) engine: EngineArg,
-    /// The number of threads.
     pub(crate) threads: usize,
-    /// The verdict.
     pub(crate) verdict: Verdict,
     /// The number of kept states.
     pub(crate) states: u64,
     /// The number of steps from them.
     pub(crate) steps: u64,
-    /// The time.
     pub(crate) seconds: f64,
     /// The peak memory of the process.
     pub(crate) peak_bytes: u64,
-    /// The progress.
     pub(crate) samples: Vec<Sample>,
 }
 
 impl Measurement {
-    /// Returns the measurement of a check that has ended.
-    pub(crate) fn of(
-        report: &Report,
-        engine: EngineArg,
-        threads: usize,
-        peak_bytes: u64,
-        samples: Vec<Sample>,
-    ) -> Measurement {
-        Measurement {
-            config: report.name.clone(),
-            engine,
-            threads,
-            verdict: report.verdict,
-            states: report.distinct_states,
-            steps: report.transitions,
-            seconds: report.seconds,
-            peak_bytes,
-            samples,
-        }
-    }
-
     /// Returns its numbers as text: states, steps, time, millions of steps and thousands of states per
     /// second, bytes per state.
     #[expect(clippy::cast_precision_loss, reason = "rates need two digits")]

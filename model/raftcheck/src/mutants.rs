@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use itertools::Itertools as _;
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::control::Control;
 use raft_checker::mutants::{self, Mutant, Origin, matrix, trial};
@@ -18,7 +19,7 @@ use serde::Serialize;
 
 use crate::args::MutantArgs;
 use crate::counterexample;
-use crate::failure::{Failure, read};
+use crate::failure::{Failure, print, read};
 use crate::watch::Watch;
 
 type Tried<'a> = (&'a Mutant, trial::Trial);
@@ -48,7 +49,8 @@ struct Json<'a> {
 pub(crate) fn run(folder: Option<&Path>, args: &MutantArgs) -> Result<Exit, Failure> {
     let all = mutants::all();
     if args.list {
-        return list(&all);
+        let describe = |it: &Mutant| format!("{}\n{}\n", it.id, wrap(it.wrong, "    "));
+        return print(&all.iter().map(describe).join(""));
     }
     let catalog = Catalog::open(folder)?;
     let chosen = choose(&all, &args.ids)?;
@@ -77,15 +79,6 @@ pub(crate) fn run(folder: Option<&Path>, args: &MutantArgs) -> Result<Exit, Fail
     Ok(exit)
 }
 
-fn list(all: &[Mutant]) -> Result<Exit, Failure> {
-    let mut out = Output::stdout();
-    for mutant in all {
-        writeln!(out, "{}\n{}", mutant.id, wrap(mutant.wrong, "    "));
-    }
-    out.finish()?;
-    Ok(Exit::Fine)
-}
-
 fn choose<'a>(all: &'a [Mutant], ids: &[String]) -> Result<Vec<&'a Mutant>, Failure> {
     if ids.is_empty() {
         return Ok(all.iter().collect());
@@ -98,10 +91,7 @@ pub(crate) fn find<'a>(all: &'a [Mutant], id: &str) -> Result<&'a Mutant, Failur
     let ids = all.iter().map(|mutant| mutant.id.as_str());
     let known = name::find(id, ids.clone());
     let found = all.iter().find(|mutant| known == Some(mutant.id.as_str()));
-    found.ok_or_else(|| {
-        let similar = similar(id, ids);
-        Failure::UnknownMutant { id: id.to_owned(), similar }
-    })
+    found.ok_or_else(|| Failure::UnknownMutant { id: id.to_owned(), similar: similar(id, ids) })
 }
 
 /// A mutant, and the configurations that should expose it.
@@ -119,10 +109,8 @@ type Decided = (trial::Trial, Option<Tier>);
 
 impl<'a> Job<'a> {
     fn new(mutant: &'a Mutant, catalog: &Catalog, only_smoke: bool) -> Result<Job<'a>, Failure> {
-        let configs: Result<Vec<_>, Failure> =
-            mutant.configs.iter().map(|name| Ok(catalog.find(name)?)).collect();
-        let (of_smoke, of_nightly) =
-            configs?.into_iter().partition(|config| config.tier == Tier::Smoke);
+        let configs: Vec<_> = mutant.configs.iter().map(|name| catalog.find(name)).try_collect()?;
+        let (of_smoke, of_nightly) = configs.into_iter().partition(|it| it.tier == Tier::Smoke);
         Ok(Job { mutant, of_smoke, of_nightly, only_smoke })
     }
 
@@ -146,14 +134,10 @@ impl<'a> Job<'a> {
 
 impl<'a> Results<'a> {
     fn take(&mut self, mutant: &'a Mutant, decided: Option<Decided>, out: &mut Output) {
-        let Some((tried, tier)) = decided else {
-            return;
-        };
+        let Some((tried, tier)) = decided else { return };
         self.done += 1;
         self.cut |= tried.cut;
-        let Some(tier) = tier else {
-            return;
-        };
+        let Some(tier) = tier else { return };
         report(out, mutant, &tried);
         if let Some(kill) = tried.kill(mutant).filter(|_| self.shows_runs) {
             show(out, mutant, &kill.trace);
@@ -197,7 +181,7 @@ impl<'a> Results<'a> {
             writeln!(out, "INCOMPLETE: {not_tried} mutants were not tried, {cut} were cut short.");
             return Ok(Exit::Incomplete);
         }
-        let smoke = matrix::section(SMOKE, &self.smoke);
+        let smoke = matrix::section("What the smoke tier kills", &self.smoke);
         if let (Some(path), Some(text)) = (&args.check, earlier) {
             let path = path.display();
             if !text.contains(&smoke) {
@@ -254,5 +238,3 @@ fn show(out: &mut Output, mutant: &Mutant, trace: &ClusterTrace) {
     }
     writeln!(out);
 }
-
-const SMOKE: &str = "What the smoke tier kills";

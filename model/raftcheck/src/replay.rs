@@ -31,7 +31,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &ReplayArgs) -> Result<Exit, Fail
             let is_of_core = trace_file::parse(&text).is_ok();
             refuse_without_effect(is_of_core, "--driver", "on a trace of raft-core")?;
             let reason = mistaken(&text, Kind::DriverTrace).unwrap_or_else(|| source.to_string());
-            return Err(Failure::DriverTrace { path, reason });
+            return Err(Failure::Unusable { path, reason });
         }
     };
     out.finish()?;
@@ -51,7 +51,7 @@ fn on_raft_core(
         Err(source) => return Err(Failure::Trace { path: path(), source }),
     };
     let replay = Replay::run(&trace.settings, &trace.actions)
-        .map_err(|source| Failure::Replay { path: path(), source })?;
+        .map_err(|source| Failure::unusable(path(), &source))?;
     Drawing::of_replay(&replay, &trace.about).write(files)?;
     writeln!(out, "{}\n", printable(&trace.about));
     show(out, &replay, args.table.width());
@@ -77,7 +77,7 @@ fn on_driver(
     let path = args.trace.path().to_owned();
     let run = raft_driver::replay(pipe, &trace.bounds, trace.except, &trace.actions);
     let run = run.map_err(|error| match error {
-        ReplayError::Bounds(reason) => Failure::DriverTrace { path, reason },
+        ReplayError::Bounds(reason) => Failure::Unusable { path, reason },
         ReplayError::Driver(error) => Failure::Driver(error),
         ReplayError::NotPossible { step, reason } => Failure::OtherRun { path, step, reason },
     })?;

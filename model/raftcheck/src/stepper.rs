@@ -2,9 +2,10 @@
 //!
 //! The page sends the whole run with each request, so the server keeps nothing: a few threads answer
 //! whatever comes, in any order. Bodies have a limit, and a request that makes the model panic is
-//! answered and nothing more. There is no authentication; [`api`] refuses the pages of other sites.
+//! answered and nothing more. There is no authentication; [`http`] refuses the pages of other sites.
 
 mod api;
+mod http;
 mod page;
 
 use std::io::Read as _;
@@ -19,7 +20,8 @@ use tiny_http::{Header, Response, Server};
 
 use crate::args::StepThroughArgs;
 use crate::failure::Failure;
-use api::{Answer, Api, MOST_BYTES, Request};
+use api::Api;
+use http::{Answer, MOST_BYTES, Request};
 use page::POLICY;
 
 /// The number of requests that are answered at the same time. One may search for a witness.

@@ -54,11 +54,8 @@ impl Work<'_> {
         if self.exit == Exit::Fine {
             export::write(folder, &modules)?;
             let transitions = count(modules.iter().map(|module| module.transitions).sum());
-            writeln!(
-                self.out,
-                "{transitions} distinct local transitions are in {}.",
-                folder.display()
-            );
+            let folder = folder.display();
+            writeln!(self.out, "{transitions} distinct local transitions are in {folder}.");
         }
         Ok(())
     }
@@ -141,11 +138,8 @@ impl Work<'_> {
             [] => self.beside("clusters")?,
             names => self.catalog.choose(names, None)?,
         };
-        writeln!(
-            self.out,
-            " {:24} verdict    tuples of raftcheck   of TLC  states of TLC",
-            "cluster"
-        );
+        let columns = "verdict    tuples of raftcheck   of TLC  states of TLC";
+        writeln!(self.out, " {:24} {columns}", "cluster");
         for config in &configs {
             let name = &config.name;
             match self.watch.run(name, |control| clusters::compare(tlc, config, control)).0? {

@@ -1,6 +1,6 @@
 //! `raftcheck trace`: shows a shortest run that reaches a situation.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use raft_checker::check::{Options, Strategy, witness_run};
 use raft_checker::config::Catalog;
@@ -30,9 +30,8 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
     let (name, sought) = (&config.name, witness.name());
     let exit = match Watch::new(&args.search).run(name, search).0 {
         Ok(Some(trace)) => {
-            let path = PathBuf::from(name);
             let replay = Replay::run(&trace.settings, &trace.actions)
-                .map_err(|source| Failure::Replay { path, source })?;
+                .map_err(|source| Failure::unusable(name, &source))?;
             if let Some(file) = &files.trace {
                 let mut text = Vec::new();
                 trace.write(&mut text).expect("a vector takes everything");

@@ -3,6 +3,7 @@
 
 use std::fmt::Write as _;
 
+use itertools::Itertools as _;
 use raft_checker::baseline::Changes;
 use raft_checker::config::BoundedConfig;
 use raft_cli::quantity::{bytes, count};
@@ -135,28 +136,24 @@ impl<'a> Total<'a> {
         };
         let any = reports.iter().filter(|report| report.network == Network::Any).count();
         let any_crashes = reports.iter().filter(|report| report.any_crashes).count();
+        let (all, bounded) = (reports.len(), reports.len() - any);
         let mut out =
             format!("\n{states} states ({folded}) in {seconds:.1} s, at most {peak} of memory.\n");
         if any > 0 {
             let _ = writeln!(
                 out,
-                "{any} of {} with any network: messages lost, repeated and reordered without bounds.",
-                reports.len()
+                "{any} of {all} with any network: messages lost, repeated and reordered without bounds."
             );
         }
         if any_crashes > 0 {
-            let _ = writeln!(
-                out,
-                "{any_crashes} of {} with any number of crashes and restarts.",
-                reports.len()
-            );
+            let _ =
+                writeln!(out, "{any_crashes} of {all} with any number of crashes and restarts.");
         }
-        if any < reports.len() {
+        if bounded > 0 {
             let _ = writeln!(
                 out,
-                "{} with a bounded network, which blocked {blocked} actions when it was full; odds of a \
-                 missed\nstate: {odds:.0e}.",
-                reports.len() - any
+                "{bounded} with a bounded network, which blocked {blocked} actions when it was full; odds of a \
+                 missed\nstate: {odds:.0e}."
             );
         }
         out
@@ -195,12 +192,11 @@ impl<'a> Total<'a> {
         let mut out = String::new();
         for report in self.reports.iter().filter(|report| !report.properties_missed.is_empty()) {
             let missed = || report.properties_missed.iter();
-            let names = missed().map(|property| property.name()).collect::<Vec<_>>().join(", ");
-            let witnesses = missed().map(|property| property.witness().name()).collect::<Vec<_>>();
+            let names = missed().map(|property| property.name()).join(", ");
+            let witnesses = missed().map(|property| property.witness().name()).join(", ");
             let line = format!(
-                "VACUOUS: {} is for {names}, and did not test it, because this did not occur: {}.",
+                "VACUOUS: {} is for {names}, and did not test it, because this did not occur: {witnesses}.",
                 report.name,
-                witnesses.join(", "),
             );
             let _ = writeln!(out, "{}", wrap(&line, ""));
         }

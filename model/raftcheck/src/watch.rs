@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::Ordering;
-use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread::ScopedJoinHandle;
 use std::time::{Duration, Instant};
 
 use raft_checker::control::{Control, StopReason};
@@ -17,7 +15,7 @@ use raft_support::watchdog::watched;
 use crate::args::SearchArgs;
 use crate::measurement::Sample;
 use crate::memory::Memory;
-use crate::table;
+use crate::{side_by_side, table};
 
 /// A watcher of searches.
 pub(crate) struct Watch<'a> {
@@ -87,49 +85,25 @@ impl<'a> Watch<'a> {
         mut take: impl FnMut(&I, T) -> bool,
     ) {
         let threads = self.limits.threads.number();
-        let side_by_side = threads.min(items.len()).max(1);
-        let waiting = Mutex::new(items.iter().enumerate());
+        let at_once = threads.min(items.len()).max(1);
         let running = Mutex::new(BTreeMap::new());
-        let (sender, results) = mpsc::channel();
-        let work = |sender: &mpsc::Sender<(usize, T)>| {
-            let next = || lock(&waiting).next();
-            while let Some((place, item)) = next() {
-                let control = Arc::new(Control::default());
-                lock(&running).insert(place, (Instant::now(), Arc::clone(&control)));
-                let result = search(item, threads / side_by_side, &control);
-                lock(&running).remove(&place);
-                sender
-                    .send((place, result))
-                    .expect("results are received until all threads have ended");
-            }
+        let job = |place: usize| {
+            let control = Arc::new(Control::default());
+            lock(&running).insert(place, (Instant::now(), Arc::clone(&control)));
+            let result = search(&items[place], threads / at_once, &control);
+            lock(&running).remove(&place);
+            result
         };
-        std::thread::scope(|scope| {
-            let start = |_| {
-                let (work, sender) = (&work, sender.clone());
-                scope.spawn(move || work(&sender))
-            };
-            let workers: Vec<_> = (0..side_by_side).map(start).collect();
-            drop(sender);
-            let (mut finished, mut taken, mut wanted) = (BTreeMap::new(), 0, true);
-            loop {
-                match results.recv_timeout(INTERVAL) {
-                    Ok((place, result)) => drop(finished.insert(place, result)),
-                    Err(RecvTimeoutError::Timeout) => {}
-                    Err(RecvTimeoutError::Disconnected) => break,
-                }
-                while let Some(result) = finished.remove(&taken) {
-                    self.progress.clear();
-                    wanted &= take(&items[taken], result);
-                    taken += 1;
-                }
-                // While items wait, a thread ends only if its search panics.
-                let has_panicked = workers.iter().any(ScopedJoinHandle::is_finished);
-                if !wanted || has_panicked || self.interrupt.requested() {
-                    *lock(&waiting) = [].iter().enumerate();
-                }
-                let share = Share { done: taken as u64, all: items.len() as u64 };
-                self.look(&lock(&running), |place| name(&items[place]), share, wanted);
+        let (mut taken, mut wanted) = (0, true);
+        side_by_side::run(items.len(), at_once, job, |results| {
+            for result in results {
+                self.progress.clear();
+                wanted &= take(&items[taken], result);
+                taken += 1;
             }
+            let share = Share { done: taken as u64, all: items.len() as u64 };
+            self.look(&lock(&running), |place| name(&items[place]), share, wanted);
+            wanted && !self.interrupt.requested()
         });
         self.progress.clear();
     }
@@ -170,33 +144,24 @@ impl<'a> Watch<'a> {
 }
 
 /// Samples of a search at equal distances.
+#[derive(Default)]
 struct Sampling {
     samples: Vec<Sample>,
-    /// The number of looks for each sample.
-    every: usize,
+    /// How often every other sample was dropped. Each time doubles the looks for a sample.
+    halvings: u32,
     looks: usize,
-}
-
-impl Default for Sampling {
-    fn default() -> Sampling {
-        Sampling { samples: Vec::new(), every: 1, looks: 0 }
-    }
 }
 
 impl Sampling {
     fn look(&mut self, elapsed: Duration, control: &Control) {
-        if self.looks.is_multiple_of(self.every) {
+        if self.looks.is_multiple_of(1 << self.halvings) {
             let states = control.progress.distinct.load(Ordering::Relaxed);
             self.samples.push(Sample { seconds: elapsed.as_secs_f64(), states });
         }
         self.looks += 1;
         if self.samples.len() == MOST_SAMPLES {
-            let mut keep = false;
-            self.samples.retain(|_| {
-                keep = !keep;
-                keep
-            });
-            self.every *= 2;
+            self.samples = self.samples.iter().copied().step_by(2).collect();
+            self.halvings += 1;
         }
     }
 }

@@ -104,11 +104,8 @@ fn message(term: Term, it: &Value) -> Option<Message> {
                 "matched" => InstallOutcome::Covered { last_included_index: index? },
                 _ => return None,
             };
-            Message::InstallSnapshotReply(InstallSnapshotReply {
-                term,
-                outcome,
-                read_round: round?,
-            })
+            let reply = InstallSnapshotReply { term, outcome, read_round: round? };
+            Message::InstallSnapshotReply(reply)
         }
         "PreVote" => Message::PreVote(PreVote { term, last_log: position("lastLog")? }),
         "PreVoteReply" => {

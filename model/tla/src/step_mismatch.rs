@@ -71,11 +71,8 @@ impl StepMismatch {
         let names = answers.into_iter().flatten().flat_map(Value::fields).map(|(name, _)| name);
         let differs =
             |name: &&str| *name != "out" && field(&self.code, name) != field(&self.spec, name);
-        (
-            self.before.text("role").unwrap_or_default(),
-            input,
-            names.unique().filter(differs).collect(),
-        )
+        let role = self.before.text("role").unwrap_or_default();
+        (role, input, names.unique().filter(differs).collect())
     }
 
     /// Shows both answers, and the rules that decide them as the text of `Raft.tla` gives them.
@@ -84,10 +81,8 @@ impl StepMismatch {
         let action = decode::action(&self.input, &self.before);
         let mut text = line("DIFFERENT", &format!("{input} at a {role}: {}", fields.join(", ")));
         text += &line("  server", &answer(&self.before));
-        text += &line(
-            "  input",
-            &action.map_or_else(|| self.input.to_string(), |it| describe_action(&it)),
-        );
+        let action = action.map_or_else(|| self.input.to_string(), |it| describe_action(&it));
+        text += &line("  input", &action);
         for (side, after) in [("  raft-core", &self.code), ("  Raft.tla", &self.spec)] {
             text += &line(side, &answer(after));
             // The notation leaves out some fields.

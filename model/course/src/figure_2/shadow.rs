@@ -61,13 +61,8 @@ pub(super) fn after(
         StepKind::Crash => {
             let Node { config, current_term, voted_for, log, .. } = node;
             let applied = Index(record.commands.len() as u64).min(before.commit_index);
-            node = Node::restart(
-                &Figure2,
-                config,
-                PersistentState { current_term, voted_for, log },
-                applied,
-            )
-            .ok()?;
+            let disk = PersistentState { current_term, voted_for, log };
+            node = Node::restart(&Figure2, config, disk, applied).ok()?;
             None
         }
         _ => None,
@@ -140,34 +135,21 @@ pub(super) fn request(it: &record::Message, sender: &Node) -> Option<Message> {
     let zero = Some(0).filter(|_| sender.log.entries().is_empty());
     let number = |field| natural(field).or(zero);
     let index = Index(number(it.index)?);
-    let position = LogPosition {
-        index,
-        term: Term(if index == Index::ZERO { 0 } else { number(it.log_term)? }),
-    };
+    let log_term = Term(if index == Index::ZERO { 0 } else { number(it.log_term)? });
+    let position = LogPosition { index, term: log_term };
     if is_vote(it) {
-        return Some(Message::RequestVote(RequestVote {
-            term,
-            last_log: position,
-            leadership_transfer: false,
-        }));
+        let request = RequestVote { term, last_log: position, leadership_transfer: false };
+        return Some(Message::RequestVote(request));
     }
     let (prev_log, entries, leader_commit) = if is_snapshot(it) {
-        (
-            sender.log.base(),
-            sender.log.entries().get(..usize::try_from(index.0).ok()?)?.to_vec(),
-            index,
-        )
+        let replaced = sender.log.entries().get(..usize::try_from(index.0).ok()?)?;
+        (sender.log.base(), replaced.to_vec(), index)
     } else {
         let entries = it.entries.as_deref().map(entries).or(zero.map(|_| Vec::new()))?;
         (position, entries, Index(number(it.commit)?))
     };
-    Some(Message::AppendEntries(AppendEntries {
-        term,
-        prev_log,
-        entries,
-        leader_commit,
-        read_round,
-    }))
+    let request = AppendEntries { term, prev_log, entries, leader_commit, read_round };
+    Some(Message::AppendEntries(request))
 }
 
 /// Returns a reply as raft-core has it: with what the caller knows from its request.
@@ -181,9 +163,6 @@ fn reply(request: &Message, it: &record::Message) -> Option<Message> {
     // Nobody reads what a shadow sends, so a refusal need not say where the logs differ.
     let matched = AppendOutcome::Matched { match_index: prev_log.index.plus(entries.len()) };
     let outcome = if success { matched } else { AppendOutcome::StaleTerm };
-    Some(Message::AppendEntriesReply(AppendEntriesReply {
-        term,
-        outcome,
-        read_round: ReadRound(0),
-    }))
+    let reply = AppendEntriesReply { term, outcome, read_round: ReadRound(0) };
+    Some(Message::AppendEntriesReply(reply))
 }
