@@ -85,7 +85,8 @@ fn watch(cluster: &mut Cluster, time: Duration) -> BTreeSet<(u64, u64)> {
     seen
 }
 
-/// Watches for a hundred election timeouts, in parts that are shorter than the patience of a wait.
+/// Watches for ten election timeouts, or in the full sweep for a hundred, in parts
+/// that are shorter than the patience of a wait.
 fn watch_long(cluster: &mut Cluster) -> BTreeSet<(u64, u64)> {
     (0..size(1, 10)).flat_map(|_| watch(cluster, ELECTION_TIMEOUT * 10)).collect()
 }
