@@ -95,9 +95,9 @@ mod tests {
 
     #[test]
     fn an_item_is_tried_again_after_an_earlier_one_has_gone() {
-        let fails = |items: &[u32]| matches!(items, [1, 2, 3] | [2, 3] | [2]);
-        assert_eq!(shrink_once(vec![1, 2, 3], fails), [2, 3]);
-        assert_eq!(shrink(vec![1, 2, 3], fails), [2]);
+        let fails = |items: &[u32]| matches!(items, [1, 2, 3, 4] | [1, 3, 4] | [1, 3]);
+        assert_eq!(shrink_once(vec![1, 2, 3, 4], fails), [1, 3, 4]);
+        assert_eq!(shrink(vec![1, 2, 3, 4], fails), [1, 3]);
     }
 
     #[test]
