@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
-use raft_checker::config::{BoundedConfig, Catalog, Tier};
+use raft_checker::config::{Catalog, Tier};
 use raft_checker::control::{Control, StopReason};
 use raft_checker::runs::trace_file;
 use raft_cli::file::Destination;
@@ -16,12 +16,13 @@ use raft_cli::json::{JsonArgs, JsonFile};
 use raft_cli::options::{ThreadsArgs, positive_duration, shell_word};
 use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Share};
-use raft_conform::trace::{BadTrace, hold};
+use raft_conform::trace::hold;
 use raft_conform::{
     CompletedTests, Found, Progress, conform, first_start, log_store, show, snapshot_transfer,
 };
 use raft_support::watchdog::watched;
 use raft_view::exit_code::Exit;
+use serde_json::Value;
 
 use crate::failure::Failure;
 use report::Run;
@@ -90,11 +91,18 @@ impl Files {
         Ok(Files { out, json, save: args.save.as_ref().map(new).transpose()? })
     }
 
-    fn save(&self, found: &Found) -> Result<(), Failure> {
-        let Some(file) = &self.save else { return Ok(()) };
-        let mut bytes = Vec::new();
-        found.trace.write(&mut bytes).expect("a vector takes everything");
-        Ok(file.write(&bytes)?)
+    /// Writes every output, also if an earlier one fails.
+    fn finish(mut self, found: Option<&Found>, json: &Value, text: &str) -> Result<(), Failure> {
+        let saved = self.save.as_ref().zip(found).map_or(Ok(()), |(file, found)| {
+            let mut bytes = Vec::new();
+            found.trace.write(&mut bytes).expect("a vector takes everything");
+            file.write(&bytes)
+        });
+        let written = self.json.write(json);
+        self.out.print(text);
+        saved?;
+        written?;
+        Ok(self.out.finish()?)
     }
 }
 
@@ -102,8 +110,9 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     if let Some(path) = &args.trace {
         return run_trace(args, path);
     }
-    let configs = choose(args)?;
-    let mut files = Files::open(args)?;
+    let catalog = Catalog::open(args.configs.as_deref())?;
+    let configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
+    let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
     let threads = args.threads.number();
     let mut run = Run { threads, ..Run::default() };
@@ -119,63 +128,40 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         }
         let started = Instant::now();
         let name = format!("{} ({place} of {})", config.name, configs.len());
-        let threads = run.threads;
         let conformed = watch
             .run(&name, |control, progress| conform(config, &tried, threads, control, progress));
-        run.add(conformed, started.elapsed());
+        run.configs.push((conformed, started.elapsed()));
     }
     run.left_out = configs.len() - run.configs.len();
     run.stopped = watch.control.stopped();
     run.seconds = watch.began.elapsed().as_secs_f64();
     let exit = run.exit();
-    let saved = run.found().map_or(Ok(()), |(_, found)| files.save(found));
-    let written = files.json.write(&run.to_json(exit));
-    files.out.print(&run.show(&replay_advice(args)));
-    saved?;
-    written?;
-    files.out.finish()?;
+    files.finish(run.found(), &run.to_json(exit), &run.show(&replay_advice(args)))?;
     Ok(exit)
 }
 
 fn run_trace(args: &Args, path: &Path) -> Result<Exit, Failure> {
     let trace = trace_file::read(path);
     let trace = trace.map_err(|source| Failure::Trace { path: path.to_owned(), source })?;
-    let mut files = Files::open(args)?;
+    let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
     let held = watch.run("the trace", |control, progress| hold(&trace, control, progress));
-    let (held, found) = held.map_err(|bad| bad_trace(path, &bad))?;
+    let advice = "nothing was tried; raftcheck replay shows what the model does with a whole trace";
+    let (held, found) =
+        held.map_err(|bad| Failure::input(format!("{}: {bad}", path.display()), advice))?;
     let stopped = watch.control.stopped();
     let exit = match (&found, stopped) {
         (Some(_), _) => Exit::Diverged,
         (None, Some(_)) => Exit::Incomplete,
         (None, None) => Exit::Fine,
     };
-    let saved = found.as_ref().map_or(Ok(()), |found| files.save(found));
-    let written = files.json.write(&report::trace_json(held, found.as_ref(), exit));
-    files.out.print(&report::trace(&trace, held, exit, stopped, watch.began.elapsed()));
+    let mut text = report::trace(&trace, held, exit, stopped, watch.began.elapsed());
     if let Some(found) = &found {
-        let name = raft_cli::text::name(path);
-        let shown = show::divergence(&name, found, &replay_advice(args));
-        files.out.print(&format!("\n{shown}"));
+        text.push('\n');
+        text += &show::divergence(&raft_cli::text::name(path), found, &replay_advice(args));
     }
-    saved?;
-    written?;
-    files.out.finish()?;
+    files.finish(found.as_ref(), &report::trace_json(held, found.as_ref(), exit), &text)?;
     Ok(exit)
-}
-
-fn bad_trace(path: &Path, bad: &BadTrace) -> Failure {
-    Failure::Input {
-        what: format!("{}: {bad}", path.display()),
-        advice: "nothing was tried; raftcheck replay shows what the model does with a whole trace"
-            .to_owned(),
-    }
-}
-
-/// Returns the chosen configurations.
-fn choose(args: &Args) -> Result<Vec<BoundedConfig>, Failure> {
-    let catalog = Catalog::open(args.configs.as_deref())?;
-    Ok(catalog.choose(&args.names, args.tier.map(Tier::from))?)
 }
 
 /// Runs one part of the work after the other, and watches the time limit, signals and the progress.
@@ -222,10 +208,8 @@ impl Watch {
 
 /// Returns advice on how to reproduce a difference.
 fn replay_advice(args: &Args) -> String {
-    match &args.save {
-        Some(path) => {
-            format!("Again: raftgate conform --trace {}", shell_word(&path.to_string_lossy()))
-        }
+    match args.save.as_ref().map(|path| shell_word(&path.to_string_lossy())) {
+        Some(file) => format!("Again: raftgate conform --trace {file}"),
         None => "Again: say --save FILE, and then raftgate conform --trace FILE".to_owned(),
     }
 }

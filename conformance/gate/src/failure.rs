@@ -23,7 +23,7 @@ pub(crate) enum Failure {
     #[error(transparent)]
     Print(#[from] PrintError),
     #[error("cannot write {}: {source}", path.display())]
-    Folder { path: PathBuf, source: std::io::Error },
+    Write { path: PathBuf, source: std::io::Error },
     #[error("{}: {message}", path.display())]
     Mistake { path: PathBuf, text: String, span: std::ops::Range<usize>, message: String },
     #[error("{what}")]
@@ -31,6 +31,10 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    pub(crate) fn input(what: impl Into<String>, advice: &str) -> Failure {
+        Failure::Input { what: what.into(), advice: advice.to_owned() }
+    }
+
     /// Prints the error, its place, and advice.
     pub(crate) fn print(&self) {
         if let Failure::Mistake { path, text, span, message } = self {

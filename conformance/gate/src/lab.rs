@@ -111,7 +111,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 fn unknown(unknown: &UnknownTest) -> Failure {
     let nearest = unknown.nearest.join(", ");
     let advice = format!("did you mean {nearest}? `raftgate lab --list` shows all");
-    Failure::Input { what: unknown.to_string(), advice }
+    Failure::input(unknown.to_string(), &advice)
 }
 
 fn list(tests: &[&Test]) -> String {

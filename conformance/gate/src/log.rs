@@ -9,7 +9,7 @@ use clap::ValueEnum;
 use raft_cli::file::FileError;
 use raft_cli::json::JsonArgs;
 use raft_core::NodeId;
-use raft_logs::column_log::{Filter, Form, Layout, Options, Span, Topic, show};
+use raft_logs::column_log::{Filter, Form, Layout, LogError, Options, Span, Topic, show};
 use raft_support::text_width::terminal_width;
 use raft_view::exit_code::Exit;
 
@@ -131,7 +131,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         true
     };
     match show(&args.files, &options, out, &mut wait) {
-        Ok(errors) => fail_with_the_last(errors),
+        Ok(errors) => fail_with_the_last(&errors),
         // The reader of the output has closed the pipe.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Exit::Fine),
         Err(source) => Err(FileError::Write { path: PathBuf::from("the output"), source }.into()),
@@ -139,15 +139,13 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 }
 
 /// Prints the errors of the files except for the last one, which it returns.
-fn fail_with_the_last(errors: Vec<raft_logs::column_log::LogError>) -> Result<Exit, Failure> {
-    let failure = |error: raft_logs::column_log::LogError| Failure::Input {
-        what: error.to_string(),
-        advice: error.advice().to_owned(),
-    };
-    let mut failures: Vec<Failure> = errors.into_iter().map(failure).collect();
-    let Some(last) = failures.pop() else { return Ok(Exit::Fine) };
-    failures.iter().for_each(Failure::print);
-    Err(last)
+fn fail_with_the_last(errors: &[LogError]) -> Result<Exit, Failure> {
+    let failure = |error: &LogError| Failure::input(error.to_string(), error.advice());
+    let Some((last, others)) = errors.split_last() else { return Ok(Exit::Fine) };
+    for error in others {
+        failure(error).print();
+    }
+    Err(failure(last))
 }
 
 impl Args {
@@ -158,12 +156,8 @@ impl Args {
             (false, true) => Form::Json,
             (false, false) => {
                 let width = self.form.width.map_or_else(terminal_width, usize::from);
-                Form::Columns(Layout {
-                    width,
-                    cut: self.form.cut,
-                    coloured,
-                    around: self.filter.around,
-                })
+                let (cut, around) = (self.form.cut, self.filter.around);
+                Form::Columns(Layout { width, cut, coloured, around })
             }
         }
     }

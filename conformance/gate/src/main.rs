@@ -5,6 +5,7 @@
 
 mod conform;
 mod failure;
+mod files;
 mod lab;
 mod log;
 mod mutate;

@@ -17,6 +17,7 @@ use self::cargo_mutants::{CargoMutants, Tests};
 use self::explanations::{EXPLANATIONS, Explanations};
 use self::mutation::{Mutation, Outcome};
 use crate::failure::Failure;
+use crate::files::{create_folder, read, write};
 use crate::repository::{CORE, git, root, target};
 
 /// The page of the results for all of raft-core.
@@ -62,7 +63,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         let (path, page) = (root.join(PAGE), page::page(&mutations, &explanations));
         if args.write {
             write(&path, &page)?;
-        } else if raft_cli::text::read(&path).ok() != Some(page) {
+        } else if read(&path).ok() != Some(page) {
             writeln!(out, "{PAGE} is out of date: run `raftgate mutate --resume --write`.");
             is_fine = false;
         }
@@ -78,8 +79,7 @@ fn try_all(
     explanations: &Explanations,
 ) -> Result<(Vec<Mutation>, Option<&'static str>), Failure> {
     let folder = target(root).join("raftgate/mutate");
-    std::fs::create_dir_all(&folder)
-        .map_err(|source| Failure::Folder { path: folder.clone(), source })?;
+    create_folder(&folder)?;
     let diff = args.since.as_ref().map(|since| write_diff(root, since, &folder)).transpose()?;
     let tool = CargoMutants::find_or_install(root, &folder, diff)?;
     let mut mutations = tool.list()?;
@@ -116,10 +116,9 @@ fn write_diff(root: &Path, since: &str, folder: &Path) -> Result<PathBuf, Failur
 /// Takes over the outcomes of the last run, for lines that are still the same.
 fn resume(mutations: &mut [Mutation], last_run: &Path) -> Result<(), Failure> {
     let known = read(last_run).ok().and_then(|text| serde_json::from_str(&text).ok());
-    let known: Vec<Mutation> = known.ok_or_else(|| Failure::Input {
-        what: format!("there are no results of an earlier run in {}", last_run.display()),
-        advice: "leave out --resume".to_owned(),
-    })?;
+    let missing = format!("there are no results of an earlier run in {}", last_run.display());
+    let known: Vec<Mutation> =
+        known.ok_or_else(|| Failure::input(missing, "leave out --resume"))?;
     for mutation in mutations {
         let is_same = |old: &&Mutation| old.name == mutation.name && old.line == mutation.line;
         mutation.outcome = known.iter().find(is_same).map_or(Outcome::Unnoticed, |old| old.outcome);
@@ -149,12 +148,4 @@ fn print(out: &mut Output, mutations: &[Mutation], explanations: &Explanations) 
         writeln!(out, "Add a test to model/core/tests, or the reason to {EXPLANATIONS}.");
     }
     open.is_empty()
-}
-
-fn read(path: &Path) -> Result<String, Failure> {
-    raft_cli::text::read(path).map_err(|source| Failure::Read { path: path.to_owned(), source })
-}
-
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    std::fs::write(path, text).map_err(|source| Failure::Folder { path: path.to_owned(), source })
 }

@@ -67,16 +67,11 @@ mod tests {
     #[test]
     fn every_job_is_done_once() {
         let mut done = Vec::new();
-        run(
-            100,
-            3,
-            &Interrupt::default(),
-            |place| place,
-            |result| {
-                done.extend(result);
-                Next::Begin
-            },
-        );
+        let look = |result: Option<u64>| {
+            done.extend(result);
+            Next::Begin
+        };
+        run(100, 3, &Interrupt::default(), |place| place, look);
         done.sort_unstable();
         assert_eq!(done, (0..100).collect::<Vec<_>>());
     }
@@ -84,16 +79,11 @@ mod tests {
     #[test]
     fn no_job_begins_after_enough() {
         let mut done = 0;
-        run(
-            u64::MAX,
-            1,
-            &Interrupt::default(),
-            |place| place,
-            |result| {
-                done += u64::from(result.is_some());
-                Next::BeginNoMore
-            },
-        );
+        let look = |result: Option<u64>| {
+            done += u64::from(result.is_some());
+            Next::BeginNoMore
+        };
+        run(u64::MAX, 1, &Interrupt::default(), |place| place, look);
         assert!(done >= 1);
     }
 

@@ -31,11 +31,12 @@ use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 
 use self::cache::{Cache, file_name};
-use self::job::{Ended, Job};
+use self::job::Ended;
 use self::plan::{Check, Plan, Tier};
 use self::programs::{PROGRAMS, Programs};
 use self::results::{Change, CheckResult, Results, SCHEMA, Shard, Status};
 use crate::failure::Failure;
+use crate::files::create_folder;
 use crate::repository::{CORE, PLAN, root, target};
 pub(crate) use merge::{Args as MergeArgs, run as merge};
 
@@ -77,12 +78,10 @@ pub(crate) struct Args {
 }
 
 fn shard(text: &str) -> Result<Shard, String> {
-    let parsed = text.split_once('/').and_then(|(index, count)| {
-        Some(Shard { index: index.parse().ok()?, count: count.parse().ok()? })
-    });
-    let is_possible = |shard: &Shard| (1..=shard.count).contains(&shard.index);
-    parsed
-        .filter(is_possible)
+    text.split_once('/')
+        .and_then(|(index, count)| Some((index.parse().ok()?, count.parse().ok()?)))
+        .map(|(index, count)| Shard { index, count })
+        .filter(|shard| (1..=shard.count).contains(&shard.index))
         .ok_or_else(|| "write the part and their number, as in 1/4".to_owned())
 }
 
@@ -161,10 +160,8 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 /// Returns only if that fails. Builds with the profile of the tests: after a change, that takes seconds,
 /// and the release profile minutes.
 fn run_as_built(root: &Path) -> Failure {
-    let failed = |what: String| Failure::Input {
-        what,
-        advice: "the messages of cargo are above; nothing was checked".to_owned(),
-    };
+    let advice = "the messages of cargo are above; nothing was checked";
+    let failed = |what: String| Failure::input(what, advice);
     // The same selection as in `cargo run --profile gate --bin raftgate`, so that nothing is built twice.
     let mut build = cargo();
     build.args(["build", "--locked", "--profile=gate"]);
@@ -226,15 +223,14 @@ fn planned(
 }
 
 /// Returns the checks of a shard. All shards get about the same sum of budgets.
-fn in_shard(checks: Vec<&Check>, shard: Option<Shard>) -> Vec<Check> {
+fn in_shard(mut checks: Vec<&Check>, shard: Option<Shard>) -> Vec<Check> {
     let Some(Shard { index, count }) = shard else {
         return checks.into_iter().cloned().collect();
     };
-    let mut sorted = checks;
-    sorted.sort_by(|a, b| (b.budget, &a.name).cmp(&(a.budget, &b.name)));
+    checks.sort_by(|a, b| (b.budget, &a.name).cmp(&(a.budget, &b.name)));
     let mut sums = vec![Duration::ZERO; count];
     let mut mine = Vec::new();
-    for check in sorted {
+    for check in checks {
         let least = (0..count).min_by_key(|place| sums[*place]).unwrap_or(0);
         sums[least] += check.budget;
         if least + 1 == index {
@@ -335,8 +331,8 @@ impl Gate {
             };
             progress.clear();
             self.print(&result);
-            if !result.unchanged && ![CHANGED_RULES, CHANGED_LINES].contains(&result.name.as_str())
-            {
+            let is_of_change = [CHANGED_RULES, CHANGED_LINES].contains(&result.name.as_str());
+            if !result.unchanged && !is_of_change {
                 cache.put(&result);
             }
             results.push(result);
@@ -407,9 +403,9 @@ impl Gate {
             let report = files.report.to_string_lossy().into_owned();
             arguments.extend(["--json".to_owned(), report, "--force".to_owned()]);
         }
-        let (log, root) = (files.log.clone(), self.root.clone());
-        let job = Job { program: &program, arguments: &arguments, folder: &root, log, budget };
-        let finished = job.run(|elapsed| {
+        let mut command = Command::new(&program);
+        command.args(arguments).current_dir(&self.root);
+        let finished = job::run(command, &files.log, budget, |elapsed| {
             progress.show(format!("{}  {} s", check.name, elapsed.as_secs()), Some(share));
             self.interrupt.requested()
         });
@@ -454,8 +450,7 @@ impl Gate {
         let _ = std::fs::remove_file(&files.report);
         let _ = std::fs::remove_dir_all(&files.out);
         for folder in [&logs, &reports, &files.out] {
-            std::fs::create_dir_all(folder)
-                .map_err(|source| Failure::Folder { path: folder.clone(), source })?;
+            create_folder(folder)?;
         }
         Ok(files)
     }
@@ -473,7 +468,7 @@ impl Gate {
             writeln!(self.out, "{}", wrap(because, "    "));
         }
         if result.status != Status::Passed {
-            for line in last_lines(&result.output, SHOWN_LINES) {
+            for line in result.last_lines() {
                 writeln!(self.out, "    | {line}");
             }
             writeln!(self.out, "    Again: {}", result.command);
@@ -486,12 +481,4 @@ struct Files {
     log: PathBuf,
     report: PathBuf,
     out: PathBuf,
-}
-
-/// The most lines of the output of a check that are shown.
-const SHOWN_LINES: usize = 60;
-
-/// Returns the last lines of a text.
-fn last_lines(text: &str, most: usize) -> impl Iterator<Item = &str> {
-    text.lines().skip(text.lines().count().saturating_sub(most))
 }

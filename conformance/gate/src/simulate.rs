@@ -232,20 +232,18 @@ fn keep(outcome: &Outcome, again: &str) -> Kept {
 /// Returns the answers in conflict, or the whole history if no conflict is found.
 fn keep_history(history: &History<Operation, Answer>) -> Kept {
     let report = check::<KvModel>(history, Limit::default());
-    let Some(conflict) = conflict::<KvModel>(history, &report) else {
-        let mut bytes = Vec::new();
-        history.write(&mut bytes).expect("a vector takes everything");
-        let length = format!("{} operations", history.calls().len());
-        return Kept { length, bytes, shown: report.to_string() };
+    let (history, shown) = match conflict::<KvModel>(history, &report) {
+        Some(conflict) => {
+            let shown = format!(
+                "Each server does what the model does; what clients were told shows the failure.\n\n{conflict}"
+            );
+            (History::new(conflict.calls).expect("a part of a history is one"), shown)
+        }
+        None => (history.clone(), report.to_string()),
     };
-    let shown = format!(
-        "Each server does what the model does; what clients were told shows the failure.\n\n{conflict}"
-    );
-    let length = format!("{} operations", conflict.calls.len());
     let mut bytes = Vec::new();
-    let history = History::new(conflict.calls).expect("a part of a history is one");
     history.write(&mut bytes).expect("a vector takes everything");
-    Kept { length, bytes, shown }
+    Kept { length: format!("{} operations", history.calls().len()), bytes, shown }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "for people")]

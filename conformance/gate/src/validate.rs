@@ -1,6 +1,5 @@
 //! `raftgate validate`: trace validation of the logs of a real cluster.
 
-use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use raft_cli::json::JsonArgs;
@@ -34,16 +33,13 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let mut shown = raft_cli::progress::Progress::new();
     let result = validate(&args.logs, Options { resumed: args.resumed }, &mut |progress| {
         let Progress { records, bytes, total } = progress;
-        let what = format_args!("{} records, bytes:", count(records)).to_string();
+        let what = format!("{} records, bytes:", count(records));
         shown.show(what, Some(Share { done: bytes, all: total }));
     });
     shown.clear();
-    let report = result.map_err(|error| Failure::Input {
-        what: error.to_string(),
-        advice: "give the whole trace log of each server, one file for each; `raftd run --trace-log FILE` \
-                 writes it"
-            .to_owned(),
-    })?;
+    let advice = "give the whole trace log of each server, one file for each; `raftd run --trace-log FILE` \
+                  writes it";
+    let report = result.map_err(|error| Failure::input(error.to_string(), advice))?;
     let written = json.write(&report.to_json());
     out.print(&show(&report));
     written?;
@@ -52,20 +48,15 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 }
 
 fn show(report: &ValidationReport) -> String {
-    let mut out = servers(report);
-    out.push('\n');
+    let servers = servers(report);
     if report.is_explained() {
-        out.push_str(&summary(report));
-        return out;
+        return format!("{servers}\n{}", summary(report));
     }
-    let explained = count(report.steps());
-    let _ = writeln!(
-        out,
-        "REFUSED: after {explained} steps no order of the rest is a run of the model."
-    );
-    let _ = writeln!(out, "The next record of each server that is not explained:\n");
-    out.push_str(&report.explain());
-    out
+    let (explained, rest) = (count(report.steps()), report.explain());
+    format!(
+        "{servers}\nREFUSED: after {explained} steps no order of the rest is a run of the model.\n\
+         The next record of each server that is not explained:\n\n{rest}"
+    )
 }
 
 /// Returns a table of the explained part of each log.
@@ -120,7 +111,5 @@ fn summary(report: &ValidationReport) -> String {
     let means_not = "That says nothing about what clients were told, about what state machines and \
                      snapshots contain, about lines that a kill took away before anybody saw anything \
                      of them, or about other runs.";
-    let mut out = lines.join("\n");
-    let _ = writeln!(out, "\n\n{verdict}\n{}\n{}", wrap(means, ""), wrap(means_not, ""));
-    out
+    format!("{}\n\n{verdict}\n{}\n{}\n", lines.join("\n"), wrap(means, ""), wrap(means_not, ""))
 }

@@ -74,11 +74,8 @@ impl Explanation {
         furthest: &Furthest,
         budget: &mut Budget,
     ) -> Explanation {
-        let mut returns: Vec<(u64, usize)> = calls
-            .iter()
-            .enumerate()
-            .filter_map(|(index, call)| Some((call.answer()?.0, index)))
-            .collect();
+        let returned = |index: usize| Some((calls[index].answer()?.0, index));
+        let mut returns: Vec<(u64, usize)> = (0..calls.len()).filter_map(returned).collect();
         returns.sort_unstable();
         // The search could place everything that returned before this deadline.
         let fine = returns.partition_point(|(returned, _)| *returned < furthest.deadline);

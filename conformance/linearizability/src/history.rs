@@ -123,17 +123,10 @@ impl<O, A> History<O, A> {
     ///
     /// Fails if a call did not return after its invocation.
     pub fn new(calls: Vec<Call<O, A>>) -> Result<History<O, A>, HistoryError> {
-        for (index, call) in calls.iter().enumerate() {
-            match call.answer() {
-                Some((returned, _)) if returned <= call.invoked => {
-                    return Err(HistoryError::ReturnBeforeCall {
-                        place: index + 1,
-                        client: call.client,
-                        invoked: call.invoked,
-                        returned,
-                    });
-                }
-                _ => {}
+        for (place, call) in (1..).zip(&calls) {
+            let (client, invoked) = (call.client, call.invoked);
+            if let Some((returned, _)) = call.answer().filter(|(end, _)| *end <= invoked) {
+                return Err(HistoryError::ReturnBeforeCall { place, client, invoked, returned });
             }
         }
         Ok(History { calls })

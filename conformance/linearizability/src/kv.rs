@@ -8,8 +8,6 @@
 //! exact: versions are whole numbers that only have to increase, so they can be chosen one by one,
 //! each as low as possible.
 
-use std::collections::HashSet;
-
 use super::model::{Effect, Model};
 use super::observed_values::{Content, Observed};
 use super::operation::{Answer, Operation};
@@ -20,8 +18,6 @@ use super::{Bytes, Call};
 #[derive(Clone, Debug)]
 pub struct KvModel {
     observed: Observed,
-    /// The suffixes of appends of unknown outcome that are in no observed value.
-    never_seen: HashSet<Bytes>,
 }
 
 /// The state of a key.
@@ -134,13 +130,11 @@ impl Model for KvModel {
             Some((_, Answer::Found { value, .. })) => Some(value),
             _ => None,
         });
-        let observed = Observed::new(observed);
         let appended = calls.iter().filter_map(|call| match &call.operation {
             Operation::Append { suffix } if call.is_unknown() => Some(suffix),
             _ => None,
         });
-        let never_seen = appended.filter(|suffix| observed.never_holds(suffix)).cloned().collect();
-        KvModel { observed, never_seen }
+        KvModel { observed: Observed::new(observed, appended) }
     }
 
     fn infer(calls: &[Call<Operation, Answer>]) -> Vec<Call<Operation, Answer>> {
@@ -256,8 +250,7 @@ impl Model for KvModel {
                 Operation::CompareAndSet { expected: there, value: other },
             ) => here == there && self.observed.content(one) == self.observed.content(other),
             (Operation::Append { suffix: one }, Operation::Append { suffix: other }) => {
-                let never = self.never_seen.contains(one) && self.never_seen.contains(other);
-                one == other || never && one.len() == other.len()
+                self.observed.suffixes_are_alike(one, other)
             }
             _ => one == other,
         }

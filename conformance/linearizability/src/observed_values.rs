@@ -5,12 +5,17 @@
 //! distinguished. So a model does not have to store bytes: a value is either a prefix of an
 //! observed value, or it is unseen. This makes states small, and many of them become equal.
 
+use std::collections::HashSet;
+
 use super::Bytes;
 
-/// All values that reads returned, sorted.
+/// What reads have shown of a key.
 #[derive(Clone, Debug)]
 pub(super) struct Observed {
+    /// All values that reads returned, sorted.
     values: Vec<Bytes>,
+    /// The suffixes of appends of unknown outcome that are in none of these values.
+    never_seen: HashSet<Bytes>,
 }
 
 /// A value, in terms of the observed values.
@@ -32,12 +37,23 @@ impl Content {
 }
 
 impl Observed {
-    pub(super) fn new<'a>(values: impl Iterator<Item = &'a Bytes>) -> Observed {
+    /// Takes the values that reads returned, and the suffixes of appends of unknown outcome.
+    pub(super) fn new<'a>(
+        values: impl Iterator<Item = &'a Bytes>,
+        suffixes: impl Iterator<Item = &'a Bytes>,
+    ) -> Observed {
         // Appending starts from the empty value, so it is included even if no read returned it.
         let mut values: Vec<Bytes> = values.cloned().chain([Bytes::default()]).collect();
         values.sort_unstable();
         values.dedup();
-        Observed { values }
+        let never_seen = suffixes.filter(|suffix| is_in_none(suffix, &values)).cloned().collect();
+        Observed { values, never_seen }
+    }
+
+    /// Returns whether no read can tell which of two suffixes an append of unknown outcome had.
+    pub(super) fn suffixes_are_alike(&self, one: &Bytes, other: &Bytes) -> bool {
+        let never = self.never_seen.contains(one) && self.never_seen.contains(other);
+        one == other || never && one.len() == other.len()
     }
 
     pub(super) fn content(&self, value: &[u8]) -> Content {
@@ -76,20 +92,6 @@ impl Observed {
         self.bytes(content).is_some_and(|bytes| value.starts_with(bytes))
     }
 
-    /// Returns whether no observed value contains `suffix`, so that appending it never makes an
-    /// observed value. Always `false` for the empty suffix.
-    pub(super) fn never_holds(&self, suffix: &[u8]) -> bool {
-        // A prefix of another value contains no additional bytes.
-        let is_last = |place: &usize| {
-            let next = self.values.get(place + 1);
-            next.is_none_or(|next| !next.starts_with(&self.values[*place]))
-        };
-        !suffix.is_empty()
-            && (0..self.values.len()).filter(is_last).all(|place| {
-                self.values[place].windows(suffix.len()).all(|window| window != suffix)
-            })
-    }
-
     pub(super) fn longest(&self) -> usize {
         self.values.iter().map(|value| value.len()).max().unwrap_or_default()
     }
@@ -100,4 +102,14 @@ impl Observed {
             Content::Unseen { length } => format!("a value of length {length} that nobody read"),
         }
     }
+}
+
+/// Returns whether none of the sorted values contains `suffix`, so that appending it never makes one of
+/// them. Always `false` for the empty suffix.
+fn is_in_none(suffix: &[u8], values: &[Bytes]) -> bool {
+    // A prefix of another value contains no additional bytes.
+    let is_last =
+        |place: &usize| values.get(place + 1).is_none_or(|next| !next.starts_with(&values[*place]));
+    let lacks = |place: usize| values[place].windows(suffix.len()).all(|window| window != suffix);
+    !suffix.is_empty() && (0..values.len()).filter(is_last).all(lacks)
 }

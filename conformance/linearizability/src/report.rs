@@ -114,11 +114,8 @@ impl fmt::Display for HistoryReport {
                 }
                 Verdict::GaveUp(furthest) => {
                     writeln!(f, "Key {key}: GAVE UP after {steps} steps. This is no success.")?;
-                    writeln!(
-                        f,
-                        "Of its {calls} calls, {unknown} have an unknown outcome. Raise the"
-                    )?;
-                    writeln!(f, "limit, or record with more keys.\n\n{furthest}")?;
+                    write!(f, "Of its {calls} calls, {unknown} have an unknown outcome. ")?;
+                    writeln!(f, "Raise the\nlimit, or record with more keys.\n\n{furthest}")?;
                 }
             }
         }

@@ -357,13 +357,11 @@ impl<'a, M: Model> Search<'a, M> {
         let mut deadline = u64::MAX;
         let mut candidates = Vec::new();
         for index in missing(&self.placed, first) {
-            match self.known.get(index) {
-                Some(known) if known.invoked <= deadline => {
-                    deadline = deadline.min(known.returned);
-                    candidates.push(index);
-                }
-                _ => break,
+            if self.known[index].invoked > deadline {
+                break;
             }
+            deadline = deadline.min(self.known[index].returned);
+            candidates.push(index);
         }
         let lowest = self.by_rank.get(lowest).and_then(|index| self.known[*index].rank);
         candidates.retain(|index| {
@@ -503,22 +501,13 @@ fn missing(set: &FixedBitSet, start: usize) -> impl Iterator<Item = usize> {
 }
 
 fn known<'a, M: Model>(model: &M, calls: &'a [Call<M::Operation, M::Answer>]) -> Vec<Known<'a, M>> {
-    let mut known: Vec<_> = calls
-        .iter()
-        .enumerate()
-        .filter_map(|(index, call)| {
-            let (returned, answer) = call.answer()?;
-            Some(Known {
-                call: index,
-                invoked: call.invoked,
-                returned,
-                operation: &call.operation,
-                answer,
-                rank: model.rank(&call.operation, answer),
-                effect: model.effect(&call.operation, Some(answer)),
-            })
-        })
-        .collect();
+    let answered = calls.iter().enumerate().filter_map(|(index, call)| {
+        let (returned, answer) = call.answer()?;
+        let (invoked, operation) = (call.invoked, &call.operation);
+        let (rank, effect) = (model.rank(operation, answer), model.effect(operation, Some(answer)));
+        Some(Known { call: index, invoked, returned, operation, answer, rank, effect })
+    });
+    let mut known: Vec<_> = answered.collect();
     known.sort_by_key(|known| known.invoked);
     known
 }
@@ -527,19 +516,12 @@ fn unknown<'a, M: Model>(
     model: &M,
     calls: &'a [Call<M::Operation, M::Answer>],
 ) -> Vec<Pending<'a, M>> {
-    let mut unknown: Vec<Pending<'a, M>> = calls
-        .iter()
-        .enumerate()
-        .filter(|(_, call)| call.is_unknown())
-        .map(|(index, call)| Pending {
-            call: index,
-            invoked: call.invoked,
-            operation: &call.operation,
-            effect: model.effect(&call.operation, None),
-            twin: None,
-        })
-        .filter(|pending| pending.effect != Effect::Reads)
-        .collect();
+    let pending = (0..calls.len()).filter(|call| calls[*call].is_unknown()).map(|call| {
+        let (invoked, operation) = (calls[call].invoked, &calls[call].operation);
+        Pending { call, invoked, operation, effect: model.effect(operation, None), twin: None }
+    });
+    let mut unknown: Vec<Pending<'a, M>> = pending.collect();
+    unknown.retain(|pending| pending.effect != Effect::Reads);
     unknown.sort_by_key(|pending| pending.invoked);
     for index in 1..unknown.len() {
         let is_alike =

@@ -1,7 +1,6 @@
 //! The model of a key without versions, which exists from the start with the empty value. This is
 //! the key-value service of course assignments, such as MIT's 6.5840.
 
-use std::collections::HashSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -64,8 +63,6 @@ impl fmt::Display for ValueAnswer {
 #[derive(Clone, Debug)]
 pub struct ValueModel {
     observed: Observed,
-    /// The suffixes of appends of unknown outcome that are in no observed value.
-    never_seen: HashSet<Bytes>,
     /// The length of the longest observed value, if no call is a put.
     only_grows_to: Option<usize>,
 }
@@ -80,18 +77,17 @@ impl Model for ValueModel {
     type State = ValueState;
 
     fn new(calls: &[Call<ValueOperation, ValueAnswer>]) -> ValueModel {
-        let observed = Observed::new(calls.iter().filter_map(|call| match call.answer() {
+        let values = calls.iter().filter_map(|call| match call.answer() {
             Some((_, ValueAnswer::Value { value })) => Some(value),
             _ => None,
-        }));
-        let puts = calls.iter().any(|call| matches!(call.operation, ValueOperation::Put { .. }));
-        let only_grows_to = (!puts).then(|| observed.longest());
+        });
         let appended = calls.iter().filter_map(|call| match &call.operation {
             ValueOperation::Append { suffix } if call.is_unknown() => Some(suffix),
             _ => None,
         });
-        let never_seen = appended.filter(|suffix| observed.never_holds(suffix)).cloned().collect();
-        ValueModel { observed, never_seen, only_grows_to }
+        let observed = Observed::new(values, appended);
+        let puts = calls.iter().any(|call| matches!(call.operation, ValueOperation::Put { .. }));
+        ValueModel { only_grows_to: (!puts).then(|| observed.longest()), observed }
     }
 
     fn initial(&self) -> ValueState {
@@ -156,8 +152,7 @@ impl Model for ValueModel {
                 self.observed.content(one) == self.observed.content(other)
             }
             (ValueOperation::Append { suffix: one }, ValueOperation::Append { suffix: other }) => {
-                let never = self.never_seen.contains(one) && self.never_seen.contains(other);
-                one == other || never && one.len() == other.len()
+                self.observed.suffixes_are_alike(one, other)
             }
             _ => one == other,
         }

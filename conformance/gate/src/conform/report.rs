@@ -1,6 +1,5 @@
 //! The report of `raftgate conform`.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -47,10 +46,6 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    pub(crate) fn add(&mut self, conformed: Conformed, time: Duration) {
-        self.configs.push((conformed, time));
-    }
-
     pub(crate) fn diverged(&self) -> bool {
         matches!(self.start, Some(Err(_)))
             || matches!(self.log_stores, Some(Err(_)))
@@ -58,12 +53,9 @@ impl Run {
             || self.configs.iter().any(|(config, _)| config.diverged())
     }
 
-    /// Returns the first difference that was found in a configuration, with the configuration's
-    /// name.
-    pub(crate) fn found(&self) -> Option<(&str, &Found)> {
-        self.configs.iter().find_map(|(config, _)| {
-            config.divergence.as_ref().map(|found| (config.config.as_str(), found))
-        })
+    /// Returns the first difference that was found in a configuration.
+    pub(crate) fn found(&self) -> Option<&Found> {
+        self.configs.iter().find_map(|(config, _)| config.divergence.as_ref())
     }
 
     pub(crate) fn exit(&self) -> Exit {
@@ -131,15 +123,12 @@ impl Run {
     /// Returns a table of the transitions that were tried, out of those that are known, by kind of
     /// action and role.
     fn actions(&self) -> String {
-        let sum =
-            |of: fn(&Conformed) -> &BTreeMap<(&'static str, &'static str), u64>, action, role| {
-                self.sum(|config| of(config).get(&(action, role)).copied().unwrap_or(0))
-            };
         let header: Vec<&str> = std::iter::once("action").chain(ROLES).collect();
         let rows = ACTIONS.iter().map(|(action, _)| {
             let cells = ROLES.iter().map(|role| {
-                let known = sum(|config| &config.known, *action, *role);
-                let covered = sum(|config| &config.covered, *action, *role);
+                let cell = (*action, *role);
+                let known = self.sum(|config| config.known.get(&cell).copied().unwrap_or(0));
+                let covered = self.sum(|config| config.covered.get(&cell).copied().unwrap_or(0));
                 if known == 0 { "-".to_owned() } else { share(covered, known) }
             });
             std::iter::once((*action).to_owned()).chain(cells).collect()

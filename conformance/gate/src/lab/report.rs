@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::ops::Range;
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use raft_lab::{Level, Outcome};
 use raft_support::columns;
 use raft_support::text_width::wrap;
@@ -28,8 +29,7 @@ pub(super) fn show(tallies: &[Tally], wall: Duration) -> String {
             out.push_str(&failure(failed));
         }
         if tally.failed.len() > TOLD {
-            let seeds = tally.failed[TOLD..].iter().map(|failed| failed.seed.to_string());
-            let seeds = seeds.take(20).collect::<Vec<_>>().join(", ");
+            let seeds = tally.failed[TOLD..].iter().take(20).map(|failed| failed.seed).join(", ");
             let more = format!("{} fails with more seeds: {seeds}", tally.test.name);
             let _ = writeln!(out, "\n{}", wrap(&more, ""));
         }

@@ -140,8 +140,5 @@ fn escaped(text: &str) -> String {
 }
 
 fn failed(what: &str) -> Failure {
-    Failure::Input {
-        what: format!("cargo-mutants {what}"),
-        advice: "its messages are above".to_owned(),
-    }
+    Failure::input(format!("cargo-mutants {what}"), "its messages are above")
 }

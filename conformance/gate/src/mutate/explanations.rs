@@ -6,6 +6,7 @@ use serde::Deserialize;
 
 use super::mutation::{Mutation, Outcome};
 use crate::failure::Failure;
+use crate::files::{parse_toml, read_settings};
 
 /// The file's place below the root of the repository.
 pub(super) const EXPLANATIONS: &str = "specs/mutations.toml";
@@ -35,13 +36,7 @@ impl Explanation {
 
 impl Explanations {
     pub(super) fn read(root: &Path) -> Result<Explanations, Failure> {
-        let path = root.join(EXPLANATIONS);
-        let text = raft_cli::text::read_settings(&path)
-            .map_err(|source| Failure::Read { path: path.clone(), source })?;
-        toml::from_str(&text).map_err(|error| {
-            let (span, message) = (error.span().unwrap_or(0..0), error.message().to_owned());
-            Failure::Mistake { path, text: text.clone(), span, message }
-        })
+        read_settings(root.join(EXPLANATIONS), parse_toml)
     }
 
     /// Returns the reason why a change is not noticed.

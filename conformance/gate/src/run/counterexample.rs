@@ -106,6 +106,7 @@ fn of_run(configuration: &str, path: &Path, replay: &Replay) -> Option<Counterex
         rules: step.asked.iter().map(asked_rule).collect(),
     };
     let clusters = std::iter::once(&replay.start).chain(replay.steps.iter().map(|s| &s.after));
+    let state = |server: &Server| json!(ServerState::of(server));
     let states = clusters.map(|cluster| cluster.servers.iter().map(state).collect());
     let sentence =
         |property: Property| (property.name().to_owned(), property.sentence().to_owned());
@@ -122,10 +123,6 @@ fn of_run(configuration: &str, path: &Path, replay: &Replay) -> Option<Counterex
         svg: svg(replay, "", Theme::Auto),
         mermaid: mermaid(replay),
     })
-}
-
-fn state(server: &Server) -> Value {
-    json!(ServerState::of(server))
 }
 
 fn asked_rule((rule, answer): &(Rule, Answer)) -> AskedRule {

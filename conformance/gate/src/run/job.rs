@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -34,46 +34,37 @@ pub(crate) struct Finished {
     pub(crate) output: String,
 }
 
-/// A command to run.
-pub(crate) struct Job<'a> {
-    pub(crate) program: &'a Path,
-    pub(crate) arguments: &'a [String],
-    pub(crate) folder: &'a Path,
-    /// The file that gets the whole output.
-    pub(crate) log: PathBuf,
-    pub(crate) budget: Duration,
-}
-
-impl Job<'_> {
-    /// Runs the command in a process group of its own. `watch` is called now and then with the time
-    /// since the start, and returns whether the user wants the program to end.
-    ///
-    /// # Errors
-    ///
-    /// If the program cannot be started or its output cannot be kept.
-    pub(crate) fn run(&self, mut watch: impl FnMut(Duration) -> bool) -> std::io::Result<Finished> {
-        let log = File::create(&self.log)?;
-        let mut command = Command::new(self.program);
-        command.args(self.arguments).current_dir(self.folder);
-        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        let (started, mut is_interrupted) = (Instant::now(), false);
-        let mut group = ProcessGroup::spawn(&mut command)?;
-        let status = group.wait_while(|elapsed| {
-            is_interrupted = watch(elapsed);
-            !is_interrupted && elapsed < self.budget
-        })?;
-        let ended = match status {
-            Some(status) => Ended::ByItself(status.code()),
-            None if is_interrupted => Ended::Interrupted,
-            None => Ended::OutOfBudget,
-        };
-        if status.is_none() {
-            group.terminate();
-            group.wait_while(|waited| waited < GRACE)?;
-        }
-        group.kill();
-        Ok(Finished { ended, took: started.elapsed(), output: tail(&self.log)? })
+/// Runs a command in a process group of its own. The file `log` gets its whole output. `watch` is called
+/// now and then with the time since the start, and returns whether the user wants the program to end.
+///
+/// # Errors
+///
+/// If the program cannot be started or its output cannot be kept.
+pub(crate) fn run(
+    mut command: Command,
+    log: &Path,
+    budget: Duration,
+    mut watch: impl FnMut(Duration) -> bool,
+) -> std::io::Result<Finished> {
+    let file = File::create(log)?;
+    command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
+    let (started, mut is_interrupted) = (Instant::now(), false);
+    let mut group = ProcessGroup::spawn(&mut command)?;
+    let status = group.wait_while(|elapsed| {
+        is_interrupted = watch(elapsed);
+        !is_interrupted && elapsed < budget
+    })?;
+    let ended = match status {
+        Some(status) => Ended::ByItself(status.code()),
+        None if is_interrupted => Ended::Interrupted,
+        None => Ended::OutOfBudget,
+    };
+    if status.is_none() {
+        group.terminate();
+        group.wait_while(|waited| waited < GRACE)?;
     }
+    group.kill();
+    Ok(Finished { ended, took: started.elapsed(), output: tail(log)? })
 }
 
 /// Returns the end of a file.

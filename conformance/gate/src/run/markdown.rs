@@ -2,10 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::results::{CheckResult, Results, Status};
+use itertools::Itertools as _;
 
-/// The most lines of the output of a check.
-const MOST_LINES: usize = 60;
+use super::results::{CheckResult, Results, Status};
 
 /// Returns a summary of the results.
 pub(crate) fn summary(results: &Results) -> String {
@@ -21,8 +20,7 @@ pub(crate) fn summary(results: &Results) -> String {
             ("Mutants that take these rules out", &change.mutants),
         ] {
             if !names.is_empty() {
-                let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-                let _ = writeln!(out, "- {what}: {}", names.join(", "));
+                let _ = writeln!(out, "- {what}: `{}`", names.join("`, `"));
             }
         }
         out.push('\n');
@@ -31,13 +29,8 @@ pub(crate) fn summary(results: &Results) -> String {
     for check in &results.checks {
         let time =
             if check.unchanged { "before".to_owned() } else { format!("{:.1} s", check.seconds) };
-        let _ = writeln!(
-            out,
-            "| {} | {} | {time} | {:.0} s |",
-            escape(&check.name),
-            check.status.name(),
-            check.budget_seconds
-        );
+        let (name, status) = (escape(&check.name), check.status.name());
+        let _ = writeln!(out, "| {name} | {status} | {time} | {:.0} s |", check.budget_seconds);
     }
     for check in results.checks.iter().filter(|check| check.status != Status::Passed) {
         write_check(&mut out, check);
@@ -64,15 +57,10 @@ fn write_check(out: &mut String, check: &CheckResult) {
             run.mermaid.trim_end()
         );
     }
-    let skipped = check.output.lines().count().saturating_sub(MOST_LINES);
-    let lines: Vec<&str> = check.output.lines().skip(skipped).collect();
-    let fence = fence(&check.output);
-    if !lines.is_empty() {
-        let _ = writeln!(
-            out,
-            "<details><summary>Output</summary>\n\n{fence}text\n{}\n{fence}\n\n</details>",
-            lines.join("\n")
-        );
+    if !check.output.is_empty() {
+        let (fence, lines) = (fence(&check.output), check.last_lines().join("\n"));
+        let output = format!("{fence}text\n{lines}\n{fence}");
+        let _ = writeln!(out, "<details><summary>Output</summary>\n\n{output}\n\n</details>");
     }
 }
 
@@ -84,18 +72,9 @@ fn fence(text: &str) -> String {
 
 /// Escapes a text for a line of Markdown.
 fn escape(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '|' | '<' | '>' | '*' | '_' | '`' | '[' | ']' | '\\' => {
-                out.push('\\');
-                out.push(letter);
-            }
-            '\n' => out.push(' '),
-            letter => out.push(letter),
-        }
-    }
-    out
+    let escape = |letter| r"|<>*_`[]\".contains(letter).then_some('\\');
+    let line = text.replace('\n', " ");
+    line.chars().flat_map(|letter| escape(letter).into_iter().chain([letter])).collect()
 }
 
 #[cfg(test)]

@@ -3,14 +3,17 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use itertools::Itertools as _;
 use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::output::Output;
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 
+use super::plan::Tier;
 use super::report;
-use super::results::{Results, SCHEMA, Status};
+use super::results::{Results, SCHEMA, Shard, Status};
 use crate::failure::Failure;
+use crate::files;
 
 /// Put the results of the shards of one run together, and write a report.
 ///
@@ -28,8 +31,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let mut all = Vec::new();
     for path in &args.files {
-        let text = raft_cli::text::read(path)
-            .map_err(|source| Failure::Read { path: path.clone(), source })?;
+        let text = files::read(path)?;
         all.push(parse(&text).map_err(|what| refuse(format!("{}: {what}", path.display())))?);
     }
     let merged = merge(all).map_err(refuse)?;
@@ -43,7 +45,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 
 fn refuse(what: String) -> Failure {
     let advice = "name the results of all shards of one run, each once; nothing was written";
-    Failure::Input { what, advice: advice.to_owned() }
+    Failure::input(what, advice)
 }
 
 fn parse(text: &str) -> Result<Results, String> {
@@ -73,16 +75,11 @@ fn merge(all: Vec<Results>) -> Result<Results, String> {
     for other in all {
         let other_shard = other.shard.ok_or("one of the files has the results of a whole run")?;
         if (other.tier, other_shard.count) != (merged.tier, shard.count) {
-            return Err(format!(
-                "they do not belong together: shard {} of {} of the tier {}, and shard {} of {} of the \
-                 tier {}",
-                shard.index,
-                shard.count,
-                merged.tier.name(),
-                other_shard.index,
-                other_shard.count,
-                other.tier.name(),
-            ));
+            let name = |Shard { index, count }: Shard, tier: Tier| {
+                format!("shard {index} of {count} of the tier {}", tier.name())
+            };
+            let (one, another) = (name(shard, merged.tier), name(other_shard, other.tier));
+            return Err(format!("they do not belong together: {one}, and {another}"));
         }
         if other.key != merged.key {
             return Err(format!(
@@ -97,12 +94,9 @@ fn merge(all: Vec<Results>) -> Result<Results, String> {
         merged.change = merged.change.or(other.change);
         merged.checks.extend(other.checks);
     }
-    let missing: Vec<String> = (1..=shard.count)
-        .filter(|index| !indexes.contains(index))
-        .map(|index| index.to_string())
-        .collect();
+    let missing = (1..=shard.count).filter(|index| !indexes.contains(index)).join(", ");
     if !missing.is_empty() {
-        return Err(format!("shard {} of {} is missing", missing.join(", "), shard.count));
+        return Err(format!("shard {missing} of {} is missing", shard.count));
     }
     merged.checks.sort_by(|a, b| a.name.cmp(&b.name));
     merged.verdict = Status::worst(merged.checks.iter().map(|check| check.status));
@@ -113,8 +107,6 @@ fn merge(all: Vec<Results>) -> Result<Results, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::plan::Tier;
-    use super::super::results::Shard;
     use super::*;
 
     fn shard(index: usize, count: usize) -> Results {

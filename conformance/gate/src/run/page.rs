@@ -185,13 +185,10 @@ fn scrubber(run: &Counterexample) -> Markup {
 
 fn steps(run: &Counterexample) -> Markup {
     let before = |place: usize| place.checked_sub(1).map_or(&run.start, |b| &run.steps[b].servers);
-    let class = |place: usize| {
-        let number = Some(place + 1);
-        match number {
-            number if number == Some(run.violation) => "violation",
-            number if number == run.contradicts => "contradicted",
-            _ => "",
-        }
+    let class = |place: usize| match place + 1 {
+        number if number == run.violation => "violation",
+        number if Some(number) == run.contradicts => "contradicted",
+        _ => "",
     };
     html! {
         div.wide.steps tabindex="0" {
@@ -249,12 +246,11 @@ fn baseline_change(change: &Value) -> Markup {
             dl.servers {
                 div { dt { "server" } dd { (text(&cause["server"])) } }
                 div { dt { "input" } dd { (text(&cause["input"])) } }
-                div { dt { "before" } dd {
-                    @if step["before"].is_object() { (effect(&step["before"])) } @else { "does not happen" }
-                } }
-                div { dt { "now" } dd {
-                    @if step["now"].is_object() { (effect(&step["now"])) } @else { "does not happen" }
-                } }
+                @for when in ["before", "now"] {
+                    div { dt { (when) } dd {
+                        @if step[when].is_object() { (effect(&step[when])) } @else { "does not happen" }
+                    } }
+                }
             }
         }
         (numbers("Counts", &change["counts"]))
@@ -345,17 +341,16 @@ fn checks(results: &Results) -> Markup {
 
 /// Shows the reports of the checks as they are: coverage, mutants, conformance, seeds.
 fn ledgers(results: &Results) -> Markup {
-    let has_output = |check: &&CheckResult| !check.output.is_empty();
+    let is_shown =
+        |check: &&CheckResult| check.status == Status::Passed && !check.output.is_empty();
     html! {
         section id="ledgers" {
             h2 { "Ledgers" }
             p { "The output of every check that passed: counts, coverage, mutants, conformance, seeds." }
-            @for check in results.checks.iter().filter(has_output) {
-                @if check.status == Status::Passed {
-                    details {
-                        summary { (check.name) }
-                        pre tabindex="0" { (check.output) }
-                    }
+            @for check in results.checks.iter().filter(is_shown) {
+                details {
+                    summary { (check.name) }
+                    pre tabindex="0" { (check.output) }
                 }
             }
         }

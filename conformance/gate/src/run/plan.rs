@@ -5,10 +5,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::ValueEnum;
+use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
 use crate::failure::Failure;
+use crate::files::{Mistake, parse_toml, read_settings};
 use crate::repository::PLAN;
 
 /// How much time a run of the gate is worth.
@@ -67,9 +69,6 @@ pub(crate) struct Check {
     pub(crate) reads: Vec<String>,
 }
 
-/// A mistake in the plan: its place in the text, in bytes, and what is wrong.
-type Mistake = (std::ops::Range<usize>, String);
-
 /// The file, word for word.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -99,15 +98,11 @@ impl Plan {
     ///
     /// If it cannot be read or has a mistake.
     pub(crate) fn read(root: &Path) -> Result<Plan, Failure> {
-        let path = root.join(PLAN);
-        let text = raft_cli::text::read_settings(&path)
-            .map_err(|source| Failure::Read { path: path.clone(), source })?;
-        Plan::parse(&text).map_err(|(span, message)| Failure::Mistake { path, text, span, message })
+        read_settings(root.join(PLAN), Plan::parse)
     }
 
     fn parse(text: &str) -> Result<Plan, Mistake> {
-        let file: File = toml::from_str(text)
-            .map_err(|error| (error.span().unwrap_or(0..0), error.message().to_owned()))?;
+        let file: File = parse_toml(text)?;
         let mut budgets = BTreeMap::new();
         for (tier, budget) in file.budgets {
             budgets.insert(tier, duration(&budget)?);
@@ -118,12 +113,10 @@ impl Plan {
             if !names.insert(check.name.get_ref().clone()) {
                 return Err((check.name.span(), "another check has this name".to_owned()));
             }
-            for source in &check.reads {
-                if !file.sources.contains_key(source.get_ref()) {
-                    let known: Vec<&str> = file.sources.keys().map(String::as_str).collect();
-                    let message = format!("no such sources; there are {}", known.join(", "));
-                    return Err((source.span(), message));
-                }
+            let is_unknown = |name: &&Spanned<String>| !file.sources.contains_key(name.get_ref());
+            if let Some(source) = check.reads.iter().find(is_unknown) {
+                let known = file.sources.keys().join(", ");
+                return Err((source.span(), format!("no such sources; there are {known}")));
             }
             let command: Vec<String> =
                 check.command.get_ref().split_whitespace().map(str::to_owned).collect();

@@ -1,5 +1,6 @@
 //! The results of a run of the gate, as data. Every report is made from them.
 
+use itertools::Itertools as _;
 use raft_view::exit_code::Exit;
 use serde::{Deserialize, Serialize};
 
@@ -8,6 +9,9 @@ use super::plan::Tier;
 
 /// The version of the form of the results.
 pub(crate) const SCHEMA: u64 = 1;
+
+/// The most lines of the output of a check that are shown.
+const SHOWN_LINES: usize = 60;
 
 /// The results of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -174,35 +178,32 @@ impl Status {
     }
 }
 
+impl CheckResult {
+    /// Returns the end of its output, as much as people are shown.
+    pub(crate) fn last_lines(&self) -> impl Iterator<Item = &str> {
+        self.output.lines().skip(self.output.lines().count().saturating_sub(SHOWN_LINES))
+    }
+}
+
 impl Results {
     /// Returns the verdict in one line.
     pub(crate) fn headline(&self) -> String {
         let all = self.checks.len();
-        let count = |status| self.checks.iter().filter(|check| check.status == status).count();
-        let passed = count(Status::Passed);
+        let passed = self.checks.iter().filter(|check| check.status == Status::Passed).count();
         let unchanged = self.checks.iter().filter(|check| check.unchanged).count();
         let skipped = match unchanged {
             0 => String::new(),
             unchanged => format!(", {unchanged} of them before, and nothing they read has changed"),
         };
-        let others: Vec<String> = [
-            Status::Broken,
-            Status::Unusable,
-            Status::Failed,
-            Status::Diverged,
-            Status::Incomplete,
-            Status::Vacuous,
-            Status::Changed,
-        ]
-        .into_iter()
-        .filter(|status| count(*status) > 0)
-        .map(|status| format!("; {} {}", count(status), status.name().to_lowercase()))
-        .collect();
+        // The worst status comes first.
+        let statuses = self.checks.iter().map(|check| check.status);
+        let others = statuses.sorted_by_key(|status| status.exit()).dedup_with_count();
+        let others = others
+            .filter(|(_, status)| *status != Status::Passed)
+            .map(|(count, status)| format!("; {count} {}", status.name().to_lowercase()))
+            .join("");
         let (verdict, tier) = (self.verdict.name(), self.tier.name());
-        format!(
-            "{verdict}: {passed} of {all} checks of the tier {tier} passed{skipped}{}.",
-            others.concat()
-        )
+        format!("{verdict}: {passed} of {all} checks of the tier {tier} passed{skipped}{others}.")
     }
 }
 

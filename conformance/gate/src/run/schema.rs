@@ -6,17 +6,12 @@
 //! to say. The report of a program is described by that program, and is any JSON here. Nothing of this is
 //! a part of the program itself.
 
-use std::path::PathBuf;
-
 use boon::{Compiler, Schemas};
+use raft_testing::{json, repository};
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
 use super::results::Results;
-
-fn in_repository(name: &str) -> PathBuf {
-    PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).join(name)
-}
 
 fn schema() -> Value {
     let generator = SchemaSettings::draft2020_12().for_serialize().into_generator();
@@ -32,13 +27,12 @@ fn validate(value: &Value) -> Vec<String> {
 }
 
 fn stored() -> Value {
-    let text = std::fs::read_to_string(in_repository("conformance/browser/results.json"));
-    serde_json::from_str(&text.expect("it is there")).expect("JSON")
+    json(&repository("conformance/browser/results.json"))
 }
 
 #[test]
 fn the_schema_is_current() {
-    let path = in_repository("specs/results.schema.json");
+    let path = repository("specs/results.schema.json");
     let text = serde_json::to_string_pretty(&schema()).expect("plain data") + "\n";
     if std::env::var_os("UPDATE_SCHEMA").is_some() {
         std::fs::write(&path, &text).expect("the folder is ours");

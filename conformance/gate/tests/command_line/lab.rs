@@ -6,6 +6,7 @@ use std::process::Output;
 use raft_lab::{run, select};
 use raft_testing::{stderr, stdout};
 
+use super::column_log_files::lines;
 use super::run as raftgate;
 
 fn lab(arguments: &[&str]) -> Output {
@@ -34,8 +35,7 @@ fn it_runs_what_is_chosen_and_says_what_came_of_it() {
     assert_eq!(output.status.code(), Some(0), "{out}");
     assert!(out.contains("2 tests, 4 runs, 0 failed"), "{out}");
     assert!(out.lines().all(|line| line.len() <= 100), "{out}");
-    let json: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(&file).expect("a file")).expect("JSON");
+    let json = raft_testing::json(&file);
     assert_eq!(json["passed"], true);
     assert_eq!(json["tests"][1]["test"], "Persist3");
     assert_eq!(json["tests"][1]["passed"], 2);
@@ -75,12 +75,8 @@ fn the_logs_of_a_run_are_shown_in_columns_and_explained_by_the_model() {
         let tests = select(&[name.to_owned()]).expect("a test of the suite");
         let mut files = Vec::new();
         for (id, records) in run(tests[0], 3, true).node_logs {
-            let mut bytes = Vec::new();
-            for record in records {
-                record.write(&mut bytes).expect("it is written");
-            }
             let path = directory.path().join(format!("{id}.jsonl"));
-            std::fs::write(&path, bytes).expect("it is written");
+            std::fs::write(&path, lines(&records)).expect("it is written");
             files.push(path.to_str().expect("a path").to_owned());
         }
         let files: Vec<&str> = files.iter().map(String::as_str).collect();

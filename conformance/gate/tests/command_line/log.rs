@@ -2,16 +2,16 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
-use raft_core::Input;
+use raft_testing::{stderr, stdout};
 
 use super::column_log_cluster::Cluster;
 use super::column_log_files::{corpus, lines};
 
 fn program(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftgate"));
-    command.arg("log").args(arguments).env_remove("NO_COLOR").env_remove("CLICOLOR_FORCE");
+    let mut command = super::command(&["log"]);
+    command.args(arguments).env_remove("NO_COLOR").env_remove("CLICOLOR_FORCE");
     command
 }
 
@@ -27,7 +27,7 @@ fn trace() -> String {
 fn a_whole_file_is_shown_and_the_exit_code_is_zero() {
     let output = run(&[&trace()]);
     assert_eq!(output.status.code(), Some(0));
-    let text = String::from_utf8(output.stdout).expect("text");
+    let text = stdout(&output);
     assert!(text.contains("L1 c0 a0 leads") && !text.contains('\u{1b}'), "{text}");
     assert!(output.stderr.is_empty());
 }
@@ -50,8 +50,8 @@ fn what_is_wrong_with_a_file_is_said_after_what_is_right() {
     let missing = Path::new("nowhere").join("log").display().to_string();
     let output = run(&[&missing, &trace()]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&output.stdout).contains("L1 c0 a0 leads"));
-    let message = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(stdout(&output).contains("L1 c0 a0 leads"));
+    let message = stderr(&output);
     assert!(message.contains("cannot read") && message.contains("help:"), "{message}");
     assert!(!message.contains("panicked"), "{message}");
 }
@@ -79,7 +79,7 @@ fn the_picture_is_as_wide_as_asked_for_and_leaves_nothing_out() {
     let text = |arguments: &[&str]| {
         let output = run(&[&[trace.as_str()], arguments].concat());
         assert_eq!(output.status.code(), Some(0), "{arguments:?}");
-        String::from_utf8(output.stdout).expect("text")
+        stdout(&output)
     };
     for width in [40, 80, 100, 160] {
         let text = text(&["--width", &width.to_string()]);
@@ -94,7 +94,7 @@ fn the_picture_is_as_wide_as_asked_for_and_leaves_nothing_out() {
 fn topics_are_read_in_any_case() {
     let output = run(&[&trace(), "--topic", "ELEC,term", "--topic", "Boot"]);
     assert_eq!(output.status.code(), Some(0));
-    let text = String::from_utf8(output.stdout).expect("text");
+    let text = stdout(&output);
     assert!(text.contains("ELEC") && text.contains("TERM") && text.contains("BOOT"), "{text}");
     assert!(!text.contains("DISK"), "{text}");
 }
@@ -102,9 +102,7 @@ fn topics_are_read_in_any_case() {
 #[test]
 fn a_reader_that_goes_away_is_no_error() {
     // More output than fits into a pipe, so that the program writes to the closed pipe.
-    let mut cluster = Cluster::new(1);
-    cluster.input(0, Input::ElectionTimeout);
-    cluster.settle();
+    let mut cluster = Cluster::led_by(0, 1);
     for _ in 0..4000 {
         cluster.propose(0, "x");
         cluster.settle();
@@ -113,9 +111,7 @@ fn a_reader_that_goes_away_is_no_error() {
     let path = folder.path().join("n1.log");
     std::fs::write(&path, lines(&cluster.logs()[0])).expect("the folder is ours");
 
-    let mut command = program(&[&path.display().to_string()]);
-    command.stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().expect("the program starts");
+    let mut child = program(&[&path.display().to_string()]).spawn().expect("the program starts");
     let mut first = String::new();
     let mut stdout = BufReader::new(child.stdout.take().expect("it is piped"));
     stdout.read_line(&mut first).expect("a line");
@@ -123,5 +119,5 @@ fn a_reader_that_goes_away_is_no_error() {
     drop(stdout);
     let output = child.wait_with_output().expect("it ends");
     assert_eq!(output.status.code(), Some(0));
-    assert!(output.stderr.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(output.stderr.is_empty(), "{}", stderr(&output));
 }

@@ -5,6 +5,7 @@ mod conform;
 mod lab;
 mod log;
 mod mutate;
+mod repository;
 mod run;
 mod saved_files;
 mod validate;
@@ -24,7 +25,7 @@ mod column_log_files;
 mod conform_traces;
 #[path = "../../../logs/tests/validate/logs.rs"]
 #[expect(dead_code, reason = "the suite of the logs needs more of it")]
-mod logs;
+pub(crate) mod logs;
 
 use std::process::{Child, Command, Output, Stdio};
 

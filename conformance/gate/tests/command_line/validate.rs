@@ -2,18 +2,15 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 use raft_testing::{stderr, stdout};
-use serde_json::Value;
 
 use super::cluster::Cluster;
 use super::logs::Logs;
 
 fn raftgate(logs: &[PathBuf], more: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftgate"));
-    command.arg("validate").args(logs).args(more);
-    command.output().expect("the program is there")
+    super::command(&["validate"]).args(logs).args(more).output().expect("raftgate was built")
 }
 
 fn tampered() -> Logs {
@@ -56,7 +53,7 @@ fn logs_that_are_refused_end_with_3_and_the_line() {
     assert!(out.contains("Rules that the model asked in this step:"), "{out}");
     fits(&out, directory.path());
 
-    let result: Value = serde_json::from_slice(&fs::read(json).expect("it was written")).unwrap();
+    let result = raft_testing::json(&json);
     assert_eq!(result["explained"], false);
     let incomplete = &result["servers"][1]["incomplete"];
     assert_eq!(incomplete["rule"], "diverges-from-the-model");

@@ -177,6 +177,12 @@ impl Cluster {
         self.server_mut(id).kill();
     }
 
+    /// Kills all servers, and then starts them.
+    pub(crate) fn kill_and_start_all(&mut self) {
+        self.ids().into_iter().for_each(|id| self.kill(id));
+        self.ids().into_iter().for_each(|id| self.start(id));
+    }
+
     /// Returns the number of processes that were killed.
     pub(crate) fn kills(&self) -> u64 {
         self.servers.iter().map(|server| server.kills).sum()

@@ -23,12 +23,7 @@ fn servers_are_killed_one_after_the_other_and_all_at_once() {
     }
     for _ in 0..3 {
         load.wait_for(&mut cluster, 100);
-        for id in IDS {
-            cluster.kill(id);
-        }
-        for id in IDS {
-            cluster.start(id);
-        }
+        cluster.kill_and_start_all();
     }
     judge(&mut cluster, load, Floor { answered: 1100, elections: 6, kills: 14, resets: 0 });
 }

@@ -11,7 +11,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use super::clients::{Ballast, Load};
-use super::cluster::{Cluster, IDS, pairs};
+use super::cluster::{Cluster, pairs};
 use super::proxy::Mode;
 use super::snapshots::SMALL;
 use super::verdict::{Floor, judge};
@@ -37,11 +37,8 @@ fn everything_goes_wrong_at_any_time() {
             load.wait_for(&mut cluster, 40);
         }
     }
-    judge(
-        &mut cluster,
-        load,
-        Floor { answered: 10 * failures, elections: 2, kills: failures / 8, resets: 0 },
-    );
+    let floor = Floor { answered: 10 * failures, elections: 2, kills: failures / 8, resets: 0 };
+    judge(&mut cluster, load, floor);
 }
 
 /// Causes a failure of servers or links. Most failures last until everything is healed. Returns a
@@ -64,12 +61,7 @@ fn fail(cluster: &mut Cluster, random: &mut SmallRng) -> String {
             format!("n{id} is killed and started")
         }
         6 => {
-            for id in IDS {
-                cluster.kill(id);
-            }
-            for id in IDS {
-                cluster.start(id);
-            }
+            cluster.kill_and_start_all();
             "all are killed and started".to_owned()
         }
         7..9 => {

@@ -1,12 +1,11 @@
 //! Logs of a real cluster that were changed afterwards are refused at the place of the change.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use itertools::Itertools;
-use raft_core::Index;
-use raft_logs::validate::{Options, Refusal, ValidationReport, validate};
-use raft_trace::{NodeDigest, NodeRecord};
+use raft_logs::validate::{Options, Refusal, validate};
+use raft_trace::NodeRecord;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
@@ -14,6 +13,7 @@ use serde_json::{Value, json};
 use super::clients::Load;
 use super::cluster::Cluster;
 use super::verdict::{Floor, judge, trace_logs};
+use crate::command_line::logs::{Logs, Place};
 
 /// The number of places that are changed in each way.
 const PLACES: usize = 12;
@@ -28,14 +28,12 @@ fn what_is_taken_out_swapped_or_changed_in_the_logs_is_found_where_it_was() {
     load.wait_for(&mut cluster, 50);
     judge(&mut cluster, load, Floor { answered: 150, elections: 2, kills: 1, resets: 0 });
 
-    let logs = Logs::read(&trace_logs(&cluster));
-    let directory = cluster.directory().join("tampered");
-    fs::create_dir(&directory).expect("there is room for a directory");
+    let logs = read(&trace_logs(&cluster));
     let mut random = SmallRng::seed_from_u64(7);
     at_places(&logs, &mut random, |changed, server, line, _| {
         changed.files[server].remove(line);
-        let place = changed.contradiction(&directory, server);
-        assert_eq!(place.line, line, "{place:?}");
+        let place = contradiction(changed, server);
+        assert_eq!(place.line, line + 1, "{place:?}");
         assert!(matches!(place.refusal, Refusal::Sequence { .. }), "{place:?}");
         true
     });
@@ -43,17 +41,19 @@ fn what_is_taken_out_swapped_or_changed_in_the_logs_is_found_where_it_was() {
         if !change(&mut changed.files[server][line], random) {
             return false;
         }
-        let place = changed.contradiction(&directory, server);
-        assert_eq!(place.line, line, "{place:?}");
+        let place = contradiction(changed, server);
+        assert_eq!(place.line, line + 1, "{place:?}");
         assert!(matches!(place.refusal, Refusal::Diverges { .. }), "{place:?}");
         true
     });
     at_places(&logs, &mut random, |changed, server, line, _| {
-        if !swap(&mut changed.files[server], line) {
+        // A swap is certain to be detected only if the second step increases one of these numbers.
+        if growing(changed, server, line) == growing(changed, server, line + 1) {
             return false;
         }
-        let place = changed.contradiction(&directory, server);
-        assert!([line, line + 1].contains(&place.line), "{line}: {place:?}");
+        changed.swap_steps(server, line);
+        let place = contradiction(changed, server);
+        assert!([line + 1, line + 2].contains(&place.line), "{line}: {place:?}");
         true
     });
 }
@@ -75,60 +75,23 @@ fn the_order_in_which_logs_are_given_does_not_matter() {
     assert!(reports.iter().all_equal(), "{reports:#?}");
 }
 
-/// The lines of the logs of all servers.
-#[derive(Clone, Debug)]
-struct Logs {
-    files: Vec<Vec<String>>,
+fn read(paths: &[PathBuf]) -> Logs {
+    let lines = |path: &PathBuf| {
+        let text = fs::read_to_string(path).expect("it was read before");
+        text.lines().map(str::to_owned).collect()
+    };
+    Logs { files: paths.iter().map(lines).collect() }
 }
 
-/// The place at which a log is contradicted: the line, counted from 0, and the reason.
-#[derive(Debug)]
-struct Place {
-    line: usize,
-    refusal: Refusal,
-}
-
-impl Logs {
-    fn read(paths: &[PathBuf]) -> Logs {
-        let lines = |path: &PathBuf| {
-            let text = fs::read_to_string(path).expect("it was read before");
-            text.lines().map(str::to_owned).collect()
-        };
-        Logs { files: paths.iter().map(lines).collect() }
-    }
-
-    fn validate(&self, directory: &Path) -> ValidationReport {
-        let paths = self.files.iter().enumerate().map(|(place, lines)| {
-            let path = directory.join(format!("n{}.jsonl", place + 1));
-            fs::write(&path, lines.join("\n") + "\n").expect("there is room for files");
-            path
-        });
-        let paths: Vec<PathBuf> = paths.collect();
-        validate(&paths, Options::default(), &mut |_| {}).expect("every line can be read")
-    }
-
-    /// Returns the place at which the log of a server is contradicted. The logs of other servers
-    /// may wait for steps that this log has lost. They may be contradicted only by a circle of
-    /// servers that wait for each other.
-    fn contradiction(&self, directory: &Path, server: usize) -> Place {
-        let report = self.validate(directory);
-        let is_own = |id: u64| id == server as u64 + 1;
-        let (own, others): (Vec<_>, Vec<_>) =
-            report.contradictions().partition(|(log, _)| is_own(log.id.0));
-        let is_circle = |refusal: &Refusal| matches!(refusal, Refusal::Circle { .. });
-        assert!(others.iter().all(|(_, other)| is_circle(&other.refusal)), "{others:?}");
-        let [(_, incomplete)] = own.as_slice() else { panic!("{}", report.explain()) };
-        let line = usize::try_from(incomplete.line).expect("a short file") - 1;
-        Place { line, refusal: incomplete.refusal.clone() }
-    }
-
-    /// Returns whether a line is a step that another step of the same incarnation follows.
-    fn goes_on_after(&self, server: usize, line: usize) -> bool {
-        let lines = &self.files[server];
-        [line, line + 1]
-            .iter()
-            .all(|line| lines.get(*line).is_some_and(|line| digest(line).is_some()))
-    }
+/// Returns the place at which the log of a server is contradicted. The logs of other servers may wait
+/// for steps that this log has lost. They may be contradicted only by a circle of servers that wait for
+/// each other.
+fn contradiction(logs: &Logs, server: usize) -> Place {
+    let (own, others): (Vec<_>, Vec<_>) =
+        logs.contradictions().into_iter().partition(|place| place.server == server);
+    let is_circle = |other: &Place| matches!(other.refusal, Refusal::Circle { .. });
+    assert!(others.iter().all(is_circle), "{others:?}");
+    own.into_iter().exactly_one().expect("its log is contradicted")
 }
 
 /// Changes the logs in one way, at many random places.
@@ -151,12 +114,10 @@ fn at_places(
     panic!("only {changed} places could be changed");
 }
 
-/// Returns the digest of the server after a step.
-fn digest(line: &str) -> Option<NodeDigest> {
-    match NodeRecord::parse(line) {
-        Ok(NodeRecord::Step { after, .. }) => Some(after),
-        _ => None,
-    }
+/// Returns the numbers that never decrease, after a step: the term, the commit index and the applied index.
+fn growing(logs: &Logs, server: usize, line: usize) -> Option<[u64; 3]> {
+    let NodeRecord::Step { after, .. } = logs.record(server, line)? else { return None };
+    Some([after.term.0, after.commit.0, after.applied.0])
 }
 
 /// Increases a number in the effects or the digest of a step. Returns false if there is none.
@@ -182,38 +143,4 @@ fn numbers_in<'a>(value: &'a mut Value, found: &mut Vec<&'a mut Value>) {
         Value::Object(fields) => fields.values_mut().for_each(|field| numbers_in(field, found)),
         _ => {}
     }
-}
-
-/// Swaps a step and the next one, and keeps the sequence numbers of the lines. Returns false if the
-/// swap might not be detectable. It is detectable if the second step increases the term, the commit
-/// index or the applied index, because these never decrease.
-fn swap(lines: &mut [String], first: usize) -> bool {
-    let grows = |digest: NodeDigest| -> [Index; 3] {
-        [Index(digest.term.0), digest.commit, digest.applied]
-    };
-    let (Ok(one), Ok(other)) =
-        (NodeRecord::parse(&lines[first]), NodeRecord::parse(&lines[first + 1]))
-    else {
-        return false;
-    };
-    let (Some(before), Some(after)) = (digest(&lines[first]), digest(&lines[first + 1])) else {
-        return false;
-    };
-    if grows(before) == grows(after) {
-        return false;
-    }
-    let NodeRecord::Step { seq, .. } = one else { return false };
-    lines[first] = line_of(other, seq);
-    lines[first + 1] = line_of(one, seq + 1);
-    true
-}
-
-/// Returns a step as a line with another sequence number.
-fn line_of(mut record: NodeRecord, number: u64) -> String {
-    if let NodeRecord::Step { seq, .. } = &mut record {
-        *seq = number;
-    }
-    let mut bytes = Vec::new();
-    record.write(&mut bytes).expect("memory takes it");
-    String::from_utf8(bytes).expect("JSON is text").trim_end().to_owned()
 }

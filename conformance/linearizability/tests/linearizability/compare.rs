@@ -13,15 +13,16 @@ use std::time::{Duration, Instant};
 use porcupine_rs::{CheckResult, check_operations_timeout};
 use proptest::prelude::*;
 use raft_linearizability::{
-    Bytes, Call, History, KvModel, Limit, Model, Operation, Outcome, ValueModel, ValueOperation,
-    check,
+    Bytes, Call, History, KvModel, Limit, Model, Outcome, ValueModel, check,
 };
 use raft_testing::size;
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use todc_utils::{Action, Specification, WGLChecker};
 
 use crate::plain::{BoundedKv, Plain, PlainKv, PlainValue};
-use crate::simulate::{KvService, Random, Simulation, ValueService, forget_a_write, swap_answers};
+use crate::simulate::{
+    KvService, Random, Service, Simulation, ValueService, small_simulation, swap_answers,
+};
 
 /// A specification that the other checkers can share between threads, print and compare.
 trait Shared: Plain<Operation: Debug + Send + Sync, Answer: Debug + PartialEq + Send + Sync>
@@ -37,10 +38,11 @@ impl Shared for PlainValue {}
 /// An operation with its answer, if there is one.
 type Done<P> = (<P as Plain>::Operation, Option<<P as Plain>::Answer>);
 
-/// Returns the state after an operation. The specification `P` decides how it treats an unknown
-/// version.
-fn step<P: Plain>(state: &P, (operation, answer): &Done<P>) -> Option<P> {
-    state.next(operation, answer.as_ref(), 0).pop()
+/// Returns whether an operation is possible, and the state after it. The specification `P` decides how it
+/// treats an unknown version.
+fn step<P: Plain>(state: &P, (operation, answer): &Done<P>) -> (bool, P) {
+    let next = state.next(operation, answer.as_ref(), 0).pop();
+    (next.is_some(), next.unwrap_or_else(|| state.clone()))
 }
 
 type Calls<P> = Vec<Call<<P as Plain>::Operation, <P as Plain>::Answer>>;
@@ -99,15 +101,12 @@ impl<P: Shared> SequentialSpec for Sequential<P> {
 
     /// Called only for operations of unknown outcome, which can always take effect.
     fn invoke(&mut self, operation: &Done<P>) {
-        if let Some(next) = step(&self.0, operation) {
-            self.0 = next;
-        }
+        self.0 = step(&self.0, operation).1;
     }
 
     fn is_valid_step(&mut self, operation: &Done<P>, (): &()) -> bool {
-        let next = step(&self.0, operation);
-        let is_valid = next.is_some();
-        self.0 = next.unwrap_or_else(|| self.0.clone());
+        let (is_valid, next) = step(&self.0, operation);
+        self.0 = next;
         is_valid
     }
 }
@@ -139,8 +138,7 @@ impl<P: Shared> Specification for Todc<P> {
     }
 
     fn apply(operation: &Done<P>, state: &P) -> (bool, P) {
-        let next = step(state, operation);
-        (next.is_some(), next.unwrap_or_else(|| state.clone()))
+        step(state, operation)
     }
 }
 
@@ -180,8 +178,7 @@ impl<P: Shared> porcupine_rs::Model for Porcupine<P> {
     }
 
     fn step(state: &P, (_, done): &(Bytes, Done<P>)) -> (bool, P) {
-        let next = step(state, done);
-        (next.is_some(), next.unwrap_or_else(|| state.clone()))
+        step(state, done)
     }
 }
 
@@ -220,58 +217,33 @@ where
     Ok(())
 }
 
-fn is_read(operation: &Operation) -> bool {
-    *operation == Operation::Get
-}
-
-fn is_value_read(operation: &ValueOperation) -> bool {
-    *operation == ValueOperation::Get
+/// Compares the checkers on the history of a simulation, and on falsified ones.
+fn all_agree_on<S, M, P>(simulation: Simulation) -> Result<(), TestCaseError>
+where
+    S: Service<Operation = M::Operation, Answer = M::Answer>,
+    M: Model,
+    P: Shared<Operation = M::Operation, Answer = M::Answer>,
+{
+    all_agree::<M, P>(&simulation.run::<S>())?;
+    simulation.falsified::<S>(&mut Random(simulation.seed)).iter().try_for_each(all_agree::<M, P>)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(size(32, 256)))]
 
     #[test]
-    fn all_checkers_agree_on_versions(seed: u64, clients in 1_usize..5, operations in 1_usize..20) {
-        let random = &mut Random(seed);
-        let simulation = Simulation { seed, clients, keys: 2, operations, unknown: 0 };
-        let right = simulation.run::<KvService>();
-        all_agree::<KvModel, PlainKv>(&right)?;
-        all_agree::<KvModel, PlainKv>(&swap_answers(&right, is_read, random))?;
-        let forgotten = forget_a_write(&right, |operation| !is_read(operation), random);
-        all_agree::<KvModel, PlainKv>(&forgotten)?;
+    fn all_checkers_agree_on_versions(simulation in small_simulation(2, 1..20, 0..1)) {
+        all_agree_on::<KvService, KvModel, PlainKv>(simulation)?;
     }
 
     #[test]
-    fn all_checkers_agree_on_unknown_versions(
-        seed: u64,
-        clients in 1_usize..5,
-        operations in 1_usize..16,
-        unknown in 0_u64..20,
-    ) {
-        let random = &mut Random(seed);
-        let simulation = Simulation { seed, clients, keys: 2, operations, unknown };
-        let right = simulation.run::<KvService>();
-        all_agree::<KvModel, BoundedKv>(&right)?;
-        all_agree::<KvModel, BoundedKv>(&swap_answers(&right, is_read, random))?;
-        let forgotten = forget_a_write(&right, |operation| !is_read(operation), random);
-        all_agree::<KvModel, BoundedKv>(&forgotten)?;
+    fn all_checkers_agree_on_unknown_versions(simulation in small_simulation(2, 1..16, 0..20)) {
+        all_agree_on::<KvService, KvModel, BoundedKv>(simulation)?;
     }
 
     #[test]
-    fn all_checkers_agree_on_unknown_outcomes(
-        seed: u64,
-        clients in 1_usize..5,
-        operations in 1_usize..16,
-        unknown in 0_u64..20,
-    ) {
-        let random = &mut Random(seed);
-        let simulation = Simulation { seed, clients, keys: 2, operations, unknown };
-        let right = simulation.run::<ValueService>();
-        all_agree::<ValueModel, PlainValue>(&right)?;
-        all_agree::<ValueModel, PlainValue>(&swap_answers(&right, is_value_read, random))?;
-        let forgotten = forget_a_write(&right, |operation| !is_value_read(operation), random);
-        all_agree::<ValueModel, PlainValue>(&forgotten)?;
+    fn all_checkers_agree_on_unknown_outcomes(simulation in small_simulation(2, 1..16, 0..20)) {
+        all_agree_on::<ValueService, ValueModel, PlainValue>(simulation)?;
     }
 }
 
@@ -309,14 +281,14 @@ fn all_checkers_agree_on_long_histories() {
     let random = &mut Random(3);
     let right = simulation.run::<KvService>();
     assert!(race::<KvModel, PlainKv>("versions", &right));
-    let wrong = swap_answers(&right, is_read, random);
+    let wrong = swap_answers(&right, random);
     assert!(race::<KvModel, PlainKv>("versions, reads swapped", &wrong));
     let right = simulation.run::<ValueService>();
     assert!(race::<ValueModel, PlainValue>("values", &right));
-    let wrong = swap_answers(&right, is_value_read, random);
+    let wrong = swap_answers(&right, random);
     assert!(race::<ValueModel, PlainValue>("values, reads swapped", &wrong));
     let right = Simulation { unknown: 2, ..simulation }.run::<KvService>();
     assert!(race::<KvModel, BoundedKv>("unknown versions", &right));
-    let wrong = swap_answers(&right, is_read, random);
+    let wrong = swap_answers(&right, random);
     assert!(race::<KvModel, BoundedKv>("unknown versions, reads swapped", &wrong));
 }

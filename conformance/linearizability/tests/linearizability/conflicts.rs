@@ -1,6 +1,6 @@
 //! The conflicting answers of a long history.
 
-use raft_linearizability::{KvModel, Limit, Operation, check, conflict};
+use raft_linearizability::{KvModel, Limit, check, conflict};
 use raft_testing::size;
 
 use crate::simulate::{KvService, Random, Simulation, swap_answers};
@@ -11,8 +11,7 @@ fn a_history_with_swapped_answers_is_cut_down_to_the_few_that_are_in_conflict() 
     for seed in 0..size(4, 20) {
         let simulation = Simulation { seed, clients: 4, keys: 1, operations: 80, unknown: 5 };
         let history = simulation.run::<KvService>();
-        let is_read = |operation: &Operation| *operation == Operation::Get;
-        let history = swap_answers(&history, is_read, &mut Random(seed));
+        let history = swap_answers(&history, &mut Random(seed));
         let report = check::<KvModel>(&history, Limit::default());
         let Some(conflict) = conflict::<KvModel>(&history, &report) else {
             assert!(report.is_linearizable(), "{report}");

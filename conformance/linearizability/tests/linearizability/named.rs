@@ -1,5 +1,6 @@
 //! Small histories. Each test is named after the behaviour that its history is an example of.
 
+use raft_linearizability::Outcome::Unknown;
 use raft_linearizability::{
     Answer, Call, Explanation, History, HistoryReport, KvModel, Limit, Operation, Outcome,
     ValueAnswer, ValueModel, ValueOperation, Verdict, check,
@@ -47,19 +48,19 @@ fn deleted(invoked: u64, returned: u64, existed: bool) -> KvCall {
     call(invoked, Operation::Delete, Outcome::Ok { returned, answer })
 }
 
-fn report(calls: Vec<KvCall>) -> HistoryReport {
-    check::<KvModel>(&History::new(calls).expect("a history"), Limit::default())
+fn report(calls: impl Into<Vec<KvCall>>) -> HistoryReport {
+    check::<KvModel>(&History::new(calls.into()).expect("a history"), Limit::default())
 }
 
 #[track_caller]
-fn accepts(calls: Vec<KvCall>) {
+fn accepts(calls: impl Into<Vec<KvCall>>) {
     let report = report(calls);
     assert!(report.is_linearizable(), "{report}");
 }
 
 /// Asserts that the history is not linearizable, because of the answer that came at `returned`.
 #[track_caller]
-fn refuses(calls: Vec<KvCall>, returned: u64) {
+fn refuses(calls: impl Into<Vec<KvCall>>, returned: u64) {
     let explanation = explanation(&report(calls));
     assert_eq!(explanation.broken_by.and_then(|line| line.returned), Some(returned));
 }
@@ -79,26 +80,24 @@ fn a_history_without_calls_is_linearizable() {
 
 #[test]
 fn a_read_may_see_a_write_that_has_not_returned() {
-    accepts(vec![put(1, "a", written(6, 4, 1)), get(2, 3, "a", 4), get(4, 5, "a", 4)]);
+    accepts([put(1, "a", written(6, 4, 1)), get(2, 3, "a", 4), get(4, 5, "a", 4)]);
 }
 
 #[test]
 fn a_stale_read_is_refused() {
-    refuses(
-        vec![put(1, "a", written(2, 4, 1)), put(3, "b", written(4, 5, 1)), get(5, 6, "a", 4)],
-        6,
-    );
+    let calls = [put(1, "a", written(2, 4, 1)), put(3, "b", written(4, 5, 1)), get(5, 6, "a", 4)];
+    refuses(calls, 6);
 }
 
 #[test]
 fn a_read_that_misses_an_acknowledged_write_is_refused() {
-    refuses(vec![put(1, "a", written(2, 4, 1)), absent(3, 4)], 4);
+    refuses([put(1, "a", written(2, 4, 1)), absent(3, 4)], 4);
 }
 
 #[test]
 fn a_read_that_flips_back_is_refused() {
     let calls = |second| {
-        vec![
+        [
             put(1, "a", written(2, 4, 1)),
             put(3, "b", written(10, 5, 1)),
             get(4, 5, "b", 5),
@@ -111,7 +110,7 @@ fn a_read_that_flips_back_is_refused() {
 
 #[test]
 fn concurrent_reads_may_see_the_old_and_the_new_value() {
-    accepts(vec![
+    accepts([
         put(1, "a", written(2, 4, 1)),
         put(3, "b", written(10, 5, 1)),
         get(4, 8, "b", 5),
@@ -122,84 +121,66 @@ fn concurrent_reads_may_see_the_old_and_the_new_value() {
 #[test]
 fn a_lost_update_is_refused() {
     // Both clients saw version 4, and both replaced it.
-    refuses(
-        vec![
-            put(1, "a", written(2, 4, 1)),
-            cas(3, Some(4), "b", written(5, 6, 1)),
-            cas(4, Some(4), "c", written(6, 7, 1)),
-        ],
-        6,
-    );
+    let calls = [
+        put(1, "a", written(2, 4, 1)),
+        cas(3, Some(4), "b", written(5, 6, 1)),
+        cas(4, Some(4), "c", written(6, 7, 1)),
+    ];
+    refuses(calls, 6);
 }
 
 #[test]
 fn a_lost_append_is_refused() {
-    refuses(
-        vec![
-            append(1, "a", written(2, 4, 1)),
-            append(3, "b", written(4, 5, 2)),
-            append(5, "c", written(6, 6, 2)),
-        ],
-        6,
-    );
+    let calls = [
+        append(1, "a", written(2, 4, 1)),
+        append(3, "b", written(4, 5, 2)),
+        append(5, "c", written(6, 6, 2)),
+    ];
+    refuses(calls, 6);
 }
 
 #[test]
 fn a_retry_that_is_applied_twice_is_refused() {
-    refuses(vec![append(1, "a", written(2, 4, 1)), get(3, 4, "aa", 5)], 4);
-    refuses(vec![append(1, "a", Outcome::Unknown), get(3, 4, "aa", 5)], 4);
+    refuses([append(1, "a", written(2, 4, 1)), get(3, 4, "aa", 5)], 4);
+    refuses([append(1, "a", Unknown), get(3, 4, "aa", 5)], 4);
 }
 
 #[test]
 fn a_retry_that_overwrites_what_came_between_is_refused() {
     // The first attempt took effect and was read. The second attempt took effect after a write of
     // another client.
-    refuses(
-        vec![
-            put(1, "a", Outcome::Unknown),
-            get(2, 3, "a", 4),
-            put(4, "b", written(5, 6, 1)),
-            get(6, 7, "a", 8),
-        ],
-        7,
-    );
+    let calls =
+        [put(1, "a", Unknown), get(2, 3, "a", 4), put(4, "b", written(5, 6, 1)), get(6, 7, "a", 8)];
+    refuses(calls, 7);
 }
 
 #[test]
 fn an_unknown_write_may_take_effect_late_or_never() {
-    let unknown = || put(1, "a", Outcome::Unknown);
-    accepts(vec![unknown(), absent(2, 3)]);
-    accepts(vec![unknown(), absent(2, 3), put(4, "b", written(5, 4, 1)), get(6, 7, "a", 9)]);
-    accepts(vec![unknown(), put(4, "b", written(5, 4, 1)), get(6, 7, "b", 4)]);
+    let unknown = || put(1, "a", Unknown);
+    accepts([unknown(), absent(2, 3)]);
+    accepts([unknown(), absent(2, 3), put(4, "b", written(5, 4, 1)), get(6, 7, "a", 9)]);
+    accepts([unknown(), put(4, "b", written(5, 4, 1)), get(6, 7, "b", 4)]);
 }
 
 #[test]
 fn an_unknown_write_does_not_take_effect_before_its_call() {
-    refuses(vec![get(1, 2, "a", 4), put(3, "a", Outcome::Unknown)], 2);
+    refuses([get(1, 2, "a", 4), put(3, "a", Unknown)], 2);
 }
 
 #[test]
 fn an_unknown_write_takes_effect_only_once() {
-    refuses(
-        vec![
-            put(1, "a", Outcome::Unknown),
-            get(2, 3, "a", 4),
-            deleted(4, 5, true),
-            get(6, 7, "a", 9),
-        ],
-        7,
-    );
+    let calls = [put(1, "a", Unknown), get(2, 3, "a", 4), deleted(4, 5, true), get(6, 7, "a", 9)];
+    refuses(calls, 7);
 }
 
 #[test]
 fn what_was_not_done_is_never_seen() {
-    refuses(vec![put(1, "a", Outcome::NotDone), get(2, 3, "a", 4)], 3);
+    refuses([put(1, "a", Outcome::NotDone), get(2, 3, "a", 4)], 3);
 }
 
 #[test]
 fn a_version_that_was_unknown_stays_once_it_was_seen() {
-    let calls =
-        |second| vec![put(1, "a", Outcome::Unknown), get(2, 3, "a", 4), get(4, 5, "a", second)];
+    let calls = |second| [put(1, "a", Unknown), get(2, 3, "a", 4), get(4, 5, "a", second)];
     accepts(calls(4));
     refuses(calls(5), 5);
 }
@@ -207,9 +188,9 @@ fn a_version_that_was_unknown_stays_once_it_was_seen() {
 #[test]
 fn an_unknown_version_lies_between_those_of_its_neighbours() {
     let calls = |version| {
-        vec![
+        [
             put(1, "a", written(2, 4, 1)),
-            append(3, "b", Outcome::Unknown),
+            append(3, "b", Unknown),
             get(4, 5, "ab", version),
             append(6, "c", written(7, 8, 3)),
         ]
@@ -225,9 +206,9 @@ fn there_must_be_room_for_an_unknown_version() {
     // The length 4 shows that the unknown append took effect between the two known writes, so there
     // must be a version between theirs.
     let calls = |version| {
-        vec![
+        [
             put(1, "a", written(2, 4, 1)),
-            append(3, "bb", Outcome::Unknown),
+            append(3, "bb", Unknown),
             append(4, "c", written(5, version, 4)),
         ]
     };
@@ -238,7 +219,7 @@ fn there_must_be_room_for_an_unknown_version() {
 #[test]
 fn versions_go_on_after_a_delete() {
     let calls = |version| {
-        vec![
+        [
             put(1, "a", written(2, 4, 1)),
             deleted(3, 4, true),
             absent(5, 6),
@@ -251,20 +232,16 @@ fn versions_go_on_after_a_delete() {
 
 #[test]
 fn a_compare_and_set_against_an_unknown_version_may_go_either_way() {
-    let unknown = || put(1, "a", Outcome::Unknown);
-    accepts(vec![unknown(), cas(2, Some(4), "b", written(3, 5, 1))]);
-    accepts(vec![unknown(), cas(2, Some(4), "b", conflict(3, Some(7)))]);
-    accepts(vec![unknown(), cas(2, Some(4), "b", conflict(3, None))]);
+    let unknown = || put(1, "a", Unknown);
+    accepts([unknown(), cas(2, Some(4), "b", written(3, 5, 1))]);
+    accepts([unknown(), cas(2, Some(4), "b", conflict(3, Some(7)))]);
+    accepts([unknown(), cas(2, Some(4), "b", conflict(3, None))]);
 }
 
 #[test]
 fn a_compare_and_set_gives_an_unknown_version_away() {
     let calls = |version| {
-        vec![
-            put(1, "a", Outcome::Unknown),
-            cas(2, Some(4), "b", conflict(3, Some(7))),
-            get(4, 5, "a", version),
-        ]
+        [put(1, "a", Unknown), cas(2, Some(4), "b", conflict(3, Some(7))), get(4, 5, "a", version)]
     };
     accepts(calls(7));
     refuses(calls(6), 5);
@@ -272,18 +249,14 @@ fn a_compare_and_set_gives_an_unknown_version_away() {
 
 #[test]
 fn a_conflict_with_the_expected_version_is_refused() {
-    refuses(vec![put(1, "a", written(2, 4, 1)), cas(3, Some(4), "b", conflict(4, Some(4)))], 4);
-    refuses(vec![cas(1, None, "b", conflict(2, None))], 2);
+    refuses([put(1, "a", written(2, 4, 1)), cas(3, Some(4), "b", conflict(4, Some(4)))], 4);
+    refuses([cas(1, None, "b", conflict(2, None))], 2);
 }
 
 #[test]
 fn an_unknown_compare_and_set_takes_effect_only_on_its_version() {
     let calls = |expected| {
-        vec![
-            put(1, "a", written(2, 4, 1)),
-            cas(3, expected, "b", Outcome::Unknown),
-            get(4, 5, "b", 6),
-        ]
+        [put(1, "a", written(2, 4, 1)), cas(3, expected, "b", Unknown), get(4, 5, "b", 6)]
     };
     accepts(calls(Some(4)));
     refuses(calls(Some(3)), 5);
@@ -295,11 +268,11 @@ fn a_chain_of_unknown_calls_is_found() {
     // The read needs a chain: the write, perhaps the append, then the compare-and-set on the
     // version of the last of them.
     let calls = |expected| {
-        vec![
+        [
             deleted(1, 2, false),
-            put(3, "a", Outcome::Unknown),
-            append(4, "b", Outcome::Unknown),
-            cas(5, Some(expected), "c", Outcome::Unknown),
+            put(3, "a", Unknown),
+            append(4, "b", Unknown),
+            cas(5, Some(expected), "c", Unknown),
             get(6, 7, "c", 4),
         ]
     };
@@ -311,12 +284,12 @@ fn a_chain_of_unknown_calls_is_found() {
 #[test]
 fn unknown_calls_may_be_needed_for_the_version_that_they_make() {
     let calls = |expected| {
-        vec![
+        [
             put(1, "x", written(2, 1, 1)),
-            append(3, "y", Outcome::Unknown),
+            append(3, "y", Unknown),
             // With only one of them, the read would show that it took effect.
-            cas(4, Some(expected), "c", Outcome::Unknown),
-            cas(5, Some(expected), "c", Outcome::Unknown),
+            cas(4, Some(expected), "c", Unknown),
+            cas(5, Some(expected), "c", Unknown),
             get(6, 7, "c", 4),
         ]
     };
@@ -328,8 +301,8 @@ fn unknown_calls_may_be_needed_for_the_version_that_they_make() {
 #[test]
 fn an_unknown_write_may_have_to_stand_before_a_known_one() {
     // After version 5 it would take version 6, which another write has.
-    accepts(vec![
-        put(1, "u", Outcome::Unknown),
+    accepts([
+        put(1, "u", Unknown),
         put(2, "w", written(8, 5, 1)),
         deleted(3, 9, true),
         deleted(4, 10, true),
@@ -361,16 +334,16 @@ fn patience_changes_no_verdict() {
 
 #[test]
 fn equal_numbers_are_concurrent() {
-    accepts(vec![put(1, "a", written(2, 4, 1)), absent(2, 3)]);
-    accepts(vec![put(1, "a", Outcome::Unknown), get(0, 1, "a", 4)]);
+    accepts([put(1, "a", written(2, 4, 1)), absent(2, 3)]);
+    accepts([put(1, "a", Unknown), get(0, 1, "a", 4)]);
 }
 
 #[test]
 fn the_length_in_an_answer_tells_what_happened_before() {
     let calls = |length| {
-        vec![
+        [
             put(1, "aa", written(2, 4, 2)),
-            append(3, "bbb", Outcome::Unknown),
+            append(3, "bbb", Unknown),
             append(4, "c", written(5, 9, length)),
         ]
     };
@@ -383,7 +356,7 @@ fn the_length_in_an_answer_tells_what_happened_before() {
 fn keys_do_not_explain_each_other() {
     let mut other = get(3, 4, "a", 4);
     other.key = "other".into();
-    let report = report(vec![put(1, "a", written(2, 4, 1)), other]);
+    let report = report([put(1, "a", written(2, 4, 1)), other]);
     let verdicts: Vec<_> =
         report.keys.iter().map(|key| (key.key.to_string(), &key.verdict)).collect();
     assert!(matches!(&verdicts[0], (key, Verdict::Linearizable { .. }) if key == "\"k\""));
@@ -392,12 +365,8 @@ fn keys_do_not_explain_each_other() {
 
 #[test]
 fn the_order_names_the_unknown_calls_that_took_effect() {
-    let report = report(vec![
-        get(5, 6, "b", 4),
-        put(1, "a", Outcome::Unknown),
-        put(2, "b", Outcome::Unknown),
-        absent(3, 4),
-    ]);
+    let report =
+        report([get(5, 6, "b", 4), put(1, "a", Unknown), put(2, "b", Unknown), absent(3, 4)]);
     match &report.keys[0].verdict {
         Verdict::Linearizable { order } => assert_eq!(*order, [3, 2, 0]),
         other => panic!("{other:?} instead of an order"),
@@ -406,9 +375,9 @@ fn the_order_names_the_unknown_calls_that_took_effect() {
 
 #[test]
 fn a_violation_is_explained_in_a_small_table() {
-    let report = report(vec![
+    let report = report([
         put(1, "a", written(2, 4, 1)),
-        append(3, "b", Outcome::Unknown),
+        append(3, "b", Unknown),
         put(4, "c", written(5, 9, 1)),
         get(6, 8, "a", 4),
         get(7, 9, "c", 9),

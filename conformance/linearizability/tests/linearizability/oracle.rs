@@ -1,6 +1,8 @@
 //! Compares the checker on small histories with an oracle that tries every order, every set of
 //! calls of unknown outcome and every version.
 
+use std::fmt::Debug;
+
 use proptest::prelude::*;
 use proptest::sample::select;
 use raft_linearizability::{
@@ -10,10 +12,7 @@ use raft_linearizability::{
 use raft_testing::size;
 
 use crate::plain::{Plain, PlainKv, PlainValue};
-use crate::simulate::{
-    KvHistory, KvService, Random, Simulation, ValueHistory, ValueService, forget_a_write,
-    swap_answers,
-};
+use crate::simulate::{KvService, Random, ValueService, small_simulation};
 
 /// Decides by trying whether calls of one key can be put into an order.
 fn oracle<P: Plain>(calls: &[Call<P::Operation, P::Answer>]) -> bool {
@@ -183,42 +182,26 @@ fn value_call() -> impl Strategy<Value = (ValueOperation, Option<ValueAnswer>)> 
     ]
 }
 
-fn kv_history() -> impl Strategy<Value = KvHistory> {
-    (1_usize..7).prop_flat_map(|calls| {
-        let wanted = prop::collection::vec(kv_call(), calls);
+/// Generates histories of up to six calls.
+fn history_of<O: Clone + Debug, A: Clone + Debug, S: Strategy<Value = (O, Option<A>)>>(
+    call: fn() -> S,
+) -> impl Strategy<Value = History<O, A>> {
+    (1_usize..7).prop_flat_map(move |calls| {
+        let wanted = prop::collection::vec(call(), calls);
         (wanted, moments(calls)).prop_map(|(wanted, moments)| history(wanted, &moments))
     })
-}
-
-fn value_history() -> impl Strategy<Value = ValueHistory> {
-    (1_usize..7).prop_flat_map(|calls| {
-        let wanted = prop::collection::vec(value_call(), calls);
-        (wanted, moments(calls)).prop_map(|(wanted, moments)| history(wanted, &moments))
-    })
-}
-
-fn simulation() -> impl Strategy<Value = Simulation> {
-    (any::<u64>(), 1_usize..5, 1_usize..9, 0_u64..50).prop_map(
-        |(seed, clients, operations, unknown)| Simulation {
-            seed,
-            clients,
-            keys: 1,
-            operations,
-            unknown,
-        },
-    )
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(size(128, 4096)))]
 
     #[test]
-    fn the_oracle_agrees_on_anything_with_versions(history in kv_history()) {
+    fn the_oracle_agrees_on_anything_with_versions(history in history_of(kv_call)) {
         agree::<KvModel, PlainKv>(&history)?;
     }
 
     #[test]
-    fn the_oracle_agrees_on_anything_without_versions(history in value_history()) {
+    fn the_oracle_agrees_on_anything_without_versions(history in history_of(value_call)) {
         agree::<ValueModel, PlainValue>(&history)?;
     }
 }
@@ -227,22 +210,19 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(size(64, 1024)))]
 
     #[test]
-    fn what_a_service_did_is_linearizable(simulation in simulation()) {
+    fn what_a_service_did_is_linearizable(simulation in small_simulation(1, 1..9, 0..50)) {
         prop_assert!(agree::<KvModel, PlainKv>(&simulation.run::<KvService>())?);
         prop_assert!(agree::<ValueModel, PlainValue>(&simulation.run::<ValueService>())?);
     }
 
     #[test]
-    fn the_oracle_agrees_on_what_a_service_did_not_do(simulation in simulation()) {
+    fn the_oracle_agrees_on_what_a_service_did_not_do(simulation in small_simulation(1, 1..9, 0..50)) {
         let random = &mut Random(simulation.seed);
-        let right = simulation.run::<KvService>();
-        let is_read = |operation: &Operation| *operation == Operation::Get;
-        agree::<KvModel, PlainKv>(&swap_answers(&right, is_read, random))?;
-        agree::<KvModel, PlainKv>(&forget_a_write(&right, |operation| !is_read(operation), random))?;
-        let right = simulation.run::<ValueService>();
-        let is_read = |operation: &ValueOperation| *operation == ValueOperation::Get;
-        agree::<ValueModel, PlainValue>(&swap_answers(&right, is_read, random))?;
-        let wrong = forget_a_write(&right, |operation| !is_read(operation), random);
-        agree::<ValueModel, PlainValue>(&wrong)?;
+        for wrong in simulation.falsified::<KvService>(random) {
+            agree::<KvModel, PlainKv>(&wrong)?;
+        }
+        for wrong in simulation.falsified::<ValueService>(random) {
+            agree::<ValueModel, PlainValue>(&wrong)?;
+        }
     }
 }

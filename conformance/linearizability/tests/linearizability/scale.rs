@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use raft_linearizability::{
-    Call, History, HistoryReport, KvModel, Limit, Model, Operation, Outcome, ValueAnswer,
-    ValueModel, ValueOperation, Verdict, check,
+    Call, History, HistoryReport, KvModel, Limit, Model, Outcome, ValueAnswer, ValueModel,
+    ValueOperation, Verdict, check,
 };
 use raft_testing::size;
 
-use crate::simulate::{KvService, Random, Simulation, ValueService, forget_a_write, swap_answers};
+use crate::simulate::{KvService, Random, Simulation, ValueService, swap_answers};
 
 /// Fifteen clients and ten thousand calls. About six in a hundred calls have an unknown outcome.
 const LONG: Simulation =
@@ -54,14 +54,12 @@ fn long_histories_without_versions_are_linearizable() {
 #[test]
 fn one_wrong_answer_in_a_long_history_is_found() {
     for simulation in simulations() {
-        let random = &mut Random(simulation.seed);
-        let history = simulation.run::<KvService>();
-        let is_read = |operation: &Operation| *operation == Operation::Get;
-        let report = decide::<KvModel>(&swap_answers(&history, is_read, random));
+        let [swapped, forgotten] = simulation.falsified::<KvService>(&mut Random(simulation.seed));
+        let report = decide::<KvModel>(&swapped);
         assert!(report.is_violated(), "{simulation:?}: {report}");
         // If no answer shows the missing write, the history is still linearizable. So any verdict
         // will do.
-        decide::<KvModel>(&forget_a_write(&history, |operation| !is_read(operation), random));
+        decide::<KvModel>(&forgotten);
     }
 }
 
@@ -113,8 +111,7 @@ fn keys_behind_the_limit_are_given_up_too() {
 fn what_is_printed_is_not_wider_than_100_columns() {
     let random = &mut Random(0);
     let history = LONG.run::<KvService>();
-    let is_read = |operation: &Operation| *operation == Operation::Get;
-    let violated = decide::<KvModel>(&swap_answers(&history, is_read, random));
+    let violated = decide::<KvModel>(&swap_answers(&history, random));
     let given_up = check::<KvModel>(&history, Limit { steps: 3_000, ..limit() });
     for line in violated.to_string().lines().chain(given_up.to_string().lines()) {
         assert!(line.chars().count() <= 100, "{line}");

@@ -2,16 +2,15 @@
 //! invocation and its return. If the client gave up, it takes effect at any later moment, or never.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
+use proptest::prelude::{Strategy, any};
 use raft_linearizability::{
     Answer, Bytes, Call, History, Operation, Outcome, ValueAnswer, ValueOperation,
 };
 
 /// A history of the service.
 pub(crate) type KvHistory = History<Operation, Answer>;
-
-/// A history without versions.
-pub(crate) type ValueHistory = History<ValueOperation, ValueAnswer>;
 
 /// Pseudo-random numbers that depend only on the seed (splitmix64).
 #[derive(Clone, Debug)]
@@ -35,10 +34,27 @@ impl Random {
     }
 }
 
+/// An operation of a service.
+pub(crate) trait Request: Clone {
+    fn is_read(&self) -> bool;
+}
+
+impl Request for Operation {
+    fn is_read(&self) -> bool {
+        *self == Operation::Get
+    }
+}
+
+impl Request for ValueOperation {
+    fn is_read(&self) -> bool {
+        *self == ValueOperation::Get
+    }
+}
+
 /// A simulated service.
 pub(crate) trait Service: Default {
-    type Operation: Clone;
-    type Answer: Clone;
+    type Operation: Request;
+    type Answer: Clone + PartialEq;
 
     /// Returns an operation for a client. `seen` is the last answer about the key that the client
     /// saw. `number` is different in every call.
@@ -88,17 +104,11 @@ impl Service for KvService {
     }
 
     fn apply(&mut self, key: u64, operation: &Operation) -> Answer {
-        if let Operation::Get = operation {
-            return match self.values.get(&key) {
-                Some((value, version)) => {
-                    Answer::Found { value: value.as_slice().into(), version: *version }
-                }
-                None => Answer::Missing,
-            };
-        }
-        self.index += 1;
+        self.index += u64::from(!operation.is_read());
         match operation {
-            Operation::Get => Answer::Missing,
+            Operation::Get => self.values.get(&key).map_or(Answer::Missing, |(value, version)| {
+                Answer::Found { value: value.as_slice().into(), version: *version }
+            }),
             Operation::Put { value } => self.write(key, value.to_vec()),
             Operation::Append { suffix } => {
                 let mut value = self.values.remove(&key).map_or_else(Vec::new, |(value, _)| value);
@@ -138,16 +148,11 @@ impl Service for ValueService {
     fn apply(&mut self, key: u64, operation: &ValueOperation) -> ValueAnswer {
         let stored = self.0.entry(key).or_default();
         match operation {
-            ValueOperation::Get => ValueAnswer::Value { value: stored.as_slice().into() },
-            ValueOperation::Put { value } => {
-                *stored = value.to_vec();
-                ValueAnswer::Done
-            }
-            ValueOperation::Append { suffix } => {
-                stored.extend_from_slice(suffix);
-                ValueAnswer::Done
-            }
+            ValueOperation::Get => return ValueAnswer::Value { value: stored.as_slice().into() },
+            ValueOperation::Put { value } => *stored = value.to_vec(),
+            ValueOperation::Append { suffix } => stored.extend_from_slice(suffix),
         }
+        ValueAnswer::Done
     }
 }
 
@@ -160,6 +165,22 @@ pub(crate) struct Simulation {
     pub(crate) operations: usize,
     /// The probability, in percent, that the client gives up at each of the two steps of a call.
     pub(crate) unknown: u64,
+}
+
+/// Generates simulations of up to four clients.
+pub(crate) fn small_simulation(
+    keys: u64,
+    operations: Range<usize>,
+    unknown: Range<u64>,
+) -> impl Strategy<Value = Simulation> {
+    let of = move |(seed, clients, operations, unknown)| Simulation {
+        seed,
+        clients,
+        keys,
+        operations,
+        unknown,
+    };
+    (any::<u64>(), 1_usize..5, operations, unknown).prop_map(of)
 }
 
 /// A call under way.
@@ -218,19 +239,27 @@ impl Simulation {
         }
         History::new(calls).expect("calls return after they are invoked")
     }
+
+    /// Returns two changed histories of the simulation: with swapped answers, and with a forgotten write.
+    pub(crate) fn falsified<S: Service>(
+        &self,
+        random: &mut Random,
+    ) -> [History<S::Operation, S::Answer>; 2] {
+        let right = self.run::<S>();
+        [swap_answers(&right, random), forget_a_write(&right, random)]
+    }
 }
 
 /// Swaps the answers of two reads of one key, if there are two that differ. Most of the resulting
 /// histories are not linearizable.
-pub(crate) fn swap_answers<O: Clone, A: Clone + PartialEq>(
+pub(crate) fn swap_answers<O: Request, A: Clone + PartialEq>(
     history: &History<O, A>,
-    is_read: impl Fn(&O) -> bool,
     random: &mut Random,
 ) -> History<O, A> {
     let mut calls = history.calls().to_vec();
     let answer = |call: &Call<O, A>| call.answer().map(|(_, answer)| answer.clone());
     let reads: Vec<usize> = (0..calls.len())
-        .filter(|index| is_read(&calls[*index].operation) && answer(&calls[*index]).is_some())
+        .filter(|index| calls[*index].operation.is_read() && answer(&calls[*index]).is_some())
         .collect();
     if reads.is_empty() {
         return history.clone();
@@ -255,14 +284,13 @@ pub(crate) fn swap_answers<O: Clone, A: Clone + PartialEq>(
 }
 
 /// Marks one write as not done. The answers to reads stay the same.
-pub(crate) fn forget_a_write<O: Clone, A: Clone>(
+fn forget_a_write<O: Request, A: Clone>(
     history: &History<O, A>,
-    is_write: impl Fn(&O) -> bool,
     random: &mut Random,
 ) -> History<O, A> {
     let mut calls = history.calls().to_vec();
     let writes: Vec<usize> =
-        (0..calls.len()).filter(|index| is_write(&calls[*index].operation)).collect();
+        (0..calls.len()).filter(|index| !calls[*index].operation.is_read()).collect();
     if !writes.is_empty() {
         calls[writes[random.index(writes.len())]].outcome = Outcome::NotDone;
     }

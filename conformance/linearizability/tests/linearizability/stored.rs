@@ -73,11 +73,8 @@ fn threads_record_a_history_that_is_checked() {
             let (recorder, stored) = (&recorder, &stored);
             scope.spawn(move || {
                 for _ in 0..50 {
-                    let ticket = recorder.invoke(
-                        client,
-                        "k".into(),
-                        Operation::Append { suffix: "x".into() },
-                    );
+                    let append = Operation::Append { suffix: "x".into() };
+                    let ticket = recorder.invoke(client, "k".into(), append);
                     let answer = {
                         let mut stored = stored.lock().expect("nobody panicked");
                         stored.0 += 1;

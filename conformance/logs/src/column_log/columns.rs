@@ -78,10 +78,12 @@ impl Columns {
     ///
     /// Returns the errors of `out`.
     pub fn write(&mut self, event: &Event, mut out: impl Write) -> io::Result<()> {
-        let place = match self.servers.iter().position(|server| *server == event.server) {
-            Some(place) => place,
-            None => self.add(event.server),
-        };
+        if !self.servers.contains(&event.server) {
+            self.servers.push(event.server);
+            self.servers.sort_unstable();
+            self.headed = false;
+        }
+        let place = self.servers.iter().position(|server| *server == event.server).unwrap_or(0);
         let (count, width) = self.columns();
         let is_shared = count < self.servers.len();
         let widths = std::iter::once(LEFT).chain(std::iter::repeat_n(width, count));
@@ -109,13 +111,6 @@ impl Columns {
             cells[1 + place] = format!("{style}{name}{text}{style:#}");
             out.write_all(columns.row("", &cells).as_bytes())
         })
-    }
-
-    fn add(&mut self, server: NodeId) -> usize {
-        self.servers.push(server);
-        self.servers.sort_unstable();
-        self.headed = false;
-        self.servers.iter().position(|other| *other == server).unwrap_or(0)
     }
 
     /// Returns the number of columns, one for each server or one for all, and the width of each.

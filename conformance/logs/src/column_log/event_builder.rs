@@ -12,7 +12,7 @@ use raft_core::{Effect, Index, Input, LogWrite, Mark, Message, NodeId, Persisten
 use raft_trace::{NodeDigest, NodeRecord};
 
 use super::event::{Event, Flag, State};
-use super::event_text::{self, MessageText};
+use super::event_text::{self, MessageText, span};
 use super::event_topic::Topic;
 use super::waiting_messages::Outbox;
 
@@ -123,7 +123,7 @@ impl EventBuilder {
             let _ = write!(text, ", snapshot {}", base.index);
         }
         if last.index > base.index {
-            let _ = write!(text, ", log {}", event_text::span((base.index.next(), last.index)));
+            let _ = write!(text, ", log {}", span((base.index.next(), last.index)));
         }
         self.before = Some(digest);
         vec![self.event(step, Topic::Boot, None, None, text)]
@@ -153,55 +153,37 @@ impl EventBuilder {
         effects: &[Effect],
         before: &NodeDigest,
     ) -> Event {
-        match input {
-            Input::ElectionTimeout => {
-                self.event(step, Topic::Timr, None, None, "election timeout".to_owned())
-            }
-            Input::Heartbeat => {
-                self.event(step, Topic::Timr, None, None, "heartbeat timer".to_owned())
-            }
-            Input::LeaderSilent => {
-                self.event(step, Topic::Timr, None, None, "leader silent".to_owned())
-            }
-            Input::CheckQuorum => {
-                self.event(step, Topic::Timr, None, None, "check quorum".to_owned())
-            }
-            Input::TransferLeadership { to } => {
-                self.event(step, Topic::Elec, None, None, format!("hands over to {to}"))
-            }
-            Input::EndTransfer => {
-                self.event(step, Topic::Timr, None, None, "ends the transfer".to_owned())
-            }
+        let (mut term, mut indexes) = (None, None);
+        let (topic, text) = match input {
+            Input::ElectionTimeout => (Topic::Timr, "election timeout".to_owned()),
+            Input::Heartbeat => (Topic::Timr, "heartbeat timer".to_owned()),
+            Input::LeaderSilent => (Topic::Timr, "leader silent".to_owned()),
+            Input::CheckQuorum => (Topic::Timr, "check quorum".to_owned()),
+            Input::TransferLeadership { to } => (Topic::Elec, format!("hands over to {to}")),
+            Input::EndTransfer => (Topic::Timr, "ends the transfer".to_owned()),
             Input::ChangeMembers { voters, learners, .. } => {
-                let text = format!("members: {} voters, {} learners", voters.len(), learners.len());
-                self.event(step, Topic::Elec, None, None, text)
+                let (voters, learners) = (voters.len(), learners.len());
+                (Topic::Elec, format!("members: {voters} voters, {learners} learners"))
             }
-            Input::Propose { commands } => self.proposal(step, commands, effects),
-            Input::Read { id } => {
-                self.event(step, Topic::Read, None, None, format!("client: read {}", id.0))
-            }
+            Input::Propose { commands } => return self.proposal(step, commands, effects),
+            Input::Read { id } => (Topic::Read, format!("client: read {}", id.0)),
             Input::Receive { from, message } => {
-                let message_text = MessageText::of(message);
-                let text = format!("<- {from} {}", message_text.text);
-                self.event(
-                    step,
-                    message_text.topic,
-                    Some(message.term()),
-                    message_text.indexes,
-                    text,
-                )
+                let described = MessageText::of(message);
+                (term, indexes) = (Some(message.term()), described.indexes);
+                (described.topic, format!("<- {from} {}", described.text))
             }
-            Input::Durable { mark } => self.durable(step, *mark),
+            Input::Durable { mark } => return self.durable(step, *mark),
             Input::Applied { index } => {
-                let indexes = (before.applied.next().min(*index), *index);
-                let text = format!("{} applied {}", self.state_text(), event_text::span(indexes));
-                self.event(step, Topic::Appl, None, Some(indexes), text)
+                let applied = (before.applied.next().min(*index), *index);
+                indexes = Some(applied);
+                (Topic::Appl, format!("{} applied {}", self.state_text(), span(applied)))
             }
             Input::SnapshotTaken { index, .. } => {
-                let text = format!("stored snapshot {index}");
-                self.event(step, Topic::Snap, None, Some((Index(1), *index)), text)
+                indexes = Some((Index(1), *index));
+                (Topic::Snap, format!("stored snapshot {index}"))
             }
-        }
+        };
+        self.event(step, topic, term, indexes, text)
     }
 
     fn proposal(&self, step: u64, commands: &[raft_core::Bytes], effects: &[Effect]) -> Event {
@@ -209,7 +191,7 @@ impl EventBuilder {
         let answer = effects.iter().find_map(|effect| match effect {
             Effect::Proposed { first, term } => {
                 let indexes = (*first, first.prev().plus(commands.len()));
-                let text = format!("proposes {}: {spelled}", event_text::span(indexes));
+                let text = format!("proposes {}: {spelled}", span(indexes));
                 Some((Some(*term), Some(indexes), text))
             }
             Effect::ProposalRefused { leader } => {
@@ -256,7 +238,7 @@ impl EventBuilder {
         }
         if after.commit != before.commit {
             let indexes = (before.commit.next().min(after.commit), after.commit);
-            tell(Topic::Cmit, Some(indexes), format!("commits {}", event_text::span(indexes)));
+            tell(Topic::Cmit, Some(indexes), format!("commits {}", span(indexes)));
         }
         if after.base != before.base {
             let indexes = (Index(1), after.base.index);
@@ -325,7 +307,7 @@ impl EventBuilder {
             _ => None,
         };
         if let Some(dropped) = dropped.filter(|(first, last)| first <= last) {
-            let text = format!("drops {}", event_text::span(dropped));
+            let text = format!("drops {}", span(dropped));
             events.push(self.event(step, Topic::Log, None, Some(dropped), text));
         }
         let (text, indexes) =

@@ -121,10 +121,8 @@ pub(super) fn log_indexes(write: &LogWrite) -> Option<(Index, Index)> {
 /// Describes why a leadership is not handed over.
 pub(super) fn transfer_refusal(refusal: TransferRefusal) -> String {
     match refusal {
-        TransferRefusal::NotLeader { leader } => match leader {
-            Some(leader) => format!("{leader} leads"),
-            None => "no known leader".to_owned(),
-        },
+        TransferRefusal::NotLeader { leader: Some(leader) } => format!("{leader} leads"),
+        TransferRefusal::NotLeader { leader: None } => "no known leader".to_owned(),
         TransferRefusal::BadTarget => "it is no other voter".to_owned(),
         TransferRefusal::TransferUnderWay { to } => format!("it hands over to {to} already"),
     }

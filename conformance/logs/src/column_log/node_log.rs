@@ -107,22 +107,13 @@ impl NodeLog {
     /// more can be read.
     pub fn next_record(&mut self) -> Result<Option<Located>, LogError> {
         let Some(ended) = self.read_line()? else { return Ok(None) };
-        let text = std::mem::take(&mut self.text);
         let line = self.line;
-        let record = parse(&text).map_err(|reason| {
-            let path = self.path.clone();
-            if ended {
-                LogError::Damaged { path, line, reason }
-            } else {
-                LogError::Cut { path, line }
-            }
-        })?;
-        self.check(&record).map_err(|reason| LogError::Damaged {
-            path: self.path.clone(),
-            line,
-            reason,
-        })?;
-        self.text = text;
+        let checked = match parse(&self.text) {
+            Err(_) if !ended => return Err(LogError::Cut { path: self.path.clone(), line }),
+            parsed => parsed.and_then(|record| self.check(&record).map(|()| record)),
+        };
+        let damaged = |reason| LogError::Damaged { path: self.path.clone(), line, reason };
+        let record = checked.map_err(damaged)?;
         self.text.clear();
         Ok(Some(Located { line, record }))
     }
@@ -158,13 +149,11 @@ impl NodeLog {
             (NodeRecord::Step { .. }, None) => {
                 return Err("a step before the first start".to_owned());
             }
-            (NodeRecord::Step { seq, .. }, Some(_)) => {
-                if *seq != self.next {
-                    let last = self.next - 1;
-                    return Err(format!("step {seq} follows step {last}: lines are missing"));
-                }
-                self.next += 1;
+            (NodeRecord::Step { seq, .. }, Some(_)) if *seq != self.next => {
+                let last = self.next - 1;
+                return Err(format!("step {seq} follows step {last}: lines are missing"));
             }
+            (NodeRecord::Step { .. }, Some(_)) => self.next += 1,
         }
         Ok(())
     }
@@ -177,11 +166,10 @@ fn parse(line: &[u8]) -> Result<NodeRecord, String> {
     let text = std::str::from_utf8(line).map_err(|_| "it is not UTF-8".to_owned())?;
     let text = text.trim_end();
     // Most records are steps, and steps have no schema that must be checked.
-    if text.starts_with("{\"step\":") {
-        let step = serde_json::from_str(text);
-        if let Ok(record) = step {
-            return Ok(record);
-        }
+    if text.starts_with("{\"step\":")
+        && let Ok(record) = serde_json::from_str(text)
+    {
+        return Ok(record);
     }
     NodeRecord::parse(text).or_else(|reason| {
         let start = text.rfind(&format!("{{\"schema\":\"{NODE_LOG_SCHEMA}\"")).filter(|at| *at > 0);

@@ -120,7 +120,11 @@ impl Replayed {
             .cluster
             .act(&self.trace.settings, &recording, action)
             .map_err(|reason| Stuck { step: number, reason })?;
-        let mut events = self.action_events(number);
+        let server = match action {
+            Action::Drop(envelope) | Action::Duplicate(envelope) => envelope.to,
+            action => action.server().unwrap_or(NodeId(1)),
+        };
+        let mut events: Vec<Event> = self.action_event(number).into_iter().collect();
         let mut durable = Mark::default();
         for recorded in recording.records.take() {
             durable = recorded.durable;
@@ -130,7 +134,6 @@ impl Replayed {
                 events.extend(more.into_iter().skip(silent));
             }
         }
-        let server = self.server_of_step();
         if let Some(builder) = self.builders.get_mut(&server) {
             // The model starts to number a server's writes again after each of its steps.
             builder.renumber(durable);
@@ -156,55 +159,38 @@ impl Replayed {
             && matches!(record, NodeRecord::Step { input: Input::Durable { .. }, .. })
     }
 
-    /// Returns the server in whose column the next step is shown.
-    fn server_of_step(&self) -> NodeId {
-        match self.trace.actions.get(self.done) {
-            Some(Action::Drop(envelope) | Action::Duplicate(envelope)) => envelope.to,
-            Some(action) => action.server().unwrap_or(NodeId(1)),
-            None => NodeId(1),
-        }
-    }
-
-    /// Returns the events of the network and the environment. All other events come from the
-    /// records of the servers.
-    fn action_events(&mut self, step: u64) -> Vec<Event> {
-        let Some(action) = self.trace.actions.get(self.done) else { return Vec::new() };
-        match action {
-            Action::Drop(envelope) => self.network_events(step, "lost", envelope),
-            Action::Duplicate(envelope) => self.network_events(step, "repeated", envelope),
+    /// Returns the event of the network or the environment, if the step has one. All other events come
+    /// from the records of the servers.
+    fn action_event(&mut self, step: u64) -> Option<Event> {
+        match self.trace.actions.get(self.done)? {
+            Action::Drop(envelope) => self.network_event(step, "lost", envelope),
+            Action::Duplicate(envelope) => self.network_event(step, "repeated", envelope),
             Action::Crash { server, writes_kept, applied_kept } => {
-                let Some(builder) = self.builders.get_mut(server) else { return Vec::new() };
+                let builder = self.builders.get_mut(server)?;
                 builder.stop();
-                let mut kept = Vec::new();
-                if self.trace.settings.disk == DiskMode::Queued {
-                    kept.push(format!("{writes_kept} writes"));
-                }
-                if self.trace.settings.apply == ApplyMode::Separate {
-                    kept.push(format!("a{applied_kept}"));
-                }
-                let kept = if kept.is_empty() {
-                    String::new()
-                } else {
-                    format!(", keeps {}", kept.join(", "))
+                let is_queued = self.trace.settings.disk == DiskMode::Queued;
+                let text = match (is_queued, self.trace.settings.apply == ApplyMode::Separate) {
+                    (true, true) => format!("CRASH, keeps {writes_kept} writes, a{applied_kept}"),
+                    (true, false) => format!("CRASH, keeps {writes_kept} writes"),
+                    (false, true) => format!("CRASH, keeps a{applied_kept}"),
+                    (false, false) => "CRASH".to_owned(),
                 };
-                vec![builder.event(step, Topic::Boot, None, None, format!("CRASH{kept}"))]
+                Some(builder.event(step, Topic::Boot, None, None, text))
             }
             Action::StartSnapshot { server } => {
-                let Some(builder) = self.builders.get(server) else { return Vec::new() };
                 let text = "takes a snapshot".to_owned();
-                vec![builder.event(step, Topic::Snap, None, None, text)]
+                Some(self.builders.get(server)?.event(step, Topic::Snap, None, None, text))
             }
-            _ => Vec::new(),
+            _ => None,
         }
     }
 
     /// Returns the event of a message that is lost or repeated, in the receiver's column.
-    fn network_events(&self, step: u64, what: &str, envelope: &Envelope) -> Vec<Event> {
-        let Some(builder) = self.builders.get(&envelope.to) else { return Vec::new() };
-        let message_text = MessageText::of(&envelope.message);
-        let text = format!("{what}: {} {}", envelope.from, message_text.text);
+    fn network_event(&self, step: u64, what: &str, envelope: &Envelope) -> Option<Event> {
+        let MessageText { indexes, text, .. } = MessageText::of(&envelope.message);
+        let text = format!("{what}: {} {text}", envelope.from);
         let term = Some(envelope.message.term());
-        vec![builder.event(step, Topic::Drop, term, message_text.indexes, text)]
+        Some(self.builders.get(&envelope.to)?.event(step, Topic::Drop, term, indexes, text))
     }
 
     /// Returns an event for each newly broken property, in the column of the step's server.

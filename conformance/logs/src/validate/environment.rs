@@ -312,18 +312,21 @@ mod tests {
         assert_eq!(applied(&mut world, 6), Err(EnvironmentRule::AppliedWasAsked));
     }
 
-    /// Returns an environment with three tasks: apply entry 1, restore a snapshot up to 5, apply
-    /// entry 6.
-    fn restoring() -> Environment {
-        let mut world = three_writes();
-        let snapshot = Snapshot {
+    fn snapshot_up_to_5() -> Snapshot {
+        Snapshot {
             last_included_index: Index(5),
             last_included_term: Term(1),
             handle: Bytes::empty(),
             membership: None,
-        };
+        }
+    }
+
+    /// Returns an environment with three tasks: apply entry 1, restore a snapshot up to 5, apply
+    /// entry 6.
+    fn restoring() -> Environment {
+        let mut world = three_writes();
         world.ask(&Effect::Apply { first: Index(1), entries: entries(1) });
-        world.ask(&Effect::Restore { snapshot, after: Mark(2) });
+        world.ask(&Effect::Restore { snapshot: snapshot_up_to_5(), after: Mark(2) });
         world.ask(&Effect::Apply { first: Index(6), entries: entries(1) });
         world
     }
@@ -355,13 +358,7 @@ mod tests {
     fn a_restarted_state_machine_has_at_least_the_snapshot() {
         let restart = |applied: u64| {
             let mut world = Environment::default();
-            let snapshot = Snapshot {
-                last_included_index: Index(5),
-                last_included_term: Term(1),
-                handle: Bytes::empty(),
-                membership: None,
-            };
-            let log = Some(LogWrite::Install(snapshot));
+            let log = Some(LogWrite::Install(snapshot_up_to_5()));
             let write = Write { vote: None, log };
             world.ask(&Effect::Persist { mark: Mark(1), write });
             durable(&mut world, 1).expect("it was issued");

@@ -16,8 +16,8 @@ use raft_trace::NodeRecord;
 use super::diagnosis;
 use super::explained_prefix::ExplainedPrefix;
 use super::history::{History, refusal};
-use super::log_reader::{Located, LogReader, ReadError};
-use super::network::{Key, Network};
+use super::log_reader::{LogReader, ReadError};
+use super::network::Network;
 use super::refusal::Refusal;
 use super::replica::Replica;
 use super::{Options, Progress};
@@ -34,16 +34,6 @@ pub(super) struct Merge {
     pub(super) network: Network,
     pub(super) history: History,
     resumed: bool,
-}
-
-/// The result of an attempt to explain a server's next record.
-enum Tried {
-    /// The record is explained.
-    Explained,
-    /// The record receives a message that has not been sent yet.
-    Waits(NodeRecord),
-    /// The model refuses the record.
-    Refused(NodeRecord, Refusal),
 }
 
 impl Merge {
@@ -111,36 +101,28 @@ impl Merge {
         if reading.refusal.is_some() {
             return Ok(false);
         }
-        let next = match reading.next.take() {
-            Some(next) => next,
-            None => match reading.log.next()? {
-                Some(next) => next,
-                None => return Ok(false),
-            },
-        };
-        let line = next.line;
-        let (record, refusal) = match self.attempt(place, next.record) {
-            Tried::Explained => return Ok(true),
-            Tried::Waits(record) => (record, None),
-            Tried::Refused(record, refusal) => (record, Some(refusal)),
-        };
-        let reading = &mut self.readings[place];
-        reading.next = Some(Located { line, record });
-        reading.refusal = refusal;
+        if reading.next.is_none() {
+            reading.next = reading.log.next()?;
+        }
+        let Some(next) = reading.next.take() else { return Ok(false) };
+        if !self.waits(place, &next.record) {
+            match self.explain(place, &next.record) {
+                Ok(()) => return Ok(true),
+                Err(refusal) => self.readings[place].refusal = Some(refusal),
+            }
+        }
+        self.readings[place].next = Some(next);
         Ok(false)
     }
 
-    fn attempt(&mut self, place: usize, record: NodeRecord) -> Tried {
-        if let NodeRecord::Step { seq, input: Input::Receive { from, message }, .. } = &record
-            && self.replicas[place].expect(*seq).is_ok()
-            && !self.network.receive(*from, self.replicas[place].id, message, Key::of(message))
-        {
-            return Tried::Waits(record);
-        }
-        match self.explain(place, &record) {
-            Ok(()) => Tried::Explained,
-            Err(refusal) => Tried::Refused(record, refusal),
-        }
+    /// Returns whether a record receives a message that has not been sent yet. If it has been sent, the
+    /// network counts the receipt.
+    fn waits(&mut self, place: usize, record: &NodeRecord) -> bool {
+        let NodeRecord::Step { seq, input: Input::Receive { from, message }, .. } = record else {
+            return false;
+        };
+        let replica = &self.replicas[place];
+        replica.expect(*seq).is_ok() && !self.network.receive(*from, replica.id, message)
     }
 
     fn explain(&mut self, place: usize, record: &NodeRecord) -> Result<(), Refusal> {

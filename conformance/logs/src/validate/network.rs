@@ -22,14 +22,7 @@ use raft_core::{
 const DIVISIBLE: usize = 64 << 10;
 
 /// The hash of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Key(u64);
-
-impl Key {
-    pub(super) fn of(message: &Message) -> Key {
-        Key(hash(message))
-    }
-}
+type Key = u64;
 
 fn hash(value: &impl Hash) -> u64 {
     // The keys of this hasher are fixed, so equal runs print the same output.
@@ -42,13 +35,13 @@ fn hash(value: &impl Hash) -> u64 {
 #[derive(Debug)]
 pub(super) struct Outgoing {
     pub(super) to: NodeId,
-    pub(super) key: Key,
+    key: Key,
     divisible: Option<Box<Divisible>>,
 }
 
 impl Outgoing {
     pub(super) fn of(to: NodeId, message: &Message) -> Outgoing {
-        let key = Key::of(message);
+        let key = hash(message);
         let divisible = match message {
             Message::AppendEntries(append) if is_divisible(append) => {
                 Some(Box::new(Divisible::of(append, key)))
@@ -70,7 +63,7 @@ pub(super) fn may_arrive_as(sent: &Message, arrived: &Message) -> bool {
     // This distinguishes most messages without hashing their entries.
     let alike = (whole.term, whole.leader_commit, whole.read_round)
         == (part.term, part.leader_commit, part.read_round);
-    alike && is_divisible(whole) && Divisible::of(whole, Key::of(sent)).contains(part)
+    alike && is_divisible(whole) && Divisible::of(whole, hash(sent)).contains(part)
 }
 
 fn is_divisible(append: &AppendEntries) -> bool {
@@ -170,17 +163,11 @@ impl Network {
     }
 
     /// Records that a message arrives. Returns `false` if the message has not left its sender.
-    pub(super) fn receive(
-        &mut self,
-        from: NodeId,
-        to: NodeId,
-        message: &Message,
-        key: Key,
-    ) -> bool {
+    pub(super) fn receive(&mut self, from: NodeId, to: NodeId, message: &Message) -> bool {
         let Some(link) = self.links.get_mut(&(from, to)) else {
             return false;
         };
-        if let Some(traffic) = link.traffic.get_mut(&key) {
+        if let Some(traffic) = link.traffic.get_mut(&hash(message)) {
             traffic.received = traffic.received.saturating_add(1);
             return true;
         }
@@ -247,8 +234,7 @@ mod tests {
     }
 
     fn receives(network: &mut Network, message: &AppendEntries) -> bool {
-        let message = Message::AppendEntries(message.clone());
-        network.receive(ONE, TWO, &message, Key::of(&message))
+        network.receive(ONE, TWO, &Message::AppendEntries(message.clone()))
     }
 
     fn sent(message: &Message) -> Network {
@@ -302,11 +288,10 @@ mod tests {
     #[test]
     fn a_message_arrives_only_where_it_was_sent_to_and_as_often_as_one_likes() {
         let message = Message::RequestVoteReply(RequestVoteReply { term: Term(1), granted: true });
-        let key = Key::of(&message);
         let mut network = sent(&message);
-        assert!(!network.receive(TWO, ONE, &message, key));
-        assert!(!network.receive(ONE, NodeId(3), &message, key));
-        assert!((0..3).all(|_| network.receive(ONE, TWO, &message, key)));
+        assert!(!network.receive(TWO, ONE, &message));
+        assert!(!network.receive(ONE, NodeId(3), &message));
+        assert!((0..3).all(|_| network.receive(ONE, TWO, &message)));
         let counts = network.counts();
         assert_eq!((counts.sent, counts.received, counts.repeated), (1, 3, 2));
     }

@@ -105,10 +105,8 @@ impl Replica {
         let first = self.node.is_none();
         let voters = self.node.as_ref().map(|node| &node.config.voters);
         if config.id != self.id || voters.is_some_and(|voters| *voters != config.voters) {
-            return Err(world(
-                EnvironmentRule::SameCluster,
-                "another id, or other voters".to_owned(),
-            ));
+            let detail = "another id, or other voters".to_owned();
+            return Err(world(EnvironmentRule::SameCluster, detail));
         }
         if first && resumed {
             self.world = Environment::of(state.clone(), applied);
@@ -193,9 +191,7 @@ impl Replica {
                         _ => None,
                     };
                     match after {
-                        Some(after) => {
-                            self.waiting.push(Waiting { after, outgoing, grants });
-                        }
+                        Some(after) => self.waiting.push(Waiting { after, outgoing, grants }),
                         None => released.add(outgoing, grants),
                     }
                 }
@@ -237,13 +233,8 @@ impl Before {
             } => answers = Some(*from),
             _ => {}
         }
-        Before {
-            view: View::of_node(node).outline(),
-            durable: node.disk.durable,
-            begins,
-            offered,
-            answers,
-        }
+        let view = View::of_node(node).outline();
+        Before { view, durable: node.disk.durable, begins, offered, answers }
     }
 }
 

@@ -87,8 +87,7 @@ impl ValidationReport {
 
     /// Returns the records that contradict the model by themselves.
     pub fn contradictions(&self) -> impl Iterator<Item = (&ServerReport, &Incomplete)> {
-        let incomplete = |server: &'_ ServerReport| server.incomplete.is_some();
-        let servers = self.servers.iter().filter(move |server| incomplete(server));
+        let servers = self.servers.iter();
         let pairs = servers.filter_map(|server| Some((server, server.incomplete.as_ref()?)));
         pairs.filter(|(_, incomplete)| incomplete.refusal.is_contradiction())
     }

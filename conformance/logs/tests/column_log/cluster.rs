@@ -28,7 +28,7 @@ pub(crate) struct Member {
     pub(crate) node: Node,
     disk: PersistentState,
     writes: VecDeque<(Mark, Write)>,
-    waiting: VecDeque<(Mark, NodeId, Message)>,
+    waiting: Vec<(Mark, NodeId, Message)>,
     tasks: VecDeque<(Mark, Index)>,
     applied: Index,
     next: u64,
@@ -53,6 +53,14 @@ impl Cluster {
         };
         let members = voters.iter().map(config).map(Member::new).collect();
         Cluster { members, network: Vec::new(), reads: 0 }
+    }
+
+    /// Creates a cluster in which a server has won an election, and nothing is under way.
+    pub(crate) fn led_by(leader: usize, servers: u64) -> Cluster {
+        let mut cluster = Cluster::new(servers);
+        cluster.input(leader, Input::ElectionTimeout);
+        cluster.settle();
+        cluster
     }
 
     pub(crate) fn input(&mut self, server: usize, input: Input) {
@@ -137,7 +145,7 @@ impl Member {
             node: Node::boot(&Paper, config).expect("it is among its voters"),
             disk: PersistentState::default(),
             writes: VecDeque::new(),
-            waiting: VecDeque::new(),
+            waiting: Vec::new(),
             tasks: VecDeque::new(),
             applied: Index::ZERO,
             next: 1,
@@ -162,7 +170,7 @@ impl Member {
             match effect.clone() {
                 Effect::Persist { mark, write } => self.writes.push_back((mark, write)),
                 Effect::Send { to, message, after } => {
-                    self.waiting.push_back((after.unwrap_or_default(), to, message));
+                    self.waiting.push((after.unwrap_or_default(), to, message));
                 }
                 Effect::Apply { first, entries } => {
                     self.tasks.push_back((Mark::default(), first.prev().plus(entries.len())));
@@ -175,11 +183,8 @@ impl Member {
             }
         }
         let durable = self.node.disk.durable;
-        let waiting = std::mem::take(&mut self.waiting).into_iter();
-        let (free, waiting) = waiting.partition(|(mark, _, _)| *mark <= durable);
-        self.waiting = waiting;
-        let free: VecDeque<(Mark, NodeId, Message)> = free;
-        let left: Vec<_> = free.into_iter().map(|(_, to, message)| (to, message)).collect();
+        let free = self.waiting.extract_if(.., |(mark, ..)| *mark <= durable);
+        let left: Vec<_> = free.map(|(_, to, message)| (to, message)).collect();
         let after = NodeDigest::of(&self.node);
         let record = NodeRecord::Step { seq: self.next, input, effects, after };
         self.next += 1;

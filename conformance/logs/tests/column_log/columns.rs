@@ -1,6 +1,6 @@
 //! Tests that the picture fits its width, and that every line is complete by itself.
 
-use raft_core::{Input, NodeId};
+use raft_core::NodeId;
 use raft_logs::column_log::{Columns, Event, Filter, Flag, Layout, NARROWEST, Topic};
 use raft_testing::corpus;
 
@@ -9,9 +9,7 @@ use super::support::{event_lines, lines, picture};
 
 /// Writes logs of seven servers, with long commands.
 fn seven_logs() -> (tempfile::TempDir, Vec<std::path::PathBuf>) {
-    let mut cluster = Cluster::new(7);
-    cluster.input(6, Input::ElectionTimeout);
-    cluster.settle();
+    let mut cluster = Cluster::led_by(6, 7);
     cluster.propose(6, &"a long command ".repeat(100));
     cluster.propose(6, "\u{1f600}\n\t");
     cluster.settle();
@@ -69,12 +67,12 @@ fn what_is_cut_says_so_and_what_is_wrapped_is_all_there() {
 
 #[test]
 fn servers_share_a_column_rather_than_get_one_too_narrow_to_be_read() {
-    let text = |width: usize| {
-        let layout = Layout { width, cut: true, ..Layout::default() };
-        let mut columns = Columns::new(vec![NodeId(1), NodeId(2)], layout);
-        let mut out = Vec::new();
-        columns.write(&event(2, "0123456789 0123456789 0123456789"), &mut out).expect("memory");
-        String::from_utf8(out).expect("text")
+    let text = |width| {
+        written(
+            Layout { width, cut: true, ..Layout::default() },
+            2,
+            "0123456789 0123456789 0123456789",
+        )
     };
     // Margin, step and topic take 14 columns, each bar two.
     let least = 14 + 2 * (2 + NARROWEST);
@@ -84,6 +82,14 @@ fn servers_share_a_column_rather_than_get_one_too_narrow_to_be_read() {
     let lines: Vec<String> = text(least - 1).lines().map(str::to_owned).collect();
     assert_eq!(lines[0], "    step topic| server");
     assert_eq!(lines[1], "      12 CMIT | n2 0123456789 012345678..");
+}
+
+/// Returns the picture of one event, with columns for two servers.
+fn written(layout: Layout, server: u64, text: &str) -> String {
+    let mut columns = Columns::new(vec![NodeId(1), NodeId(2)], layout);
+    let mut out = Vec::new();
+    columns.write(&event(server, text), &mut out).expect("memory takes it");
+    String::from_utf8(out).expect("text")
 }
 
 fn event(server: u64, text: &str) -> Event {
@@ -101,13 +107,7 @@ fn event(server: u64, text: &str) -> Event {
 
 #[test]
 fn colours_change_nothing_but_colours() {
-    let write = |coloured| {
-        let layout = Layout { coloured, ..Layout::default() };
-        let mut columns = Columns::new(vec![NodeId(1), NodeId(2)], layout);
-        let mut out = Vec::new();
-        columns.write(&event(1, "commits 5..7"), &mut out).expect("memory takes it");
-        String::from_utf8(out).expect("text")
-    };
+    let write = |coloured| written(Layout { coloured, ..Layout::default() }, 1, "commits 5..7");
     let (plain, coloured) = (write(false), write(true));
     assert!(!plain.contains('\u{1b}') && coloured.contains('\u{1b}'));
     let mut stripped = String::new();

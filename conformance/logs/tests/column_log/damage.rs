@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use proptest::prelude::*;
-use raft_core::Input;
 use raft_logs::column_log::{Form, LogError, Options};
 
 use super::cluster::Cluster;
@@ -20,10 +19,7 @@ fn shown_of(text: &str) -> (usize, Vec<LogError>) {
 }
 
 fn log_of_n1() -> String {
-    let mut cluster = Cluster::new(3);
-    cluster.input(0, Input::ElectionTimeout);
-    cluster.settle();
-    lines(&cluster.logs()[0])
+    lines(&Cluster::led_by(0, 3).logs()[0])
 }
 
 #[test]

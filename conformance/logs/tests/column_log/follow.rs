@@ -4,8 +4,8 @@ use std::fs::{File, OpenOptions};
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use raft_core::Input;
 use raft_logs::column_log::{Form, LogError, Options, show};
+use raft_testing::parse_json;
 use serde_json::Value;
 
 use super::cluster::Cluster;
@@ -19,18 +19,11 @@ type Change<'a> = Box<dyn FnMut() + 'a>;
 fn follow(files: &[PathBuf], changes: Vec<Change>) -> (Vec<Value>, Vec<LogError>) {
     let options = Options { form: Form::Json, follow: true, ..Options::default() };
     let mut changes = changes.into_iter();
-    let mut wait = || match changes.next() {
-        Some(mut change) => {
-            change();
-            true
-        }
-        None => false,
-    };
+    let mut wait = || changes.next().map(|mut change| change()).is_some();
     let mut out = Vec::new();
     let errors = show(files, &options, &mut out, &mut wait).expect("memory takes it");
     let text = String::from_utf8(out).expect("text");
-    let parsed = |line: &str| serde_json::from_str(line).expect("each line is JSON");
-    let values = text.lines().map(parsed);
+    let values = text.lines().map(parse_json);
     (values.filter(|value: &Value| value.get("text").is_some()).collect(), errors)
 }
 
@@ -42,10 +35,7 @@ fn append(path: &PathBuf, text: &str) {
 
 /// Returns a new folder, and the logs of an election, which are not written to it yet.
 fn an_election() -> (tempfile::TempDir, Vec<String>) {
-    let mut cluster = Cluster::new(3);
-    cluster.input(0, Input::ElectionTimeout);
-    cluster.settle();
-    let texts = cluster.logs().iter().map(|log| lines(log)).collect();
+    let texts = Cluster::led_by(0, 3).logs().iter().map(|log| lines(log)).collect();
     (tempfile::tempdir().expect("a folder"), texts)
 }
 

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use raft_core::Input;
 use raft_logs::column_log::{Filter, Layout};
 
 use super::cluster::Cluster;
@@ -112,9 +111,7 @@ fn a_cluster_trace_looks_like_this() {
 
 #[test]
 fn node_logs_look_like_this() {
-    let mut cluster = Cluster::new(2);
-    cluster.input(0, Input::ElectionTimeout);
-    cluster.settle();
+    let mut cluster = Cluster::led_by(0, 2);
     cluster.propose(0, "put a 1");
     cluster.settle();
     cluster.read(0);

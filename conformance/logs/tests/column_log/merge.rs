@@ -166,9 +166,7 @@ proptest! {
 
 /// Runs an election and a command, and delivers all messages.
 fn quiet_run() -> Cluster {
-    let mut cluster = Cluster::new(3);
-    cluster.input(0, Input::ElectionTimeout);
-    cluster.settle();
+    let mut cluster = Cluster::led_by(0, 3);
     cluster.propose(0, "x");
     cluster.settle();
     cluster

@@ -8,7 +8,7 @@ use raft_logs::validate::Refusal;
 use raft_trace::{NodeDigest, NodeRecord};
 
 use super::cluster::config;
-use super::logs::Logs;
+use super::logs::{Logs, line_of};
 
 /// Returns the log of a server that received these inputs after its first start.
 fn told(id: u64, inputs: &[Input]) -> Vec<String> {
@@ -21,12 +21,7 @@ fn told(id: u64, inputs: &[Input]) -> Vec<String> {
         let after = NodeDigest::of(&node);
         records.push(NodeRecord::Step { seq, input: input.clone(), effects, after });
     }
-    let line = |record: &NodeRecord| {
-        let mut bytes = Vec::new();
-        record.write(&mut bytes).expect("memory takes it");
-        String::from_utf8(bytes).expect("JSON is text").trim_end().to_owned()
-    };
-    records.iter().map(line).collect()
+    records.iter().map(line_of).collect()
 }
 
 fn hears(from: u64, message: Message) -> Input {
@@ -54,16 +49,8 @@ fn two_servers_that_heard_of_a_term_from_each_other_are_a_circle() {
     // Each server refuses the other's old candidacy, with a term that it learned from the other's
     // refusal.
     let side = |id, other| {
-        told(
-            id,
-            &[
-                Input::ElectionTimeout,
-                durable(1),
-                hears(other, vote(5, false)),
-                durable(2),
-                hears(other, vote_wanted(1)),
-            ],
-        )
+        let (refusal, request) = (hears(other, vote(5, false)), hears(other, vote_wanted(1)));
+        told(id, &[Input::ElectionTimeout, durable(1), refusal, durable(2), request])
     };
     let logs = Logs { files: vec![side(1, 2), side(2, 1), told(3, &[])] };
     let places = logs.contradictions();

@@ -10,7 +10,7 @@ use raft_core::{
 };
 use raft_trace::{NodeDigest, NodeRecord};
 
-use super::logs::Logs;
+use super::logs::{Logs, line_of};
 
 /// The number of bytes of entries that a transport of these tests sends in one piece.
 const PIECE: usize = 80 << 10;
@@ -49,7 +49,7 @@ struct Server {
     node: Node,
     disk: PersistentState,
     writes: VecDeque<(Mark, Write)>,
-    waiting: VecDeque<(Mark, NodeId, Message)>,
+    waiting: Vec<(Mark, NodeId, Message)>,
     tasks: VecDeque<Task>,
     /// The last index that the state machine reflects.
     applied: Index,
@@ -65,12 +65,6 @@ pub(crate) struct Cluster {
     dice: Dice,
     value_size: usize,
     next: u64,
-}
-
-fn line(record: &NodeRecord) -> String {
-    let mut bytes = Vec::new();
-    record.write(&mut bytes).expect("memory takes it");
-    String::from_utf8(bytes).expect("JSON is text").trim_end().to_owned()
 }
 
 pub(crate) fn config(id: u64) -> Config {
@@ -117,13 +111,13 @@ impl Cluster {
     fn start(&mut self, place: usize, disk: PersistentState, applied: Index, cut: &str) -> Server {
         let config = config(place as u64 + 1);
         let start = NodeRecord::Start { config: config.clone(), state: disk.clone(), applied };
-        self.logs.files[place].push(format!("{cut}{}", line(&start)));
+        self.logs.files[place].push(format!("{cut}{}", line_of(&start)));
         let node = Node::restart(&Paper, config, disk.clone(), applied).expect("a sound disk");
         Server {
             node,
             disk,
             writes: VecDeque::new(),
-            waiting: VecDeque::new(),
+            waiting: Vec::new(),
             tasks: VecDeque::new(),
             applied,
             seq: 0,
@@ -269,7 +263,7 @@ impl Cluster {
         let input = if node.is_leader() { Input::Heartbeat } else { Input::ElectionTimeout };
         step(&Paper, &mut node, input.clone(), &mut effects);
         let after = NodeDigest::of(&node);
-        line(&NodeRecord::Step { seq: server.seq + 1, input, effects, after })
+        line_of(&NodeRecord::Step { seq: server.seq + 1, input, effects, after })
     }
 
     fn input(&mut self, place: usize, input: Input) {
@@ -282,7 +276,7 @@ impl Cluster {
             match effect {
                 Effect::Persist { mark, write } => server.writes.push_back((mark, write)),
                 Effect::Send { to, message, after } => {
-                    server.waiting.push_back((after.unwrap_or_default(), to, message));
+                    server.waiting.push((after.unwrap_or_default(), to, message));
                 }
                 Effect::Apply { first, entries } => {
                     server.tasks.push_back(Task::Apply(first, entries.len()));
@@ -295,13 +289,10 @@ impl Cluster {
             }
         }
         let (durable, id) = (server.node.disk.durable, server.node.id());
-        let (free, waiting) = std::mem::take(&mut server.waiting)
-            .into_iter()
-            .partition(|(mark, ..)| *mark <= durable);
-        server.waiting = waiting;
-        self.network.extend(VecDeque::into_iter(free).map(|(_, to, message)| (id, to, message)));
+        let free = server.waiting.extract_if(.., |(mark, ..)| *mark <= durable);
+        self.network.extend(free.map(|(_, to, message)| (id, to, message)));
         let record = NodeRecord::Step { seq: server.seq, input, effects, after };
-        self.logs.files[place].push(line(&record));
+        self.logs.files[place].push(line_of(&record));
     }
 }
 

@@ -20,16 +20,12 @@ fn damage(text: &mut Vec<u8>, dice: &mut Dice) {
             text.splice(to..to, copy);
         }
         3 => text.truncate(at),
-        // A digit becomes the largest number.
-        4 => {
+        // A digit becomes a very large number.
+        way => {
+            let number = if way == 4 { u64::MAX } else { 1 << 62 };
             let digit = text[at..].iter().position(u8::is_ascii_digit);
             let at = digit.map_or(0, |digit| at + digit);
-            text.splice(at..=at, u64::MAX.to_string().into_bytes());
-        }
-        _ => {
-            let digit = text[at..].iter().position(u8::is_ascii_digit);
-            let at = digit.map_or(0, |digit| at + digit);
-            text.splice(at..=at, (1_u64 << 62).to_string().into_bytes());
+            text.splice(at..=at, number.to_string().into_bytes());
         }
     }
 }

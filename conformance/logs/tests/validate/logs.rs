@@ -3,7 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
-use raft_logs::validate::{Options, ReadError, Refusal, ValidationReport, validate};
+use raft_logs::validate::{
+    Incomplete, Options, ReadError, Refusal, ServerReport, ValidationReport, validate,
+};
 use raft_trace::NodeRecord;
 
 /// The lines of each server's log.
@@ -19,6 +21,13 @@ pub(crate) struct Place {
     pub(crate) server: usize,
     pub(crate) line: usize,
     pub(crate) refusal: Refusal,
+}
+
+/// Returns a record as a line, without its end.
+pub(crate) fn line_of(record: &NodeRecord) -> String {
+    let mut bytes = Vec::new();
+    record.write(&mut bytes).expect("memory takes it");
+    String::from_utf8(bytes).expect("JSON is text").trim_end().to_owned()
 }
 
 impl Logs {
@@ -40,6 +49,19 @@ impl Logs {
     pub(crate) fn goes_on_after(&self, server: usize, line: usize) -> bool {
         let is_step = |line| matches!(self.record(server, line), Some(NodeRecord::Step { .. }));
         is_step(line) && is_step(line + 1)
+    }
+
+    /// Swaps the step on a line, counted from 0, with the next one. The lines keep their step numbers.
+    pub(crate) fn swap_steps(&mut self, server: usize, line: usize) {
+        let [mut first, mut second] =
+            [line, line + 1].map(|line| self.record(server, line).expect("a step"));
+        if let (NodeRecord::Step { seq, .. }, NodeRecord::Step { seq: next, .. }) =
+            (&mut first, &mut second)
+        {
+            std::mem::swap(seq, next);
+        }
+        self.files[server][line] = line_of(&second);
+        self.files[server][line + 1] = line_of(&first);
     }
 
     /// Writes the files to a new directory.
@@ -66,10 +88,7 @@ impl Logs {
     /// Returns the places where the logs contradict the model. All lines must be readable.
     pub(crate) fn contradictions(&self) -> Vec<Place> {
         let report = self.validate().expect("every line can be read");
-        let place = |(server, incomplete): (
-            &raft_logs::validate::ServerReport,
-            &raft_logs::validate::Incomplete,
-        )| Place {
+        let place = |(server, incomplete): (&ServerReport, &Incomplete)| Place {
             server: usize::try_from(server.id.0 - 1).expect("one of three"),
             line: usize::try_from(incomplete.line).expect("a short file"),
             refusal: incomplete.refusal.clone(),

@@ -49,21 +49,6 @@ fn does(node: &mut Node, record: &NodeRecord) -> bool {
     found == *effects && NodeDigest::of(node) == *after
 }
 
-fn with_seq(record: NodeRecord, seq: u64) -> NodeRecord {
-    match record {
-        NodeRecord::Step { input, effects, after, .. } => {
-            NodeRecord::Step { seq, input, effects, after }
-        }
-        start @ NodeRecord::Start { .. } => start,
-    }
-}
-
-fn line_of(record: &NodeRecord) -> String {
-    let mut bytes = Vec::new();
-    record.write(&mut bytes).expect("memory takes it");
-    String::from_utf8(bytes).expect("JSON is text").trim_end().to_owned()
-}
-
 #[test]
 fn dependent_steps_that_changed_places_under_right_numbers_are_noticed_at_one_of_them() {
     let mut dice = Dice(4);
@@ -80,14 +65,12 @@ fn dependent_steps_that_changed_places_under_right_numbers_are_noticed_at_one_of
             };
             let [first, second] = [line, line + 1].map(|line| logs.record(server, line));
             let (Some(first), Some(second)) = (first, second) else { continue };
-            let NodeRecord::Step { seq, .. } = first else { continue };
             if does(&mut node, &second) && does(&mut node, &first) {
                 // The steps do not depend on each other, so the change cannot be detected.
                 continue;
             }
             let mut changed = logs.clone();
-            changed.files[server][line] = line_of(&with_seq(second, seq));
-            changed.files[server][line + 1] = line_of(&with_seq(first, seq + 1));
+            changed.swap_steps(server, line);
             let places = changed.contradictions();
             let (own, others): (Vec<_>, Vec<_>) =
                 places.iter().partition(|place| place.server == server);

@@ -7,7 +7,7 @@ use raft_trace::NodeRecord;
 use raft_view::properties::Property;
 
 use super::cluster::{Cluster, config};
-use super::logs::Logs;
+use super::logs::{Logs, line_of};
 
 const RESUMED: Options = Options { resumed: true };
 
@@ -43,9 +43,7 @@ fn starts(id: u64, terms: &[u64], command: &str, applied: u64) -> Vec<String> {
         log: Log::new(Snapshot::none(), terms.iter().map(entry).collect()),
     };
     let start = NodeRecord::Start { config: config(id), state, applied: Index(applied) };
-    let mut bytes = Vec::new();
-    start.write(&mut bytes).expect("memory takes it");
-    vec![String::from_utf8(bytes).expect("JSON is text").trim_end().to_owned()]
+    vec![line_of(&start)]
 }
 
 fn broken(files: Vec<Vec<String>>) -> Option<Property> {
