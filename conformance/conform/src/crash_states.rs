@@ -1,7 +1,5 @@
 //! Checks that a crash inside a step leaves only what the model allows.
 
-use std::collections::VecDeque;
-
 use raft_checker::cluster::server::Server;
 use raft_core::{Entry, Paper, PersistentState, Write};
 use raft_trace::{Action, Settings};
@@ -62,11 +60,8 @@ impl Allowed {
     fn admits(&self, started: &InspectedStart) -> Result<(), Divergence> {
         let found = &started.state;
         let Some(place) = self.disks.iter().position(|disk| disk == found) else {
-            return Err(Divergence::of_several(
-                "what a crash leaves on the disk",
-                &self.disks,
-                found,
-            ));
+            let field = "what a crash leaves on the disk";
+            return Err(Divergence::of_several(field, &self.disks, found));
         };
         let base = found.log.base().index;
         let applied = started.applied();
@@ -94,7 +89,7 @@ impl Allowed {
 fn unfolded(settings: &Settings, before: &Server, actions: &[&Action]) -> (Vec<Write>, Vec<Entry>) {
     let slow = one_by_one(settings);
     let mut server = before.clone();
-    let waiting = |server: &Server| -> VecDeque<Write> {
+    let waiting = |server: &Server| -> Vec<Write> {
         let process = server.process.iter();
         process.flat_map(|process| process.writes.iter().map(|(_, write)| write.clone())).collect()
     };
@@ -102,7 +97,8 @@ fn unfolded(settings: &Settings, before: &Server, actions: &[&Action]) -> (Vec<W
     let mut longest = before.state_machine.clone();
     let mut planned = actions.iter().map(|action| (*action).clone());
     while let Some(action) = planned.next().or_else(|| takes_no_time(settings, &server)) {
-        let left = waiting(&server).len() - synced(&action).min(waiting(&server).len());
+        let synced = if let Action::Sync { writes, .. } = action { writes } else { 0 };
+        let left = waiting(&server).len().saturating_sub(synced);
         if server.run(&slow, &Paper, &action).is_err() {
             break;
         }
@@ -111,42 +107,25 @@ fn unfolded(settings: &Settings, before: &Server, actions: &[&Action]) -> (Vec<W
             longest.clone_from(&server.state_machine);
         }
     }
-    (writes.into(), longest)
-}
-
-fn synced(action: &Action) -> usize {
-    match action {
-        Action::Sync { writes, .. } => *writes,
-        _ => 0,
-    }
-}
-
-/// The numbers of cases that were tried.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Tried {
-    /// Moments at which a crash was simulated.
-    pub(super) moments: u64,
-    /// Different disks after these crashes, each followed by a start.
-    pub(super) disks: u64,
+    (writes, longest)
 }
 
 /// Simulates a power loss and a kill of the process at each moment, and starts again from each disk
-/// that is left. `before` is the contents of the disk before the step.
+/// that is left. `before` is the contents of the disk before the step. Returns the number of different
+/// disks, or a difference with the position of its moment.
 pub(super) fn try_all(
     allowed: &Allowed,
     setup: &Setup,
     before: &Moment,
     moments: &[Moment],
     seed: u64,
-) -> Result<Tried, (usize, Divergence)> {
+) -> Result<u64, (usize, Divergence)> {
     let mut random = SmallRng::seed_from_u64(seed);
     let store = |moment: &Moment| moment.after_kill().contents(STORE);
     let store_before = store(before);
     let still = moments.iter().all(|moment| store(moment) == store_before);
-    let mut tried = Tried::default();
     let mut known: Vec<[DirectoryContents; 3]> = Vec::new();
     for (place, moment) in moments.iter().enumerate() {
-        tried.moments += 1;
         let mut disks = vec![moment.after_power_loss(|| false)];
         if !moment.is_settled() {
             disks.push(moment.after_kill());
@@ -168,11 +147,10 @@ pub(super) fn try_all(
                 continue;
             }
             known.push(contents);
-            tried.disks += 1;
             try_one(allowed, setup, &disk).map_err(|divergence| (place, divergence))?;
         }
     }
-    Ok(tried)
+    Ok(known.len() as u64)
 }
 
 fn try_one(allowed: &Allowed, setup: &Setup, disk: &Disk) -> Result<(), Divergence> {

@@ -6,7 +6,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use raft_core::{Message, NodeId};
 use raft_trace::{Action, Settings};
 
-use super::crash_states::{self, Allowed, Tried};
+use super::crash_states::{self, Allowed};
 use crate::lockstep::{Divergence, Lockstep};
 use crate::refinement_mapping::Refinement;
 use raft_simulation::disk::Fault;
@@ -111,10 +111,14 @@ pub(super) struct ServerUnderTest<'a> {
 }
 
 /// The results of the crashes inside a step.
+#[derive(Default)]
 pub(super) struct Crashed {
     /// The number of disk operations in the step.
     pub(super) operations: u64,
-    pub(super) tried: Tried,
+    /// Moments at which a crash was simulated.
+    pub(super) moments: u64,
+    /// Different disks after these crashes, each followed by a start.
+    pub(super) disks: u64,
 }
 
 impl<'a> ServerUnderTest<'a> {
@@ -169,19 +173,19 @@ impl<'a> ServerUnderTest<'a> {
         lockstep.compare().map_err(differs)?;
         let of = moments.len() as u64;
         if of == 0 {
-            return Ok(Crashed { operations: 0, tried: Tried::default() });
+            return Ok(Crashed::default());
         }
         moments.push(disk.moment());
         let allowed = Allowed::during(self.settings, self.refinement, &before, actions);
         let seed = stable_hash((&before, actions));
         let tried = crash_states::try_all(&allowed, &lockstep.setup, &earlier, &moments, seed);
-        let tried = tried.map_err(|(place, divergence)| {
+        let disks = tried.map_err(|(place, divergence)| {
             let (before, steps) = (place + 1, actions.len());
             let crash = FaultVariant::Crash { before, of };
             let in_batch = FaultVariant::BatchCrash { steps, before, of };
             (divergence, if steps > 1 { in_batch } else { crash })
         })?;
-        Ok(Crashed { operations: of, tried })
+        Ok(Crashed { operations: of, moments: of + 1, disks })
     }
 
     /// Performs a step in which one disk operation fails. If the node stops, the disk must be in a

@@ -255,24 +255,24 @@ pub fn conform(
     let mut paths = PathsBuilder::new(config);
     let explored = explore(config, &mut paths, threads, control);
     let paths = paths.finish(control);
-    let mut known = Conformed { config: config.name.clone(), ..Conformed::default() };
+    let mut conformed = Conformed { config: config.name.clone(), ..Conformed::default() };
     if control.is_interrupted() {
-        return known;
+        return conformed;
     }
-    (known.states, known.unreached) = (paths.states() as u64, paths.unreached as u64);
+    (conformed.states, conformed.unreached) = (paths.states() as u64, paths.unreached as u64);
     for step in paths.steps() {
         let key = (action_kind(&step.action), role_name(paths.server(step)));
-        *known.known.entry(key).or_default() += 1;
+        *conformed.known.entry(key).or_default() += 1;
     }
     progress.known.fetch_add(paths.steps().len() as u64, Ordering::Relaxed);
     let refinement = Refinement::default();
-    let trial = Trial::new(&config.settings, &refinement, &paths, tried, known);
+    let trial = Trial::new(&config.settings, &refinement, &paths, tried);
     std::thread::scope(|scope| {
-        for _ in 0..threads.max(1) {
-            scope.spawn(|| trial.run(control, progress));
+        let spawn = |_| scope.spawn(|| trial.run(control, progress));
+        for thread in (0..threads.max(1)).map(spawn).collect::<Vec<_>>() {
+            conformed.add(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
         }
     });
-    let mut conformed = trial.finish();
     if conformed.divergence.is_none() {
         let walked = random_walks::walk(config, &refinement, control);
         (conformed.walks, conformed.divergence) = walked;

@@ -1,11 +1,10 @@
 //! Tries all local transitions of one configuration on production servers.
 
+use std::cell::OnceCell;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::control::Control;
-use raft_core::NodeId;
 use raft_trace::{Action, ClusterTrace, Settings};
 use raft_view::notation::{action_kind, role_name};
 
@@ -27,16 +26,11 @@ const LONGEST: u64 = 5;
 /// A difference, and the actions after the step that led to it.
 type Later = Box<(DivergedIn, Vec<Action>)>;
 
-/// Both servers in the state in which some transitions begin. They are brought there once.
-#[derive(Default)]
-enum Before<'a> {
-    #[default]
-    Unknown,
-    /// A copy; none if the servers cannot be copied in this state.
-    Reached(Option<Box<Lockstep<'a>>>),
-}
+/// A copy of both servers in the state in which some transitions begin, made when it is first needed. It is
+/// `None` if the servers cannot be copied in this state.
+type Before<'a> = OnceCell<Result<Option<Lockstep<'a>>, Divergence>>;
 
-/// All transitions of a configuration, and the results so far.
+/// All transitions of a configuration, which several threads try.
 pub(super) struct Trial<'a> {
     settings: &'a Settings,
     refinement: &'a Refinement,
@@ -44,7 +38,6 @@ pub(super) struct Trial<'a> {
     tried: &'a CompletedTests,
     next: AtomicUsize,
     stop: AtomicBool,
-    result: Mutex<Conformed>,
 }
 
 impl<'a> Trial<'a> {
@@ -53,53 +46,47 @@ impl<'a> Trial<'a> {
         refinement: &'a Refinement,
         paths: &'a Paths,
         tried: &'a CompletedTests,
-        begun: Conformed,
     ) -> Trial<'a> {
         let (next, stop) = (AtomicUsize::new(0), AtomicBool::new(false));
-        Trial { settings, refinement, paths, tried, next, stop, result: Mutex::new(begun) }
+        Trial { settings, refinement, paths, tried, next, stop }
     }
 
     /// Tries the transitions of one state after the other, until there are no more, a difference is
-    /// found, or the check is stopped.
-    pub(super) fn run(&self, control: &Control, progress: &Progress) {
+    /// found, or the check is stopped. Returns the results of this thread.
+    pub(super) fn run(&self, control: &Control, progress: &Progress) -> Conformed {
         let mut own = Conformed::default();
         let is_over = || self.stop.load(Ordering::Relaxed) || control.stopped().is_some();
         while !is_over() {
             let state = self.next.fetch_add(1, Ordering::Relaxed);
             let Some(steps) = self.paths.steps_from(state) else { break };
-            let mut before = Before::default();
+            let before = Before::default();
             for number in steps {
                 if is_over() {
                     break;
                 }
-                self.cover(*number, &mut before, &mut own);
+                self.cover(*number, &before, &mut own);
                 progress.tried.fetch_add(1, Ordering::Relaxed);
             }
         }
-        self.result.lock().unwrap_or_else(PoisonError::into_inner).add(own);
+        own
     }
 
     /// Tries one transition, and notes the result.
-    fn cover(&self, number: usize, before: &mut Before<'a>, own: &mut Conformed) {
+    fn cover(&self, number: usize, before: &Before<'a>, own: &mut Conformed) {
         let step = &self.paths.steps()[number];
-        let (id, path) = self.paths.path(step);
-        let Err(differs) = self.step(number, step, id, &path, before, own) else {
+        let (id, mut actions) = self.paths.path(step);
+        let server = ServerUnderTest { settings: self.settings, refinement: self.refinement, id };
+        let Err(differs) = self.step(server, number, &actions, before, own) else {
             let key = (action_kind(&step.action), role_name(self.paths.server(step)));
             *own.covered.entry(key).or_default() += 1;
             return;
         };
         let ((divergence, variant), later) = *differs;
-        let mut actions = path;
         actions.extend(later);
         let about = format!("what happens to {id} until production differs");
         let trace = ClusterTrace { settings: self.settings.clone(), about, actions };
         own.divergence = Some(Found { divergence, trace, server: id, variant });
         self.stop.store(true, Ordering::Relaxed);
-    }
-
-    /// Returns the results.
-    pub(super) fn finish(self) -> Conformed {
-        self.result.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns a hash of a step under each renaming of the servers.
@@ -120,21 +107,23 @@ impl<'a> Trial<'a> {
     /// Tries one transition in every way in which no earlier configuration has tried it.
     fn step(
         &self,
+        server: ServerUnderTest<'a>,
         number: usize,
-        step: &LocalTransition,
-        id: NodeId,
         path: &[Action],
-        reached: &mut Before<'a>,
+        reached: &Before<'a>,
         own: &mut Conformed,
     ) -> Result<(), Later> {
-        let server = ServerUnderTest { settings: self.settings, refinement: self.refinement, id };
+        let step = &self.paths.steps()[number];
         let Some((action, before)) = path.split_last() else { return Ok(()) };
         let at_once = |difference| Box::new((difference, Vec::new()));
+        let at_state = || match reached.get_or_init(|| server.after(before, &[])?.copied()) {
+            Ok(copy) => Ok(copy.as_ref()),
+            Err(divergence) => Err(at_once(plainly(divergence.clone()))),
+        };
         let hashes = self.hashes(step);
         let is_new = self.tried.add(hashes.iter().min());
         if is_new {
-            let at_state = reached.copy(server, before).map_err(at_once)?;
-            self.alone(server, number, action, (before, at_state), own).map_err(at_once)?;
+            self.alone(server, number, action, (before, at_state()?), own).map_err(at_once)?;
         }
         let first_way = self.paths.is_first_way(number);
         own.second_ways += u64::from(!first_way);
@@ -145,12 +134,11 @@ impl<'a> Trial<'a> {
                 continue;
             }
             has_new_pairs = true;
-            let at_state = reached.copy(server, before).map_err(at_once)?;
             let outcome = if batch {
-                together(server, at_state, before, &[action, &next], own)
+                together(server, at_state()?, before, &[action, &next], own)
             } else {
                 own.followed += 1;
-                after(server, at_state, path, &next)
+                after(server, at_state()?, before, [action, &next])
                     .map_err(|divergence| (divergence, FaultVariant::SecondWay))
             };
             outcome.map_err(|difference| Box::new((difference, vec![next])))?;
@@ -162,9 +150,8 @@ impl<'a> Trial<'a> {
         let longest = 2 + stable_hash((action, number)) % (LONGEST - 1);
         let run = self.paths.run(self.settings, step, usize::try_from(longest).unwrap_or(2));
         if run.len() > 1 {
-            let at_state = reached.copy(server, before).map_err(at_once)?;
             let actions: Vec<&Action> = std::iter::once(action).chain(&run).collect();
-            let outcome = together(server, at_state, before, &actions, own);
+            let outcome = together(server, at_state()?, before, &actions, own);
             own.longer += 1;
             outcome.map_err(|difference| Box::new((difference, run.clone())))?;
         }
@@ -190,8 +177,8 @@ impl<'a> Trial<'a> {
             own.asked += asked.map_err(|divergence| (divergence, FaultVariant::Asked))?;
         }
         let crashed = server.with_crashes(&mut lockstep, &[action])?;
-        own.crash_points += crashed.tried.moments;
-        own.disks += crashed.tried.disks;
+        own.crash_points += crashed.moments;
+        own.disks += crashed.disks;
         let alike = copy.is_some()
             || ServerUnderTest::operations(at_state, action) == Some(crashed.operations);
         for operation in 0..crashed.operations {
@@ -203,36 +190,15 @@ impl<'a> Trial<'a> {
     }
 }
 
-impl<'a> Before<'a> {
-    /// Returns a copy of both servers after some actions, if they can be copied.
-    fn copy(
-        &mut self,
-        server: ServerUnderTest<'a>,
-        actions: &[Action],
-    ) -> Result<Option<&Lockstep<'a>>, DivergedIn> {
-        if matches!(self, Before::Unknown) {
-            let copy =
-                server.after(actions, &[]).and_then(|both| both.copied()).map_err(plainly)?;
-            *self = Before::Reached(copy.map(Box::new));
-        }
-        Ok(match self {
-            Before::Reached(copy) => copy.as_deref(),
-            Before::Unknown => None,
-        })
-    }
-}
-
-/// Performs the last step of a path and then the next one, and compares.
+/// Performs two steps one after the other, and compares.
 fn after<'a>(
     server: ServerUnderTest<'a>,
     at_state: Option<&Lockstep<'a>>,
-    path: &[Action],
-    next: &Action,
+    before: &[Action],
+    steps: [&Action; 2],
 ) -> Result<(), Divergence> {
-    let Some((last, before)) = path.split_last() else { return Ok(()) };
-    let mut lockstep = server.again(at_state, before, &[last, next])?;
-    lockstep.act(last)?;
-    lockstep.act(next)?;
+    let mut lockstep = server.again(at_state, before, &steps)?;
+    steps.into_iter().try_for_each(|action| lockstep.act(action))?;
     lockstep.compare()
 }
 
@@ -250,8 +216,8 @@ fn together<'a>(
     let mut lockstep = server.again(at_state, before, actions).map_err(differs)?;
     if stable_hash((&lockstep.model, actions)).is_multiple_of(BATCHES) {
         let crashed = server.with_crashes(&mut lockstep, actions)?;
-        own.crash_points += crashed.tried.moments;
-        own.disks += crashed.tried.disks;
+        own.crash_points += crashed.moments;
+        own.disks += crashed.disks;
         return Ok(());
     }
     lockstep.act_together(actions).map_err(differs)?;

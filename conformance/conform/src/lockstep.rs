@@ -14,8 +14,9 @@ use std::time::Duration;
 
 use raft_checker::cluster::server::Server;
 use raft_core::{
-    AppendEntries, Bytes, Config, Effect, Entry, HaltReason, Index, Input, LogPosition, Membership,
-    Message, Node, NodeId, Paper, PersistentState, ReadId, Rejection, Term, step,
+    AppendEntries, Bytes, Config, Effect, Entry, HaltReason, Index, Input, InstallSnapshot,
+    LogPosition, Membership, Message, Node, NodeId, Paper, PersistentState, ReadId, Rejection,
+    Term, step,
 };
 use raft_node::node_stepper::{Observe, ProposalId};
 use raft_node::protocol::peer_message::PeerMessage;
@@ -48,18 +49,21 @@ struct Watcher {
 
 impl Observe for Watcher {
     fn step(&mut self, input: &Input, effects: &[Effect], _: &Node) {
-        for effect in effects {
-            self.reset |= *effect == Effect::ResetElectionTimer;
-            if let Effect::Rejected(reason) = effect {
-                self.rejections.push(*reason);
-            }
-        }
+        self.reset |= effects.contains(&Effect::ResetElectionTimer);
+        self.rejections.extend(rejections(effects));
         match input {
             Input::Read { id } => self.read = Some(*id),
             Input::ElectionTimeout | Input::Heartbeat => self.timer = Some(input.clone()),
             _ => {}
         }
     }
+}
+
+fn rejections(effects: &[Effect]) -> impl Iterator<Item = Rejection> {
+    effects.iter().filter_map(|effect| match effect {
+        Effect::Rejected(reason) => Some(*reason),
+        _ => None,
+    })
 }
 
 /// The paper's rules, with a record of all rejections.
@@ -69,11 +73,7 @@ struct Refusing(RefCell<Vec<Rejection>>);
 impl Protocol for Refusing {
     fn step(&self, node: &mut Node, _: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
         step(&Paper, node, input, effects);
-        let refused = effects.iter().filter_map(|effect| match effect {
-            Effect::Rejected(reason) => Some(*reason),
-            _ => None,
-        });
-        self.0.borrow_mut().extend(refused);
+        self.0.borrow_mut().extend(rejections(effects));
     }
 
     fn restart(
@@ -122,6 +122,19 @@ struct Waiting {
     reads: BTreeMap<ReaderId, ReadId>,
 }
 
+/// What the two servers did in the last step.
+#[derive(Default)]
+struct LastStep {
+    /// The messages sent: by the model, mapped to production; and by production.
+    sent: [Vec<(NodeId, Message)>; 2],
+    /// The rejections of the model.
+    refused: Vec<Rejection>,
+    /// The reads that were served: by the model, and by production.
+    served: [BTreeSet<ReadId>; 2],
+    /// The entries that the state machine applied, with its answers.
+    applied: Vec<(Entry, Bytes)>,
+}
+
 /// A server of the model and a production server that perform the same actions.
 pub struct Lockstep<'w> {
     settings: &'w Settings,
@@ -140,17 +153,10 @@ pub struct Lockstep<'w> {
     /// The applied indexes at which crashes will leave the state machine, each with the disk at the
     /// time when the state machine was there.
     wanted: BTreeMap<u64, Option<Moment>>,
-    /// The messages sent in the last step: by the model, mapped to production; and by production.
-    sent: [Vec<(NodeId, Message)>; 2],
-    /// The rejections of the model in the last step.
-    refused: Vec<Rejection>,
+    last: LastStep,
     /// The latest wrong answer, either of the state machine or to a client.
     wrong_answer: Option<Divergence>,
     clients: Waiting,
-    /// The reads that were served in the last step: by the model, and by production.
-    served: [BTreeSet<ReadId>; 2],
-    /// The entries that the state machine applied in the last step, with its answers.
-    applied: Vec<(Entry, Bytes)>,
     timer_set: Option<Divergence>,
     /// The random part of the last election timeout, as far as it can be computed from the timer.
     drawn: Option<u128>,
@@ -171,7 +177,6 @@ impl<'w> Lockstep<'w> {
         id: NodeId,
         plan: &[&Action],
     ) -> Result<Lockstep<'w>, Divergence> {
-        let limits = settings.limits;
         let wanted = plan.iter().filter_map(|action| match action {
             Action::Crash { applied_kept, .. } => Some((applied_kept.0, None)),
             _ => None,
@@ -179,7 +184,7 @@ impl<'w> Lockstep<'w> {
         let setup = Setup {
             id,
             founders: settings.founders(),
-            limits,
+            limits: settings.limits,
             stability: settings.stability,
             timing: TIMING,
             bounds: BOUNDS,
@@ -199,12 +204,9 @@ impl<'w> Lockstep<'w> {
             now: Duration::ZERO,
             reads: BTreeMap::new(),
             wanted: wanted.collect(),
-            sent: Default::default(),
-            refused: Vec::new(),
+            last: LastStep::default(),
             wrong_answer: None,
             clients: Waiting::default(),
-            served: Default::default(),
-            applied: Vec::new(),
             timer_set: None,
             drawn: None,
             durable: RefCell::default(),
@@ -243,12 +245,9 @@ impl<'w> Lockstep<'w> {
             now: self.now,
             reads: self.reads.clone(),
             wanted: self.wanted.clone(),
-            sent: Default::default(),
-            refused: Vec::new(),
+            last: LastStep::default(),
             wrong_answer: None,
             clients: self.clients.clone(),
-            served: Default::default(),
-            applied: Vec::new(),
             timer_set: None,
             drawn: self.drawn,
             durable: self.durable.clone(),
@@ -289,10 +288,7 @@ impl<'w> Lockstep<'w> {
     ///
     /// As for [`act`](Lockstep::act).
     pub fn act_together(&mut self, actions: &[&Action]) -> Result<(), Divergence> {
-        self.sent = Default::default();
-        self.served = Default::default();
-        self.applied.clear();
-        self.refused.clear();
+        self.last = LastStep::default();
         if let [action] = actions {
             self.perform_on_model(self.settings, action)?;
         } else {
@@ -306,11 +302,9 @@ impl<'w> Lockstep<'w> {
         }
         let timer = self.timer();
         *self.watcher.lock().unwrap_or_else(PoisonError::into_inner) = Watcher::default();
-        for action in actions {
-            let done = self.perform(action);
-            done.map_err(|failure| Divergence::failure("whether it goes on", failure))?;
-        }
-        self.settle().map_err(|failure| Divergence::failure("whether it goes on", failure))?;
+        let done = actions.iter().try_for_each(|action| self.perform(action));
+        let done = done.and_then(|()| self.settle());
+        done.map_err(|failure| Divergence::failure("whether it goes on", failure))?;
         self.check_timer(timer, actions);
         Ok(())
     }
@@ -321,18 +315,17 @@ impl<'w> Lockstep<'w> {
         }
         let protocol = Refusing::default();
         let reaction = self.model.run(settings, &protocol, action).map_err(impossible)?;
-        self.refused.extend(protocol.0.into_inner());
-        let sent = reaction.sent.iter();
-        let sent = sent.flat_map(|sent| {
+        self.last.refused.extend(protocol.0.into_inner());
+        let sent = reaction.sent.iter().flat_map(|sent| {
             let messages = entry_by_entry(self.refinement.message(&sent.message));
             messages.into_iter().map(|message| (sent.to, message))
         });
-        self.sent[0].extend(sent);
+        self.last.sent[0].extend(sent);
         let served = reaction.facts.iter().filter_map(|fact| match fact {
             Fact::ReadServed(id, _) => Some(*id),
             _ => None,
         });
-        self.served[0].extend(served);
+        self.last.served[0].extend(served);
         Ok(())
     }
 
@@ -402,27 +395,20 @@ impl<'w> Lockstep<'w> {
     }
 
     fn deliver(&mut self, envelope: &Envelope) -> Result<(), Failure> {
-        let Envelope { from, message, .. } = envelope;
-        let (now, file) = match message {
-            Message::InstallSnapshot(offer) => {
-                (self.now, Some(self.refinement.file(&offer.snapshot)))
-            }
-            _ => (self.now, None),
-        };
-        let message = self.refinement.message(message);
+        let (now, refinement, from) = (self.now, self.refinement, envelope.from);
         let running = self.running()?;
-        match (message, file) {
-            (Message::InstallSnapshot(offer), Some(file)) => {
-                running.receive_snapshot(now, *from, offer, &file.store)
-            }
-            (message, _) => {
-                let mut bytes = Vec::new();
-                for frame in PeerMessage::Message(message).frames(BATCH_BYTES) {
-                    raft_node::protocol::wire::encode(&frame, &mut bytes);
-                }
-                running.receive(now, *from, &bytes)
-            }
+        if let Message::InstallSnapshot(offer) = &envelope.message {
+            let file = refinement.file(&offer.snapshot);
+            let offer =
+                InstallSnapshot { snapshot: refinement.snapshot(&offer.snapshot), ..*offer };
+            return running.receive_snapshot(now, from, offer, &file.store);
         }
+        let mut bytes = Vec::new();
+        for frame in PeerMessage::Message(refinement.message(&envelope.message)).frames(BATCH_BYTES)
+        {
+            raft_node::protocol::wire::encode(&frame, &mut bytes);
+        }
+        running.receive(now, from, &bytes)
     }
 
     /// Performs the next task of the state machine, but at most `most` entries of it, and compares
@@ -437,7 +423,7 @@ impl<'w> Lockstep<'w> {
             let earlier = usize::try_from(before.0).unwrap_or(usize::MAX).min(known.len());
             let mut reference = Reference::of(&known[..earlier]);
             let expected: Vec<_> = entries.iter().map(|entry| reference.apply(entry)).collect();
-            self.applied.extend(entries.into_iter().zip(answers.iter().cloned()));
+            self.last.applied.extend(entries.into_iter().zip(answers.iter().cloned()));
             if first != before.next() || answers != expected {
                 self.wrong_answer = Some(Divergence::of("the answers", expected, answers));
             }
@@ -485,7 +471,7 @@ impl<'w> Lockstep<'w> {
             let Some(running) = &mut self.running else { return Ok(()) };
             running.take_orders(now)?;
             for sent in std::mem::take(&mut running.sent) {
-                self.sent[1].extend(messages(sent)?);
+                self.last.sent[1].extend(messages(sent)?);
             }
             if running.replica.is_handing_over() {
                 // Reads that the step down has refused begin again when the next leader is known. Their

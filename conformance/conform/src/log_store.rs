@@ -46,15 +46,6 @@ pub struct LogStores {
     pub runs: u64,
 }
 
-impl LogStores {
-    fn add(&mut self, other: LogStores) {
-        self.operations += other.operations;
-        self.disks += other.disks;
-        self.failed_starts += other.failed_starts;
-        self.runs += other.runs;
-    }
-}
-
 /// Runs the test with all sizes, until something goes wrong or the test is stopped.
 ///
 /// # Errors
@@ -67,7 +58,11 @@ pub fn try_all(control: &Control) -> Result<LogStores, Divergence> {
     });
     let mut sum = LogStores::default();
     for tried in tried {
-        sum.add(tried?);
+        let tried = tried?;
+        sum.operations += tried.operations;
+        sum.disks += tried.disks;
+        sum.failed_starts += tried.failed_starts;
+        sum.runs += tried.runs;
     }
     Ok(sum)
 }
@@ -197,31 +192,26 @@ fn go_on(
     tried: &mut LogStores,
 ) -> Result<u64, Divergence> {
     tried.runs += 1;
-    let read = |disk: &Disk, scenario: &Scenario| {
-        open(disk, sizes, 4).map_err(|error| scenario.differs("it starts", error.to_string()))
+    let start = |disk: &Disk, seed, scenario: &Scenario| {
+        open(disk, sizes, seed).map_err(|error| scenario.differs("it starts", error.to_string()))
     };
-    let opened = open(disk, sizes, 3);
-    let (mut log, mut state) =
-        opened.map_err(|error| scenario.differs("it starts", error.to_string()))?;
+    let survives = |state: &PersistentState, kept: bool, what: &str| {
+        let loss = scenario.then(what);
+        let (_, left) = start(&disk.moment().after_power_loss(|| kept), 4, &loss)?;
+        if left == *state { Ok(()) } else { Err(loss.differs(state, &left)) }
+    };
+    let (mut log, mut state) = start(disk, 3, scenario)?;
     let operations = disk.operations();
     if state != expected.state && expected.perhaps.as_ref() != Some(&state) {
         return Err(scenario.differs(&expected.state, &state));
     }
-    let loss = scenario.then("a start, a power loss");
-    let (_, left) = read(&disk.moment().after_power_loss(|| false), &loss)?;
-    if left != state {
-        return Err(loss.differs(&state, &left));
-    }
+    survives(&state, false, "a start, a power loss")?;
     for write in later_script(&state) {
         state.write(&write);
         log.commit(vec![write]).map_err(|error| scenario.differs("goes on", error.to_string()))?;
     }
-    let loss = scenario.then("a start, more transactions, a power loss");
     for kept in [false, true] {
-        let (_, left) = read(&disk.moment().after_power_loss(|| kept), &loss)?;
-        if left != state {
-            return Err(loss.differs(&state, &left));
-        }
+        survives(&state, kept, "a start, more transactions, a power loss")?;
     }
     Ok(operations)
 }

@@ -14,7 +14,7 @@ use super::Found;
 use super::fault_variant::stable_hash;
 use super::server_projection::Projected;
 use super::shrink_trace::shrink;
-use super::trace::Effort;
+use super::trace::{Effort, Held};
 use crate::refinement_mapping::Refinement;
 
 /// The number of runs.
@@ -46,16 +46,15 @@ pub fn walk(
         if control.stopped().is_some() {
             break;
         }
-        let actions =
-            prefix.iter().cloned().chain(random(&model, stable_hash((&config.name, number))));
-        let actions = actions.collect();
+        let run = random(&model, stable_hash((&config.name, number)));
+        let actions = prefix.iter().cloned().chain(run).collect();
         let about = format!("random run {number} of {}", config.name);
         let trace = ClusterTrace { settings: config.settings.clone(), about, actions };
         walks.runs += 1;
         for projected in Projected::of(&trace) {
             walks.steps += projected.actions.len() as u64;
             let tried = |projected: &Projected<'_>| {
-                projected.hold(refinement, Effort::default(), control).1
+                projected.hold(refinement, Effort::default(), control, &mut Held::default())
             };
             if let Some(found) = tried(&projected) {
                 return (walks, Some(shrink(&projected, found, 1, tried)));

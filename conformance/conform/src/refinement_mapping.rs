@@ -77,12 +77,8 @@ impl Refinement {
 
     /// Maps an entry.
     pub fn entry(&self, entry: &Entry) -> Entry {
-        let payload = match &entry.payload {
-            Payload::Noop => Payload::Noop,
-            Payload::Membership(members) => Payload::Membership(members.clone()),
-            Payload::Command(command) => Payload::Command(self.command(command)),
-        };
-        Entry { term: entry.term, payload }
+        let Payload::Command(command) = &entry.payload else { return entry.clone() };
+        Entry { term: entry.term, payload: Payload::Command(self.command(command)) }
     }
 
     /// Maps entries.

@@ -72,15 +72,11 @@ pub fn values(divergence: &Divergence) -> String {
 
 /// Returns a value in a few lines, indented except for the first.
 fn lines(value: Option<&str>) -> String {
-    let value = value.unwrap_or("nothing");
+    let value = value.filter(|value| !value.is_empty()).unwrap_or("nothing");
     let room = WIDTH - 10;
     let letters: Vec<char> = clip(value, room * LINES).chars().collect();
     let lines = letters.chunks(room).map(|line| line.iter().collect::<String>());
-    if letters.is_empty() {
-        "nothing".to_owned()
-    } else {
-        lines.collect::<Vec<_>>().join("\n          ")
-    }
+    lines.collect::<Vec<_>>().join("\n          ")
 }
 
 /// Returns a text in ASCII that fits into the width. A text that is too long is cut and ends with

@@ -133,9 +133,8 @@ pub fn try_all(snapshots: &[SnapshotFile], control: &Control) -> (Transfers, Opt
         }
         tried.snapshots += 1;
         let other = snapshots.get((place + 1) % snapshots.len()).filter(|_| snapshots.len() > 1);
-        let outcome = Transfer::of(file).map_err(|failure| differs("begins", &failure));
-        let outcome = outcome.map_err(|divergence| ("nothing".to_owned(), divergence));
-        let outcome = outcome.and_then(|transfer| transfer.try_all(other, &mut tried));
+        let transfer = Transfer::of(file).map_err(|failure| undisturbed("begins", &failure));
+        let outcome = transfer.and_then(|transfer| transfer.try_all(other, &mut tried));
         if let Err((disturbance, divergence)) = outcome {
             let name = file.name.to_string();
             return (tried, Some(Scenario { name, disturbance, divergence }));
@@ -146,6 +145,10 @@ pub fn try_all(snapshots: &[SnapshotFile], control: &Control) -> (Transfers, Opt
 
 fn differs(model: &str, failure: &Failure) -> Divergence {
     Divergence::in_words("the transfer", model, failure)
+}
+
+fn undisturbed(model: &str, failure: &Failure) -> Wrong {
+    ("nothing".to_owned(), differs(model, failure))
 }
 
 /// The transfer of one snapshot.
@@ -190,7 +193,8 @@ impl<'a> Transfer<'a> {
             }
         }
         self.crashes(tried)?;
-        self.faults(tried)?;
+        self.faults(Fault::Once, tried)?;
+        self.faults(Fault::From, tried)?;
         self.mixed(self.source, tried)?;
         other.map_or(Ok(()), |other| self.mixed(other, tried))
     }
@@ -248,21 +252,18 @@ impl<'a> Transfer<'a> {
     /// takes two connections.
     fn crashes(&self, tried: &mut Transfers) -> Result<(), Wrong> {
         let disk = Disk::default();
-        let whole = |failure: Failure| ("nothing".to_owned(), differs("succeeds", &failure));
         let half = Some(Disturbance::Break(self.parts() / 2));
         disk.record();
         let begun = self.connect(&disk, half, tried).and_then(|_| self.connect(&disk, None, tried));
         let mut moments = disk.recorded();
-        begun.map_err(whole)?;
+        begun.map_err(|failure| undisturbed("succeeds", &failure))?;
         moments.push(disk.moment());
         let mut random = SmallRng::seed_from_u64(self.source.name.length);
         for (place, moment) in moments.iter().enumerate() {
             tried.crash_points += 1;
             for disk in left(moment, &mut random) {
                 let what = format!("the power goes before operation {} on the disk", place + 1);
-                let outcome = self.check(&disk, place + 1 == moments.len());
-                let outcome = outcome.and_then(|()| starts(&disk));
-                let outcome = outcome.and_then(|()| self.succeeds(&disk, tried));
+                let outcome = self.recovers(&disk, place + 1 == moments.len(), tried);
                 outcome.map_err(|divergence| (what, divergence))?;
             }
         }
@@ -271,21 +272,15 @@ impl<'a> Transfer<'a> {
 
     /// Makes each operation on the receiver's disk fail, alone or with all later ones. Then the
     /// receiver goes on or is restarted.
-    fn faults(&self, tried: &mut Transfers) -> Result<(), Wrong> {
-        self.faults_of(Fault::Once, tried)?;
-        self.faults_of(Fault::From, tried)
-    }
-
-    fn faults_of(&self, fault: fn(u64) -> Fault, tried: &mut Transfers) -> Result<(), Wrong> {
-        let mut operation = 0;
-        loop {
+    fn faults(&self, fault: fn(u64) -> Fault, tried: &mut Transfers) -> Result<(), Wrong> {
+        for operation in 0.. {
             let disk = Disk::default();
             disk.fail(Some(fault(operation)));
             let outcome = self.connect(&disk, None, tried);
             let failed = disk.failed();
             disk.fail(None);
             if failed == 0 {
-                return Ok(());
+                break;
             }
             tried.faults += 1;
             tried.refused += u64::from(outcome.is_err());
@@ -293,14 +288,11 @@ impl<'a> Transfer<'a> {
             let what = format!("operation {}{later} on the receiver's disk fails", operation + 1);
             let stored = outcome.is_ok_and(|stored| stored);
             let restarted = disk.moment().after_power_loss(|| false);
-            for (disk, starting) in [(disk, false), (restarted, true)] {
-                let held = self.check(&disk, stored);
-                let held = held.and_then(|()| if starting { starts(&disk) } else { Ok(()) });
-                let held = held.and_then(|()| self.succeeds(&disk, tried));
-                held.map_err(|divergence| (what.clone(), divergence))?;
-            }
-            operation += 1;
+            let held = self.check(&disk, stored).and_then(|()| self.succeeds(&disk, tried));
+            let held = held.and_then(|()| self.recovers(&restarted, stored, tried));
+            held.map_err(|divergence| (what, divergence))?;
         }
+        Ok(())
     }
 
     /// Interleaves two connections in several orders, for the same snapshot or for two snapshots.
@@ -389,6 +381,15 @@ impl<'a> Transfer<'a> {
         Ok(Some(bytes))
     }
 
+    /// Checks the disk after a crash, restarts the receiver with a log that does not refer to the snapshot, and
+    /// checks that the transfer succeeds.
+    fn recovers(&self, disk: &Disk, stored: bool, tried: &mut Transfers) -> Result<(), Divergence> {
+        self.check(disk, stored)?;
+        let cleaned = store(disk).and_then(|store| Ok(store.clean(None)?));
+        cleaned.map_err(|failure| differs("begins", &failure))?;
+        self.succeeds(disk, tried)
+    }
+
     /// Checks that the transfer succeeds without disturbance.
     fn succeeds(&self, disk: &Disk, tried: &mut Transfers) -> Result<(), Divergence> {
         let mut last = String::new();
@@ -402,12 +403,6 @@ impl<'a> Transfer<'a> {
         let model = format!("succeeds within {CONNECTIONS} connections");
         Err(Divergence::in_words("the transfer after that", model, last))
     }
-}
-
-/// Restarts the receiver, with a log that does not refer to the snapshot.
-fn starts(disk: &Disk) -> Result<(), Divergence> {
-    let cleaned = store(disk).and_then(|store| Ok(store.clean(None)?));
-    cleaned.map_err(|failure| differs("begins", &failure))
 }
 
 /// A connection in progress: the receiving side, and the parts that have not arrived yet.

@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use raft_checker::cluster::Impossible;
 use raft_checker::cluster::server::Server;
 use raft_checker::control::Control;
-use raft_core::{Bytes, Entry, Index, Message, NodeId, Paper, Payload, Snapshot, Term};
+use raft_core::{Bytes, Index, Message, NodeId, Paper, Payload, Snapshot, Term};
 use raft_kv::command::Command;
-use raft_trace::{Action, ClusterTrace, Settings};
+use raft_trace::{Action, ClusterTrace, Envelope, Settings};
 use raft_view::snapshot_data::{decode, encode};
 
 use super::fault_variant::{DivergedIn, FaultVariant, ServerUnderTest, is_batch, plainly};
@@ -94,12 +94,12 @@ pub fn hold(
     let refinement =
         if speaks_service(&trace) { Refinement::of_service() } else { Refinement::default() };
     let effort = Effort { crashes: true, rest: true };
-    let mut all = Held::default();
+    let mut held = Held::default();
     progress.known.fetch_add(trace.actions.len() as u64, Relaxed);
     for projected in Projected::of(&trace) {
-        let (held, found) = projected.hold(&refinement, effort, control);
-        progress.tried.fetch_add(held.steps, Relaxed);
-        all.add(held);
+        let before = held.steps;
+        let found = projected.hold(&refinement, effort, control, &mut held);
+        progress.tried.fetch_add(held.steps - before, Relaxed);
         if let Some(found) = found {
             // If the difference needs no crashes and failing disks, shorter traces are tried
             // without them.
@@ -107,22 +107,13 @@ pub fn hold(
                 FaultVariant::Plainly => (Effort::default(), 1),
                 _ => (effort, COST),
             };
-            let again = |projected: &Projected<'_>| projected.hold(&refinement, effort, control).1;
-            return Ok((all, Some(shrink(&projected, found, cost, again))));
+            let again = |projected: &Projected<'_>| {
+                projected.hold(&refinement, effort, control, &mut Held::default())
+            };
+            return Ok((held, Some(shrink(&projected, found, cost, again))));
         }
     }
-    Ok((all, None))
-}
-
-impl Held {
-    fn add(&mut self, other: Held) {
-        self.steps += other.steps;
-        self.asked += other.asked;
-        self.crash_points += other.crash_points;
-        self.disks += other.disks;
-        self.faults += other.faults;
-        self.batches += other.batches;
-    }
+    Ok((held, None))
 }
 
 impl<'a> Projected<'a> {
@@ -138,34 +129,33 @@ impl<'a> Projected<'a> {
         servers.collect()
     }
 
-    /// Performs the actions on a production server and compares it with the model.
+    /// Performs the actions on a production server and compares it with the model. Adds the tests to `held`.
     pub(super) fn hold(
         &self,
         refinement: &Refinement,
         effort: Effort,
         control: &Control,
-    ) -> (Held, Option<Found>) {
-        let mut held = Held::default();
+        held: &mut Held,
+    ) -> Option<Found> {
         let server = ServerUnderTest { settings: self.settings, refinement, id: self.id };
         let plan: Vec<&Action> = self.actions.iter().collect();
         let booted = server.after(&[], &plan);
         let mut done = 0;
         let outcome = booted.map_err(plainly).and_then(|mut lockstep| {
             while done < self.actions.len() && control.stopped().is_none() {
-                self.step(server, &mut lockstep, done, effort, &mut held)?;
+                self.step(server, &mut lockstep, done, effort, held)?;
                 held.steps += 1;
                 done += 1;
             }
             Ok(())
         });
-        let found = outcome.err().map(|(divergence, variant)| {
+        outcome.err().map(|(divergence, variant)| {
             let last = done + variant.steps();
             let actions = self.actions[..last.min(self.actions.len())].to_vec();
             let about = format!("what happens to {} until production differs", self.id);
             let trace = ClusterTrace { settings: self.settings.clone(), about, actions };
             Found { divergence, trace, server: self.id, variant }
-        });
-        (held, found)
+        })
     }
 
     fn step<'w>(
@@ -188,8 +178,8 @@ impl<'a> Projected<'a> {
             copy = lockstep.copied().map_err(plainly)?;
         }
         let crashed = server.with_crashes(lockstep, &[action])?;
-        held.crash_points += crashed.tried.moments;
-        held.disks += crashed.tried.disks;
+        held.crash_points += crashed.moments;
+        held.disks += crashed.disks;
         if !effort.rest {
             return Ok(());
         }
@@ -218,28 +208,27 @@ impl<'a> Projected<'a> {
 
 /// Returns whether there are commands and all of them are requests of the key-value service.
 fn speaks_service(trace: &ClusterTrace) -> bool {
-    let mut commands = commands(trace).peekable();
-    commands.peek().is_some() && commands.all(|command| Command::decode(command.as_slice()).is_ok())
+    let commands = commands(trace);
+    !commands.is_empty()
+        && commands.iter().all(|command| Command::decode(command.as_slice()).is_ok())
 }
 
-fn commands(trace: &ClusterTrace) -> impl Iterator<Item = &Bytes> {
-    fn of(entry: &Entry) -> Option<&Bytes> {
-        match &entry.payload {
-            Payload::Noop | Payload::Membership(_) => None,
-            Payload::Command(command) => Some(command),
+/// Returns the commands that are proposed or delivered.
+fn commands(trace: &ClusterTrace) -> Vec<&Bytes> {
+    let mut commands = Vec::new();
+    for action in &trace.actions {
+        match action {
+            Action::Propose { command, .. } => commands.push(command),
+            Action::Deliver(Envelope { message: Message::AppendEntries(request), .. }) => {
+                commands.extend(request.entries.iter().filter_map(|entry| match &entry.payload {
+                    Payload::Command(command) => Some(command),
+                    Payload::Noop | Payload::Membership(_) => None,
+                }));
+            }
+            _ => {}
         }
     }
-    trace.actions.iter().flat_map(|action| {
-        let (proposed, entries) = match action {
-            Action::Propose { command, .. } => (Some(command), None),
-            Action::Deliver(envelope) => match &envelope.message {
-                Message::AppendEntries(request) => (None, Some(&request.entries)),
-                _ => (None, None),
-            },
-            _ => (None, None),
-        };
-        proposed.into_iter().chain(entries.into_iter().flatten().filter_map(of))
-    })
+    commands
 }
 
 /// Returns the trace with the model's snapshot handles, so that the model can perform it. A
@@ -253,19 +242,18 @@ fn followed(trace: &ClusterTrace) -> Result<ClusterTrace, BadTrace> {
     let mut snapshots: BTreeMap<(Index, Term), Bytes> = BTreeMap::new();
     for (place, action) in trace.actions.iter_mut().enumerate() {
         let bad = |reason| BadTrace::Impossible { step: place + 1, reason };
+        let unusable = |what| Err(BadTrace::Unusable(format!("step {}: {what}", place + 1)));
         let Some(id) = action.server() else { continue };
         if let Action::Deliver(envelope) = action
             && let Message::InstallSnapshot(offer) = &mut envelope.message
             && !translate(&mut offer.snapshot, &snapshots)
         {
-            let what = "a snapshot whose contents nobody knows";
-            return Err(BadTrace::Unusable(format!("step {}: {what}", place + 1)));
+            return unusable("a snapshot whose contents nobody knows");
         }
         let server = servers.iter_mut().find(|server| server.id == id);
         let server = server.ok_or_else(|| bad(Impossible::NoSuchServer(id)))?;
         if !timer_runs(server, action) {
-            let what = "the timer of another role; it does not run here";
-            return Err(BadTrace::Unusable(format!("step {}: {what}", place + 1)));
+            return unusable("the timer of another role; it does not run here");
         }
         server.run(&settings, &Paper, action).map_err(bad)?;
         let log = server.process.as_ref().map_or(&server.disk.log, |process| &process.node.log);
@@ -301,7 +289,7 @@ fn check(trace: &ClusterTrace) -> Result<(), BadTrace> {
     if limits.batch == 0 || limits.window == 0 || limits.reads == 0 {
         return bad("a limit is 0: batch, window and reads must be at least 1".to_owned());
     }
-    let long = commands(trace).find(|command| command.as_slice().len() > MAX_NAME);
+    let long = commands(trace).into_iter().find(|command| command.as_slice().len() > MAX_NAME);
     if let Some(command) = long.filter(|_| !speaks_service(trace)) {
         let length = command.as_slice().len();
         return bad(format!(
@@ -309,14 +297,13 @@ fn check(trace: &ClusterTrace) -> Result<(), BadTrace> {
              model's commands have at most {MAX_NAME}"
         ));
     }
-    let odd = |action: &&Action| match action {
-        Action::Deliver(envelope) => match &envelope.message {
-            Message::InstallSnapshot(offer) => offer.snapshot.last_included_index == Index::ZERO,
-            _ => false,
-        },
+    let is_empty_snapshot = |action: &Action| match action {
+        Action::Deliver(Envelope { message: Message::InstallSnapshot(offer), .. }) => {
+            offer.snapshot.last_included_index == Index::ZERO
+        }
         _ => false,
     };
-    match trace.actions.iter().position(|action| odd(&action)) {
+    match trace.actions.iter().position(is_empty_snapshot) {
         Some(place) => bad(format!("step {}: a snapshot of nothing", place + 1)),
         None => Ok(()),
     }

@@ -5,7 +5,7 @@
 //! each node has a shortest path from a server's first start. Production reaches each state by the
 //! actions on this path. The state is never written into the server directly.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet};
 
 use raft_checker::bounded_cluster::script;
 use raft_checker::cluster::Cluster;
@@ -66,6 +66,7 @@ impl LocalTransition {
 /// The states of servers up to renaming, by their canonical form.
 struct Classes {
     renamings: Vec<Renaming>,
+    /// The state of each canonical form, and the number of the renaming from its representative to that form.
     known: HashMap<Server, (usize, usize)>,
 }
 
@@ -82,41 +83,19 @@ impl Classes {
     /// has kept, out of several equivalent ones, depends on its threads. The canonical form does
     /// not.
     fn canonical_step(&self, server: &Server, action: &Action) -> (Server, Action) {
-        let renamed = self.renamings.iter().map(|renaming| (renaming, renaming.server(server)));
-        let renamed: Vec<_> =
-            renamed.map(|(by, server)| (by, stable_hash(&server), server)).collect();
-        let least = renamed.iter().map(|(_, stable_hash, _)| *stable_hash).min();
-        let least = renamed.iter().filter(|(_, stable_hash, _)| Some(*stable_hash) == least);
-        let steps = least.map(|(by, _, server)| (by.action(action), server));
-        let chosen = steps.min_by_key(|(action, _)| stable_hash(action));
-        chosen.map_or_else(
-            || (server.clone(), action.clone()),
-            |(action, server)| (server.clone(), action),
-        )
-    }
-
-    /// Returns the state of a server, and the renaming from it to the server that represents the
-    /// state. If the state is not known, returns the canonical form and the number of its renaming.
-    fn find(&self, server: &Server) -> Result<(usize, Renaming), Box<(Server, usize)>> {
-        let (canonical, there) = self.canonical(server);
-        match self.known.get(&canonical) {
-            Some((state, representative)) => {
-                let back = self.renamings[*representative].inverse();
-                Ok((*state, self.renamings[there].then(&back)))
-            }
-            None => Err(Box::new((canonical, there))),
-        }
+        let renamed = self.renamings.iter().map(|by| (by.server(server), by.action(action)));
+        let least =
+            renamed.min_by_key(|(server, action)| (stable_hash(server), stable_hash(action)));
+        least.unwrap_or_else(|| (server.clone(), action.clone()))
     }
 }
-
-/// The inputs of each server, in canonical form.
-type Samples = HashMap<Server, HashSet<Action>>;
 
 /// Paths under construction.
 pub(super) struct PathsBuilder<'a> {
     config: &'a BoundedConfig,
     classes: Classes,
-    samples: Samples,
+    /// The inputs of each server, in canonical form.
+    samples: HashMap<Server, HashSet<Action>>,
 }
 
 impl<'a> PathsBuilder<'a> {
@@ -146,21 +125,20 @@ impl<'a> PathsBuilder<'a> {
         let PathsBuilder { config, mut classes, mut samples } = self;
         let mut paths =
             Paths { states: Vec::new(), steps: Vec::new(), unreached: 0, renamings: Vec::new() };
-        for (server, prefix) in beginnings(config, &script(config)) {
+        for (server, prefix) in beginnings(config) {
             paths.add_state(&mut classes, server, None, prefix);
         }
-        let mut queue: VecDeque<usize> = (0..paths.states.len()).collect();
-        while let Some(state) = queue.pop_front() {
-            if control.is_interrupted() {
-                break;
-            }
+        // A breadth-first search: each new state is appended to the list.
+        let mut state = 0;
+        while state < paths.states.len() && !control.is_interrupted() {
             let (canonical, representative) = classes.canonical(&paths.states[state].server);
             let back = classes.renamings[representative].inverse();
             let mut here: Vec<Action> = samples.remove(&canonical).into_iter().flatten().collect();
             here.sort_by_cached_key(|action| stable_hash(action));
             for action in here {
-                queue.extend(paths.add_step(&mut classes, config, state, back.action(&action)));
+                paths.add_step(&mut classes, config, state, back.action(&action));
             }
+            state += 1;
         }
         paths.unreached = samples.values().map(HashSet::len).sum();
         paths.renamings = classes.renamings;
@@ -169,44 +147,40 @@ impl<'a> PathsBuilder<'a> {
 }
 
 impl Paths {
-    /// Adds the state of a server unless it is known. Returns the state, whether it is new, and the
-    /// renaming from this server to the one that represents the state.
+    /// Adds the state of a server unless it is known. Returns the state, and the renaming from this
+    /// server to the one that represents the state.
     fn add_state(
         &mut self,
         classes: &mut Classes,
         server: Server,
         from: Option<usize>,
         prefix: Vec<Action>,
-    ) -> (usize, bool, Renaming) {
-        match classes.find(&server) {
-            Ok((state, renaming)) => (state, false, renaming),
-            Err(unknown) => {
-                let (canonical, representative) = *unknown;
-                let number = self.states.len();
-                classes.known.insert(canonical, (number, representative));
-                self.states.push(State { server, from, prefix, steps: Vec::new() });
-                (number, true, classes.renamings[0].clone())
-            }
+    ) -> (usize, Renaming) {
+        let (canonical, there) = classes.canonical(&server);
+        if let Some((state, representative)) = classes.known.get(&canonical) {
+            let back = classes.renamings[*representative].inverse();
+            return (*state, classes.renamings[there].then(&back));
         }
+        let number = self.states.len();
+        classes.known.insert(canonical, (number, there));
+        self.states.push(State { server, from, prefix, steps: Vec::new() });
+        (number, classes.renamings[0].clone())
     }
 
-    /// Adds a step. Returns the state to which it leads if this state is new.
+    /// Adds a step, and the state to which it leads.
     fn add_step(
         &mut self,
         classes: &mut Classes,
         config: &BoundedConfig,
         state: usize,
         action: Action,
-    ) -> Option<usize> {
+    ) {
         let number = self.steps.len();
         let mut server = self.states[state].server.clone();
         let possible = server.run(&config.settings, &Paper, &action).is_ok();
         self.states[state].steps.push(number);
         let to = possible.then(|| self.add_state(classes, server, Some(number), Vec::new()));
-        let new = to.as_ref().and_then(|(state, new, _)| new.then_some(*state));
-        let to = to.map(|(state, _, renaming)| (state, renaming));
         self.steps.push(LocalTransition { state, action, to });
-        new
     }
 
     /// Returns the number of states.
@@ -322,17 +296,17 @@ impl Paths {
 }
 
 /// Returns the servers at the beginning of a configuration, each with its actions before.
-fn beginnings(config: &BoundedConfig, prefix: &[Action]) -> Vec<(Server, Vec<Action>)> {
+fn beginnings(config: &BoundedConfig) -> Vec<(Server, Vec<Action>)> {
+    let prefix = script(config);
     let mut cluster = Cluster::boot(&config.settings, &Paper);
-    for action in prefix {
+    for action in &prefix {
         // Each action is possible, because the checker has performed them before.
         let _ = cluster.act(&config.settings, &Paper, action);
     }
     let own = |id| prefix.iter().filter(move |action| action.server() == Some(id));
-    let servers = cluster.servers.into_iter();
     let with_past = |server: Server| {
         let past = own(server.id).cloned().collect();
         (server, past)
     };
-    servers.map(with_past).collect()
+    cluster.servers.into_iter().map(with_past).collect()
 }

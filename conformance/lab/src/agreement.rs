@@ -53,14 +53,13 @@ fn nothing_beyond(tester: &mut Tester, number: u64) -> Result<(), Stop> {
 }
 
 /// Proposes a command to a leader, and checks that the command gets one of these numbers.
-fn numbered(tester: &mut Tester, leader: NodeId, numbers: &[u64]) -> Result<u64, Stop> {
+fn numbered(tester: &mut Tester, leader: NodeId, numbers: &[u64]) -> Result<(), Stop> {
     let command = tester.command("numbered");
     tester.note(&format!("propose to {leader}"));
     let number = tester.start(leader, &command).map(|started| started.number);
     let demanded = format!("{leader} leads, and takes a command as number {numbers:?}");
     let right = number.is_some_and(|number| numbers.contains(&number));
-    demand(right, &demanded, || format!("number {number:?}; {}", tester.describe()))?;
-    Ok(number.unwrap_or(0))
+    demand(right, &demanded, || format!("number {number:?}; {}", tester.describe()))
 }
 
 /// Disconnects one follower, then the other.
@@ -119,14 +118,10 @@ pub(super) fn fail_no_agree(tester: &mut Tester) -> Result<(), Stop> {
     tester.one("10", servers, false)?;
     let leader = tester.one_leader()?;
     let gone: Vec<NodeId> = (1..=3).map(|steps| tester.after(leader, steps)).collect();
-    for id in &gone {
-        tester.disconnect(*id);
-    }
+    tester.disconnect_each(&gone);
     numbered(tester, leader, &[2])?;
     nothing_beyond(tester, 1)?;
-    for id in &gone {
-        tester.connect(*id);
-    }
+    tester.connect_each(&gone);
     // The reconnected servers may elect a leader that does not have the second command.
     let leader = tester.one_leader()?;
     numbered(tester, leader, &[2, 3])?;
@@ -138,25 +133,18 @@ pub(super) fn concurrent_starts(tester: &mut Tester) -> Result<(), Stop> {
     for _ in 0..5 {
         let leader = tester.one_leader()?;
         let Some(started) = tester.start_many(leader, 5) else { continue };
-        let end = tester.cluster.now() + 2 * ELECTION;
-        let all_done = |tester: &Tester| {
+        let all_done = tester.wait(2 * ELECTION, |tester| {
             started.iter().all(|started| {
                 tester.applied_on(started.index) == tester.count()
                     && tester.cluster.has_done(leader, started.proposal)
             })
-        };
-        while !all_done(tester) && tester.cluster.now() < end {
-            tester.advance(LOOK)?;
-        }
+        })?;
         let same = |term| tester.node(leader).is_some_and(|node| node.current_term == term);
-        if !started.iter().all(|started| same(started.term)) {
-            continue;
+        if started.iter().all(|started| same(started.term)) {
+            return tester.demand(all_done, "5 commands at once are all committed within 2 s");
         }
-        return demand(all_done(tester), "5 commands at once are all committed within 2 s", || {
-            tester.describe()
-        });
     }
-    demand(false, "the term stays the same in one of 5 attempts", || tester.describe())
+    tester.demand(false, "the term stays the same in one of 5 attempts")
 }
 
 /// Reconnects an old leader with entries that conflict with committed ones.
@@ -166,7 +154,7 @@ pub(super) fn rejoin(tester: &mut Tester) -> Result<(), Stop> {
     let first = tester.one_leader()?;
     tester.disconnect(first);
     let lost = tester.start_many(first, 3).unwrap_or_default();
-    demand(lost.len() == 3, "a leader that was cut off takes 3 commands", || tester.describe())?;
+    tester.demand(lost.len() == 3, "a leader that was cut off takes 3 commands")?;
     tester.one("103", 2, true)?;
     let second = tester.one_leader()?;
     tester.disconnect(second);
@@ -175,7 +163,7 @@ pub(super) fn rejoin(tester: &mut Tester) -> Result<(), Stop> {
     tester.connect(second);
     tester.one("105", servers, true)?;
     let done = lost.iter().any(|lost| tester.cluster.has_done(first, lost.proposal));
-    demand(!done, "no client is told that a conflicting entry was committed", || tester.describe())
+    tester.demand(!done, "no client is told that a conflicting entry was committed")
 }
 
 /// Creates long logs that conflict repeatedly.
@@ -184,32 +172,22 @@ pub(super) fn backup(tester: &mut Tester) -> Result<(), Stop> {
     tester.one("first", servers, true)?;
     let first = tester.one_leader()?;
     let [second, third, fourth, fifth] = [1, 2, 3, 4].map(|steps| tester.after(first, steps));
-    for id in [third, fourth, fifth] {
-        tester.disconnect(id);
-    }
+    tester.disconnect_each(&[third, fourth, fifth]);
     tester.start_many(first, 50);
     tester.advance(ELECTION / 2)?;
     tester.disconnect(first);
     tester.disconnect(second);
-    for id in [third, fourth, fifth] {
-        tester.connect(id);
-    }
+    tester.connect_each(&[third, fourth, fifth]);
     fifty(tester)?;
     let leader = tester.one_leader()?;
     let other = if leader == third { fourth } else { third };
     tester.disconnect(other);
     tester.start_many(leader, 50);
     tester.advance(ELECTION / 2)?;
-    for id in tester.all() {
-        tester.disconnect(id);
-    }
-    for id in [first, second, other] {
-        tester.connect(id);
-    }
+    tester.disconnect_each(&tester.all());
+    tester.connect_each(&[first, second, other]);
     fifty(tester)?;
-    for id in tester.all() {
-        tester.connect(id);
-    }
+    tester.connect_each(&tester.all());
     tester.one("last", servers, true).map(|_| ())
 }
 

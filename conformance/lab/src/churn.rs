@@ -19,6 +19,7 @@ const KEY: &str = "churn";
 const LOOKS: [u32; 5] = [10, 20, 50, 100, 200];
 
 /// A client that writes one number after the other.
+#[derive(Default)]
 struct Writer {
     number: u32,
     written: u32,
@@ -74,14 +75,7 @@ fn run_for(tester: &mut Tester, writers: &mut [Writer], time: Duration) -> Resul
 /// Disconnects, restarts and crashes random servers, in twenty rounds. Then brings all servers
 /// back.
 pub(super) fn churn(tester: &mut Tester) -> Result<(), Stop> {
-    let writer = |number| Writer {
-        number,
-        written: 0,
-        next_at: Duration::ZERO,
-        waiting: None,
-        seen: Vec::new(),
-    };
-    let mut writers: Vec<Writer> = (0..3).map(writer).collect();
+    let mut writers = [0, 1, 2].map(|number| Writer { number, ..Writer::default() });
     for _ in 0..20 {
         let one = tester.any();
         if tester.chance(20) {

@@ -47,13 +47,9 @@ pub(super) fn many_elections(tester: &mut Tester) -> Result<(), Stop> {
     for _ in 0..9 {
         // As in the course, the three servers need not be different.
         let off = [tester.any(), tester.any(), tester.any()];
-        for id in off {
-            tester.disconnect(id);
-        }
+        tester.disconnect_each(&off);
         tester.one_leader()?;
-        for id in off {
-            tester.connect(id);
-        }
+        tester.connect_each(&off);
     }
     tester.one_leader().map(|_| ())
 }
@@ -63,7 +59,7 @@ pub(super) fn count(tester: &mut Tester) -> Result<(), Stop> {
     while tester.leader()?.is_none() {
         tester.advance(LOOK)?;
         let now = tester.cluster.now();
-        demand(now < 5 * ELECTION, "a leader is elected within 5 s", || tester.describe())?;
+        tester.demand(now < 5 * ELECTION, "a leader is elected within 5 s")?;
     }
     let calls = tester.cluster.checks().calls;
     demand((1..=30).contains(&calls), "it takes 1 to 30 calls to elect a leader", || {
@@ -79,7 +75,7 @@ pub(super) fn count(tester: &mut Tester) -> Result<(), Stop> {
             });
         }
     }
-    demand(false, "the term stays the same in one of 5 attempts", || tester.describe())
+    tester.demand(false, "the term stays the same in one of 5 attempts")
 }
 
 /// Commits eleven commands and counts the calls. Returns false if the term changed, because then
@@ -94,17 +90,12 @@ fn burst(tester: &mut Tester) -> Result<bool, Stop> {
             format!("{} comes after {}", second.number, first.number)
         })?;
     }
-    let end = tester.cluster.now() + 2 * ELECTION;
-    while tester.applied_on(last.index) < tester.count() && tester.cluster.now() < end {
-        tester.advance(LOOK)?;
-    }
+    let applied =
+        tester.wait(2 * ELECTION, |tester| tester.applied_on(last.index) == tester.count())?;
     if tester.node(leader).is_none_or(|node| node.current_term != last.term) {
         return Ok(false);
     }
-    let applied = tester.applied_on(last.index);
-    demand(applied == tester.count(), "11 commands are committed on all within 2 s", || {
-        tester.describe()
-    })?;
+    tester.demand(applied, "11 commands are committed on all within 2 s")?;
     let calls = tester.cluster.checks().calls - before;
     demand(calls <= 42, "11 commands take at most 42 calls", || format!("they took {calls}"))?;
     Ok(true)

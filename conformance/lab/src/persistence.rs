@@ -3,9 +3,9 @@
 
 use raft_core::NodeId;
 
+use super::Stop;
 use super::election::figure_8_pause;
 use super::tester::{Agreement, ELECTION, LOOK, Tester};
-use super::{Stop, demand};
 
 /// Restarts all servers, then the leader. Then a leader and a follower miss a command each.
 pub(super) fn persist_1(tester: &mut Tester) -> Result<(), Stop> {
@@ -34,39 +34,28 @@ pub(super) fn persist_1(tester: &mut Tester) -> Result<(), Stop> {
 /// Waits until all servers have applied all entries that are committed now.
 fn caught_up(tester: &mut Tester) -> Result<(), Stop> {
     let decided = raft_core::Index(tester.cluster.checks().decided.len() as u64);
-    let end = tester.cluster.now() + 10 * ELECTION;
-    while tester.applied_on(decided) < tester.count() {
-        let demanded = "all servers catch up within 10 s";
-        demand(tester.cluster.now() < end, demanded, || tester.describe())?;
-        tester.advance(LOOK)?;
-    }
-    Ok(())
+    let applied =
+        tester.wait(10 * ELECTION, |tester| tester.applied_on(decided) == tester.count())?;
+    tester.demand(applied, "all servers catch up within 10 s")
 }
 
 /// Disconnects two servers, then the other three. Then restarts three of the five, and reconnects
 /// the others.
 pub(super) fn persist_2(tester: &mut Tester) -> Result<(), Stop> {
     let servers = tester.count();
-    let mut index = 1;
-    let mut next = || {
-        index += 1;
-        (9 + index).to_string()
-    };
-    for _ in 0..5 {
-        tester.one(&next(), servers, true)?;
+    for first in [11, 14, 17, 20, 23] {
+        tester.one(&first.to_string(), servers, true)?;
         let leader = tester.one_leader()?;
         let [second, third, fourth, fifth] = [1, 2, 3, 4].map(|steps| tester.after(leader, steps));
         tester.disconnect(second);
         tester.disconnect(third);
-        tester.one(&next(), servers - 2, true)?;
-        for id in [leader, fourth, fifth] {
-            tester.disconnect(id);
-        }
+        tester.one(&(first + 1).to_string(), servers - 2, true)?;
+        tester.disconnect_each(&[leader, fourth, fifth]);
         tester.restart(second)?;
         tester.restart(third)?;
         tester.advance(ELECTION)?;
         tester.restart(fourth)?;
-        tester.one(&next(), servers - 2, true)?;
+        tester.one(&(first + 2).to_string(), servers - 2, true)?;
         tester.connect(fifth);
         tester.connect(leader);
     }
@@ -136,13 +125,11 @@ pub(super) fn unreliable_agree(tester: &mut Tester) -> Result<(), Stop> {
 }
 
 fn go_on(tester: &mut Tester, agreements: &mut Vec<Agreement>) -> Result<(), Stop> {
-    let mut under_way = Vec::with_capacity(agreements.len());
-    for mut agreement in agreements.drain(..) {
+    for mut agreement in std::mem::take(agreements) {
         if agreement.poll(tester)?.is_none() {
-            under_way.push(agreement);
+            agreements.push(agreement);
         }
     }
-    *agreements = under_way;
     tester.advance(LOOK)
 }
 

@@ -30,20 +30,18 @@ const MIX: [Kind; 6] =
 /// The variant of the [`generic`] test.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Service {
-    /// The number of clients, which write and read.
-    pub(super) clients: u64,
-    /// The number of keys that they share.
-    pub(super) keys: u64,
+    /// The number of clients, which write and read, and of the keys that they share.
+    clients: u64,
     /// Whether the servers are repeatedly partitioned into two parts.
-    pub(super) partitions: bool,
+    partitions: bool,
     /// Whether all servers crash after each of the three rounds.
-    pub(super) crashes: bool,
+    crashes: bool,
 }
 
 impl Service {
     /// Returns a variant with this many clients and as many keys.
     pub(super) const fn of(clients: u64) -> Service {
-        Service { clients, keys: clients, partitions: false, crashes: false }
+        Service { clients, partitions: false, crashes: false }
     }
 
     pub(super) const fn partitions(self) -> Service {
@@ -105,7 +103,7 @@ impl Serving<'_> {
     ) -> Result<(), Stop> {
         let end = self.tester.cluster.now() + limit;
         while !holds(&self.clients) {
-            demand(self.tester.cluster.now() < end, demanded, || self.tester.describe())?;
+            self.tester.demand(self.tester.cluster.now() < end, demanded)?;
             self.serve(LOOK)?;
         }
         Ok(())
@@ -160,7 +158,7 @@ impl Serving<'_> {
 
 /// Runs three rounds of 5 s, with the partitions and crashes of the variant.
 pub(super) fn generic(tester: &mut Tester, service: Service) -> Result<(), Stop> {
-    let workload = workload(tester, service.clients, service.keys);
+    let workload = workload(tester, service.clients, service.clients);
     let mut serving = Serving::begin(tester, workload);
     for round in 1..=3 {
         serving.tester.note(&format!("round {round}"));
@@ -224,12 +222,8 @@ pub(super) fn one_key(tester: &mut Tester) -> Result<(), Stop> {
 fn holds_each_once(value: &str) -> bool {
     let of = |client: usize| {
         let prefix = format!("{client}.");
-        value
-            .split_terminator(',')
-            .filter_map(move |part| {
-                part.strip_prefix(&prefix).and_then(|serial| serial.parse::<u64>().ok())
-            })
-            .collect::<Vec<_>>()
+        let serial = |part: &str| part.strip_prefix(&prefix)?.parse::<u64>().ok();
+        value.split_terminator(',').filter_map(serial).collect::<Vec<_>>()
     };
     let expected: Vec<u64> = (1..=10).collect();
     value.split_terminator(',').count() == 50 && (0..5).all(|client| of(client) == expected)

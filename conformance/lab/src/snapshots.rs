@@ -86,7 +86,7 @@ pub(super) fn init(tester: &mut Tester) -> Result<(), Stop> {
     tester.advance(ELECTION)?;
     let before = bases(tester);
     let compacted = before.iter().any(|base| *base > 0);
-    demand(compacted, "11 commands lead to a snapshot", || tester.describe())?;
+    tester.demand(compacted, "11 commands lead to a snapshot")?;
     for _ in 0..2 {
         restart_all(tester)?;
         let kept = bases(tester).iter().zip(&before).all(|(after, before)| after >= before);

@@ -15,6 +15,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::{Conditions, Snapshots, Stop, demand};
 use raft_simulation::cluster::host::Survives;
+use raft_simulation::cluster::network::place;
 use raft_simulation::cluster::{Cluster, Options, Span};
 
 /// The tester's unit of time. It expects an election to be over within this time.
@@ -160,6 +161,19 @@ impl Tester {
         Ok(())
     }
 
+    /// Lets time pass until a condition holds, but no longer than `limit`. Returns whether it holds.
+    pub(crate) fn wait(
+        &mut self,
+        limit: Duration,
+        holds: impl Fn(&Tester) -> bool,
+    ) -> Result<bool, Stop> {
+        let end = self.cluster.now() + limit;
+        while !holds(self) && self.cluster.now() < end {
+            self.advance(LOOK)?;
+        }
+        Ok(holds(self))
+    }
+
     /// Makes the checks that apply at all times, and takes the snapshots that are due.
     ///
     /// # Errors
@@ -234,6 +248,18 @@ impl Tester {
         self.wire();
     }
 
+    pub(crate) fn disconnect_each(&mut self, ids: &[NodeId]) {
+        for id in ids {
+            self.disconnect(*id);
+        }
+    }
+
+    pub(crate) fn connect_each(&mut self, ids: &[NodeId]) {
+        for id in ids {
+            self.connect(*id);
+        }
+    }
+
     /// Returns whether a server is connected.
     pub fn is_connected(&self, id: NodeId) -> bool {
         self.connected[place(id)]
@@ -275,10 +301,8 @@ impl Tester {
     /// The disk that is left is not one that a crash may leave.
     pub fn crash(&mut self, id: NodeId) -> Result<(), Stop> {
         let left = if self.random.random() { Survives::All } else { Survives::Nothing };
-        self.note(&format!(
-            "crash {id} ({})",
-            if left == Survives::All { "killed" } else { "power loss" }
-        ));
+        let how = if left == Survives::All { "killed" } else { "power loss" };
+        self.note(&format!("crash {id} ({how})"));
         self.connected[place(id)] = false;
         self.wire();
         Ok(self.cluster.crash(id, left)?)
@@ -335,7 +359,7 @@ impl Tester {
                 return Ok(leader);
             }
         }
-        demand(false, "a leader is elected within 5 s", || self.describe())?;
+        self.demand(false, "a leader is elected within 5 s")?;
         Ok(NodeId(1))
     }
 
@@ -363,9 +387,7 @@ impl Tester {
     /// A connected server leads.
     pub fn no_leader(&self) -> Result<(), Stop> {
         let leader = self.leader()?;
-        demand(leader.is_none(), "nobody who is connected leads without a majority", || {
-            self.describe()
-        })
+        self.demand(leader.is_none(), "nobody who is connected leads without a majority")
     }
 
     /// Returns the term of all connected servers.
@@ -378,7 +400,7 @@ impl Tester {
         let terms: Vec<Term> =
             connected.filter_map(|id| self.node(id)).map(|node| node.current_term).collect();
         let agree = terms.windows(2).all(|pair| pair[0] == pair[1]);
-        demand(agree, "all servers are in the same term", || self.describe())?;
+        self.demand(agree, "all servers are in the same term")?;
         Ok(terms.first().copied().unwrap_or_default())
     }
 
@@ -443,6 +465,11 @@ impl Tester {
             demand(bytes < limit, &demanded, || format!("{id}'s log takes {bytes}"))?;
         }
         Ok(())
+    }
+
+    /// Returns an error with the state of each server, unless a demand is met.
+    pub(crate) fn demand(&self, holds: bool, demanded: &str) -> Result<(), Stop> {
+        demand(holds, demanded, || self.describe())
     }
 
     /// Returns a description of the state of each server.
@@ -594,7 +621,7 @@ impl Agreement {
             "command {} is committed on {} servers within {limit}",
             self.text, self.servers
         );
-        demand(holds, &demanded, || tester.describe())
+        tester.demand(holds, &demanded)
     }
 }
 
@@ -602,8 +629,4 @@ impl Agreement {
 pub fn encode(operation: Operation) -> Bytes {
     // The commands here are far shorter than the limit, so encoding does not fail.
     Command { request: None, operation }.encode().unwrap_or_default().into()
-}
-
-fn place(id: NodeId) -> usize {
-    raft_simulation::cluster::network::place(id)
 }

@@ -100,6 +100,13 @@ struct FileState {
     unsynced: Arc<Vec<Change>>,
 }
 
+impl FileState {
+    /// Creates a file whose contents are all durable.
+    fn settled(contents: Contents) -> FileState {
+        FileState { live: contents.clone(), durable: contents, unsynced: Arc::default() }
+    }
+}
+
 #[derive(Clone, Debug)]
 enum NameChange {
     Put(String, Named),
@@ -239,8 +246,7 @@ impl Disk {
         for (name, number) in saved_names.into_iter().flat_map(Names::files) {
             let contents = saved.0.files[number].live.clone();
             names.insert(name.clone(), Named::File(state.files.len()));
-            let (live, durable) = (contents.clone(), contents);
-            state.files.push(FileState { live, durable, unsynced: Arc::default() });
+            state.files.push(FileState::settled(contents));
         }
         let names = Names { live: names.clone(), durable: names, unsynced: Vec::new() };
         let directories = Arc::make_mut(&mut state.directories);
@@ -306,11 +312,7 @@ impl Moment {
             for change in file.unsynced.iter() {
                 contents.apply(change, &mut kept);
             }
-            state.files.push(FileState {
-                durable: contents.clone(),
-                live: contents,
-                unsynced: Arc::default(),
-            });
+            state.files.push(FileState::settled(contents));
         }
         let mut directories = BTreeMap::new();
         let mut there = vec![String::new()];
@@ -366,9 +368,9 @@ impl Contents {
 
 impl State {
     fn before_operation(&mut self) -> io::Result<()> {
-        if self.moments.is_some() {
-            let moment = Moment(State { moments: None, fault: None, ..self.clone_shallow() });
-            self.moments.get_or_insert_default().push(moment);
+        if let Some(mut moments) = self.moments.take() {
+            moments.push(Moment(State { fault: None, ..self.clone() }));
+            self.moments = Some(moments);
         }
         let number = self.operations;
         self.operations += 1;
@@ -378,13 +380,6 @@ impl State {
             return Err(io::Error::other("the simulated disk fails"));
         }
         Ok(())
-    }
-
-    fn clone_shallow(&mut self) -> State {
-        let moments = self.moments.take();
-        let copy = self.clone();
-        self.moments = moments;
-        copy
     }
 }
 
@@ -398,10 +393,6 @@ impl SimulatedDirectory {
     fn names<T>(&self, look: impl FnOnce(&Names) -> T) -> T {
         let state = self.disk.state();
         look(state.directories.get(&self.path).unwrap_or(&Names::default()))
-    }
-
-    fn change(&self, changes: impl FnOnce(&mut State, &str) -> io::Result<()>) -> io::Result<()> {
-        self.disk.operate(|state| changes(state, &self.path))
     }
 
     fn file(&self, number: usize) -> File {
@@ -439,33 +430,28 @@ impl Directory for SimulatedDirectory {
             file.set_len(0)?;
             return Ok(file);
         }
-        let mut number = 0;
-        self.change(|state, path| {
-            number = state.files.len();
+        self.disk.operate(|state| {
+            let number = state.files.len();
             state.files.push(FileState::default());
-            put_name(state, path, NameChange::Put(name.to_owned(), Named::File(number)));
-            Ok(())
-        })?;
-        Ok(self.file(number))
+            put_name(state, &self.path, NameChange::Put(name.to_owned(), Named::File(number)));
+            Ok(self.file(number))
+        })
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.change(|state, path| {
-            let found = state.directories.get(path).and_then(|names| names.file(from));
+        self.disk.operate(|state| {
+            let found = state.directories.get(&self.path).and_then(|names| names.file(from));
             let file = found.ok_or(ErrorKind::NotFound)?;
             let (from, to) = (from.to_owned(), to.to_owned());
-            put_name(state, path, NameChange::Rename { from, to, file });
+            put_name(state, &self.path, NameChange::Rename { from, to, file });
             Ok(())
         })
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.change(|state, path| {
-            let names = names(state, path);
-            if names.file(name).is_none() {
-                return Err(ErrorKind::NotFound.into());
-            }
-            put_name(state, path, NameChange::Remove(name.to_owned()));
+        self.disk.operate(|state| {
+            names(state, &self.path).file(name).ok_or(ErrorKind::NotFound)?;
+            put_name(state, &self.path, NameChange::Remove(name.to_owned()));
             Ok(())
         })
     }
@@ -475,8 +461,8 @@ impl Directory for SimulatedDirectory {
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.change(|state, path| {
-            let names = names(state, path);
+        self.disk.operate(|state| {
+            let names = names(state, &self.path);
             for done in std::mem::take(&mut names.unsynced) {
                 change(&mut names.durable, &done);
             }
@@ -489,8 +475,8 @@ impl Directory for SimulatedDirectory {
         match self.names(|names| names.live.get(name).copied()) {
             Some(Named::Directory) => {}
             Some(Named::File(_)) => return Err(ErrorKind::AlreadyExists.into()),
-            None => self.change(|state, above| {
-                put_name(state, above, NameChange::Put(name.to_owned(), Named::Directory));
+            None => self.disk.operate(|state| {
+                put_name(state, &self.path, NameChange::Put(name.to_owned(), Named::Directory));
                 names(state, &path);
                 Ok(())
             })?,

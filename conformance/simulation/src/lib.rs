@@ -4,6 +4,7 @@
 pub mod clients;
 pub mod cluster;
 pub mod disk;
+mod event_queue;
 pub mod failure;
 pub mod lazily_opened_store;
 pub mod reference_store;

@@ -74,18 +74,19 @@ impl Reference {
         let rest = &mut rest;
         let mut reference = Reference { applied: Index(number(rest)?), ..Reference::default() };
         loop {
-            match take(rest, 1)? {
+            match rest.split_off(..1)? {
                 [1] => {
-                    let (key, value) = (length(take(rest, 4)?)?, length(take(rest, 4)?)?);
-                    let key = take(rest, key)?.to_vec();
+                    let (key, value) =
+                        (length(rest.split_off(..4)?)?, length(rest.split_off(..4)?)?);
+                    let key = rest.split_off(..key)?.to_vec();
                     let version = number(rest)?;
-                    reference.keys.insert(key, (version, take(rest, value)?.to_vec()));
+                    reference.keys.insert(key, (version, rest.split_off(..value)?.to_vec()));
                 }
                 [2] => {
                     let (client, owner) = (number(rest)?, Owner(number(rest)?));
                     let (used, serial) = (number(rest)?, number(rest)?);
-                    let length = length(take(rest, 1)?)?;
-                    let answer = Bytes::from(take(rest, length)?);
+                    let length = length(rest.split_off(..1)?)?;
+                    let answer = Bytes::from(rest.split_off(..length)?);
                     let session = Session { owner, used, serial, answer };
                     reference.sessions.insert(client, session);
                 }
@@ -246,15 +247,8 @@ fn compare<K: Ord, V: PartialEq>(
     }
 }
 
-/// Takes `count` bytes from the beginning.
-fn take<'a>(rest: &mut &'a [u8], count: usize) -> Option<&'a [u8]> {
-    let (taken, left) = rest.split_at_checked(count)?;
-    *rest = left;
-    Some(taken)
-}
-
 fn number(rest: &mut &[u8]) -> Option<u64> {
-    take(rest, 8)?.try_into().ok().map(u64::from_le_bytes)
+    rest.split_off(..8)?.try_into().ok().map(u64::from_le_bytes)
 }
 
 /// Decodes a little-endian length.

@@ -311,10 +311,7 @@ impl Running {
     /// Fails if the disk fails.
     pub fn write(&mut self, count: usize) -> Result<Option<Durable>, Failure> {
         let count = count.min(self.writes.len());
-        let Some((mark, _)) = count.checked_sub(1).and_then(|last| self.writes.get(last)) else {
-            return Ok(None);
-        };
-        let mark = *mark;
+        let Some(&(mark, _)) = self.writes.range(..count).next_back() else { return Ok(None) };
         let writes = self.writes.range(..count).map(|(_, write)| write.clone()).collect();
         let durable = self.log.commit_up_to(mark, writes)?;
         self.writes.drain(..count);
@@ -416,11 +413,8 @@ impl Running {
             }
             if receiving.is_complete() {
                 receiving.finish()?;
-                self.replica.receive(
-                    now,
-                    from,
-                    PeerMessage::Message(Message::InstallSnapshot(offer)),
-                );
+                let message = Message::InstallSnapshot(offer);
+                self.replica.receive(now, from, PeerMessage::Message(message));
                 return Ok(());
             }
         }

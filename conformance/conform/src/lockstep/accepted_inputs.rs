@@ -15,7 +15,7 @@ use raft_node::replica::{Observer, Replica};
 use raft_trace::Action;
 
 use super::divergence::{Divergence, same};
-use super::{Lockstep, Watcher, one_by_one, timer};
+use super::{Lockstep, Watcher, one_by_one, rejections, timer};
 use raft_simulation::server::Running;
 
 /// Disk and state machine count as busy, because the effects of a copy are not performed.
@@ -65,6 +65,13 @@ impl Lockstep<'_> {
         Copy { replica, watcher, now: self.now }
     }
 
+    /// Returns the effects of an input on a copy of the model's node.
+    fn effects(&self, node: &Node, input: Input) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        step(&Paper, &mut self.refinement.node(node), input, &mut effects);
+        effects
+    }
+
     fn would_refuse(
         &self,
         what: &str,
@@ -76,15 +83,9 @@ impl Lockstep<'_> {
         let mut copy = self.copy(running);
         let message = self.refinement.message(message);
         let input = Input::Receive { from, message: message.clone() };
-        let mut effects = Vec::new();
-        step(&Paper, &mut self.refinement.node(node), input, &mut effects);
-        let refused = effects.iter().filter_map(|effect| match effect {
-            Effect::Rejected(reason) => Some(*reason),
-            _ => None,
-        });
+        let model: Vec<_> = rejections(&self.effects(node, input)).collect();
         copy.replica.receive(copy.now, from, PeerMessage::Message(message));
         let seen = copy.watcher.lock().unwrap_or_else(PoisonError::into_inner);
-        let model: Vec<_> = refused.collect();
         same(&format!("whether {what} is refused"), &model, &seen.rejections)?;
         if !model.is_empty() {
             let what = format!("what {what}, which is refused, changes");
@@ -95,11 +96,6 @@ impl Lockstep<'_> {
 
     /// Compares whether a command and a read are accepted, and the input that the timer gives.
     fn would_begin(&self, node: &Node, running: &Running) -> Result<(), Divergence> {
-        let model = |input: Input| {
-            let mut effects = Vec::new();
-            step(&Paper, &mut self.refinement.node(node), input, &mut effects);
-            effects
-        };
         let timer = if node.is_leader() { Input::Heartbeat } else { Input::ElectionTimeout };
         same("what the timer is for", &Some(timer), &self.copy(running).timer_input())?;
         if running.replica.is_handing_over() {
@@ -107,13 +103,13 @@ impl Lockstep<'_> {
             return Ok(());
         }
         let command = self.refinement.command(&Bytes::from("would"));
-        let proposed = model(Input::Propose { commands: vec![command.clone()] });
+        let proposed = self.effects(node, Input::Propose { commands: vec![command.clone()] });
         let accepted = proposed.iter().any(|effect| matches!(effect, Effect::Proposed { .. }));
         let copy = self.copy(running);
         same("whether a command is accepted", &accepted, &copy.accepts_command(command))?;
 
         // The id must not be in use.
-        let read = model(Input::Read { id: ReadId(u64::MAX) });
+        let read = self.effects(node, Input::Read { id: ReadId(u64::MAX) });
         let accepted = !read.iter().any(|effect| matches!(effect, Effect::ReadRefused { .. }));
         same("whether a read is accepted", &accepted, &self.copy(running).accepts_read())
     }

@@ -1,12 +1,14 @@
 //! The check of the answers to clients.
 
-use raft_core::{Entry, Payload};
+use raft_core::{Bytes, Entry, Payload};
 use raft_node::ProposeError;
 use raft_simulation::server::ClientAnswer;
-use raft_view::snapshot_data::decode;
 
 use super::divergence::Divergence;
 use super::{Lockstep, Proposed};
+
+/// The field of a wrong answer in a [`Divergence`].
+const TOLD: &str = "what a client is told about its command";
 
 impl Proposed {
     /// Returns whether an entry holds this command and has the same term.
@@ -17,8 +19,7 @@ impl Proposed {
 }
 
 impl Lockstep<'_> {
-    /// Checks answers to clients. A client may be told that its command was applied only if the
-    /// state machine has just applied it with this answer.
+    /// Checks answers to clients.
     pub(super) fn hear_as_client(&mut self, told: Vec<ClientAnswer>) {
         for told in told {
             match told {
@@ -26,27 +27,27 @@ impl Lockstep<'_> {
                 ClientAnswer::Transfer(..) | ClientAnswer::MemberChange(..) => {}
                 ClientAnswer::Read(reader, result) => {
                     let read = self.clients.reads.remove(&reader);
-                    self.served[1].extend(read.filter(|_| result.is_ok()));
+                    self.last.served[1].extend(read.filter(|_| result.is_ok()));
                 }
                 ClientAnswer::Proposal(id, result) => {
                     let proposed = self.clients.proposals.remove(&id);
-                    let answer = match result {
-                        Ok(answer) => answer,
+                    match result {
+                        Ok(answer) => self.hear_done(proposed.as_ref(), &answer),
                         Err(ProposeError::NotLeader { .. } | ProposeError::Superseded) => {
                             self.hear_not_done(proposed.as_ref());
-                            continue;
                         }
-                        Err(_) => continue,
-                    };
-                    let right = self.applied.iter().any(|(entry, given)| {
-                        *given == answer && proposed.as_ref().is_some_and(|it| it.is_in(entry))
-                    });
-                    if !right {
-                        let what = "what a client is told about its command";
-                        self.wrong_answer = Some(Divergence::of(what, &self.applied, &proposed));
+                        Err(_) => {}
                     }
                 }
             }
+        }
+    }
+
+    /// Checks that the state machine has just applied a command, and given this answer.
+    fn hear_done(&mut self, proposed: Option<&Proposed>, answer: &Bytes) {
+        let mut applied = self.last.applied.iter().filter(|(_, given)| given == answer);
+        if !applied.any(|(entry, _)| proposed.is_some_and(|proposed| proposed.is_in(entry))) {
+            self.wrong_answer = Some(Divergence::of(TOLD, &self.last.applied, proposed));
         }
     }
 
@@ -54,19 +55,13 @@ impl Lockstep<'_> {
     /// in the log. Recorded runs are not checked, because a client may have proposed the same
     /// command before.
     fn hear_not_done(&mut self, proposed: Option<&Proposed>) {
-        let Some(process) =
-            self.model.process.as_ref().filter(|_| !self.refinement.is_of_service())
-        else {
-            return;
-        };
+        let process = self.model.process.as_ref().filter(|_| !self.refinement.is_of_service());
+        let Some(process) = process else { return };
         let log = &process.node.log;
-        let earlier = decode(&log.snapshot().handle);
-        let mut entries = self.refinement.entries(&earlier);
+        let mut entries = self.refinement.contents(log.snapshot());
         entries.extend(self.refinement.entries(log.entries()));
         if proposed.is_some_and(|proposed| entries.iter().any(|entry| proposed.is_in(entry))) {
-            let (model, node) = ("is in the log", "was not done");
-            self.wrong_answer =
-                Some(Divergence::in_words("what a client is told about its command", model, node));
+            self.wrong_answer = Some(Divergence::in_words(TOLD, "is in the log", "was not done"));
         }
     }
 }

@@ -23,14 +23,14 @@ impl Lockstep<'_> {
         if let Some(wrong_answer) = self.wrong_answer.as_ref().or(self.timer_set.as_ref()) {
             return Err(wrong_answer.clone());
         }
-        let mut sent = self.sent.clone();
+        let mut sent = self.last.sent.clone();
         for sent in &mut sent {
             sent.sort_unstable();
         }
         same("the messages sent", &sent[0], &sent[1])?;
-        same("the reads that are served", &self.served[0], &self.served[1])?;
+        same("the reads that are served", &self.last.served[0], &self.last.served[1])?;
         let watcher = self.watcher.lock().unwrap_or_else(PoisonError::into_inner);
-        same("what is refused", &self.refused, &watcher.rejections)?;
+        same("what is refused", &self.last.refused, &watcher.rejections)?;
         drop(watcher);
         let expected = self.refinement.server(&self.model);
         let durable = self.durable(&expected.disk)?;
@@ -117,11 +117,8 @@ fn flatten(after: Option<Mark>, task: &Task) -> Vec<ApplyTask> {
             vec![ApplyTask::Restore(snapshot.clone(), after.unwrap_or_default())]
         }
         Task::Apply { first, entries } => {
-            let indexes = (first.0..).map(Index);
-            indexes
-                .zip(entries)
-                .map(|(index, entry)| ApplyTask::Entry(index, entry.clone()))
-                .collect()
+            let indexed = (first.0..).map(Index).zip(entries);
+            indexed.map(|(index, entry)| ApplyTask::Entry(index, entry.clone())).collect()
         }
     }
 }

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use raft_checker::cluster::server::Server;
 use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Entry, Index, InstallOutcome,
-    InstallSnapshot, InstallSnapshotReply, LogPosition, Message, NodeId, Paper, Snapshot, Term,
+    InstallSnapshot, InstallSnapshotReply, LogPosition, Message, NodeId, Paper, PreVote,
+    RequestVote, Snapshot, Term,
 };
 use raft_trace::{Action, Settings};
 use raft_view::properties::PropertySet;
@@ -38,6 +39,7 @@ pub(super) fn possible(settings: &Settings, id: NodeId, actions: Vec<Action>) ->
 
 /// The indexes and terms in a server's actions. `proposals` and `elections` hold the positions of
 /// the actions that create the entry at an index or begin a term.
+#[derive(Default)]
 pub(super) struct Numbers {
     proposals: BTreeMap<Index, BTreeSet<usize>>,
     elections: BTreeMap<Term, BTreeSet<usize>>,
@@ -49,11 +51,7 @@ impl Numbers {
     /// Returns the indexes and terms in a list of possible actions.
     pub(super) fn of(settings: &Settings, id: NodeId, actions: &[Action]) -> Numbers {
         let mut server = Server::boot(settings, &Paper, id);
-        let mut numbers = Numbers {
-            proposals: BTreeMap::new(),
-            elections: BTreeMap::new(),
-            terms: BTreeMap::new(),
-        };
+        let mut numbers = Numbers::default();
         for (place, action) in actions.iter().enumerate() {
             if let Action::Deliver(envelope) = action
                 && let Message::AppendEntries(request) = &envelope.message
@@ -97,23 +95,18 @@ impl Numbers {
 
     /// Returns the actions without the entry at an index, and without its proposal.
     pub(super) fn without_index(&self, actions: &[Action], index: Index) -> Vec<Action> {
-        let nowhere = BTreeSet::new();
-        let proposals = self.proposals.get(&index).unwrap_or(&nowhere);
-        let left = (0..).zip(actions).filter(|(place, _)| !proposals.contains(place));
-        left.filter_map(|(_, action)| self.action_without_index(action, index)).collect()
+        let left = except(actions, self.proposals.get(&index));
+        left.filter_map(|action| self.action_without_index(action, index)).collect()
     }
 
     /// Returns the actions without a term: its elections are removed, and this and all later terms
     /// become one lower.
     pub(super) fn without_term(&self, actions: &[Action], term: Term) -> Vec<Action> {
-        let nowhere = BTreeSet::new();
-        let elections = self.elections.get(&term).unwrap_or(&nowhere);
-        let left = (0..).zip(actions).filter(|(place, _)| !elections.contains(place));
-        left.map(|(_, action)| action_without_term(action, term)).collect()
+        let left = except(actions, self.elections.get(&term));
+        left.map(|action| action_without_term(action, term)).collect()
     }
 
-    fn action_without_index(&self, action: &Action, index: Index) -> Option<Action> {
-        let mut action = action.clone();
+    fn action_without_index(&self, mut action: Action, index: Index) -> Option<Action> {
         let lower = |other: &mut Index| {
             if *other >= index {
                 *other = other.prev();
@@ -188,8 +181,13 @@ fn holding(entries: &[Entry]) -> Option<Snapshot> {
     })
 }
 
-fn action_without_term(action: &Action, term: Term) -> Action {
-    let mut action = action.clone();
+/// Returns the actions except those at these positions.
+fn except(actions: &[Action], places: Option<&BTreeSet<usize>>) -> impl Iterator<Item = Action> {
+    let is_left = move |place: &usize| places.is_none_or(|places| !places.contains(place));
+    (0..actions.len()).filter(is_left).map(move |place| actions[place].clone())
+}
+
+fn action_without_term(mut action: Action, term: Term) -> Action {
     let Action::Deliver(envelope) = &mut action else { return action };
     let lower = |other: &mut Term| {
         if *other >= term {
@@ -202,15 +200,12 @@ fn action_without_term(action: &Action, term: Term) -> Action {
         }
     };
     match &mut envelope.message {
-        Message::RequestVote(request) => {
-            lower(&mut request.term);
-            lower(&mut request.last_log.term);
+        Message::RequestVote(RequestVote { term, last_log, .. })
+        | Message::PreVote(PreVote { term, last_log, .. }) => {
+            lower(term);
+            lower(&mut last_log.term);
         }
         Message::RequestVoteReply(reply) => lower(&mut reply.term),
-        Message::PreVote(request) => {
-            lower(&mut request.term);
-            lower(&mut request.last_log.term);
-        }
         Message::PreVoteReply(reply) => {
             lower(&mut reply.term);
             lower(&mut reply.request_term);

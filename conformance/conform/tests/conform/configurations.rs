@@ -116,13 +116,8 @@ fn what_an_earlier_configuration_with_the_same_settings_has_tried_is_not_repeate
 fn what_was_stopped_is_not_complete() {
     let control = Control::default();
     control.stop(StopReason::TimeLimit);
-    let conformed = conform(
-        &config("election-2"),
-        &CompletedTests::default(),
-        1,
-        &control,
-        &Progress::default(),
-    );
+    let (config, tried) = (config("election-2"), CompletedTests::default());
+    let conformed = conform(&config, &tried, 1, &control, &Progress::default());
     assert!(!conformed.complete && !conformed.diverged());
     assert_eq!(conformed.covered(), 0);
 }

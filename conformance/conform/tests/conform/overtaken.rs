@@ -6,7 +6,7 @@ use raft_core::{
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope};
 use raft_view::snapshot_data::encode;
 
-use crate::support::{held, settings};
+use crate::support::{conforms, settings};
 
 fn snapshot(entries: &[Entry]) -> Action {
     let term = Term(1);
@@ -40,8 +40,6 @@ fn two_snapshots_arrive_before_the_first_is_restored() {
         actions.extend([apply(), apply()]);
         let settings = settings(2, disk, ApplyMode::Separate);
         let trace = ClusterTrace { settings, about: String::new(), actions };
-        let (done, found) = held(&trace).expect("the model can do it");
-        assert!(found.is_none(), "{found:#?}");
-        assert_eq!(done.steps, trace.actions.len() as u64);
+        assert_eq!(conforms(&trace).steps, trace.actions.len() as u64);
     }
 }

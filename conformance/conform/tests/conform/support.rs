@@ -1,9 +1,5 @@
 //! Traces and configurations for the tests.
 
-use std::fs::File;
-use std::io::BufReader;
-use std::path::Path;
-
 use raft_checker::cluster::Cluster;
 use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::control::Control;
@@ -17,13 +13,16 @@ pub(crate) fn config(name: &str) -> BoundedConfig {
     catalog.find(name).expect("it is one of them")
 }
 
-pub(crate) fn read(path: &Path) -> ClusterTrace {
-    let file = File::open(path).expect("the trace is there");
-    ClusterTrace::read(BufReader::new(file)).expect("it is a trace")
-}
-
 pub(crate) fn held(trace: &ClusterTrace) -> Result<(Held, Option<Found>), BadTrace> {
     hold(trace, &Control::default(), &Progress::default())
+}
+
+/// Checks that the servers of a trace behave like the model.
+#[track_caller]
+pub(crate) fn conforms(trace: &ClusterTrace) -> Held {
+    let (done, found) = held(trace).expect("the model can do it");
+    assert!(found.is_none(), "{}: {found:#?}", trace.about);
+    done
 }
 
 pub(crate) fn settings(servers: u64, disk: DiskMode, apply: ApplyMode) -> Settings {

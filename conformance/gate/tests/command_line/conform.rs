@@ -6,7 +6,7 @@ use std::process::Output;
 
 use raft_testing::{corpus, json, stderr, stdout};
 
-use super::conform_traces::{read, too_many_reads};
+use super::conform_traces::too_many_reads;
 
 fn conform(arguments: &[&str]) -> Output {
     super::run(&[&["conform"], arguments].concat())
@@ -78,7 +78,8 @@ fn a_difference_ends_with_3_and_what_is_saved_leads_to_it_again() {
     let json = json(Path::new(&result));
     assert_eq!((&json["verdict"], &json["divergence"]["server"]), (&"DIVERGED".into(), &1.into()));
 
-    assert!(read(Path::new(&saved)).actions.len() < read(Path::new(&trace)).actions.len());
+    let lines = |path: &str| fs::read_to_string(path).expect("it is there").lines().count();
+    assert!(lines(&saved) < lines(&trace));
     let again = conform(&["--trace", &saved]);
     assert_eq!(again.status.code(), Some(3), "{}", stderr(&again));
 

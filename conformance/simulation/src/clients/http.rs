@@ -29,12 +29,8 @@ pub(super) enum Reply {
 
 /// Makes a request to open a session.
 pub(super) fn open_session() -> HttpRequest {
-    HttpRequest {
-        method: "POST",
-        path: "/v1/sessions".to_owned(),
-        headers: Vec::new(),
-        body: Vec::new(),
-    }
+    let path = "/v1/sessions".to_owned();
+    HttpRequest { method: "POST", path, headers: Vec::new(), body: Vec::new() }
 }
 
 /// Makes a request for an operation.

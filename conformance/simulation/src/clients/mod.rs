@@ -11,8 +11,7 @@ mod http;
 mod operator;
 mod workload;
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use raft_core::NodeId;
@@ -22,6 +21,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::cluster::http::{ExchangeId, HttpRequest, HttpResponse};
 use crate::cluster::{Answered, Cluster};
+use crate::event_queue::EventQueue;
 use crate::failure::Failure;
 use client::{Client, Doing};
 use http::Reply;
@@ -34,7 +34,6 @@ pub use workload::{Burst, Kind, Values, Workload};
 /// a while.
 const PAUSE: Duration = Duration::from_millis(20);
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     /// A client's pause ends. It begins a request, unless it has begun one meanwhile.
     Begin { client: usize, attempt: u64 },
@@ -54,8 +53,7 @@ enum Event {
 pub struct Clients {
     workload: Workload,
     all: Vec<Client>,
-    events: BinaryHeap<Reverse<(Duration, u64, Event)>>,
-    planned: u64,
+    events: EventQueue<Event>,
     random: SmallRng,
     servers: u64,
     recorder: Recorder<Operation, Answer>,
@@ -84,8 +82,7 @@ impl Clients {
         };
         let mut clients = Clients {
             all: (0..workload.clients).map(client).collect(),
-            events: BinaryHeap::new(),
-            planned: 0,
+            events: EventQueue::new(),
             servers,
             recorder: Recorder::default(),
             exchanges: HashMap::new(),
@@ -102,11 +99,6 @@ impl Clients {
             clients.think(cluster.now(), number);
         }
         clients
-    }
-
-    fn plan(&mut self, time: Duration, event: Event) {
-        self.planned += 1;
-        self.events.push(Reverse((time, self.planned, event)));
     }
 
     /// Returns the requests and the answers of the clients. A request without an answer has an
@@ -165,15 +157,14 @@ impl Clients {
     /// Fails if the simulation itself fails.
     pub fn run_until(&mut self, cluster: &mut Cluster, end: Duration) -> Result<(), Failure> {
         while cluster.now() < end {
-            let own = self.events.peek().map(|Reverse((time, _, _))| *time);
-            let own = own.filter(|time| *time <= end);
+            let own = self.events.next().filter(|time| *time <= end);
             let others = cluster.next();
             if let Some(time) = own
                 && others.is_none_or(|other| time < other)
             {
                 // No event of the cluster is earlier than this one.
                 cluster.step(time.max(cluster.now()))?;
-                let Some(Reverse((_, _, event))) = self.events.pop() else { continue };
+                let Some((_, event)) = self.events.pop_until(time) else { continue };
                 self.happen(cluster, event)?;
             } else {
                 cluster.step(end)?;
@@ -203,9 +194,13 @@ impl Clients {
     fn happen(&mut self, cluster: &mut Cluster, event: Event) -> Result<(), Failure> {
         let now = cluster.now();
         match event {
-            Event::Begin { client, attempt } if self.all[client].attempt == attempt => {
-                self.begin(now, client);
-            }
+            // The client has already begun another attempt.
+            Event::Begin { client, attempt }
+            | Event::Response { client, attempt, .. }
+            | Event::Impatient { client, attempt }
+            | Event::Again { client, attempt }
+                if self.all[client].attempt != attempt => {}
+            Event::Begin { client, .. } => self.begin(now, client),
             Event::Request { client, attempt, server, request } => {
                 if self.all[client].reaches(server)
                     && let Some(exchange) = cluster.request(server, &request)?
@@ -216,27 +211,16 @@ impl Clients {
                     }
                 }
             }
-            Event::Response { client, attempt, response }
-                if self.all[client].attempt == attempt =>
-            {
+            Event::Response { client, response, .. } => {
                 self.under_way.remove(&client);
                 self.receive(now, client, &response);
             }
-            Event::Impatient { client, attempt } if self.all[client].attempt == attempt => {
-                self.lose_patience(now, client);
-            }
+            Event::Impatient { client, .. } => self.lose_patience(now, client),
             Event::HangUp { server, exchange } => {
                 self.exchanges.remove(&exchange);
                 cluster.hang_up(server, exchange);
             }
-            Event::Again { client, attempt } if self.all[client].attempt == attempt => {
-                self.ask_again(now, client);
-            }
-            // The client has already begun another attempt.
-            Event::Begin { .. }
-            | Event::Response { .. }
-            | Event::Impatient { .. }
-            | Event::Again { .. } => {}
+            Event::Again { client, .. } => self.ask_again(now, client),
         }
         Ok(())
     }
@@ -293,7 +277,7 @@ impl Clients {
         client.attempt += 1;
         let (attempt, server) = (client.attempt, client.server);
         let Some(request) = client.request() else { return };
-        self.plan(now + patience, Event::Impatient { client: number, attempt });
+        self.events.push(now + patience, Event::Impatient { client: number, attempt });
         self.travel(now, Event::Request { client: number, attempt, server, request });
     }
 
@@ -301,7 +285,7 @@ impl Clients {
         let (span, loss) = self.workload.network;
         if !chance(&mut self.random, loss) {
             let time = now + span.pick(&mut self.random);
-            self.plan(time, event);
+            self.events.push(time, event);
         }
     }
 
@@ -358,18 +342,17 @@ impl Clients {
             return self.think(now, number);
         }
         client.attempt += 1;
-        let attempt = client.attempt;
-        self.plan(now + PAUSE, Event::Again { client: number, attempt });
+        self.events.push(now + PAUSE, Event::Again { client: number, attempt: client.attempt });
     }
 
     fn think(&mut self, now: Duration, number: usize) {
         let burst = self.is_burst(now);
         let span = if burst { self.workload.burst.think } else { self.workload.think };
-        self.all[number].doing = Doing::Thinking;
-        self.all[number].attempt += 1;
-        let attempt = self.all[number].attempt;
+        let client = &mut self.all[number];
+        client.doing = Doing::Thinking;
+        client.attempt += 1;
         let time = now + span.pick(&mut self.random);
-        self.plan(time, Event::Begin { client: number, attempt });
+        self.events.push(time, Event::Begin { client: number, attempt: client.attempt });
     }
 
     /// Lets a client hang up, and try another server, because it has waited too long.

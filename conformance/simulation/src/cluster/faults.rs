@@ -23,7 +23,7 @@ impl Cluster {
     /// Fails if the simulation itself fails.
     pub fn flip_bit(&mut self, id: NodeId) -> Result<(), Failure> {
         let host = &self.hosts[place(id)];
-        if host.running.is_none() || host.committing > 0 {
+        if host.running.is_none() || host.volatile.committing > 0 {
             return Ok(());
         }
         self.crash(id, Survives::All)?;

@@ -50,9 +50,8 @@ impl Cluster {
         }
         host.health_report = (self.now, condition);
         for other in &mut self.hosts {
-            let clock = other.clock(self.now);
-            let hears = other.id() != id && !other.paused && self.network.connects(id, other.id());
-            if let Some(running) = other.running.as_mut().filter(|_| hears) {
+            let hears = other.id() != id && self.network.connects(id, other.id());
+            if let Some((running, clock)) = other.awake(self.now).filter(|_| hears) {
                 running.replica.note_health(clock, id, condition);
             }
         }

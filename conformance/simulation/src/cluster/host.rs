@@ -3,20 +3,19 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use raft_core::{Bytes, Entry, Index, NodeId, PersistentState, Term, TermAt, Write};
+use raft_core::{Bytes, Entry, Index, NodeId, Payload, PersistentState, Term, TermAt, Write};
 use raft_node::ServerHealth;
 use raft_node::node_stepper::ProposalId;
 use raft_node::replica::Observer;
-use raft_node::replica::effect::IdleWorkers;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 
-use super::event_queue::Event;
+use super::event::Event;
 use super::http::{HttpServer, Proposed};
 use crate::disk::Disk;
 use crate::failure::Failure;
 use crate::reference_store::Reference;
-use crate::server::{Running, Setup, open_log};
+use crate::server::{ClientAnswer, Running, Setup, open_log};
 
 /// The part of the unsynced data that survives a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +35,29 @@ pub(super) struct Troubles {
     pub(super) machine_stalls: bool,
 }
 
+/// The state of a machine that each start of its process resets.
+#[derive(Default)]
+pub(super) struct Volatile {
+    /// The events for the process that wait until it is not paused any more.
+    pub(super) held: Vec<Event>,
+    /// Whether the disk hangs: it neither writes nor fails.
+    pub(super) disk_hangs: bool,
+    /// The writes that wait until the disk does not hang any more.
+    pub(super) hanging: Vec<Event>,
+    /// Commands of clients that are not answered.
+    pub(super) proposed: Proposed,
+    /// Commands that the server reported as applied.
+    pub(super) done: HashSet<ProposalId>,
+    /// The time of its next wake-up.
+    pub(super) wakes_at: Option<Duration>,
+    /// The number of writes that are being made durable.
+    pub(super) committing: usize,
+    /// Whether a snapshot is being written.
+    pub(super) storing: bool,
+    /// The entries that the state machine applied last, with its answers.
+    pub(super) last_applied: Vec<(Entry, Bytes)>,
+}
+
 /// A machine of the cluster.
 pub struct Host {
     /// The set-up of its server.
@@ -52,12 +74,7 @@ pub struct Host {
     pub paused: bool,
     /// The reason why the process stopped by itself.
     pub stopped: Option<String>,
-    /// The events for the process that wait until it is not paused any more.
-    pub(super) held: Vec<Event>,
-    /// Whether the disk hangs: it neither writes nor fails.
-    pub(super) disk_hangs: bool,
-    /// The writes that wait until the disk does not hang any more.
-    pub(super) hanging: Vec<Event>,
+    pub(super) volatile: Volatile,
     pub(super) troubles: Troubles,
     /// The task that waits until the state machine does not stall any more.
     pub(super) stalled: Option<Event>,
@@ -65,24 +82,12 @@ pub struct Host {
     pub(super) health_report: (Duration, ServerHealth),
     /// The expected state of the state machine.
     pub reference: Reference,
-    /// Commands of clients that are not answered.
-    pub(super) proposed: Proposed,
-    /// Commands that the server reported as applied.
-    pub(super) done: HashSet<ProposalId>,
     /// The state of the disk that was reported durable.
     pub(super) durable: PersistentState,
     /// The state of the disk when the process ended.
     pub left: PersistentState,
-    /// The time of its next wake-up.
-    pub(super) wakes_at: Duration,
     /// The position of its last crash in the record.
     pub(super) crashed_at: Option<usize>,
-    /// The number of writes that are being made durable.
-    pub(super) committing: usize,
-    /// Whether a snapshot is being written.
-    pub(super) storing: bool,
-    /// The entries that the state machine applied last, with its answers.
-    pub(super) last_applied: Vec<(Entry, Bytes)>,
     /// The greatest number of client sessions that it keeps.
     sessions: u64,
     /// The election timeouts that it has drawn: their number, the shortest and the longest.
@@ -104,22 +109,14 @@ impl Host {
             incarnation: 0,
             paused: false,
             stopped: None,
-            held: Vec::new(),
-            disk_hangs: false,
-            hanging: Vec::new(),
+            volatile: Volatile::default(),
             troubles: Troubles::default(),
             stalled: None,
             health_report: (Duration::ZERO, ServerHealth::default()),
             reference: Reference::new(sessions),
-            proposed: Proposed::new(),
-            done: HashSet::new(),
             durable: PersistentState::default(),
             left: PersistentState::default(),
-            wakes_at: Duration::MAX,
             crashed_at: None,
-            committing: 0,
-            storing: false,
-            last_applied: Vec::new(),
             sessions,
             timeouts: None,
             election: Duration::ZERO,
@@ -150,6 +147,17 @@ impl Host {
         scale(now, self.rate, 1_000_000)
     }
 
+    /// Returns the process if it is up, and the time on its clock.
+    pub(super) fn up(&mut self, now: Duration) -> Option<(&mut Running, Duration)> {
+        let clock = self.clock(now);
+        Some((self.running.as_mut()?, clock))
+    }
+
+    /// Does what [`up`](Host::up) does, unless the process is paused.
+    pub(super) fn awake(&mut self, now: Duration) -> Option<(&mut Running, Duration)> {
+        if self.paused { None } else { self.up(now) }
+    }
+
     /// Returns the time at which its clock shows `clock`, or a little later.
     pub(super) fn when(&self, clock: Duration) -> Duration {
         scale(clock, 1_000_000, self.rate) + Duration::from_micros(1)
@@ -162,22 +170,13 @@ impl Host {
         observer: Observer,
     ) -> Result<(), Failure> {
         self.disk.fail(None);
-        let mut running =
+        let running =
             Running::start(&self.setup, &self.disk, self.clock(now), seed, Some(observer))?;
-        running.free = IdleWorkers { disk: true, machine: true };
         running.reader.set_max_sessions(self.sessions);
         self.incarnation += 1;
         self.stopped = None;
         self.paused = false;
-        self.held.clear();
-        self.disk_hangs = false;
-        self.hanging.clear();
-        self.proposed.clear();
-        self.done.clear();
-        self.wakes_at = Duration::MAX;
-        self.committing = 0;
-        self.storing = false;
-        self.last_applied.clear();
+        self.volatile = Volatile::default();
         self.running = Some(running);
         Ok(())
     }
@@ -196,9 +195,9 @@ impl Host {
             running.writes.iter().map(|(_, write)| write.clone()).chain(queued).collect();
         // The process may end in the middle of a transaction.
         let mut moments = vec![self.disk.moment()];
-        if self.committing > 0 {
+        if self.volatile.committing > 0 {
             self.disk.record();
-            let written = running.write(self.committing);
+            let written = running.write(self.volatile.committing);
             moments.extend(self.disk.recorded());
             if written.is_ok() {
                 moments.push(self.disk.moment());
@@ -224,9 +223,10 @@ impl Host {
         }))
     }
 
-    /// Makes the oldest writes durable, and reports this.
-    pub(super) fn commit(&mut self, clock: Duration, count: usize) -> Result<(), Failure> {
-        let Some(running) = &mut self.running else { return Ok(()) };
+    /// Ends the transaction that is under way, and reports this.
+    pub(super) fn commit(&mut self, now: Duration) -> Result<(), Failure> {
+        let count = std::mem::take(&mut self.volatile.committing);
+        let Some((running, clock)) = self.up(now) else { return Ok(()) };
         running.free.disk = true;
         let writes: Vec<Write> =
             running.writes.iter().take(count).map(|(_, write)| write.clone()).collect();
@@ -237,18 +237,42 @@ impl Host {
         Ok(())
     }
 
+    /// Passes an answer of the replica to its client. Returns false if it confirms a command that the state machine
+    /// has not just applied with this answer.
+    pub(super) fn tell(&mut self, told: ClientAnswer) -> bool {
+        let mut right = true;
+        if let ClientAnswer::Proposal(id, answer) = &told {
+            let command =
+                self.volatile.proposed.remove(id).map(|(_, command)| Payload::Command(command));
+            if let Ok(answer) = answer {
+                self.volatile.done.insert(*id);
+                let mut applied =
+                    self.volatile.last_applied.iter().filter(|(_, given)| given == answer);
+                right = applied.any(|(entry, _)| command.as_ref() == Some(&entry.payload));
+            }
+        }
+        let Some(HttpServer { waiting, .. }) = &mut self.http else { return right };
+        match told {
+            ClientAnswer::Proposal(id, answer) => waiting.answer_proposal(id, answer),
+            ClientAnswer::Read(id, answer) => waiting.answer_read(id, answer),
+            ClientAnswer::MemberChange(id, answer) => waiting.answer_member_change(id, answer),
+            ClientAnswer::Transfer(id, answer) => waiting.answer_transfer(id, answer),
+        }
+        right
+    }
+
     /// Describes requests for which clients have waited too long, or which the replica does not
     /// know any more.
     pub(super) fn forgotten_requests(&self, clock: Duration) -> Option<String> {
         let timeout = self.setup.bounds.request_timeout;
-        if let Some((id, (since, _))) = self.proposed.first_key_value()
+        if let Some((id, (since, _))) = self.volatile.proposed.first_key_value()
             && clock > *since + timeout
         {
             let (id, waits) = (id.0, clock.saturating_sub(*since));
             return Some(format!("{}: command {id} waits for {waits:?}", self.id()));
         }
         let replica = &self.running.as_ref()?.replica;
-        let commands = (self.proposed.len(), replica.commands());
+        let commands = (self.volatile.proposed.len(), replica.commands());
         let reads = (self.http.as_ref().map_or(0, |http| http.waiting.reads()), replica.reads());
         let [commands, reads] =
             [("commands", commands), ("reads", reads)].map(|(what, (waiting, known))| {
@@ -259,7 +283,8 @@ impl Host {
 
     /// Returns whether a client waits for the replica.
     pub fn owes_answers(&self) -> bool {
-        !self.proposed.is_empty() || self.http.as_ref().is_some_and(|http| http.waiting.reads() > 0)
+        !self.volatile.proposed.is_empty()
+            || self.http.as_ref().is_some_and(|http| http.waiting.reads() > 0)
     }
 
     /// Compares the state machine with the state after these entries, which it should reflect

@@ -6,8 +6,8 @@
 //! of a cluster cuts connections, crashes and starts servers, and reads the answers to clients.
 
 pub mod checks;
-mod event_queue;
-mod events;
+mod event;
+mod event_handlers;
 mod faults;
 mod health;
 pub mod host;
@@ -31,10 +31,11 @@ use raft_trace::Action;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+use crate::event_queue::EventQueue;
 use crate::failure::Failure;
 use crate::server::{Running, SMALL_FILES, Setup};
 use checks::{Broken, Checks};
-use event_queue::{Event, Events};
+use event::Event;
 use host::{Host, Survives};
 use http::{ExchangeId, HttpClock, HttpRequest, HttpResponse, HttpServer};
 use network::place;
@@ -140,7 +141,7 @@ pub struct Cluster {
     pub counters: Counters,
     hosts: Vec<Host>,
     now: Duration,
-    events: Events,
+    events: EventQueue<Event>,
     transfers: Transfers,
     random: SmallRng,
     checks: Arc<Mutex<Checks>>,
@@ -158,9 +159,9 @@ impl Cluster {
     pub fn new(options: Options) -> Result<Cluster, Failure> {
         let mut random = SmallRng::seed_from_u64(options.seed);
         let founders: BTreeSet<NodeId> = (1..=options.founders).map(NodeId).collect();
-        let host = |id: &NodeId, random: &mut SmallRng| {
+        let host = |id| {
             let setup = Setup {
-                id: *id,
+                id,
                 founders: founders.clone(),
                 limits: options.limits,
                 stability: options.stability,
@@ -169,16 +170,16 @@ impl Cluster {
                 batch: options.batch_bytes,
                 log_sizes: options.log_sizes,
             };
-            Host::new(setup, options.sessions, options.drift, random)
+            Host::new(setup, options.sessions, options.drift, &mut random)
         };
         let ids = (1..=options.servers).map(NodeId);
-        let hosts: Vec<Host> = ids.clone().map(|id| host(&id, &mut random)).collect();
+        let hosts: Vec<Host> = ids.clone().map(host).collect();
         let mut cluster = Cluster {
             network: Network::new(hosts.len()),
             counters: Counters::default(),
             hosts,
             now: Duration::ZERO,
-            events: Events::default(),
+            events: EventQueue::new(),
             transfers: Transfers::default(),
             random,
             checks: Arc::default(),
@@ -248,7 +249,7 @@ impl Cluster {
 
     /// Returns whether a server that is up has told a client that this command was applied.
     pub fn has_done(&self, id: NodeId, proposal: ProposalId) -> bool {
-        self.host(id).done.contains(&proposal)
+        self.host(id).volatile.done.contains(&proposal)
     }
 
     /// Returns the time of the next event.
@@ -294,10 +295,9 @@ impl Cluster {
         command: Bytes,
     ) -> Result<ProposalId, Option<ProposeError>> {
         let host = &mut self.hosts[place(id)];
-        let clock = host.clock(self.now);
-        let (Some(running), false) = (&mut host.running, host.paused) else { return Err(None) };
+        let (running, clock) = host.awake(self.now).ok_or(None)?;
         let proposal = running.replica.propose(clock, command.clone()).map_err(Some)?;
-        host.proposed.insert(proposal, (clock, command));
+        host.volatile.proposed.insert(proposal, (clock, command));
         self.touch(id);
         Ok(proposal)
     }
@@ -306,9 +306,7 @@ impl Cluster {
     /// that can take over soonest.
     pub fn transfer(&mut self, to: Option<NodeId>) {
         for leader in self.leaders() {
-            let host = &mut self.hosts[place(leader)];
-            let clock = host.clock(self.now);
-            if let (Some(running), false) = (&mut host.running, host.paused) {
+            if let Some((running, clock)) = self.hosts[place(leader)].awake(self.now) {
                 running.replica.transfer(clock, to);
                 self.touch(leader);
             }
@@ -319,9 +317,7 @@ impl Cluster {
     /// is not possible.
     pub fn change_members(&mut self, mut next: impl FnMut(&Membership) -> Membership) {
         for leader in self.leaders() {
-            let host = &mut self.hosts[place(leader)];
-            let clock = host.clock(self.now);
-            if let (Some(running), false) = (&mut host.running, host.paused) {
+            if let Some((running, clock)) = self.hosts[place(leader)].awake(self.now) {
                 let wanted = next(&running.replica.stepper().node().membership);
                 let changed = running.replica.change_members(clock, wanted);
                 self.counters.member_changes += u64::from(changed.is_ok());
@@ -415,7 +411,7 @@ impl Cluster {
         let host = &mut self.hosts[place(id)];
         host.paused = paused;
         if !paused {
-            for event in std::mem::take(&mut host.held) {
+            for event in std::mem::take(&mut host.volatile.held) {
                 self.events.push(self.now, event);
             }
             self.touch(id);
@@ -425,9 +421,9 @@ impl Cluster {
     /// Makes a server's disk hang, or ends that. A disk that hangs neither writes nor fails.
     pub fn set_disk_hangs(&mut self, id: NodeId, hangs: bool) {
         let host = &mut self.hosts[place(id)];
-        host.disk_hangs = hangs;
+        host.volatile.disk_hangs = hangs;
         if !hangs {
-            for event in std::mem::take(&mut host.hanging) {
+            for event in std::mem::take(&mut host.volatile.hanging) {
                 self.events.push(self.now, event);
             }
         }
@@ -485,13 +481,11 @@ impl Cluster {
         checks.started(running.replica.stepper().node());
         checks.log_start(host.setup.config(), running.state.clone(), applied);
         let known = usize::try_from(applied.0).unwrap_or(usize::MAX);
-        if let Some(entries) = checks.decided.get(..known) {
-            let complaint = host.check_state(entries);
-            if let Err(what) = complaint {
-                checks.complain("state-machine-safety", what);
-            }
-        } else {
-            let what = format!("{id} has applied {applied}, which nobody has decided");
+        let outcome = match checks.decided.get(..known) {
+            Some(entries) => host.check_state(entries),
+            None => Err(format!("{id} has applied {applied}, which nobody has decided")),
+        };
+        if let Err(what) = outcome {
             checks.complain("state-machine-safety", what);
         }
         let crashed = host.crashed_at.take();

@@ -10,7 +10,7 @@ use raft_node::storage::snapshot_store::SnapshotName;
 use rand::RngExt;
 
 use super::Cluster;
-use super::event_queue::Event;
+use super::event::Event;
 use super::network::place;
 use crate::failure::Failure;
 use crate::server::{SMALL_CHUNK, over_the_wire};

@@ -135,63 +135,45 @@ pub fn run(seed: u64, servers: u64, length: Length, record: bool) -> Outcome {
 /// Runs one seed, or a smaller variant of it.
 pub fn run_variant(variant: &Variant, length: Length, record: bool) -> Outcome {
     let mut plan = variant.plan(length, record);
-    let variant = variant.clone();
-    let (faults, limits) = (plan.faults.clone(), plan.options.limits);
-    let (founders, stability) = (plan.options.founders, plan.options.stability);
-    let outcome = Cluster::new(plan.options.clone());
-    let mut cluster = match outcome {
+    let mut outcome = Outcome {
+        variant: variant.clone(),
+        founders: plan.options.founders,
+        limits: plan.options.limits,
+        stability: plan.options.stability,
+        faults: plan.faults.clone(),
+        hash: 0,
+        simulated: Duration::ZERO,
+        steps: 0,
+        elections: 0,
+        answered: 0,
+        counters: Counters::default(),
+        broken: None,
+        recorded: Vec::new(),
+        decided: Vec::new(),
+        history: None,
+    };
+    let mut cluster = match Cluster::new(plan.options.clone()) {
         Ok(cluster) => cluster,
         Err(error) => {
-            let broken = Broken { property: "simulation", what: error.to_string() };
-            return Outcome {
-                variant,
-                founders,
-                limits,
-                stability,
-                faults,
-                hash: 0,
-                simulated: Duration::ZERO,
-                steps: 0,
-                elections: 0,
-                answered: 0,
-                counters: Counters::default(),
-                broken: Some(broken),
-                recorded: Vec::new(),
-                decided: Vec::new(),
-                history: None,
-            };
+            outcome.broken = Some(Broken { property: "simulation", what: error.to_string() });
+            return outcome;
         }
     };
-    let mut seen = Seen::default();
-    if let Err(error) = run_on(&mut cluster, &mut plan, length, &mut seen) {
+    if let Err(error) = run_on(&mut cluster, &mut plan, length, &mut outcome) {
         cluster.checks().complain("simulation", error.to_string());
     }
-    let counters = cluster.counters;
     let mut checks = cluster.checks();
     Outcome {
-        variant,
-        founders,
-        limits,
-        stability,
-        faults,
         hash: checks.hash(),
         simulated: cluster.now(),
         steps: checks.steps,
         elections: checks.elections,
-        answered: seen.answered,
-        counters,
+        counters: cluster.counters,
         broken: checks.broken.clone(),
         recorded: checks.recorded.take().unwrap_or_default(),
         decided: checks.decided.clone(),
-        history: seen.history,
+        ..outcome
     }
-}
-
-/// The results of the clients.
-#[derive(Default)]
-struct Seen {
-    answered: u64,
-    history: Option<History<Asked, Answer>>,
 }
 
 /// The time between two checks whether a property is broken, so that a record ends soon after that.
@@ -208,11 +190,12 @@ fn pass(cluster: &mut Cluster, clients: &mut Clients, end: Duration) -> Result<(
     Ok(())
 }
 
+/// Runs the three parts, and notes the results of the clients in `outcome`.
 fn run_on(
     cluster: &mut Cluster,
     plan: &mut Plan,
     length: Length,
-    seen: &mut Seen,
+    outcome: &mut Outcome,
 ) -> Result<(), Failure> {
     plan.begin(cluster);
     let mut clients = Clients::new(plan.workload.clone(), cluster, plan.options.seed);
@@ -232,13 +215,13 @@ fn run_on(
         clients.lose_nothing();
         converge(cluster, &mut clients, length)?;
     }
-    seen.answered = clients.answered;
+    outcome.answered = clients.answered;
     cluster.check_timeouts();
     let history = clients.into_history();
     let report = check::<KvModel>(&history, Limit::default());
     if !report.is_linearizable() {
         cluster.checks().complain("linearizability", report.to_string());
-        seen.history = Some(history);
+        outcome.history = Some(history);
     }
     Ok(())
 }
@@ -256,12 +239,10 @@ fn recover(
     while cluster.now() < end {
         let soon = cluster.now() + Duration::from_millis(300);
         // A leader outside the majority may be connected with a majority as well.
-        let leaders = cluster.leaders().into_iter();
-        let asked: Vec<_> = leaders
-            .filter_map(|leader| {
-                Some((leader, cluster.propose(leader, command.clone().into()).ok()?))
-            })
-            .collect();
+        let mut asked = Vec::new();
+        for leader in cluster.leaders() {
+            asked.extend(cluster.propose(leader, command.clone().into()).map(|id| (leader, id)));
+        }
         pass(cluster, clients, soon)?;
         let committed = |(leader, id)| cluster.has_done(leader, id);
         if cluster.broken().is_some() || asked.into_iter().any(committed) {
@@ -287,19 +268,15 @@ fn converge(cluster: &mut Cluster, clients: &mut Clients, length: Length) -> Res
             return Ok(());
         }
     }
-    let ids: Vec<NodeId> = cluster.ids().collect();
-    let standing = ids.into_iter().map(|id| {
-        let running = cluster.running(id);
-        let node = running.map(|running| running.replica.stepper().node());
-        node.map_or_else(
-            || format!("{id} is down ({:?})", cluster.host(id).stopped),
-            |node| {
-                let (commit, last) = (node.commit_index, node.log.last_index());
-                let applied = node.last_applied;
-                let owes = if cluster.host(id).owes_answers() { " and owes answers" } else { "" };
-                format!("{id} has committed {commit} of {last}, applied {applied}{owes}")
-            },
-        )
+    let standing = cluster.ids().map(|id| {
+        let host = cluster.host(id);
+        let Some(running) = &host.running else {
+            return format!("{id} is down ({:?})", host.stopped);
+        };
+        let node = running.replica.stepper().node();
+        let (commit, last, applied) = (node.commit_index, node.log.last_index(), node.last_applied);
+        let owes = if host.owes_answers() { " and owes answers" } else { "" };
+        format!("{id} has committed {commit} of {last}, applied {applied}{owes}")
     });
     let standing: Vec<String> = standing.chain(clients.busy()).collect();
     let what = format!("all is well, and they do not agree: {}", standing.join(", "));

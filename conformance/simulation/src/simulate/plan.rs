@@ -109,6 +109,11 @@ impl Fault {
 
 const MS: Duration = Duration::from_millis(1);
 
+/// Picks one of some values, each with the same probability.
+fn pick<T: Copy>(values: &[T], random: &mut SmallRng) -> T {
+    *values.choose(random).expect("there are values to pick from")
+}
+
 /// Picks sizes of small log files, so that the log changes files often: in many steps, or in few.
 fn log_sizes(random: &mut SmallRng) -> Sizes {
     let growth = 512 << random.random_range(0..6);
@@ -176,20 +181,17 @@ impl Plan {
             options.disk = Span(MS, 40 * MS);
         }
         // With a small limit, snapshots are taken and sent all the time.
-        options.bounds.snapshot_log_bytes =
-            *[600, 2_000, 10_000, 1 << 30].choose(&mut random).unwrap_or(&2_000);
+        options.bounds.snapshot_log_bytes = pick(&[600, 2_000, 10_000, 1 << 30], &mut random);
         options.bounds.compaction_patience = options.bounds.snapshot_log_bytes * 2;
-        let batch = *[1, 2, 64].choose(&mut random).unwrap_or(&64);
+        let batch = pick(&[1, 2, 64], &mut random);
         options.limits = Limits { batch, window: batch * 8, reads: 64 };
-        options.batch_bytes = *[40, 200, 1 << 20].choose(&mut random).unwrap_or(&200);
+        options.batch_bytes = pick(&[40, 200, 1 << 20], &mut random);
         options.log_sizes = log_sizes(&mut random);
         if faults.contains(&Fault::SlowMachines) {
             options.apply = Span(MS, 30 * MS);
         }
-        options.request_timeout =
-            *[150, 400, 1_000, 5_000].choose(&mut random).unwrap_or(&5_000) * MS;
-        options.sessions =
-            *[3, 6, MAX_SESSIONS, MAX_SESSIONS].choose(&mut random).unwrap_or(&MAX_SESSIONS);
+        options.request_timeout = pick(&[150, 400, 1_000, 5_000], &mut random) * MS;
+        options.sessions = pick(&[3, 6, MAX_SESSIONS, MAX_SESSIONS], &mut random);
         let mut workload = workload(&mut random);
         if faults.contains(&Fault::LostAnswers) {
             workload.network.1 = 150;
@@ -240,13 +242,13 @@ impl Plan {
 
     /// Returns the time until the next fault.
     pub fn pause(&mut self) -> Duration {
-        match self.next {
-            Some(Next::Blackout) => return self.random.random_range(0..400) * MS,
-            Some(Next::CutLeaders) => return self.random.random_range(2..40) * MS,
-            Some(Next::Flap(..)) => return self.random.random_range(2..120) * MS,
-            None => {}
-        }
-        self.random.random_range(20..1200) * MS
+        let milliseconds = match self.next {
+            Some(Next::Blackout) => 0..400_u32,
+            Some(Next::CutLeaders) => 2..40,
+            Some(Next::Flap(..)) => 2..120,
+            None => 20..1200,
+        };
+        self.random.random_range(milliseconds) * MS
     }
 
     /// Causes a fault, or ends some.
@@ -324,7 +326,7 @@ impl Plan {
                 }
             }
             Fault::MemberChange => {
-                let (swaps, ids) = (self.random.random(), ids.clone());
+                let swaps = self.random.random();
                 cluster.change_members(|members| next_members(members, id, swaps, &ids));
             }
             Fault::Pause => cluster.set_paused(id, true),
@@ -361,9 +363,7 @@ impl Plan {
     }
 
     fn lose_power(&mut self, cluster: &mut Cluster, id: NodeId) -> Result<(), Failure> {
-        let left = *[Survives::Nothing, Survives::Anything]
-            .choose(&mut self.random)
-            .unwrap_or(&Survives::Nothing);
+        let left = pick(&[Survives::Nothing, Survives::Anything], &mut self.random);
         cluster.crash(id, left)
     }
 
@@ -418,9 +418,7 @@ impl Plan {
             cluster.network.set_slow(one, false);
         }
         for id in cluster.ids().filter(|id| stable || ids.contains(id)) {
-            cluster.fix_disk(id);
-            cluster.set_paused(id, false);
-            cluster.start(id)?;
+            revive(cluster, id)?;
             if self.has(Fault::HangingDisk) && !ids.contains(&id) && self.random.random() {
                 cluster.set_disk_hangs(id, true);
             }
@@ -436,13 +434,15 @@ impl Plan {
     /// Fails if the simulation itself fails.
     pub fn heal_all(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.network.heal();
-        for id in cluster.ids() {
-            cluster.fix_disk(id);
-            cluster.set_paused(id, false);
-            cluster.start(id)?;
-        }
-        Ok(())
+        cluster.ids().try_for_each(|id| revive(cluster, id))
     }
+}
+
+/// Ends the faults of one server's machine, and starts the server if it is down.
+fn revive(cluster: &mut Cluster, id: NodeId) -> Result<(), Failure> {
+    cluster.fix_disk(id);
+    cluster.set_paused(id, false);
+    cluster.start(id)
 }
 
 /// Returns the members after the next step of a server: it joins, begins to vote (in the place of another
@@ -472,10 +472,10 @@ fn workload(random: &mut SmallRng) -> Workload {
     let mut workload = Workload {
         clients: random.random_range(5..=10),
         keys: random.random_range(1..=4),
-        patience: *[300, 500, 1_200].choose(random).unwrap_or(&500) * MS,
+        patience: pick(&[300, 500, 1_200], random) * MS,
         values: Values {
             empty: 50,
-            long: *[0, 0, 100].choose(random).unwrap_or(&0),
+            long: pick(&[0, 0, 100], random),
             longest: random.random_range(500..6_000),
         },
         leaves_it: 300,

@@ -26,33 +26,27 @@ pub fn shrink(failed: &Outcome, length: Length) -> Outcome {
     let mut shrinking = Shrinking { best: whole, length, steps: 0 };
     // The last item is tried first, and that is the first kind of fault.
     shrink_once(failed.faults.iter().rev().collect(), |kept| {
-        let mut variant =
-            Variant { without: failed.variant.without.clone(), ..shrinking.best.variant.clone() };
-        variant.without.extend(failed.faults.iter().filter(|fault| !kept.contains(fault)));
-        shrinking.try_few(&variant)
+        let mut without = failed.variant.without.clone();
+        without.extend(failed.faults.iter().filter(|fault| !kept.contains(fault)));
+        shrinking.try_few(&Variant { without, ..shrinking.variant() })
     });
     for servers in [1, 2, 3].into_iter().filter(|servers| *servers < failed.variant.servers) {
-        let variant = Variant { servers, ..shrinking.best.variant.clone() };
-        if shrinking.try_few(&variant) {
+        if shrinking.try_few(&Variant { servers, ..shrinking.variant() }) {
             break;
         }
     }
     for clients in 1..=4 {
-        let variant = Variant { clients, ..shrinking.best.variant.clone() };
-        if shrinking.try_few(&variant) {
+        if shrinking.try_few(&Variant { clients, ..shrinking.variant() }) {
             break;
         }
     }
-    let variant = Variant { keys: 1, ..shrinking.best.variant.clone() };
-    shrinking.try_few(&variant);
+    shrinking.try_few(&Variant { keys: 1, ..shrinking.variant() });
     for part in [4, 2] {
         let chaos = shrinking.best.simulated.min(length.chaos) / part;
-        let variant = Variant { chaos, ..shrinking.best.variant.clone() };
-        shrinking.try_few(&variant);
+        shrinking.try_few(&Variant { chaos, ..shrinking.variant() });
     }
     for chance in 1..=LAST_CHANCES {
-        let chance = Variant { chance, ..shrinking.best.variant.clone() };
-        shrinking.try_once(&chance);
+        shrinking.try_once(&Variant { chance, ..shrinking.variant() });
     }
     shrinking.best
 }
@@ -65,11 +59,13 @@ struct Shrinking {
 }
 
 impl Shrinking {
+    fn variant(&self) -> Variant {
+        self.best.variant.clone()
+    }
+
     fn try_few(&mut self, variant: &Variant) -> bool {
-        let own = variant.chance;
-        let mut chances =
-            (0..CHANCES).map(|chance| Variant { chance: own + chance, ..variant.clone() });
-        chances.any(|variant| self.try_once(&variant))
+        let mut chances = variant.chance..variant.chance + CHANCES;
+        chances.any(|chance| self.try_once(&Variant { chance, ..variant.clone() }))
     }
 
     /// Tries a run. Returns whether it fails like the best one in fewer steps; then it becomes the

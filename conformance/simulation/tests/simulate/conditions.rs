@@ -1,7 +1,5 @@
 //! Servers that start, that are slow, or whose disks are full, and what the others make of that.
 
-use std::time::Duration;
-
 use raft_core::{Index, NodeId};
 use raft_kv::command::{Command, Operation};
 use raft_node::replica::Replica;
@@ -11,8 +9,8 @@ use raft_simulation::cluster::{Cluster, Options, Span};
 use tokio::sync::{mpsc, watch};
 
 use crate::snapshots::write_for;
+use crate::support::{SECOND, put};
 
-const SECOND: Duration = Duration::from_secs(1);
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
 const THREE: NodeId = NodeId(3);
@@ -144,11 +142,8 @@ fn the_state_may_grow_while_a_majority_has_space() {
     assert_eq!(leader(&mut cluster).claim_space(1).unwrap_err().server, ONE);
     cluster.set_disk_full(ONE, false);
     let handle = leader(&mut cluster);
-    assert_eq!(
-        [(); 2].map(|()| handle.claim_space(1 << 37).is_ok()),
-        [true, false],
-        "claims add up"
-    );
+    let claims = [(); 2].map(|()| handle.claim_space(1 << 37).is_ok());
+    assert_eq!(claims, [true, false], "claims add up");
 }
 
 /// Returns a cluster that has gone on without its second server, whose disk is full.
@@ -210,10 +205,8 @@ fn followers_that_are_all_full_get_entries_without_delay() {
 #[test]
 fn a_follower_with_little_space_gets_a_long_batch_in_parts() {
     let mut cluster = with_a_full_follower();
-    let operation = Operation::Put { key: "k".into(), value: vec![0; 600_000].into() };
-    let command = Command { request: None, operation }.encode().unwrap();
     for _ in 0..6 {
-        cluster.propose(ONE, command.clone().into()).unwrap();
+        cluster.propose(ONE, put("k", vec![0_u8; 600_000])).unwrap();
     }
     cluster.run_for(SECOND).unwrap();
     // That is enough for two of these values at a time.
@@ -240,9 +233,8 @@ fn servers_take_their_snapshots_in_turns() {
     let mut counts = [0; 4];
     for _ in 0..100 {
         write_for(&mut cluster, SECOND / 10);
-        counts
-            [cluster.ids().filter(|id| cluster.running(*id).unwrap().storing.is_some()).count()] +=
-            1;
+        let storing = |id: &NodeId| cluster.running(*id).unwrap().storing.is_some();
+        counts[cluster.ids().filter(storing).count()] += 1;
     }
     assert!(counts[1] > 20 && counts[2..] == [0, 0], "{counts:?}");
 }

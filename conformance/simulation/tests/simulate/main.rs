@@ -8,18 +8,15 @@ mod removals;
 mod shrinking;
 mod slow_disks;
 mod snapshots;
+mod support;
 
 use std::time::Duration;
 
-use raft_simulation::simulate::{Length, Outcome, run};
+use raft_simulation::simulate::{Length, run};
 use raft_testing::size;
 
 fn short() -> Length {
     Length { chaos: Duration::from_secs(8), ..Length::default() }
-}
-
-fn passed(outcome: &Outcome) {
-    assert_eq!(outcome.broken, None, "seed {} with {:?}", outcome.variant.seed, outcome.faults);
 }
 
 #[test]
@@ -39,7 +36,7 @@ fn nothing_is_found_in_clusters_of_three_and_five() {
     let mut member_changes = 0;
     for seed in 0..20 {
         let outcome = run(seed, if seed % 3 == 0 { 3 } else { 5 }, Length::default(), false);
-        passed(&outcome);
+        assert_eq!(outcome.broken, None, "seed {seed} with {:?}", outcome.faults);
         crashes += outcome.counters.crashes;
         snapshots += outcome.counters.snapshots;
         elections += outcome.elections;

@@ -1,21 +1,16 @@
 //! A follower comes back with an older copy of its disk.
 
-use std::time::Duration;
-
 use raft_core::{LeaderStability, NodeId};
 use raft_simulation::cluster::host::Survives;
 use raft_simulation::cluster::{Cluster, Options};
 
 use crate::slow_disks::write_for;
-
-const SECOND: Duration = Duration::from_secs(1);
+use crate::support::{SECOND, elected};
 
 /// One follower is down, and the other one has lost entries that were committed meanwhile. Returns the leader, and
 /// these two.
 fn after_the_loss(options: Options) -> (Cluster, [NodeId; 3]) {
-    let mut cluster = Cluster::new(options).unwrap();
-    cluster.run_for(3 * SECOND).unwrap();
-    let leader = cluster.leaders()[0];
+    let (mut cluster, leader) = elected(options);
     let [down, old] = [0, 1].map(|next| NodeId((leader.0 + next) % 3 + 1));
     let copy = cluster.host(old).disk.moment();
     cluster.crash(down, Survives::All).unwrap();

@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use itertools::Itertools;
 use raft_core::quorum::majority;
-use raft_core::{Bytes, LeaderStability, NodeId};
-use raft_kv::command::{Command, Operation};
+use raft_core::{LeaderStability, NodeId};
 use raft_simulation::cluster::{Cluster, Options};
 use raft_testing::size;
 
-const SECOND: Duration = Duration::from_secs(1);
+use crate::support::{SECOND, done, propose, put};
 
 /// The longest time until clients get answers.
 const ANSWERED: Duration = Duration::from_secs(10);
@@ -60,10 +59,7 @@ fn cut_to(cluster: &mut Cluster, graph: &Graph) {
 }
 
 fn pass(cluster: &mut Cluster, time: Duration) {
-    let end = cluster.now() + time;
-    while cluster.now() < end {
-        cluster.step(end).unwrap();
-    }
+    cluster.run_for(time).unwrap();
     assert_eq!(cluster.broken(), None);
 }
 
@@ -80,15 +76,10 @@ fn cluster(servers: u64, seed: u64, stability: LeaderStability) -> Cluster {
 /// happens in time.
 fn answers(cluster: &mut Cluster) -> bool {
     let end = cluster.now() + ANSWERED;
-    let operation = Operation::Put { key: "k".into(), value: "v".into() };
-    let command: Bytes = Command { request: None, operation }.encode().unwrap().into();
     while cluster.now() < end {
-        let leaders = cluster.leaders().into_iter();
-        let asked: Vec<_> = leaders
-            .filter_map(|leader| Some((leader, cluster.propose(leader, command.clone()).ok()?)))
-            .collect();
+        let asked = propose(cluster, &put("k", "v"));
         pass(cluster, SECOND / 5);
-        if asked.into_iter().any(|(leader, proposal)| cluster.has_done(leader, proposal)) {
+        if done(cluster, &asked) > 0 {
             return true;
         }
     }
@@ -157,11 +148,8 @@ fn with_pre_vote_alone_a_leader_that_one_server_hears_holds_it_captive() {
             // The leader hears nobody, and one of the two others hears the leader.
             cluster.network.isolate(leader, true);
             cluster.network.set_cut(leader, hears, false);
-            assert_eq!(
-                answers(&mut cluster),
-                recovers,
-                "{stability:?}, seed {seed}, {deaf} is deaf"
-            );
+            let answered = answers(&mut cluster);
+            assert_eq!(answered, recovers, "{stability:?}, seed {seed}, {deaf} is deaf");
         }
     }
 }

@@ -1,15 +1,12 @@
 //! An operator removes a server while others are down. Whatever the leader answers, clients get answers after it.
 
-use std::time::Duration;
-
+use raft_core::NodeId;
 use raft_core::quorum::majority;
-use raft_core::{Bytes, NodeId};
-use raft_kv::command::{Command, Operation};
 use raft_simulation::cluster::host::Survives;
 use raft_simulation::cluster::http::HttpRequest;
 use raft_simulation::cluster::{Cluster, Options};
 
-const SECOND: Duration = Duration::from_secs(1);
+use crate::support::{SECOND, done, elected, propose, put};
 
 /// Asks the leaders to remove a server until one of them has done or refused it. Returns the status of the answer.
 fn remove(cluster: &mut Cluster, server: NodeId) -> u16 {
@@ -30,14 +27,9 @@ fn remove(cluster: &mut Cluster, server: NodeId) -> u16 {
 
 /// Proposes a command at every leader. Returns whether one is applied within two seconds.
 fn answers(cluster: &mut Cluster) -> bool {
-    let operation = Operation::Put { key: "key".into(), value: "value".into() };
-    let command: Bytes = Command { request: None, operation }.encode().unwrap().into();
-    let leaders = cluster.leaders().into_iter();
-    let asked: Vec<_> = leaders
-        .filter_map(|leader| Some((leader, cluster.propose(leader, command.clone()).ok()?)))
-        .collect();
+    let asked = propose(cluster, &put("key", "value"));
     cluster.run_for(2 * SECOND).unwrap();
-    asked.into_iter().any(|(leader, proposal)| cluster.has_done(leader, proposal))
+    done(cluster, &asked) > 0
 }
 
 #[test]
@@ -45,9 +37,7 @@ fn no_removal_keeps_the_clients_from_getting_answers() {
     for (servers, down) in [(3, 0), (3, 1), (4, 0), (4, 1), (5, 0), (5, 1), (5, 2)] {
         // The leader, a follower that works, and the last server, which is the first to be down.
         for place in [0, 1, servers - 1] {
-            let mut cluster = Cluster::new(Options::new(servers as u64, place as u64)).unwrap();
-            cluster.run_for(3 * SECOND).unwrap();
-            let leader = cluster.leaders()[0];
+            let (mut cluster, leader) = elected(Options::new(servers as u64, place as u64));
             let mut ids = vec![leader];
             ids.extend(cluster.ids().filter(|id| *id != leader));
             for id in &ids[servers - down..] {

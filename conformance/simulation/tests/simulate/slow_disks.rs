@@ -3,26 +3,23 @@
 use std::time::Duration;
 
 use itertools::Itertools;
-use raft_core::{Bytes, LeaderStability, NodeId};
-use raft_kv::command::{Command, Operation};
+use raft_core::{LeaderStability, NodeId};
 use raft_simulation::cluster::{Cluster, Options, Span};
 use raft_testing::size;
+
+use crate::support::{done, elected, propose, put};
 
 const MS: Duration = Duration::from_millis(1);
 
 /// Proposes a command at every leader each 20 ms for this time. Returns how many commands were answered.
 pub(crate) fn write_for(cluster: &mut Cluster, time: Duration) -> usize {
-    let operation = Operation::Put { key: "key".into(), value: "value".into() };
-    let command: Bytes = Command { request: None, operation }.encode().unwrap().into();
     let (end, mut asked) = (cluster.now() + time, Vec::new());
     while cluster.now() < end {
-        for leader in cluster.leaders() {
-            asked.extend(cluster.propose(leader, command.clone()).map(|id| (leader, id)));
-        }
+        asked.extend(propose(cluster, &put("key", "value")));
         cluster.run_for(20 * MS).unwrap();
     }
     assert_eq!(cluster.broken(), None);
-    asked.into_iter().filter(|(leader, id)| cluster.has_done(*leader, *id)).count()
+    done(cluster, &asked)
 }
 
 /// A write takes longer than an election timeout, and there is always another one.
@@ -49,9 +46,7 @@ fn slow_disks_neither_prevent_an_election_nor_depose_a_leader() {
 #[test]
 fn a_disk_that_hangs_stops_nobody_else() {
     for seed in 0..size(1, 6) {
-        let mut cluster = Cluster::new(Options::new(3, seed)).unwrap();
-        cluster.run_for(3_000 * MS).unwrap();
-        let leader = cluster.leaders()[0];
+        let (mut cluster, leader) = elected(Options::new(3, seed));
         cluster.set_disk_hangs(leader, true);
         write_for(&mut cluster, 3_000 * MS);
         assert!(!cluster.leaders().contains(&leader), "seed {seed}");
@@ -65,9 +60,7 @@ fn a_disk_that_hangs_stops_nobody_else() {
 #[test]
 fn a_follower_whose_disk_hangs_keeps_no_leader_in_office() {
     for seed in 0..size(1, 6) {
-        let mut cluster = Cluster::new(Options::new(5, seed)).unwrap();
-        cluster.run_for(3_000 * MS).unwrap();
-        let leader = cluster.leaders()[0];
+        let (mut cluster, leader) = elected(Options::new(5, seed));
         let others: Vec<NodeId> = cluster.ids().filter(|id| *id != leader).collect();
         cluster.set_disk_hangs(others[0], true);
         for cut_off in &others[2..] {

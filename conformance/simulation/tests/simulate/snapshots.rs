@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use raft_core::{Bytes, NodeId};
-use raft_kv::command::{Command, Operation};
+use raft_core::NodeId;
 use raft_simulation::cluster::{Cluster, Options};
+
+use crate::support::put;
 
 const LATE: NodeId = NodeId(3);
 
@@ -21,10 +22,7 @@ fn cluster(log_bytes: u64) -> Cluster {
 /// Isolates a server for a while, and then connects it over a link that breaks after twelve frames
 /// of a snapshot. A snapshot takes more frames than that.
 fn come_late(cluster: &mut Cluster) {
-    for other in [NodeId(1), NodeId(2)] {
-        cluster.network.set_cut(LATE, other, true);
-        cluster.network.set_cut(other, LATE, true);
-    }
+    cluster.network.isolate(LATE, true);
     write_for(cluster, Duration::from_secs(5));
     assert_eq!(cluster.counters.snapshots, 0);
     cluster.network.heal();
@@ -41,11 +39,7 @@ pub(crate) fn write_for(cluster: &mut Cluster, time: Duration) {
         for leader in cluster.leaders() {
             count += 1;
             let value = count.to_string().repeat(2000);
-            let key = format!("k{}", count % 2);
-            let value = Bytes::from(&value.as_bytes()[..2000]);
-            let operation = Operation::Put { key: key.as_str().into(), value };
-            let command = Command { request: None, operation }.encode().expect("it is short");
-            let _ = cluster.propose(leader, command.into());
+            let _ = cluster.propose(leader, put(&format!("k{}", count % 2), &value[..2000]));
         }
         cluster.run_for(Duration::from_millis(100)).expect("the simulation goes on");
     }

@@ -11,13 +11,13 @@ use raft_node::storage::snapshot_store::SnapshotError;
 use raft_trace::Action;
 use rand::RngExt;
 
-use super::event_queue::Event;
+use super::event::Event;
 use super::host::Survives;
 use super::http::ExchangeId;
 use super::network::place;
 use super::{Answered, Cluster};
 use crate::failure::Failure;
-use crate::server::{Applied, ClientAnswer, Sent, frames};
+use crate::server::{Applied, Sent, frames};
 
 impl Cluster {
     pub(super) fn happen(&mut self, event: Event) -> Result<(), Failure> {
@@ -35,11 +35,11 @@ impl Cluster {
             return Ok(());
         }
         if host.paused {
-            host.held.push(event);
+            host.volatile.held.push(event);
             return Ok(());
         }
-        if host.disk_hangs && matches!(event, Event::Commit { .. } | Event::Store { .. }) {
-            host.hanging.push(event);
+        if host.volatile.disk_hangs && matches!(event, Event::Commit { .. } | Event::Store { .. }) {
+            host.volatile.hanging.push(event);
             return Ok(());
         }
         if host.troubles.machine_stalls && matches!(event, Event::Apply { .. }) {
@@ -48,13 +48,11 @@ impl Cluster {
         }
         let done = match event {
             Event::Wake(_) => {
-                if host.wakes_at <= now {
-                    host.wakes_at = Duration::MAX;
-                }
+                host.volatile.wakes_at.take_if(|time| *time <= now);
                 Ok(())
             }
             Event::Arrive { from, bytes, .. } => self.arrive(from, server, &bytes),
-            Event::Commit { .. } => self.commit(server),
+            Event::Commit { .. } => host.commit(now),
             Event::Apply { .. } => self.apply(server),
             Event::Store { .. } => self.store(server),
             Event::Deadline { exchange, .. } => {
@@ -85,35 +83,22 @@ impl Cluster {
 
     fn arrive(&mut self, from: NodeId, to: NodeId, bytes: &[u8]) -> Result<(), Failure> {
         self.counters.delivered += 1;
-        let host = &mut self.hosts[place(to)];
-        let clock = host.clock(self.now);
-        match &mut host.running {
-            Some(running) => running.receive(clock, from, bytes),
-            None => Ok(()),
-        }
+        let Some((running, clock)) = self.hosts[place(to)].up(self.now) else { return Ok(()) };
+        running.receive(clock, from, bytes)
     }
 
     /// Passes the message of a snapshot that has arrived completely to the receiver.
     pub(super) fn arrive_snapshot(&mut self, from: NodeId, to: NodeId, message: Message) {
         self.counters.snapshots += 1;
-        let host = &mut self.hosts[place(to)];
-        let clock = host.clock(self.now);
-        if let Some(running) = &mut host.running {
+        if let Some((running, clock)) = self.hosts[place(to)].up(self.now) {
             running.replica.receive(clock, from, PeerMessage::Message(message));
         }
         self.touch(to);
     }
 
-    fn commit(&mut self, id: NodeId) -> Result<(), Failure> {
-        let host = &mut self.hosts[place(id)];
-        let (clock, count) = (host.clock(self.now), std::mem::take(&mut host.committing));
-        host.commit(clock, count)
-    }
-
     fn apply(&mut self, id: NodeId) -> Result<(), Failure> {
         let host = &mut self.hosts[place(id)];
-        let clock = host.clock(self.now);
-        let Some(running) = &mut host.running else { return Ok(()) };
+        let Some((running, clock)) = host.up(self.now) else { return Ok(()) };
         running.free.machine = true;
         let steps = match running.tasks.front() {
             Some(Task::Apply { entries, .. }) => entries.len(),
@@ -132,7 +117,7 @@ impl Cluster {
                 for (entry, answer) in entries.iter().zip(&answers) {
                     wrong |= host.reference.apply(entry) != *answer;
                 }
-                host.last_applied = entries.iter().cloned().zip(answers).collect();
+                host.volatile.last_applied = entries.iter().cloned().zip(answers).collect();
                 if wrong {
                     let what = format!("{id} answers entries from {first} on wrongly");
                     self.checks().complain("state-machine-safety", what);
@@ -155,22 +140,15 @@ impl Cluster {
 
     fn store(&mut self, id: NodeId) -> Result<(), Failure> {
         let host = &mut self.hosts[place(id)];
-        let clock = host.clock(self.now);
-        match &mut host.running {
-            Some(running) => {
-                host.storing = false;
-                match running.store_snapshot() {
-                    Err(error)
-                        if error.downcast_ref().is_some_and(SnapshotError::is_lack_of_space) =>
-                    {
-                        running.replica.snapshot_lacks_space(clock);
-                        self.forget_start_of_snapshot(id);
-                        Ok(())
-                    }
-                    stored => stored,
-                }
+        host.volatile.storing = false;
+        let Some((running, clock)) = host.up(self.now) else { return Ok(()) };
+        match running.store_snapshot() {
+            Err(error) if error.downcast_ref().is_some_and(SnapshotError::is_lack_of_space) => {
+                running.replica.snapshot_lacks_space(clock);
+                self.forget_start_of_snapshot(id);
+                Ok(())
             }
-            None => Ok(()),
+            stored => stored,
         }
     }
 
@@ -194,7 +172,7 @@ impl Cluster {
         let Some(running) = host.running.as_mut().filter(|_| !host.paused) else { return };
         if let Some(http) = &mut host.http {
             while let Some(request) = http.next_request() {
-                http.ask(&mut running.replica, clock, request, &mut host.proposed);
+                http.ask(&mut running.replica, clock, request, &mut host.volatile.proposed);
             }
             http.waiting.forget_abandoned_reads(&mut running.replica);
             http.waiting.forget_abandoned_changes(&mut running.replica);
@@ -214,8 +192,8 @@ impl Cluster {
         host.look_at_timer(clock);
         let Some(running) = &host.running else { return };
         let wake = host.when(running.replica.deadline(running.free)).max(self.now);
-        if wake < host.wakes_at {
-            host.wakes_at = wake;
+        if host.volatile.wakes_at.is_none_or(|time| wake < time) {
+            host.volatile.wakes_at = Some(wake);
             self.events.push(wake, Event::Wake(id));
         }
     }
@@ -226,7 +204,7 @@ impl Cluster {
         let Some(running) = &mut host.running else { return };
         if running.free.disk && !running.writes.is_empty() {
             running.free.disk = false;
-            host.committing = running.writes.len();
+            host.volatile.committing = running.writes.len();
             let time = self.now + self.options.disk.pick(&mut self.random);
             self.events.push(time, Event::Commit { server: id, incarnation });
         }
@@ -237,13 +215,9 @@ impl Cluster {
             let time = self.now + if restores { time * 10 } else { time };
             self.events.push(time, Event::Apply { server: id, incarnation });
         }
-        if running.storing.is_some() && !host.storing {
-            host.storing = true;
-            let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(recorded) = &mut checks.recorded {
-                recorded.push(Action::StartSnapshot { server: id });
-            }
-            drop(checks);
+        if running.storing.is_some() && !host.volatile.storing {
+            host.volatile.storing = true;
+            self.record(Action::StartSnapshot { server: id });
             let time = self.now + self.options.disk.pick(&mut self.random) * 5;
             self.events.push(time, Event::Store { server: id, incarnation });
         }
@@ -290,50 +264,14 @@ impl Cluster {
     }
 
     fn tell_all(&mut self, id: NodeId) {
-        let host = &mut self.hosts[place(id)];
-        let clock = host.clock(self.now);
-        let Some(running) = &mut host.running else { return };
+        let Some((running, clock)) = self.hosts[place(id)].up(self.now) else { return };
         for told in std::mem::take(&mut running.told) {
-            match told {
-                ClientAnswer::Proposal(proposal, answer) => {
-                    let command = host.proposed.remove(&proposal);
-                    if let Ok(answer) = &answer {
-                        host.done.insert(proposal);
-                        let right = host.last_applied.iter().any(|(entry, given)| {
-                            given == answer
-                                && matches!(&entry.payload, raft_core::Payload::Command(applied)
-                                    if command.as_ref().is_some_and(|(_, command)| command == applied))
-                        });
-                        if !right {
-                            let what =
-                                format!("{id} answers a command that it has not just applied");
-                            let mut checks =
-                                self.checks.lock().unwrap_or_else(PoisonError::into_inner);
-                            checks.complain("answers", what);
-                        }
-                    }
-                    if let Some(http) = &mut host.http {
-                        http.waiting.answer_proposal(proposal, answer);
-                    }
-                }
-                ClientAnswer::Read(reader, answer) => {
-                    if let Some(http) = &mut host.http {
-                        http.waiting.answer_read(reader, answer);
-                    }
-                }
-                ClientAnswer::MemberChange(change, answer) => {
-                    if let Some(http) = &mut host.http {
-                        http.waiting.answer_member_change(change, answer);
-                    }
-                }
-                ClientAnswer::Transfer(transfer, answer) => {
-                    if let Some(http) = &mut host.http {
-                        http.waiting.answer_transfer(transfer, answer);
-                    }
-                }
+            if !self.hosts[place(id)].tell(told) {
+                let what = format!("{id} answers a command that it has not just applied");
+                self.checks().complain("answers", what);
             }
         }
-        if let Some(what) = host.forgotten_requests(clock) {
+        if let Some(what) = self.host(id).forgotten_requests(clock) {
             self.checks().complain("requests-answered", what);
         }
     }
@@ -342,9 +280,7 @@ impl Cluster {
     pub(super) fn let_routes_go_on(&mut self, id: NodeId) {
         let Some(http) = &mut self.hosts[place(id)].http else { return };
         for (exchange, response) in http.poll(&self.http_clock) {
-            let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
-            checks.note_response(id, &response);
-            drop(checks);
+            self.checks().note_response(id, &response);
             self.answered.push(Answered { server: id, exchange, response });
         }
     }
@@ -362,8 +298,8 @@ impl Cluster {
     }
 
     /// Checks the properties of several servers at one moment.
-    fn check_cluster(&mut self) {
-        let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+    fn check_cluster(&self) {
+        let mut checks = self.checks();
         for id in std::mem::take(&mut checks.elected) {
             if let Some(running) = &self.hosts[place(id)].running {
                 checks.check_leader(running.replica.stepper().node());

@@ -1,0 +1,23 @@
+//! The future events of a simulated cluster.
+
+use raft_core::NodeId;
+
+use super::http::ExchangeId;
+
+/// A future event.
+pub(super) enum Event {
+    /// A server wakes up, because something is due.
+    Wake(NodeId),
+    /// Frames arrive.
+    Arrive { from: NodeId, to: NodeId, bytes: Vec<u8> },
+    /// A transaction is durable.
+    Commit { server: NodeId, incarnation: u64 },
+    /// The state machine has done a task.
+    Apply { server: NodeId, incarnation: u64 },
+    /// A snapshot is written.
+    Store { server: NodeId, incarnation: u64 },
+    /// The transfer of a snapshot continues.
+    Transfer(u64),
+    /// The time is over within which a client's request must be answered.
+    Deadline { server: NodeId, incarnation: u64, exchange: ExchangeId },
+}
