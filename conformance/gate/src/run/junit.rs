@@ -11,7 +11,11 @@ pub(crate) fn xml(results: &Results) -> String {
     let mut suite = TestSuite::new(format!("raftgate {}", results.tier.name()));
     suite.set_time(time(results.seconds)).add_test_cases(results.checks.iter().map(test_case));
     let mut report = quick_junit::Report::new("raftgate");
-    report.add_test_suite(suite).to_string().expect("a string takes everything")
+    let xml = report.add_test_suite(suite).to_string().expect("a string takes everything");
+    // The root of the released file is the one suite. The library wraps it into a list of suites.
+    let is_wrapper =
+        |line: &&str| line.starts_with("<testsuites") || line.starts_with("</testsuites");
+    xml.split_inclusive('\n').filter(|line| !is_wrapper(line)).collect()
 }
 
 fn test_case(check: &CheckResult) -> TestCase {
@@ -49,5 +53,14 @@ mod tests {
         results.checks[0].output = "a<b & c\u{1b}[0m\u{1}]]>".to_owned();
         let xml = xml(&results);
         assert!(xml.contains(">a&lt;b &amp; c]]&gt;</failure>"), "{xml}");
+    }
+
+    #[test]
+    fn the_root_is_the_one_suite() {
+        let xml =
+            xml(&serde_json::from_str(include_str!("../../../browser/results.json")).unwrap());
+        let root = xml.lines().nth(1).unwrap().trim();
+        assert!(root.starts_with("<testsuite name=") && root.contains(" skipped=\"0\""), "{xml}");
+        assert!(xml.trim_end().ends_with("</testsuite>"), "{xml}");
     }
 }
