@@ -44,7 +44,7 @@ fn a_configuration_that_conforms_ends_with_0() {
 
 #[test]
 fn a_run_that_is_cut_short_ends_with_6() {
-    let output = conform(&["commit-3", "--time-limit", "1ms"]);
+    let output = conform(&[raft_testing::size("election-3", "commit-3"), "--time-limit", "1ms"]);
     let out = stdout(&output);
     assert_eq!(output.status.code(), Some(6), "{out}");
     assert!(out.contains("INCOMPLETE: ") && out.contains("the time limit was reached"), "{out}");

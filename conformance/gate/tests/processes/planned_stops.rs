@@ -6,6 +6,7 @@ use super::latency::{LONG_ELECTION_TIMEOUTS, Writers};
 use super::verdict::{Floor, judge};
 
 #[test]
+#[ignore = "sweep: repeated failures of real servers"]
 fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election() {
     let mut cluster = Cluster::started(LONG_ELECTION_TIMEOUTS);
     let writers = Writers::start(&cluster);

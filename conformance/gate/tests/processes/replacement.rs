@@ -65,6 +65,7 @@ fn every_server_is_replaced_and_some_server_is_killed_meanwhile() {
 }
 
 #[test]
+#[ignore = "sweep: repeated failures of real servers"]
 fn every_server_is_replaced_and_no_write_waits_for_an_election() {
     let mut cluster = Cluster::with_spares(3, 3, LONG_ELECTION_TIMEOUTS);
     let load = Load::start(&cluster, 16);

@@ -17,6 +17,7 @@ fn start_confined(cluster: &mut Cluster, id: u64) {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through real servers"]
 fn a_full_server_refuses_values_starts_again_and_takes_values_after_deletes() {
     let mut cluster = Cluster::single("");
     start_confined(&mut cluster, 1);
@@ -77,6 +78,7 @@ fn below_the_reserve_only_what_adds_to_the_state_is_refused() {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through real servers"]
 fn an_idle_server_gives_the_room_of_deleted_values_back() {
     let (cluster, _) = Cluster::single("").ready();
     let mut client = cluster.client();

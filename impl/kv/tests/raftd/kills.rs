@@ -66,6 +66,7 @@ fn key(number: usize) -> String {
 }
 
 #[test]
+#[ignore = "sweep: repeated failures of real servers"]
 fn each_server_may_be_killed_in_turn() {
     let mut cluster = Cluster::started("");
     let load = Load::start(&cluster, 4);
@@ -79,6 +80,7 @@ fn each_server_may_be_killed_in_turn() {
 }
 
 #[test]
+#[ignore = "sweep: repeated failures of real servers"]
 fn the_leader_may_be_killed_again_and_again() {
     let mut cluster = Cluster::started("");
     let load = Load::start(&cluster, 4);
@@ -106,6 +108,7 @@ fn all_servers_may_be_killed_at_once() {
 }
 
 #[test]
+#[ignore = "sweep: repeated failures of real servers"]
 fn servers_that_stand_still_are_waited_for_or_replaced() {
     let cluster = Cluster::started("");
     let load = Load::start(&cluster, 4);
@@ -120,6 +123,7 @@ fn servers_that_stand_still_are_waited_for_or_replaced() {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through real servers"]
 fn a_follower_that_was_away_for_long_gets_a_snapshot() {
     let mut cluster = Cluster::started("snapshots = { log_mib = 1, mib_per_second = 64 }");
     let follower = cluster.leader() % 3 + 1;

@@ -133,6 +133,7 @@ fn damage_last_value(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through real servers"]
 fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
     let (mut cluster, port) = with_large_store().ready();
     wait_for("the check", || (metric(port, "raft_store_checked") == 1).then_some(()));
@@ -143,6 +144,7 @@ fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through real servers"]
 fn a_damaged_value_is_not_served_before_the_check_has_come_to_it() {
     let cluster = with_large_store();
     damage_last_value(&cluster);

@@ -370,6 +370,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(size(1, 8)))]
 
     #[test]
+    #[ignore = "sweep: fills the table of sessions"]
     fn of_too_many_sessions_the_one_ends_that_should(
         owners in any_owners(),
         steps in prop::collection::vec(any_step_with_sessions(), 1..10),

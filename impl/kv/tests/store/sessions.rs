@@ -106,6 +106,7 @@ fn a_session_opened_in_a_session_is_opened_once() {
 }
 
 #[test]
+#[ignore = "sweep: fills the table of sessions"]
 fn one_session_too_many_displaces_the_one_used_least_recently() {
     let dir = directory();
     let mut store = open(dir.path());

@@ -53,6 +53,7 @@ fn fails_in_the_transaction_that_changes_files(
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through a log"]
 fn a_failure_in_any_operation_that_changes_large_files_loses_nothing() {
     let size = 256 << 10;
     let failed = (0..).take_while(|operation| {

@@ -78,6 +78,7 @@ fn about_to_change_files(disks: &Disks) -> (LogStore, PersistentState) {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through a log"]
 fn the_files_take_turns_and_the_log_stays() {
     let disks = Disks::default();
     let (mut store, mut state) = about_to_change_files(&disks);
@@ -96,6 +97,7 @@ fn the_files_take_turns_and_the_log_stays() {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through a log"]
 fn the_files_take_turns_under_large_transactions_too_and_shrink_after_them() {
     let (part, worthwhile) = (16 << 10, 64 << 10);
     let sizes = Sizes { growth: (4 << 10, 16 << 10), part, worthwhile };
@@ -124,6 +126,7 @@ fn the_files_take_turns_under_large_transactions_too_and_shrink_after_them() {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through a log"]
 fn an_idle_log_gives_its_room_back_also_after_a_start() {
     for restarts in [false, true] {
         let disks = Disks::default();
@@ -186,6 +189,7 @@ fn a_start_after_a_finished_change_of_files_does_not_need_the_former_one() {
 }
 
 #[test]
+#[ignore = "sweep: many megabytes through a log"]
 fn a_power_loss_while_the_files_change_loses_nothing() {
     let mut random = StdRng::seed_from_u64(3);
     for cut in 0..80 {

@@ -242,6 +242,7 @@ fn wrong_bounds_and_options_without_effect_are_refused() {
 }
 
 #[test]
+#[ignore = "sweep: a large search, several times"]
 fn a_search_goes_on_from_its_checkpoint_to_the_same_result() {
     let python = Python::correct();
     assert_exit(&python.check("--json whole.json"), 0);

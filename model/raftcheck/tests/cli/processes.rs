@@ -46,6 +46,7 @@ fn two_processes_print_the_hash_of_one() {
 }
 
 #[test]
+#[ignore = "sweep: a large search, several times"]
 fn a_killed_process_ends_the_other_and_both_go_on_from_their_checkpoints() {
     let (folder, _) = folder_with("empty", "");
     let folder = folder.path();

@@ -40,8 +40,9 @@ pub fn violation(before: &View<'_>, after: &View<'_>) -> Option<String> {
             ));
         }
         if next_index <= match_index {
+            let side = if next_index < match_index { "below" } else { "at" };
             return Some(format!(
-                "The next index of {follower} is {next_index}, not above its match index {match_index}."
+                "The next index of {follower} is {next_index}, {side} its match index {match_index}."
             ));
         }
     }

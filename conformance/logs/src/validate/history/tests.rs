@@ -129,7 +129,7 @@ fn a_leader_has_the_votes_of_a_majority() {
     assert_eq!(win(&mut history, &mut replicas, 0), Some(Property::VotesAreFacts));
     on_disk(&mut replicas[2], 2, 3, &[]);
     node(&mut replicas, 0).role = Role::Follower { leader: None, in_contact: false };
-    assert_eq!(win(&mut history, &mut replicas, 0), None);
+    assert_eq!(win(&mut History::default(), &mut replicas, 0), None);
 }
 
 #[test]
