@@ -139,6 +139,18 @@ def implementations(item: Item, path: str) -> Iterator[str]:
             yield from below(block.all(block.inner["items"]), path)
         elif not (block.inner["blanket_impl"] or block.inner["is_negative"]):
             yield from (f"{path} implements {it}" for it in {last_name(implemented)} - UNSTABLE_TRAITS)
+    # A library can implement a trait of its own for a type that has moved into another library.
+    home = item.crate["paths"].get(str(item.json["id"]), {}).get("path")
+    for crate in item.crates.values():
+        yield from (f"{path} implements {name}" for name, target in crate["for_other_crates"] if target == home)
+
+
+def for_other_crates(crate: Json) -> Iterator[tuple[str, list[str]]]:
+    """Yields each trait that a library implements for a type of another one, with the path of that type."""
+    for block in (it["inner"]["impl"] for it in crate["index"].values() if "impl" in it["inner"]):
+        target = crate["paths"].get(str(block["for"].get("resolved_path", {}).get("id")))
+        if target and target["crate_id"] != 0 and block["trait"] and not block["blanket_impl"]:
+            yield last_name(block["trait"]), target["path"]
 
 
 def last_name(reference: Json) -> str:
@@ -169,7 +181,7 @@ def describe(sources: pathlib.Path, profile: str) -> Iterator[tuple[str, Json]]:
         target, folder = built[number]["target"], pathlib.Path(package["manifest_path"]).parent
         command = ["rustdoc", target["src_path"], "--crate-name", target["name"], "--edition", target["edition"]]
         command += ["-Zunstable-options", "--output-format=json", "--out-dir=-", "--cap-lints=allow"]
-        command.append("--document-hidden-items")
+        command += ["--document-hidden-items", *(f'--cfg=feature="{it}"' for it in built[number]["features"])]
         command.append(f"-Ldependency={workspace['target_directory']}/{'debug' if profile == 'dev' else profile}/deps")
         command += [f"--extern={it['name']}={built[it['pkg']]['filenames'][0]}" for it in uses[number] if it["pkg"] in built]
         # Rustdoc has not stabilised its JSON.
@@ -179,7 +191,7 @@ def describe(sources: pathlib.Path, profile: str) -> Iterator[tuple[str, Json]]:
 
 def api(sources: pathlib.Path, profile: str = "dev") -> set[str]:
     """Returns the facts of all libraries of a workspace."""
-    crates = dict(describe(sources, profile))
+    crates = {name: it | {"for_other_crates": list(for_other_crates(it))} for name, it in describe(sources, profile)}
     return {fact for name, crate in crates.items() for fact in facts(Item(crates, crate, crate["root"]), name)}
 
 

@@ -29,6 +29,7 @@ BREAKING = [
     ("pub trait T {}", "pub trait T { fn f() {} }"),
     ("mod m { pub enum E { A } } pub use m::E;", "mod m { pub enum E { A, B } } pub use m::E;"),
     ("pub enum E { Only }", "pub use other::Longer as E;"),
+    ("pub trait U {} pub enum E { Only } impl U for E {}", "pub trait U {} pub use other::Moved as E;"),
 ]
 
 HARMLESS = [
@@ -36,6 +37,7 @@ HARMLESS = [
     ("pub fn f(a: u8) {}", "pub const fn f(b: u8) {}"),
     ("pub enum E { A }", "mod m { pub enum E { A } } pub use m::*;"),
     ("pub enum E { Only }", "pub use other::Moved as E;"),
+    ("pub trait V {} pub enum E { Only } impl V for E {}", "pub trait V {} pub use other::Moved as E; impl V for E {}"),
     ("pub enum Moved { Only }", "pub use other::*;"),
     ("pub enum E { A }", "mod m { pub enum E { A } } #[doc(hidden)] pub use m::*;"),
     ("#[non_exhaustive] pub enum E { A }", "#[non_exhaustive] pub enum E { A, B }"),

@@ -9,7 +9,7 @@ use super::Cluster;
 use super::network::place;
 
 /// The time between two health reports, as in production.
-const BULLETINS: Duration = Duration::from_millis(200);
+const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 
 const RESERVE: u64 = 1 << 20;
 
@@ -45,7 +45,7 @@ impl Cluster {
         running.replica.space_measured(Space { free, reserve: RESERVE }, applied);
         let condition = running.replica.health(clock);
         let (time, former) = host.health_report;
-        if self.now < time + BULLETINS && !condition.is_news(&former) {
+        if self.now < time + REPORT_INTERVAL && !condition.is_news(&former) {
             return;
         }
         host.health_report = (self.now, condition);
