@@ -191,7 +191,9 @@ def describe(sources: pathlib.Path, profile: str) -> Iterator[tuple[str, Json]]:
 
 def api(sources: pathlib.Path, profile: str = "dev") -> set[str]:
     """Returns the facts of all libraries of a workspace."""
-    crates = {name: it | {"for_other_crates": list(for_other_crates(it))} for name, it in describe(sources, profile)}
+    crates = dict(describe(sources, profile))
+    for crate in crates.values():
+        crate["for_other_crates"] = list(for_other_crates(crate))
     return {fact for name, crate in crates.items() for fact in facts(Item(crates, crate, crate["root"]), name)}
 
 
