@@ -1,0 +1,55 @@
+import Raft.Cluster
+
+/-! # What is promised: the paper's Figure 3, and linearizable reads
+
+`i` and `j` are any two times, in either order. `a` and `b` are any two servers, or the same. -/
+
+namespace Raft.Run
+
+variable {kept : Obligation → Prop} (r : Run kept)
+
+def state (i : Nat) (a : ServerId) : State := ((r.cluster i).hosts a).state
+
+/-- The entries that the state machine of a server has applied. -/
+def applied (i : Nat) (a : ServerId) : Log :=
+  (r.state i a).machine.take ((r.cluster i).hosts a).applied
+
+def Leads (i : Nat) (a : ServerId) (term : Nat) : Prop :=
+  (r.state i a).role = .leader ∧ (r.state i a).term = term
+
+/-- A term has at most one leader. -/
+def ElectionSafety : Prop :=
+  ∀ i j a b term, r.Leads i a term → r.Leads j b term → a = b
+
+/-- A leader never overwrites or deletes entries in its log. -/
+def LeaderAppendOnly : Prop :=
+  ∀ i j a term, i ≤ j → r.Leads i a term → r.Leads j a term →
+    (r.state i a).log <+: (r.state j a).log
+
+/-- Two logs with an entry of the same index and term are the same up to there. -/
+def LogMatching : Prop :=
+  ∀ i j a b x y, x <+: (r.state i a).log → y <+: (r.state j b).log →
+    x.length = y.length → lastTerm x = lastTerm y → x = y
+
+/-- What a leader commits in its term is in the logs of the leaders of all higher terms. -/
+def LeaderCompleteness : Prop :=
+  ∀ i j a b term later, r.Leads i a term → (r.state (i + 1) a).term = term →
+    (r.state i a).commit < (r.state (i + 1) a).commit →
+    r.Leads j b later → term < later → (r.state (i + 1) a).committed <+: (r.state j b).log
+
+/-- No two servers ever apply, or take for committed, different entries at one index. -/
+def StateMachineSafety : Prop :=
+  ∀ i j a b, ∀ x ∈ [r.applied i a, (r.state i a).committed],
+    ∀ y ∈ [r.applied j b, (r.state j b).committed], x <+: y ∨ y <+: x
+
+/-- A read that arrives at time `i` and is served at time `j` sees all that any server had applied,
+or had taken for committed, at time `i`. -/
+def LinearizableReads : Prop :=
+  ∀ i j input reaction b, r.event j = .step input reaction → i ∈ reaction.serves →
+    i ≤ j ∧ ∀ x ∈ [r.applied i b, (r.state i b).committed], x <+: r.applied j (r.server j)
+
+def Safe : Prop :=
+  r.ElectionSafety ∧ r.LeaderAppendOnly ∧ r.LogMatching ∧ r.LeaderCompleteness
+    ∧ r.StateMachineSafety ∧ r.LinearizableReads
+
+end Raft.Run
