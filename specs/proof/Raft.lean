@@ -1,1 +1,1 @@
-import Raft.Safety
+import Raft.NotVacuous

@@ -83,8 +83,10 @@ private def byKind {p : Send → Prop} {sends : List Send}
     | ⟨term, .ack index round, waits⟩ => ack term waits index round
   List.decidableBAll p sends
 
-instance (o : Obligation) : Decidable (s.Keeps o) := by
-  cases o <;> dsimp only [Keeps]
+/-- The step comes last, so that the kernel substitutes it into one case and not into all. -/
+instance : ∀ (o : Obligation) (s : Step), Decidable (s.Keeps o) := by
+  intro o
+  cases o <;> intro s <;> dsimp only [Keeps]
   case oneVotePerTerm | candidateShowsItsLog => exact instDecidableAnd (dq := byKind)
   case leaderSendsItsLog | acknowledgementIsTrue | promiseWaitsForDisk => exact byKind
   case voteNeedsUpToDateLog => rcases s.heard with _ | ⟨_, _, _ | _ | _ | _⟩ <;> exact byKind
