@@ -182,7 +182,8 @@ def notesRead : Plan where
   server := self
   input now _ := .read now
   update
-    | .read id, s => { s with round := s.round + 1, reads := ⟨id, s.commit, s.round + 1⟩ :: s.reads }
+    | .read id, s =>
+      { s with round := s.round + 1, reads := ⟨id, s.commit, s.round + 1⟩ :: s.reads }
     | _, s => s
 
 def servesReads : Plan := { self.does ({ · with reads := [] }) with serves := true }
