@@ -1,0 +1,220 @@
+import Raft.Proof.Entries
+
+/-! # Commits
+
+All that a server takes for committed goes back to a leader that counted a quorum, and so does
+every change of the configuration. Nothing here says yet that the leader was right. -/
+
+namespace Raft.Proof
+
+variable {r : Lawful} {i j k t : Nat} {n : ServerId} {s : Step} {a : Reign} {l x y : Log}
+
+/-- A leader of term `t` may count `n` as having `x`: it is durable there in that term, or `n`
+has acknowledged so many entries. -/
+def Counts (r : Lawful) (n : ServerId) (t : Nat) (x : Log) : Prop :=
+  (∃ i d, Durable r i n d ∧ d.term = t ∧ x <+: d.log)
+    ∨ ∃ i index round, Sent r i ⟨n, t, .ack index round⟩ ∧ x.length ≤ index
+
+/-- At some time the leader commits `x`, which ends in an entry of its own term. Its log then is
+`l`, and it counts a quorum of the latest configuration in `l`. -/
+structure Commit (r : Lawful) (a : Reign) (x l : Log) : Prop where
+  led : ∃ i, Led r i a l
+  within : x <+: l
+  own : lastTerm x = a.term
+  quorum : ∃ q, (latestConfig r.founders l).Quorum q ∧ ∀ n, q n → Counts r n a.term x
+
+theorem Commit.won (h : Commit r a x l) : Won r a := h.led.elim fun _ => Led.won
+
+/-- An own entry that a quorum holds is a commit, even if the commit index passes over it. -/
+theorem Acts.commit {index : Nat} (h : Acts r k a s) (own : s.OwnEntry index)
+    (ge : s.before.log <+: l) (le : l <+: s.after.log)
+    (quorum : (latestConfig r.founders l).Quorum (s.holds index)) :
+    Commit r a (s.before.log.take index) l := by
+  have term := own.2.trans h.term_before
+  refine ⟨⟨_, h.led le⟩, (List.take_prefix ..).trans ge, term, _, quorum, fun n holds => ?_⟩
+  simp only [Step.holds, Bool.or_eq_true, Bool.and_eq_true, decide_eq_true_eq, List.any_eq_true,
+    List.all_eq_true, h.does.self] at holds
+  rcases holds with ⟨p, mem, rfl, le⟩ | ⟨rfl, stored⟩
+  · rcases (h.does.acks mem).index with zero | ⟨i, acked, round, sent, _⟩
+    · exact (h.won.ne_nil term (by simp [show index = 0 by omega])).elim
+    · exact .inr ⟨i, acked, round, h.term ▸ sent, by simp; omega⟩
+  · obtain ⟨d, mem, durable⟩ := exists_durable r k a.leader
+    have stored := stored d (h.does.diskBefore ▸ mem)
+    have ge := (created_disk mem).lastTerm_le stored
+    have le := h.does.before ▸ (follows_state mem).term
+    exact .inl ⟨k, d, durable, by have := h.term_before; omega, stored⟩
+
+/-- A leader that raises its commit index makes a commit. -/
+theorem Acts.raises (h : Acts r k a s) (lt : s.before.commit < s.after.commit) :
+    s.after.commit ≤ s.after.log.length
+      ∧ ∃ l, l <+: s.after.log ∧ Commit r a s.after.committed l := by
+  have own := h.does.keeps .commitInOwnTerm h.leads lt
+  have appends := h.does.appends h.leads
+  obtain ⟨-, quorum⟩ := ((h.does.keeps .majorityCommits).2 h.leads).resolve_left (by omega)
+  obtain ⟨l, ge, le, quorum⟩ := h.does.byQuorum h.leads quorum
+  rw [State.committed, take_eq_of_prefix appends own.1]
+  exact ⟨Nat.le_trans own.1 appends.length_le, l, le, h.commit own ge le quorum⟩
+
+/-- A leader has committed `x`, or more, before time `i`. -/
+def Decided (r : Lawful) (i : Nat) (x : Log) : Prop :=
+  x = [] ∨ ∃ k < i, ∃ a s l,
+    Acts r k a s ∧ Commit r a s.after.committed l ∧ x <+: s.after.committed
+
+theorem Decided.mono (h : Decided r i y) (le : i ≤ j) (hx : x <+: y) : Decided r j x := by
+  rcases h with rfl | ⟨k, lt, a, s, l, acts, commit, hy⟩
+  · exact .inl (List.prefix_nil.1 hx)
+  · exact .inr ⟨k, by omega, a, s, l, acts, commit, hx.trans hy⟩
+
+/-- The committed entries of a server, its state machine and its snapshots are decided. -/
+structure Settled (r : Lawful) (i : Nat) (n : ServerId) : Prop where
+  commit : (r.state i n).commit ≤ (r.state i n).log.length
+  committed : Decided r i (r.state i n).committed
+  machine : Decided r i (r.state i n).machine
+  snapshots : ∀ d ∈ disk r i n, d.snapshot ≤ d.log.length ∧ Decided r i (d.log.take d.snapshot)
+
+/-- No step takes a committed entry out of the log. -/
+theorem Does.keeps_committed (h : Does r i n s) (le : s.before.commit ≤ s.before.log.length)
+    (same : s.after.commit = s.before.commit) :
+    s.after.commit ≤ s.after.log.length ∧ s.after.committed = s.before.committed := by
+  have kept : s.before.committed <+: s.after.log := by
+    by_cases leads : s.Leads
+    · exact (List.take_prefix ..).trans (h.appends leads)
+    rcases h.keeps .followerKeepsWhatAgrees leads with same | ⟨_, -, -, -, -, kept⟩
+    · exact same ▸ List.take_prefix ..
+    · exact kept
+  have length : s.before.committed.length = s.after.commit := by simp [State.committed]; omega
+  exact ⟨length ▸ kept.length_le, by rw [List.prefix_iff_eq_take.1 kept, length]; rfl⟩
+
+theorem Does.decided (h : Does r i n s) (ih : ∀ k ≤ i, ∀ n, Settled r k n) :
+    s.after.commit ≤ s.after.log.length ∧ Decided r (i + 1) s.after.committed := by
+  obtain ⟨commit, committed, machine, -⟩ := ih i (Nat.le_refl i) n
+  rw [h.before] at commit committed machine
+  rcases Nat.eq_or_lt_of_le h.commit_le with same | lt
+  · obtain ⟨le, eq⟩ := h.keeps_committed commit same.symm
+    exact ⟨le, committed.mono (by omega) (eq ▸ List.prefix_rfl)⟩
+  by_cases leads : s.Leads
+  · obtain ⟨a, acts, -⟩ := h.acts leads
+    obtain ⟨le, l, -, commit⟩ := acts.raises lt
+    exact ⟨le, .inr ⟨i, by omega, a, s, l, acts, commit, List.prefix_rfl⟩⟩
+  obtain ⟨-, le, applied | ⟨o, offer, told⟩⟩ :=
+    (h.keeps .followerLearnsCommit leads).resolve_left (by omega)
+  · exact ⟨le, machine.mono (by omega) applied⟩
+  obtain ⟨l, sent⟩ := h.offer offer
+  obtain ⟨k, lt, a, s', acts, -, log, commit, -⟩ := sent.offer
+  refine ⟨le, (ih (k + 1) lt a.leader).committed.mono (by omega) (told.trans ?_)⟩
+  rw [acts.does.after, State.committed, List.prefix_take_iff]
+  exact ⟨(List.take_prefix ..).trans log, by simp; omega⟩
+
+/-- The invariant of the commit index, the state machine and the snapshots. -/
+theorem settled (r : Lawful) (i : Nat) (n : ServerId) : Settled r i n := by
+  induction i using Nat.strongRecOn generalizing n with | _ i ih
+  cases i with
+  | zero => constructor <;> simp [state_zero, disk_zero, Decided, State.committed]
+  | succ i =>
+  have later {x} (h : Decided r i x) := h.mono (Nat.le_succ i) List.prefix_rfl
+  have step {s} (does : Does r i n s) := does.decided fun k le => ih k (by omega)
+  obtain ⟨commit, committed, machine, old⟩ := ih i (by omega) n
+  have snapshots (d) (mem : d ∈ disk r (i + 1) n) :
+      d.snapshot ≤ d.log.length ∧ Decided r (i + 1) (d.log.take d.snapshot) := by
+    rcases mem_disk_succ mem with mem | ⟨s, does, rfl⟩
+    · exact (old d mem).imp_right later
+    have le : s.after.snapshot ≤ s.after.commit := does.keeps .snapshotIsCommitted
+    exact (step does).imp (Nat.le_trans le) (·.mono (by omega) (List.take_prefix_take_left le))
+  cases change r i n with
+  | quiet state =>
+    exact ⟨state ▸ commit, state ▸ later committed, state ▸ later machine, snapshots⟩
+  | step s does =>
+    refine ⟨?_, ?_, ?_, snapshots⟩ <;> rw [does.after]
+    · exact (step does).1
+    · exact (step does).2
+    rcases does.keeps .appliesWhatIsCommitted with same | ⟨-, within⟩
+    · exact same ▸ does.before ▸ later machine
+    · exact (step does).2.mono (by omega) within
+  | crash left _ mem state _ kept =>
+    refine ⟨?_, ?_, ?_, snapshots⟩ <;> rw [state]
+    · exact (old left mem).1
+    · exact later (old left mem).2
+    rcases kept with rfl | within
+    · exact later (old left mem).2
+    · exact machine.mono (by omega) within
+
+/-- A leader's commit index is within the log that it was elected with, or its own commit. -/
+theorem Acts.committed (h : Acts r k a s) :
+    s.before.commit ≤ a.base.length
+      ∨ ∃ l, l <+: s.before.log ∧ Commit r a s.before.committed l := by
+  induction k using Nat.strongRecOn generalizing s with | _ k ih
+  rcases h.previous with ⟨-, base⟩ | ⟨j, lt, s', acts, eq⟩
+  · exact .inl (base ▸ h.does.before ▸ (settled r k a.leader).commit)
+  rw [← eq]
+  rcases Nat.eq_or_lt_of_le acts.does.commit_le with same | lt
+  case inr => exact .inr (acts.raises lt).2
+  rw [(acts.does.keeps_committed (acts.does.before ▸ (settled r j _).commit) same.symm).2, ← same]
+  exact (ih j lt acts).imp_right fun ⟨l, le, commit⟩ =>
+    ⟨l, le.trans (acts.does.appends acts.leads), commit⟩
+
+/-- Section 6: a configuration overlaps the former one, and its leader has committed that one,
+with an entry of its own term, while its log was still shorter. -/
+theorem Led.enabled {e : Entry} {c : Config} (h : Led r i a (x ++ [e])) (own : a.term = e.term)
+    (config : e.config = some c) : (latestConfig r.founders x).Overlaps c
+      ∧ ∃ y l, Commit r a y l ∧ l <+: x ∧ configs y = configs x := by
+  obtain ⟨k, s, acts, hx, new⟩ := h.appended.resolve_left fun old => by
+    simpa [own] using h.won.lastTerm_lt old
+  have ge := (concat_prefix_or hx (acts.does.appends acts.leads)).resolve_left new
+  have ⟨v, hv⟩ := ge
+  obtain ⟨w, hw⟩ := hx
+  have added : configs (s.after.log.drop s.before.log.length) = configs v ++ c :: configs w := by
+    simp [← hw, ← hv, configs, config]
+  obtain ⟨single, overlap, index, -, entry, last, how⟩ :=
+    acts.does.keeps .changeAfterCommit acts.leads c (by simp [added])
+  have former : configs x = configs s.before.log := by
+    have : configs v = [] := by
+      have := congrArg List.length (added.symm.trans single)
+      simp at this; exact List.eq_nil_of_length_eq_zero (by omega)
+    simp [← hv, this]
+  have upTo : configs s.before.log = configs (s.before.log.take index) := by
+    conv => lhs; rw [← List.take_append_drop index s.before.log, configs_append, last]
+    exact List.append_nil _
+  rw [Step.config, acts.does.founders] at overlap how
+  rw [latestConfig_congr former, former]
+  refine ⟨overlap, ?_⟩
+  rcases how with le | quorum
+  case inr =>
+    exact ⟨_, _, acts.commit entry List.prefix_rfl (acts.does.appends acts.leads) quorum, ge,
+      upTo.symm⟩
+  rcases acts.committed with old | ⟨l, hl, commit⟩
+  · have := h.won.lastTerm_lt (x := s.before.log.take index) <|
+      List.prefix_of_prefix_length_le (List.take_prefix ..) acts.base_prefix (by simp; omega)
+    have := entry.2.trans acts.term_before
+    omega
+  · exact ⟨_, l, commit, hl.trans ge,
+      (configs_between (List.take_prefix_take_left le) (List.take_prefix ..) upTo).trans upTo.symm⟩
+
+/-- `l'` has each commit that one of `authors` made with a proper prefix of `l` as its log. -/
+def HasCommits (r : Lawful) (authors : Reign → Prop) (l l' : Log) : Prop :=
+  ∀ a y z, authors a → Commit r a y z → z <+: l → z.length < l.length → y <+: l'
+
+theorem WrittenBy.changesKnown {authors l'} (h : WrittenBy r authors l)
+    (has : HasCommits r authors l l') : ChangesKnown r.founders l l' := by
+  intro x e c hx config
+  obtain ⟨i, a, led, own, author⟩ := h _ hx (by simp)
+  rw [lastTerm_concat] at own
+  obtain ⟨overlap, y, z, commit, hz, former⟩ := led.enabled own config
+  refine ⟨overlap, y, commit.within.trans hz, ?_, commit.own.trans own, former⟩
+  refine has a y z author commit (hz.trans ((List.prefix_append ..).trans hx)) ?_
+  have := hz.length_le; have := hx.length_le
+  simp at this; omega
+
+/-- Quorums of two logs meet, if each log has the commits that enabled the other's changes, and
+their authors are not rivals for a term. -/
+theorem quorums_meet {A B l'} (h : WrittenBy r A l) (h' : WrittenBy r B l')
+    (has : HasCommits r A l l') (has' : HasCommits r B l' l)
+    (unique : ∀ a b, Won r a → Won r b → A a → B b → a.term = b.term → a = b) :
+    (latestConfig r.founders l).Overlaps (latestConfig r.founders l') := by
+  refine overlaps_latest (h.changesKnown has) (h'.changesKnown has') h.sorted h'.sorted ?_
+  intro x y hx hy ne ne' same
+  obtain ⟨_, a, led, _, author⟩ := h x hx ne
+  obtain ⟨_, b, led', _, author'⟩ := h' y hy ne'
+  cases unique a b led.won led'.won author author' (by omega)
+  exact led.comparable led'
+
+end Raft.Proof
