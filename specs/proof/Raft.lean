@@ -1,1 +1,2 @@
 import Raft.NotVacuous
+import Raft.Theorem

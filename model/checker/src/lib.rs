@@ -11,6 +11,7 @@
 //! | [`stateright_model`] | the same as a plain model of stateright: slow, but readable |
 //! | [`searches`], [`check`] | the searches, and one configuration from start to verdict |
 //! | [`runs`] | runs that are replayed from a trace, explained, or made step by step |
+//! | [`damage`] | a run of a whole cluster in which a broken obligation does damage |
 //! | [`scenario`] | clusters that start from given logs, and questions about them |
 //! | [`baseline`] | the behaviour that was accepted last, and the differences from it |
 //! | [`asked_rules`], [`decisive_answers`], [`coverage`], [`rule_map`] | which rules of Raft made a difference |
@@ -24,6 +25,7 @@ pub mod claim;
 pub mod cluster;
 pub mod config;
 pub mod coverage;
+pub mod damage;
 pub mod decisive_answers;
 mod embedded;
 pub mod features;

@@ -3,6 +3,7 @@
 mod check;
 mod driver;
 mod lab;
+mod obligations;
 mod runs;
 mod shared;
 mod suite;
@@ -14,6 +15,7 @@ use clap::{Parser, Subcommand};
 use crate::tla_args::{GraphArgs, TlaArgs};
 pub(crate) use check::{CheckArgs, ScaleArgs, StrategyArg};
 pub(crate) use lab::{ColumnsArgs, LabArgs};
+pub(crate) use obligations::{ProveArgs, StepsArgs};
 pub(crate) use runs::{AskArgs, ReplayArgs, StepThroughArgs, TraceArgs};
 pub(crate) use shared::{DiagramArgs, SearchArgs};
 pub(crate) use suite::{BenchArgs, BlessArgs, CoverageArgs, EngineArg, ListArgs, MutantArgs};
@@ -33,14 +35,14 @@ pub(crate) struct Args {
 
 const EXAMPLES: &str = "\
 Examples:
-  raftcheck                              Check raft-core in the default configurations
+  raftcheck                              Check raft-core: its steps, and small clusters
   raftcheck check --driver ./my-driver   Check your own Raft (docs/your-own-raft.md)
   raftcheck lab ~/6.5840                 Check your solution of MIT's Raft lab";
 
 const EXIT_CODES: &str = "\
 Exit codes:
    0  everything holds
-   1  a property is violated, or the answer to a question is not the expected one
+   1  a property or an obligation is broken, the proof fails, or an answer is not the expected one
    2  wrong usage, file or driver
    3  raft-core differs from the TLA+ specification
    4  something differs from the baseline
@@ -53,6 +55,10 @@ If several apply, the first of 70, 2, 1, 3, 6, 5, 4 counts.";
 pub(crate) enum Command {
     /// Check your own Raft with --driver, or raft-core in some configurations
     Check(Box<CheckArgs>),
+    /// Hold every step of raft-core, up to a size, to the obligations from which Figure 3 follows
+    Steps(StepsArgs),
+    /// Check the proof that the obligations give Figure 3 without any bound; needs Lean
+    Prove(ProveArgs),
     /// Check your solution of the Raft lab of MIT's 6.5840 (6.824), or a folder of solutions
     Lab(LabArgs),
     /// Show what a lab solution prints, with a column for each server
@@ -80,12 +86,6 @@ pub(crate) enum Command {
     Graph(GraphArgs),
     /// Measure the search engines, side by side
     Bench(BenchArgs),
-}
-
-impl Default for Command {
-    fn default() -> Command {
-        Command::Check(Box::default())
-    }
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use raft_checker::any_network::Scale;
 use raft_checker::bounded_network::stateright;
 use raft_checker::check::{Options, Strategy, check, check_at_scale};
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
+use raft_checker::control::StopReason;
 use raft_cli::options::shell_word;
 use raft_cli::text;
 use raft_view::exit_code::Exit;
@@ -17,6 +18,7 @@ use crate::baseline_comparison::Comparison;
 use crate::checkpoints_and_hosts::{ReachedLimit, scale};
 use crate::counterexample::{self, Traces};
 use crate::failure::{Failure, refuse_without_effect};
+use crate::growth_limit::GrowthLimit;
 use crate::table;
 use crate::verdict::Total;
 use crate::watch::Watch;
@@ -25,6 +27,19 @@ use crate::watch::Watch;
 const SIMULATION_TIME: Duration = Duration::from_secs(10);
 
 pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failure> {
+    let mut search = args.search.clone();
+    if args.strategy == Some(StrategyArg::Simulation) {
+        search.time_limit.get_or_insert(SIMULATION_TIME);
+    }
+    run_watched(folder, args, &mut Watch::new(&search))
+}
+
+/// Does what [`run`] does, with the limits of a watch.
+pub(crate) fn run_watched(
+    folder: Option<&Path>,
+    args: &CheckArgs,
+    watch: &mut Watch<'_>,
+) -> Result<Exit, Failure> {
     let is_simulation = args.strategy == Some(StrategyArg::Simulation);
     let useless_seed = args.seed.is_some() && !is_simulation;
     refuse_without_effect(useless_seed, "--seed", "without --strategy simulation")?;
@@ -45,17 +60,8 @@ pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failu
     let (mut out, json) = args.json.open()?;
     let traces = Traces::open(args.traces.as_deref())?;
 
-    let mut search = args.search.clone();
-    if is_simulation {
-        search.time_limit.get_or_insert(SIMULATION_TIME);
-    }
-    let options = Options {
-        strategy: strategy(args),
-        threads: search.threads.number(),
-        symmetry: !args.no_symmetry,
-        network,
-    };
-    let mut watch = Watch::new(&search);
+    let (threads, symmetry) = (args.search.threads.number(), !args.no_symmetry);
+    let options = Options { strategy: strategy(args), threads, symmetry, network };
     let mut reports = Vec::new();
     let mut not_kept = None;
     for config in &configs {
@@ -66,18 +72,10 @@ pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failu
         if let Err(error) = config.check_script() {
             writeln!(out, "SKIPPED a line: {error}");
         }
-        let mut report = match (&scale, &mut comparison) {
-            (Some(scale), _) => {
-                let search = |control: &_| check_at_scale(config, options, scale, control);
-                let (report, peak_bytes) = watch.run(&place, search);
-                Report { peak_bytes, ..report? }
-            }
-            (None, None) => {
-                let (report, peak_bytes) = watch.run(&place, |it| check(config, options, it));
-                Report { peak_bytes, ..report }
-            }
-            (None, Some(comparison)) => comparison.explore(config, &place, options, &mut watch),
-        };
+        watch.growth_limit =
+            growth_limit(args, config).filter(|_| folder.is_none() && scale.is_none());
+        let mut report =
+            explore(config, &place, options, (scale.as_ref(), comparison.as_mut()), watch)?;
         let kept = traces.store(&mut report);
         let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&report));
         not_kept = not_kept.or(kept.and(noted).err());
@@ -102,6 +100,42 @@ pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failu
     listed?;
     out.finish()?;
     not_kept.map_or_else(|| Ok(total.exit()), Err)
+}
+
+/// Explores one configuration: at scale, or with a comparison, or plainly.
+fn explore(
+    config: &BoundedConfig,
+    place: &str,
+    options: Options,
+    how: (Option<&Scale>, Option<&mut Comparison>),
+    watch: &mut Watch<'_>,
+) -> Result<Report, Failure> {
+    let mut report = match how {
+        (Some(scale), _) => {
+            let (report, peak_bytes) =
+                watch.run(place, |it| check_at_scale(config, options, scale, it));
+            Report { peak_bytes, ..report? }
+        }
+        (None, None) => {
+            let (report, peak_bytes) = watch.run(place, |it| check(config, options, it));
+            Report { peak_bytes, ..report }
+        }
+        (None, Some(comparison)) => comparison.explore(config, place, options, watch),
+    };
+    if let Some(limit) = watch.growth_limit
+        && report.incomplete_because == Some(StopReason::MemoryLimit.sentence())
+    {
+        report.incomplete_because = Some(limit.sentence());
+    }
+    Ok(report)
+}
+
+/// Returns the limit of a built-in configuration that is explored as for its baseline, unless the user sets limits.
+fn growth_limit(args: &CheckArgs, config: &BoundedConfig) -> Option<GrowthLimit> {
+    let is_built_in = args.names.is_empty() || args.names.contains(&config.name);
+    let is_as_usual = args.network.is_none() && args.strategy.is_none() && !args.no_symmetry;
+    let has_limits = args.search.time_limit.is_some() || args.search.memory_limit.is_some();
+    GrowthLimit::of(&config.name).filter(|_| is_built_in && is_as_usual && !has_limits)
 }
 
 /// Returns the arguments that make another command find the configuration of that name.

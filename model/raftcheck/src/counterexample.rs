@@ -9,6 +9,7 @@ use raft_cli::options::shell_word;
 use raft_cli::output::Output;
 use raft_core::Rule;
 use raft_support::text_width;
+use raft_trace::ClusterTrace;
 use raft_view::properties::Property;
 use raft_view::table::table;
 use raft_view::verdict::{Network, Report, Verdict};
@@ -35,9 +36,16 @@ impl Traces {
     /// Writes the run of a violation to a file of its own. It never overwrites a file.
     pub(crate) fn store(&self, report: &mut Report) -> Result<(), Failure> {
         let Some(violation) = &report.violation else { return Ok(()) };
-        let mut text = Vec::new();
-        violation.trace.write(&mut text).expect("a vector takes everything");
-        self.store_text(&report.name.clone(), &text, report)
+        self.store_text(&report.name.clone(), &text_of(&violation.trace), report)
+    }
+
+    /// Writes a run to a file of its own, if runs are stored. Returns the path.
+    pub(crate) fn store_trace(
+        &self,
+        name: &str,
+        trace: &ClusterTrace,
+    ) -> Result<Option<PathBuf>, Failure> {
+        self.0.as_ref().ok().map(|folder| place(folder, name, &text_of(trace))).transpose()
     }
 
     /// Returns the reason why no runs are stored, if there is one.
@@ -54,16 +62,22 @@ impl Traces {
         report: &mut Report,
     ) -> Result<(), Failure> {
         let (Ok(folder), Some(property)) = (&self.0, report.property) else { return Ok(()) };
-        let failed = |source| FileError::Write { path: folder.clone(), source };
-        std::fs::create_dir_all(folder).map_err(failed)?;
         let path = place(folder, &format!("{name}-{}", property.name()), text)?;
         report.trace = Some(path.display().to_string());
         Ok(())
     }
 }
 
+fn text_of(trace: &ClusterTrace) -> Vec<u8> {
+    let mut text = Vec::new();
+    trace.write(&mut text).expect("a vector takes everything");
+    text
+}
+
 /// Writes the text to the first free file name, unless an equal file exists. Returns the path.
 fn place(folder: &Path, name: &str, text: &[u8]) -> Result<PathBuf, Failure> {
+    let failed = |source| FileError::Write { path: folder.to_owned(), source };
+    std::fs::create_dir_all(folder).map_err(failed)?;
     for number in 1.. {
         let suffix = if number == 1 { String::new() } else { format!("-{number}") };
         let path = folder.join(format!("{name}{suffix}.jsonl"));
@@ -182,4 +196,10 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> String
 pub(crate) fn show(out: &mut Output, replay: &Replay, width: usize) {
     let table = table(replay, width, out.has_colours());
     write!(out, "{table}\n{}", explanation::explain(replay, width));
+}
+
+/// Does what [`show`] does, without the rules that were asked.
+pub(crate) fn show_without_rules(out: &mut Output, replay: &Replay, width: usize) {
+    let table = table(replay, width, out.has_colours());
+    write!(out, "{table}\n{}", explanation::explain_violation(replay, width));
 }

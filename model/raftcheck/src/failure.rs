@@ -41,6 +41,12 @@ pub(crate) enum Failure {
     Unusable { path: PathBuf, reason: String },
     #[error("{}: step {step} is not possible: {reason}", path.display())]
     OtherRun { path: PathBuf, step: usize, reason: String },
+    #[error("there is no slice {name:?}")]
+    UnknownSlice { name: String, similar: Vec<String> },
+    #[error("{} has no proof", folder.display())]
+    NoProof { folder: PathBuf },
+    #[error("nothing is proved, because {} cannot be started: {source}", lake.display())]
+    NoProver { lake: PathBuf, source: std::io::Error, version: String },
     #[error("there is no mutant {id:?}")]
     UnknownMutant { id: String, similar: Vec<String> },
     #[error("cannot read {}: {source}", path.display())]
@@ -123,6 +129,12 @@ impl Failure {
             Failure::UnknownMutant { similar, .. } => {
                 did_you_mean(similar, "no id is like it; `raftcheck mutants --list` shows all")
             }
+            Failure::UnknownSlice { similar, .. } => {
+                did_you_mean(similar, "no name is like it; `raftcheck steps` shows all")
+            }
+            Failure::NoProver { version, .. } => {
+                format!("install Lean: `conda install -c conda-forge lean4={version}`, or elan")
+            }
             Failure::File(error) => error.help()?,
             _ => self.fixed_help()?.to_owned(),
         })
@@ -156,6 +168,7 @@ impl Failure {
                 "go on with a larger --memory-limit, or begin again with more processes and another folder; \
                  nothing was explored"
             }
+            Failure::NoProof { .. } => "run this in a clone, or name its specs/proof with --proof",
             Failure::NoEffect { .. } => "leave it out; nothing was done",
             Failure::Trace { source: TraceError::Truncated { .. }, .. } => {
                 "copy the whole file again; nothing was replayed"

@@ -17,21 +17,27 @@ mod counterexample;
 mod coverage;
 mod drawing;
 mod failure;
+mod first_command;
 mod graph;
+mod growth_limit;
 mod lab;
 mod list;
 mod measurement;
 mod memory;
 mod mutants;
+mod mutants_by_steps;
+mod prove;
 mod replay;
 mod side_by_side;
 mod stepper;
+mod steps;
 mod table;
 mod tla;
 mod tla_args;
 mod trace;
 mod verdict;
 mod watch;
+mod wrong_step;
 
 use std::process::ExitCode;
 
@@ -60,7 +66,7 @@ fn main() -> ExitCode {
 
 fn run(args: Args) -> Result<Exit, Failure> {
     let configs = args.configs.as_deref();
-    let command = args.command.unwrap_or_default();
+    let Some(command) = args.command else { return first_command::run(configs) };
     let is_of_lab = matches!(command, Command::Lab(_) | Command::Columns(_));
     let is_useless = is_of_lab && configs.is_some();
     refuse_without_effect(is_useless, "--configs", "on a lab solution or its log")?;
@@ -69,6 +75,11 @@ fn run(args: Args) -> Result<Exit, Failure> {
             Some((command, pipe)) => check_driver::run(configs, &args, command, &pipe),
             None => check::run(configs, &args),
         },
+        Command::Steps(args) => steps::run(configs, &args),
+        Command::Prove(args) => {
+            refuse_without_effect(configs.is_some(), "--configs", "on the proof")?;
+            prove::run(&args)
+        }
         Command::Lab(args) => lab::run(&args),
         Command::Columns(args) => columns::run(&args),
         Command::Ask(args) => ask::run(configs, &args),
@@ -76,6 +87,7 @@ fn run(args: Args) -> Result<Exit, Failure> {
         Command::List(args) => list::run(configs, &args),
         Command::Replay(args) => replay::run(configs, &args),
         Command::StepThrough(args) => stepper::run(configs, &args),
+        Command::Mutants(args) if args.steps => mutants_by_steps::run(&args),
         Command::Mutants(args) => mutants::run(configs, &args),
         Command::Coverage(args) => coverage::run(configs, &args),
         Command::Trace(args) => trace::run(configs, &args),

@@ -5,7 +5,7 @@ use std::path::Path;
 use itertools::Itertools as _;
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::control::Control;
-use raft_checker::mutants::{self, Mutant, Origin, matrix, trial};
+use raft_checker::mutants::{self, Mutant, Origin, by_steps, matrix, trial};
 use raft_checker::runs::replay::Replay;
 use raft_cli::file::Destination;
 use raft_cli::name;
@@ -79,7 +79,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &MutantArgs) -> Result<Exit, Fail
     Ok(exit)
 }
 
-fn choose<'a>(all: &'a [Mutant], ids: &[String]) -> Result<Vec<&'a Mutant>, Failure> {
+pub(crate) fn choose<'a>(all: &'a [Mutant], ids: &[String]) -> Result<Vec<&'a Mutant>, Failure> {
     if ids.is_empty() {
         return Ok(all.iter().collect());
     }
@@ -195,7 +195,11 @@ impl<'a> Results<'a> {
             let nightly = matrix::section("What needs the nightly tier", &self.nightly);
             let tried: Vec<_> = self.all().cloned().collect();
             let needed = matrix::vacuity(&tried);
-            file.write(format!("{}{smoke}{nightly}{needed}", matrix::ABOUT).as_bytes())?;
+            // The last part of the file belongs to `--steps`.
+            let former = args.write.as_deref().and_then(|path| read(path).ok()).unwrap_or_default();
+            let kept = former.find(by_steps::HEADING).map(|at| format!("\n{}", &former[at..]));
+            let kept = kept.unwrap_or_default();
+            file.write(format!("{}{smoke}{nightly}{needed}{kept}", matrix::ABOUT).as_bytes())?;
         }
         let explained = self.all().find(unexplained).is_none();
         Ok(if explained { Exit::Fine } else { Exit::Vacuous })

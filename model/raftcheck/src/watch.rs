@@ -13,6 +13,7 @@ use raft_cli::quantity::{bytes, count};
 use raft_support::watchdog::watched;
 
 use crate::args::SearchArgs;
+use crate::growth_limit::GrowthLimit;
 use crate::measurement::Sample;
 use crate::memory::Memory;
 use crate::{side_by_side, table};
@@ -24,6 +25,8 @@ pub(crate) struct Watch<'a> {
     progress: Progress,
     memory: Memory,
     samples: Vec<Sample>,
+    /// The limit of the next search, beside those of the user.
+    pub(crate) growth_limit: Option<GrowthLimit>,
 }
 
 /// The most samples of a search. Then every other one is dropped.
@@ -38,6 +41,7 @@ impl<'a> Watch<'a> {
             progress: Progress::new(),
             memory: Memory::default(),
             samples: Vec::new(),
+            growth_limit: None,
         }
     }
 
@@ -49,6 +53,11 @@ impl<'a> Watch<'a> {
     /// Returns whether the user wants the program to end.
     pub(crate) fn is_interrupted(&self) -> bool {
         self.interrupt.requested()
+    }
+
+    /// Returns the listener for Ctrl-C and SIGTERM. A second one would end the program at the first signal.
+    pub(crate) fn interrupt(&self) -> &Interrupt {
+        &self.interrupt
     }
 
     /// Returns the progress of the last search, at equal distances.
@@ -137,7 +146,9 @@ impl<'a> Watch<'a> {
         if self.limits.time_limit.is_some_and(|limit| elapsed >= limit) {
             control.stop(StopReason::TimeLimit);
         }
-        if self.limits.memory_limit.is_some_and(|limit| memory >= limit.as_u64()) {
+        let is_too_large =
+            self.growth_limit.is_some_and(|it| it.is_passed(&control.progress, elapsed));
+        if is_too_large || self.limits.memory_limit.is_some_and(|limit| memory >= limit.as_u64()) {
             control.stop(StopReason::MemoryLimit);
         }
     }

@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | What is a server? | [`View`], [`LogView`] |
 //! | What must be true of it? | [`properties`], with the [`history`] of the run |
+//! | What does it owe the others in each step? | [`obligations`] |
 //! | When is that checked? | [`checks`] on whole logs; [`monitor`] step by step, for long runs |
 //! | What was found? | [`verdict`], [`bounds`], [`exit_code`] |
 //! | How did it happen? | [`run`]; as a file, a run is a trace of [`raft_trace`] |
@@ -30,6 +31,7 @@ mod log;
 pub mod log_figure;
 pub mod monitor;
 pub mod notation;
+pub mod obligations;
 pub mod properties;
 pub mod protocol;
 pub mod run;

@@ -4,6 +4,7 @@
 //! members is empty in the model.
 
 use std::collections::BTreeSet;
+use std::io::Write as _;
 use std::sync::Arc;
 
 use raft_core::{Bytes, Entry, Membership, NodeId, Payload, Term};
@@ -13,10 +14,10 @@ pub fn encode(state_machine: &[Entry]) -> Bytes {
     let mut data = Vec::new();
     for entry in state_machine {
         match &entry.payload {
-            Payload::Noop => data.extend(format!("{}-", entry.term).bytes()),
+            Payload::Noop => _ = write!(data, "{}-", entry.term),
             Payload::Command(command) => {
                 let command = command.as_slice();
-                data.extend(format!("{}+{}:", entry.term, command.len()).bytes());
+                _ = write!(data, "{}+{}:", entry.term, command.len());
                 data.extend_from_slice(command);
             }
             Payload::Membership(membership) => {

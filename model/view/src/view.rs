@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use raft_core::{Index, Membership, Node, NodeId, PersistentState, Term};
+use raft_core::{Index, Membership, Node, NodeId, PersistentState, ReadRound, Term};
 use serde::{Deserialize, Serialize};
 
 use crate::log::LogView;
@@ -66,12 +66,14 @@ pub struct Progress {
     pub match_index: Index,
     /// The index of the next entry to send.
     pub next_index: Index,
+    /// The newest round of reads that it has acknowledged.
+    pub round: ReadRound,
 }
 
 impl Progress {
     /// Returns the progress of a follower.
     pub fn new(follower: NodeId, match_index: Index, next_index: Index) -> Progress {
-        Progress { follower, match_index, next_index }
+        Progress { follower, match_index, next_index, round: ReadRound(0) }
     }
 }
 
@@ -114,10 +116,10 @@ impl<'s> View<'s> {
             raft_core::Role::PreCandidate { .. } => Role::PreCandidate,
             raft_core::Role::Candidate { .. } => Role::Candidate,
             raft_core::Role::Leader(leadership) => {
-                let known = leadership.followers.iter();
-                followers.extend(
-                    known.map(|(id, it)| Progress::new(*id, it.match_index, it.next_index)),
-                );
+                followers.extend(leadership.followers.iter().map(|(id, it)| Progress {
+                    round: it.acked_round,
+                    ..Progress::new(*id, it.match_index, it.next_index)
+                }));
                 Role::Leader
             }
         };

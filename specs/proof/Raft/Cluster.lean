@@ -32,10 +32,11 @@ inductive Event
   | sync
   /-- The state machine applies an entry. -/
   | apply
-  /-- The host crashes and starts again. Its disk has `left`, and its state machine `kept` entries. -/
+  /-- The host crashes, and starts from the disk `left` with `kept` applied entries. -/
   | crash (left : Stored) (kept : Nat)
 
-def Host.step (h : Host) (founders : Config) (self : ServerId) (input : Input) (r : Reaction) : Step :=
+def Host.step (h : Host) (founders : Config) (self : ServerId) (input : Input) (r : Reaction) :
+    Step :=
   { r with self, founders, input, before := h.state, disk := h.disk, applied := h.applied }
 
 def Host.next (h : Host) : Event → Host
@@ -47,8 +48,10 @@ def Host.next (h : Host) : Event → Host
   | .apply => { h with applied := h.applied + 1 }
   | .crash left kept =>
     -- A state machine that is behind the snapshot loads the snapshot.
-    let machine := if kept ≤ left.snapshot then left.log.take left.snapshot else h.state.machine.take kept
-    { state := { left with commit := left.snapshot, machine }, disk := [left], applied := machine.length }
+    let machine :=
+      if kept ≤ left.snapshot then left.log.take left.snapshot else h.state.machine.take kept
+    { state := { left with commit := left.snapshot, machine },
+      disk := [left], applied := machine.length }
 
 def Cluster.next (c : Cluster) (n : ServerId) (event : Event) : Cluster where
   hosts m := if m = n then (c.hosts n).next event else c.hosts m

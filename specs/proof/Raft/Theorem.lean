@@ -1,4 +1,5 @@
 import Raft.Proof.Properties
 
-/-- If every step of every server keeps the obligations, the run is safe. -/
+/-- If every step of every server keeps all obligations, the run is safe. `Run` is in `Cluster.lean`
+and has every assumption; `Safe` is in `Safety.lean`. -/
 theorem Raft.safe (r : Run fun _ => True) : r.Safe := Proof.safe r

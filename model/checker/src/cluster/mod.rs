@@ -6,6 +6,7 @@
 //! [`crate::bounded_cluster`]).
 
 pub mod budget;
+pub mod cases;
 mod execution;
 mod impossible;
 pub(crate) mod local_action;

@@ -7,9 +7,12 @@
 //! [`removal`] removes each rule in turn. [`bugs`], [`stable_leader_bugs`] and [`membership_bugs`] are mistakes that
 //! real systems have shipped, and [`lab_bugs`] are those of students. [`attacks`] were found by looking for ways to
 //! break raft-core. [`negative_controls`] look wrong but are correct: a suite that reports them is wrong itself.
+//!
+//! [`trial`] tries a mutant in clusters, and [`by_steps`] on one server alone.
 
 pub mod attacks;
 pub mod bugs;
+pub mod by_steps;
 pub mod lab_bugs;
 pub mod matrix;
 pub mod membership_bugs;

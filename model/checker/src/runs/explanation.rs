@@ -9,12 +9,20 @@ use raft_support::text_width::wrap_to;
 use raft_view::notation::describe_action;
 use raft_view::properties::{Property, committed_on_majority};
 
+use crate::asked_rules::Answer;
 use crate::node_properties::UnfoldedServer;
 use crate::runs::replay::{Replay, ReplayedStep};
 
 /// Describes the broken properties in words, and lists the rules that were asked. No line of prose
 /// is wider than `width`, nor than [`WIDTH`](raft_support::text_width::WIDTH).
 pub fn explain(replay: &Replay, width: usize) -> String {
+    let steps = replay.violation().map(|(place, _)| place).into_iter().chain(replay.contradicted());
+    let rules = steps.map(|place| explain_rules(&replay.steps[place], place, width));
+    explain_violation(replay, width) + &rules.collect::<String>()
+}
+
+/// Describes the broken properties in words, and names the step that the violation contradicts.
+pub fn explain_violation(replay: &Replay, width: usize) -> String {
     let Some((place, broken)) = replay.violation() else {
         return String::new();
     };
@@ -40,28 +48,28 @@ pub fn explain(replay: &Replay, width: usize) -> String {
             let _ = writeln!(out, "{}", wrap_to(&unsettled.to_string(), "    ", width));
         }
     }
-    let contradicted = replay.contradicted();
-    if let Some(earlier) = contradicted {
+    if let Some(earlier) = replay.contradicted() {
         let _ = writeln!(out, "> It contradicts what happened at step {}.", earlier + 1);
     }
-    out.push_str(&explain_rules(&replay.steps[place], place, width));
-    if let Some(earlier) = contradicted {
-        out.push_str(&explain_rules(&replay.steps[earlier], earlier, width));
-    }
     out
+}
+
+/// Lists rules with their answers, one on each line.
+pub fn list_rules(asked: &[(Rule, Answer)]) -> String {
+    let line = |(rule, answer): &(Rule, Answer)| {
+        format!("    {:5} {}  ({})\n", answer.text(), rule.name(), rule.text().source)
+    };
+    if asked.is_empty() {
+        "    none was asked\n".to_owned()
+    } else {
+        asked.iter().map(line).join("")
+    }
 }
 
 /// Lists the rules that a step asked, and the rules of its handler that it did not ask.
 fn explain_rules(step: &ReplayedStep, place: usize, width: usize) -> String {
     let title = format!("Rules at step {} ({}):", place + 1, describe_action(&step.action));
-    let mut out = format!("\n{}\n", wrap_to(&title, "", width));
-    if step.asked.is_empty() {
-        out.push_str("    none was asked\n");
-    }
-    for (rule, answer) in &step.asked {
-        let answer = answer.text();
-        let _ = writeln!(out, "    {answer:5} {}  ({})", rule.name(), rule.text().source);
-    }
+    let mut out = format!("\n{}\n{}", wrap_to(&title, "", width), list_rules(&step.asked));
     let not_asked: Vec<String> = step.not_asked().into_iter().map(Rule::name).collect();
     if !not_asked.is_empty() {
         out.push_str("  not asked there, though the handler has them:\n");

@@ -66,6 +66,11 @@ pub(crate) struct MutantArgs {
     #[arg(long, exclusive = true)]
     pub(crate) list: bool,
 
+    /// Try the mutants by `raftcheck steps` alone; --write and --check are then about that part of the
+    /// kill matrix
+    #[arg(long, conflicts_with_all = ["show", "tier", "time_limit", "memory_limit", "json"])]
+    pub(crate) steps: bool,
+
     /// Try the mutants only on the default configurations
     #[arg(long, value_name = "TIER")]
     pub(crate) tier: Option<SmokeArg>,

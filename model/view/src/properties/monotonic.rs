@@ -32,7 +32,7 @@ pub fn violation(before: &View<'_>, after: &View<'_>) -> Option<String> {
     if let Some((name, was, is)) = own.into_iter().find(|(_, was, is)| is < was) {
         return Some(format!("The {name} falls from {was} to {is}."));
     }
-    for &Progress { follower, match_index, next_index } in &after.followers {
+    for &Progress { follower, match_index, next_index, .. } in &after.followers {
         let earlier = before.progress(follower).filter(|_| after.still_leads(before));
         if let Some(was) = earlier.map(|it| it.match_index).filter(|was| match_index < *was) {
             return Some(format!(

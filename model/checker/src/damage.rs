@@ -1,0 +1,142 @@
+//! From cause to damage: a run of a whole cluster in which code that breaks an obligation breaks a property of
+//! Figure 3, or serves a stale read.
+//!
+//! The other searches end at the first broken property, which is mostly an invariant that comes long before the
+//! damage. This one goes on behind those.
+
+use raft_core::{Input, Message, Paper, Role};
+use raft_explore::bounded_network::level_bfs::{self, Goal};
+use raft_explore::bounded_network::path;
+use raft_explore::control::Control;
+use raft_steps::{Failure, Fault, Stimulus};
+use raft_trace::ClusterTrace;
+use raft_view::obligations::Obligation;
+use raft_view::obligations::whole_log::configurations;
+use raft_view::properties::{Property, PropertySet};
+use raft_view::protocol::Protocol;
+
+use crate::bounded_cluster::{actions, bounded_model};
+use crate::check::trace;
+use crate::config::BoundedConfig;
+use crate::mutants::Mutant;
+use crate::runs::replay::{Replay, ReplayError};
+
+/// The properties that users rely on. A committed entry that no majority has is lost with one disk.
+const DAMAGE: [Property; 7] = [
+    Property::ElectionSafety,
+    Property::LeaderAppendOnly,
+    Property::LogMatching,
+    Property::LeaderCompleteness,
+    Property::StateMachineSafety,
+    Property::CommittedOnMajority,
+    Property::Reads,
+];
+
+/// Returns the configurations in which a wrong step is most likely to do damage, the likeliest first.
+pub fn configurations_for(failure: &Failure) -> Vec<&'static str> {
+    let (server, stimulus) = (&failure.case.server, &failure.case.stimulus);
+    let (input, offered) = match stimulus {
+        Stimulus::Input(input, offered) => (Some(input), &offered[..]),
+        _ => (None, &[][..]),
+    };
+    let mut names = Vec::new();
+    let has_changes =
+        [&server.log[..], offered].iter().any(|it| configurations(it).next().is_some());
+    if has_changes || matches!(input, Some(Input::ChangeMembers { .. })) {
+        names.extend(["remove-voter-3", "add-voter-3", "replace-voter-4", "snapshot-members-3"]);
+    }
+    let gets_snapshot = matches!(
+        input,
+        Some(
+            Input::SnapshotTaken { .. }
+                | Input::Receive {
+                    message: Message::InstallSnapshot(_) | Message::InstallSnapshotReply(_),
+                    ..
+                }
+        )
+    );
+    if gets_snapshot || server.node.log.base().index.0 > 0 {
+        names.extend(["snapshot-3", "snapshot-crash-3", "snapshot-2"]);
+    }
+    let is_large = server.node.membership.voters.len() > 3;
+    let campaigns = matches!(server.node.role, Role::Candidate { .. });
+    names.extend(match is_large {
+        true if campaigns => &["election-4", "election-5"][..],
+        true => &["replication-5", "election-4", "old-answer-5"],
+        false => &[],
+    });
+    names.extend(by_fault(failure.fault));
+    if server.node.disk.issued > server.node.disk.durable {
+        names.extend(["persistence-3-commands", "persistence-3", "persistence-3-repeats"]);
+    }
+    itertools::Itertools::unique(names.into_iter()).collect()
+}
+
+fn by_fault(fault: Fault) -> &'static [&'static str] {
+    use Obligation as O;
+    match fault {
+        Fault::Broken(O::TermNeverFalls | O::OneVotePerTerm | O::MajorityElects, _) => {
+            &["election-2", "election-3", "election-4", "replication-3"]
+        }
+        Fault::Broken(O::CommitInOwnTerm, _) => &["figure-8-end-3"],
+        Fault::Broken(O::StateIsWritten | O::PromiseWaitsForDisk, _) => {
+            &["election-3", "persistence-3-commands", "persistence-2", "persistence-3"]
+        }
+        Fault::Broken(O::ReadNotesCommit | O::ReadWaitsForMajority, _) => {
+            &["reads-queue-2", "reads-3", "reads-3-rounds"]
+        }
+        _ => &["replication-3", "commit-3", "figure-8-end-3", "old-answer-5"],
+    }
+}
+
+/// Finds a shortest run with damage over the bounded network of a configuration, for raft-core or for a mutant.
+/// Returns none if there is none, or if the search was stopped.
+pub fn search(
+    config: &BoundedConfig,
+    mutant: Option<&Mutant>,
+    threads: usize,
+    control: &Control,
+) -> Option<ClusterTrace> {
+    let goal = Goal::Breaks(DAMAGE.iter().fold(0, |bits, property| bits | property.bit()));
+    let model = || match mutant {
+        Some(mutant) => bounded_model(config, true, mutant.clone()),
+        None => bounded_model(config, true, Paper),
+    };
+    let depth = level_bfs::search(&model(), goal, threads, control).found_at?;
+    let steps = path::shortest(&model(), goal, depth, control)?.steps;
+    let about = format!("{} shows the damage of a broken obligation", config.name);
+    Some(trace(config, actions(config, protocol(mutant), steps), &about))
+}
+
+/// Returns raft-core, or its mutant.
+pub fn protocol(mutant: Option<&Mutant>) -> &(dyn Protocol + Sync) {
+    mutant.map_or(&Paper, |mutant| mutant)
+}
+
+/// Replays a run so that its violation is the damage. Also returns the first step with a fault, counted from 0.
+///
+/// # Errors
+///
+/// The first step that is not possible.
+pub fn replay(
+    trace: &ClusterTrace,
+    mutant: Option<&Mutant>,
+) -> Result<(Replay, Option<(usize, Fault)>), ReplayError> {
+    let ClusterTrace { settings, actions, .. } = trace;
+    let mut replay = match mutant {
+        Some(mutant) => Replay::run_of_mutant(mutant, settings, actions)?,
+        None => Replay::run(settings, actions)?,
+    };
+    let others = PropertySet::all().without(DAMAGE.into_iter().collect());
+    for step in &mut replay.steps {
+        step.broken = step.broken.without(others);
+    }
+    let protocol = protocol(mutant);
+    let clusters =
+        std::iter::once(&replay.start).chain(replay.steps.iter().map(|step| &step.after));
+    let cause = clusters.zip(actions).enumerate().find_map(|(place, (cluster, action))| {
+        let cases = cluster.server(action.server()?)?.cases(settings, protocol, action);
+        cases.iter().find_map(|case| case.judge(protocol).err()).map(|fault| (place, fault))
+    });
+    Ok((replay, cause))
+}

@@ -1,0 +1,218 @@
+//! `raftcheck steps`: holds every step of raft-core, up to a size, to the obligations.
+
+use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Instant;
+
+use raft_checker::config::Catalog;
+use raft_checker::damage;
+use raft_checker::mutants::{self, Mutant};
+use raft_cli::interrupt::Interrupt;
+use raft_cli::options::similar;
+use raft_cli::progress::{INTERVAL, Progress, Share};
+use raft_cli::quantity::count;
+use raft_steps::{Outcome, Scale, Size, Watch, enumerate, sample, slices};
+use raft_support::columns::table;
+use raft_support::text_width::wrap;
+use raft_support::watchdog::watched;
+use raft_view::exit_code::Exit;
+use raft_view::obligations::Obligation;
+use raft_view::verdict::Verdict;
+use serde_json::json;
+
+use crate::args::StepsArgs;
+use crate::counterexample::Traces;
+use crate::failure::Failure;
+use crate::wrong_step;
+
+/// The name of the random steps, beside those of the slices.
+const RANDOM: &str = "random";
+
+/// The results of the slices, up to the first wrong step.
+pub(crate) struct Steps {
+    rows: Vec<Row>,
+    /// Whether all slices were asked for.
+    is_whole: bool,
+}
+
+struct Row {
+    name: &'static str,
+    about: &'static str,
+    size: Size,
+    outcome: Outcome,
+    seconds: f64,
+}
+
+pub(crate) fn run(folder: Option<&Path>, args: &StepsArgs) -> Result<Exit, Failure> {
+    let all = mutants::all();
+    let mutant = args.mutant.as_deref().map(|id| crate::mutants::find(&all, id)).transpose()?;
+    let (catalog, traces) = (Catalog::open(folder)?, Traces::open(args.traces.as_deref())?);
+    let (mut out, json) = args.json.open()?;
+    let interrupt = Interrupt::listen();
+    let steps = Steps::check(args, mutant, &interrupt)?;
+    let written = json.write(&steps.json());
+    out.print(&steps.table());
+    if let Some(failure) = steps.failure() {
+        out.print(&wrong_step::explain(failure, mutant));
+        if !args.no_damage {
+            let search = wrong_step::DamageSearch { catalog: &catalog, traces: &traces, mutant };
+            search.show(&mut out, failure, args.threads, &interrupt)?;
+        }
+    }
+    writeln!(out, "\n{}", wrap(&steps.sentence(), ""));
+    written?;
+    out.finish()?;
+    Ok(steps.exit())
+}
+
+impl Steps {
+    /// Enumerates the slices, and then tries random steps.
+    pub(crate) fn check(
+        args: &StepsArgs,
+        mutant: Option<&Mutant>,
+        interrupt: &Interrupt,
+    ) -> Result<Steps, Failure> {
+        let (chosen, protocol) = (choose(args)?, damage::protocol(mutant));
+        let (began, threads) = (Instant::now(), args.threads.number());
+        let (mut rows, mut progress) = (Vec::<Row>::new(), Progress::new());
+        for (number, (name, about, size)) in (1..).zip(chosen.iter().copied()) {
+            let (watch, started) = (Watch::default(), Instant::now());
+            let look = || {
+                let is_late = args.time_limit.is_some_and(|limit| began.elapsed() >= limit);
+                watch.stop.store(is_late || interrupt.requested(), Relaxed);
+                let share = Share { done: watch.done.load(Relaxed), all: watch.all.load(Relaxed) };
+                let (steps, all) = (count(watch.steps.load(Relaxed)), chosen.len());
+                let line = format!("steps: {name} ({number} of {all})  {steps} steps");
+                progress.show(line, (share.all > 0).then_some(share));
+            };
+            let outcome = watched(INTERVAL, look, || match name {
+                RANDOM => sample(&size, (args.random, args.seed), protocol, threads, &watch),
+                _ => enumerate(&size, protocol, threads, &watch),
+            });
+            progress.clear();
+            let ends = outcome.failure.is_some() || outcome.stopped;
+            rows.push(Row { name, about, size, outcome, seconds: started.elapsed().as_secs_f64() });
+            if ends {
+                break;
+            }
+        }
+        Ok(Steps { rows, is_whole: args.names.is_empty() })
+    }
+
+    pub(crate) fn failure(&self) -> Option<&raft_steps::Failure> {
+        self.rows.last()?.outcome.failure.as_ref()
+    }
+
+    fn slices(&self) -> impl Iterator<Item = &Row> {
+        self.rows.iter().filter(|row| row.name != RANDOM)
+    }
+
+    fn verdict(&self) -> Verdict {
+        if self.failure().is_some() {
+            Verdict::Violated
+        } else if self.rows.iter().any(|row| row.outcome.stopped) || self.slices().next().is_none()
+        {
+            Verdict::Incomplete
+        } else {
+            Verdict::Holds
+        }
+    }
+
+    pub(crate) fn exit(&self) -> Exit {
+        match self.verdict() {
+            Verdict::Holds => Exit::Fine,
+            Verdict::Violated => Exit::Violated,
+            Verdict::Incomplete | Verdict::Vacuous => Exit::Incomplete,
+        }
+    }
+
+    fn table(&self) -> String {
+        let columns =
+            ["slice", "what varies", "verdict", "servers", "entries", "terms", "steps", "time"];
+        let cells = |row: &Row| {
+            let Size { servers, entries, terms, .. } = row.size;
+            let texts = [row.name, row.about, row.verdict()].map(str::to_owned);
+            let numbers = [servers, entries, terms, row.outcome.steps].map(count);
+            texts.into_iter().chain(numbers).chain([format!("{:.1} s", row.seconds)])
+        };
+        table(&columns, self.rows.iter().map(cells), 3..)
+    }
+
+    /// Says what was enumerated, and up to which size.
+    pub(crate) fn enumerated(&self) -> String {
+        let most = |of: fn(&Size) -> u64| self.slices().map(|it| of(&it.size)).max().unwrap_or(0);
+        format!(
+            "raft-core keeps the {} obligations in all {} steps of one server in {}, with up to {} \
+             servers, {} entries and {} terms (not all at once)",
+            Obligation::ALL.len(),
+            count(self.slices().map(|row| row.outcome.steps).sum()),
+            if self.is_whole { "the slices of `raftcheck steps`" } else { "these slices" },
+            most(|size| size.servers),
+            most(|size| size.entries),
+            most(|size| size.terms),
+        )
+    }
+
+    /// Returns the verdict, as the last words of the output.
+    pub(crate) fn sentence(&self) -> String {
+        match (self.failure(), self.verdict()) {
+            (Some(failure), _) => format!(
+                "VIOLATED: a step breaks {}, so the theorem does not cover this code.",
+                failure.fault.name()
+            ),
+            (None, Verdict::Holds) => format!(
+                "HOLDS: {}. Figure 3 follows from the obligations: `raftcheck prove`.",
+                self.enumerated()
+            ),
+            _ if self.slices().next().is_none() => {
+                "INCOMPLETE: random steps broke no obligation, which proves nothing.".to_owned()
+            }
+            _ => "INCOMPLETE: the time limit or an interrupt came before the last step.".to_owned(),
+        }
+    }
+
+    fn json(&self) -> serde_json::Value {
+        let slices = self.rows.iter().map(|row| {
+            let (Size { servers, entries, terms, .. }, outcome) = (row.size, &row.outcome);
+            json!({
+                "name": row.name, "verdict": row.verdict(), "seconds": row.seconds,
+                "servers": servers, "entries": entries, "terms": terms,
+                "states": outcome.states, "steps": outcome.steps,
+            })
+        });
+        let failure = self.failure().map(|it| {
+            let input = match &it.case.stimulus {
+                raft_steps::Stimulus::Input(input, _) => json!(input),
+                _ => json!("restart"),
+            };
+            let (broken, how, node) = (it.fault.name(), it.fault.wrong(), &it.case.server.node);
+            json!({ "broken": broken, "how": how, "node": node, "input": input })
+        });
+        let (verdict, slices) = (self.verdict(), slices.collect::<Vec<_>>());
+        json!({ "verdict": verdict, "exit_code": self.exit().code(), "slices": slices, "failure": failure })
+    }
+}
+
+impl Row {
+    fn verdict(&self) -> &'static str {
+        match &self.outcome {
+            Outcome { failure: Some(_), .. } => Verdict::Violated.name(),
+            Outcome { stopped: true, .. } => Verdict::Incomplete.name(),
+            _ if self.name == RANDOM => "tried",
+            _ => Verdict::Holds.name(),
+        }
+    }
+}
+
+/// Returns the slices that the user has asked for: the name of each, what is in it, and its size.
+fn choose(args: &StepsArgs) -> Result<Vec<(&'static str, &'static str, Size)>, Failure> {
+    let scale = Scale::new(args.servers, args.entries, args.terms);
+    let mut all: Vec<_> = slices(scale).iter().map(|it| (it.name, it.about, it.size)).collect();
+    all.push((RANDOM, "all of it, by chance", scale.of_sample()));
+    if let Some(name) = args.names.iter().find(|name| all.iter().all(|it| it.0 != *name)) {
+        let similar = similar(name, all.iter().map(|it| it.0));
+        return Err(Failure::UnknownSlice { name: name.clone(), similar });
+    }
+    all.retain(|it| args.names.is_empty() || args.names.iter().any(|name| name == it.0));
+    Ok(all)
+}

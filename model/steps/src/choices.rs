@@ -1,0 +1,136 @@
+//! The choices from which states and inputs are made.
+//!
+//! `states.rs` and `inputs.rs` ask for one number after the other. The same code then makes all cases, or a random
+//! one, or shows that it makes a given one: only the answers differ.
+
+use raft_core::{Entry, Input, Node, NodeId};
+
+/// The case that the answers lead to.
+pub(crate) struct Example<'e> {
+    pub(crate) node: &'e Node,
+    pub(crate) log: &'e [Entry],
+    /// None for a restart.
+    pub(crate) input: Option<&'e Input>,
+    pub(crate) offered: &'e [Entry],
+    /// Its names of n1, n2 and so on.
+    pub(crate) names: Vec<NodeId>,
+}
+
+/// The source of the answers.
+pub(crate) enum Choices<'c> {
+    /// All sequences of answers, one after the other, like an odometer. Each digit has its value and its highest.
+    All { digits: Vec<(u64, u64)>, asked: usize },
+    /// Any numbers, which are cut to the range.
+    Drawn(&'c mut dyn FnMut() -> u64),
+    /// The answers that make an example.
+    Like(&'c Example<'c>),
+}
+
+impl Choices<'_> {
+    /// Calls `make` with every sequence of answers.
+    pub(crate) fn each(mut make: impl FnMut(&mut Choices<'_>) -> bool) {
+        let mut choices = Choices::first();
+        while make(&mut choices) && choices.advance() {}
+    }
+
+    /// Returns the first of all sequences of answers.
+    pub(crate) fn first() -> Choices<'static> {
+        Choices::All { digits: Vec::new(), asked: 0 }
+    }
+
+    /// Goes on to the next sequence of answers. Returns whether there is one.
+    pub(crate) fn advance(&mut self) -> bool {
+        let Choices::All { digits, asked } = self else { return false };
+        *asked = 0;
+        while let Some((value, highest)) = digits.pop() {
+            if value < highest {
+                digits.push((value + 1, highest));
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Chooses a number from `lowest` to `highest`. Returns none if there is none, or if the example has another.
+    #[inline]
+    pub(crate) fn number(
+        &mut self,
+        lowest: u64,
+        highest: u64,
+        of: impl FnOnce(&Example<'_>) -> Option<u64>,
+    ) -> Option<u64> {
+        match self {
+            Choices::Like(example) => of(example).filter(|it| (lowest..=highest).contains(it)),
+            _ if lowest >= highest => (lowest == highest).then_some(lowest),
+            _ => Some(self.next(lowest, highest)),
+        }
+    }
+
+    fn next(&mut self, lowest: u64, highest: u64) -> u64 {
+        match self {
+            Choices::All { digits, asked } => {
+                if *asked == digits.len() {
+                    digits.push((lowest, highest));
+                }
+                *asked += 1;
+                digits[*asked - 1].0
+            }
+            Choices::Drawn(draw) => lowest + draw() % (highest - lowest + 1),
+            Choices::Like(_) => lowest,
+        }
+    }
+
+    /// Chooses no or, if that is allowed, yes.
+    #[inline]
+    pub(crate) fn flag(&mut self, allowed: bool, of: impl FnOnce(&Example<'_>) -> bool) -> bool {
+        self.number(0, u64::from(allowed), |example| Some(u64::from(of(example)))) == Some(1)
+    }
+
+    /// Chooses one of the alternatives that are allowed.
+    pub(crate) fn one_of<T: Copy + PartialEq>(
+        &mut self,
+        alternatives: &[(T, bool)],
+        of: impl FnOnce(&Example<'_>) -> T,
+    ) -> Option<T> {
+        let allowed = || alternatives.iter().filter(|it| it.1).map(|it| it.0);
+        let place = |example: &Example<'_>| {
+            let wanted = of(example);
+            allowed().position(|it| it == wanted).map(|place| place as u64 + 1)
+        };
+        let chosen = self.number(1, allowed().count() as u64, place)?;
+        allowed().nth(usize::try_from(chosen - 1).ok()?)
+    }
+
+    /// Chooses nobody, or one of the servers from number `first` to number `last`.
+    pub(crate) fn server(
+        &mut self,
+        first: u64,
+        last: u64,
+        of: impl FnOnce(&Example<'_>) -> Option<NodeId>,
+    ) -> Option<NodeId> {
+        let number = |example: &Example<'_>| {
+            let id = of(example)?;
+            example.names.iter().position(|name| *name == id).map(|place| place as u64 + 1)
+        };
+        let nobody = first - 1;
+        let chosen = self.number(nobody, last.max(nobody), number)?;
+        (chosen > nobody).then(|| self.name(chosen))
+    }
+
+    /// Returns the id of the server with a number. Raft-core compares ids for equality only, so n1 stands for
+    /// whichever server takes the step, and n2 for whichever has sent the message.
+    pub(crate) fn name(&self, number: u64) -> NodeId {
+        let Choices::Like(example) = self else { return NodeId(number) };
+        let name = usize::try_from(number - 1).ok().and_then(|place| example.names.get(place));
+        name.copied().unwrap_or(NodeId(number))
+    }
+
+    /// Returns a value that raft-core only carries, such as a command: `usual` stands for any.
+    pub(crate) fn opaque<T>(
+        &self,
+        usual: impl FnOnce() -> T,
+        of: impl FnOnce(&Example<'_>) -> Option<T>,
+    ) -> T {
+        if let Choices::Like(example) = self { of(example) } else { None }.unwrap_or_else(usual)
+    }
+}

@@ -1,0 +1,184 @@
+//! Tries all cases of a size, or random ones, on several threads.
+//!
+//! The work is a list of numbered tasks. The failure of the lowest number is reported, so the result does not depend
+//! on the threads.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, PoisonError};
+
+use raft_view::protocol::Protocol;
+
+use crate::case::Case;
+use crate::choices::Choices;
+use crate::inputs::stimulus;
+use crate::judge::{Fault, Judge};
+use crate::lone_server::LoneServer;
+use crate::size::Size;
+use crate::states::{Beginning, beginning, server};
+
+/// The inputs that a random state gets. A state is more work to make than a step.
+const INPUTS_OF_A_SAMPLE: u64 = 16;
+
+/// The means to watch an enumeration, and to stop it.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Watch {
+    /// The tasks that are finished.
+    pub done: AtomicU64,
+    /// All tasks; 0 while they are counted.
+    pub all: AtomicU64,
+    /// The steps so far.
+    pub steps: AtomicU64,
+    /// Ends the enumeration early, when it is set.
+    pub stop: AtomicBool,
+}
+
+/// A wrong step.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Failure {
+    /// The state and the input.
+    pub case: Case,
+    /// What is wrong.
+    pub fault: Fault,
+}
+
+/// The result of an enumeration.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The number of states that were tried. After a failure it depends on the threads.
+    pub states: u64,
+    /// The number of steps, likewise.
+    pub steps: u64,
+    /// The first wrong step.
+    pub failure: Option<Failure>,
+    /// Whether it was stopped before its end.
+    pub stopped: bool,
+}
+
+/// Judges every step of a size.
+pub fn enumerate(
+    size: &Size,
+    protocol: &(dyn Protocol + Sync),
+    threads: usize,
+    watch: &Watch,
+) -> Outcome {
+    let mut tasks = 0;
+    Choices::each(|choices| {
+        tasks += u64::from(beginning(choices, size).is_some());
+        !watch.stop.load(Relaxed)
+    });
+    watch.all.store(tasks, Relaxed);
+    // Choices that are sent to another thread are always those of all sequences.
+    let odometer = Mutex::new((0, Some(Vec::new())));
+    let next = || {
+        let (number, digits) = &mut *odometer.lock().unwrap_or_else(PoisonError::into_inner);
+        loop {
+            let mut choices = Choices::All { digits: digits.take()?, asked: 0 };
+            let first = beginning(&mut choices, size);
+            if let (true, Choices::All { digits: next, .. }) = (choices.advance(), choices) {
+                *digits = Some(next);
+            }
+            if let Some(first) = first {
+                *number += 1;
+                return Some((*number, first));
+            }
+        }
+    };
+    share(threads, watch, &|| {
+        let (number, first) = next()?;
+        Some((number, all_states(size, &first, protocol, watch)))
+    })
+}
+
+fn all_states(size: &Size, first: &Beginning, protocol: &dyn Protocol, watch: &Watch) -> Outcome {
+    let mut outcome = Outcome::default();
+    Choices::each(|choices| {
+        if let Some(server) = server(choices, size, first) {
+            let judge = Judge::new(protocol, &server);
+            outcome.states += 1;
+            Choices::each(|choices| outcome.try_input(choices, size, &server, &judge));
+        }
+        outcome.failure.is_none() && !watch.stop.load(Relaxed)
+    });
+    outcome
+}
+
+/// Judges random steps from about `states` random states of a size. The same seed gives the same steps.
+pub fn sample(
+    size: &Size,
+    (states, seed): (u64, u64),
+    protocol: &(dyn Protocol + Sync),
+    threads: usize,
+    watch: &Watch,
+) -> Outcome {
+    const STATES_OF_A_TASK: u64 = 256;
+    let (next, tasks) = (AtomicU64::new(0), states.div_ceil(STATES_OF_A_TASK));
+    watch.all.store(tasks, Relaxed);
+    share(threads, watch, &|| {
+        let number = Some(next.fetch_add(1, Relaxed)).filter(|number| *number < tasks)?;
+        let mut random = fastrand::Rng::with_seed(seed.rotate_left(32) ^ number);
+        let mut draw = || random.u64(..);
+        let (choices, mut outcome) = (&mut Choices::Drawn(&mut draw), Outcome::default());
+        while outcome.states < STATES_OF_A_TASK && outcome.failure.is_none() {
+            let first = beginning(choices, size);
+            let Some(server) = first.and_then(|it| server(choices, size, &it)) else { continue };
+            let judge = Judge::new(protocol, &server);
+            outcome.states += 1;
+            (0..INPUTS_OF_A_SAMPLE).all(|_| outcome.try_input(choices, size, &server, &judge));
+        }
+        Some((number, outcome))
+    })
+}
+
+impl Outcome {
+    /// Judges the step that the choices lead to, if they lead to one. Returns whether the work goes on.
+    fn try_input(
+        &mut self,
+        choices: &mut Choices<'_>,
+        size: &Size,
+        server: &LoneServer,
+        judge: &Judge<'_>,
+    ) -> bool {
+        let Some(stimulus) = stimulus(choices, size, server) else { return true };
+        self.steps += 1;
+        let Err(fault) = judge.take(&stimulus, &mut |_| {}) else { return true };
+        self.failure = Some(Failure { case: Case::new(server.clone(), stimulus), fault });
+        false
+    }
+}
+
+/// Does tasks on several threads until there are none, or one has failed. `next` does a task, and returns its number.
+fn share(
+    threads: usize,
+    watch: &Watch,
+    next: &(dyn Fn() -> Option<(u64, Outcome)> + Sync),
+) -> Outcome {
+    let total = Mutex::new((u64::MAX, Outcome::default()));
+    let work = || {
+        while !watch.stop.load(Relaxed)
+            && let Some((number, outcome)) = next()
+        {
+            watch.done.fetch_add(1, Relaxed);
+            watch.steps.fetch_add(outcome.steps, Relaxed);
+            let (failed, total) = &mut *total.lock().unwrap_or_else(PoisonError::into_inner);
+            total.states += outcome.states;
+            total.steps += outcome.steps;
+            if outcome.failure.is_some() && number < *failed {
+                (*failed, total.failure) = (number, outcome.failure);
+            }
+            if total.failure.is_some() {
+                return;
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        for _ in 1..threads {
+            scope.spawn(work);
+        }
+        work();
+    });
+    let (_, total) = total.into_inner().unwrap_or_else(PoisonError::into_inner);
+    Outcome { stopped: watch.stop.load(Relaxed), ..total }
+}
