@@ -37,7 +37,7 @@ const STATEMENTS: &str = "\
 import Raft
 open Raft
 example : ∀ r : Run (fun _ => True), r.ElectionSafety ∧ r.LeaderAppendOnly ∧ r.LogMatching
-  ∧ r.LeaderCompleteness ∧ r.StateMachineSafety ∧ r.LinearizableReads := safe
+  ∧ r.LeaderCompleteness ∧ r.StateMachineSafety ∧ r.LinearizableReads ∧ r.CommitsAreReal := safe
 example : ∀ o : Obligation, ∃ r : Run (· ≠ o), ¬r.Safe := each_is_needed
 ";
 

@@ -2,8 +2,11 @@ import Raft.Obligations
 
 /-! # What is assumed of the world
 
-All assumptions of the theorem are in this file: what the network, a disk, a state machine and a
-crash can do. Every natural number is a server. -/
+This file says what the network, a disk, a state machine and a crash can do. Every natural number
+is a server. Two more assumptions are in `Server.lean`:
+
+* A `Log` is whole: it includes the entries that a snapshot has replaced.
+* A request, an `Offer`, stands for the sender's log up to the last entry that it covers. -/
 
 namespace Raft
 
@@ -32,8 +35,8 @@ inductive Event
   | sync
   /-- The state machine applies an entry. -/
   | apply
-  /-- The host crashes, and starts from the disk `left` with `kept` applied entries. -/
-  | crash (left : Stored) (kept : Nat)
+  /-- The host crashes, and starts from the disk `left` with `survived` applied entries. -/
+  | crash (left : Stored) (survived : Nat)
 
 def Host.step (h : Host) (founders : Config) (self : ServerId) (input : Input) (r : Reaction) :
     Step :=
@@ -46,10 +49,11 @@ def Host.next (h : Host) : Event → Host
   | .sync =>
     { h with disk := h.disk.tail, outbox := h.outbox.map fun m => { m with waits := m.waits - 1 } }
   | .apply => { h with applied := h.applied + 1 }
-  | .crash left kept =>
+  | .crash left survived =>
     -- A state machine that is behind the snapshot loads the snapshot.
     let machine :=
-      if kept ≤ left.snapshot then left.log.take left.snapshot else h.state.machine.take kept
+      if survived ≤ left.snapshot then left.log.take left.snapshot
+      else h.state.machine.take survived
     { state := { left with commit := left.snapshot, machine },
       disk := [left], applied := machine.length }
 
@@ -70,7 +74,7 @@ def Cluster.Allows (c : Cluster) (kept : Obligation → Prop) (founders : Config
   | .flush => True
   | .sync => 1 < (c.hosts n).disk.length
   | .apply => (c.hosts n).applied < (c.hosts n).state.machine.length
-  | .crash left kept => left ∈ (c.hosts n).disk ∧ kept ≤ (c.hosts n).applied
+  | .crash left survived => left ∈ (c.hosts n).disk ∧ survived ≤ (c.hosts n).applied
 
 /-- An endless run from empty disks: at each time, one event at one server. -/
 structure Run (kept : Obligation → Prop) where
@@ -81,5 +85,8 @@ structure Run (kept : Obligation → Prop) where
   starts : cluster 0 = {}
   allowed : ∀ i, (cluster i).Allows kept founders i (server i) (event i)
   goesOn : ∀ i, cluster (i + 1) = (cluster i).next (server i) (event i)
+
+/-- In a `Run allObligations`, every step of every server keeps every obligation. -/
+abbrev allObligations : Obligation → Prop := fun _ => True
 
 end Raft

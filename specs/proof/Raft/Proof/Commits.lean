@@ -55,15 +55,25 @@ theorem Acts.raises (h : Acts r k a s) (lt : s.before.commit < s.after.commit) :
   rw [State.committed, take_eq_of_prefix appends own.1]
   exact ⟨Nat.le_trans own.1 appends.length_le, l, le, h.commit own ge le quorum⟩
 
+/-- It led before that step: the log with which it was elected has no entry of its term. -/
+theorem Acts.commits (h : Acts r k a s) (lt : s.before.commit < s.after.commit) :
+    r.Commits k a.leader a.term := by
+  rw [Run.Commits, Run.Leads, h.does.before, h.does.after]
+  refine ⟨⟨?_, h.term_before⟩, h.term, lt⟩
+  rcases h.previous with ⟨-, base⟩ | ⟨j, earlier, s', acts, -⟩
+  · have own := (h.does.keeps .commitInOwnTerm h.leads lt).2.trans h.term_before
+    exact absurd own (Nat.ne_of_lt (h.won.lastTerm_lt (base ▸ List.take_prefix ..)))
+  · exact (acts.before h earlier).2.1
+
 /-- A leader has committed `x`, or more, before time `i`. -/
 def Decided (r : Lawful) (i : Nat) (x : Log) : Prop :=
-  x = [] ∨ ∃ k < i, ∃ a s l,
-    Acts r k a s ∧ Commit r a s.after.committed l ∧ x <+: s.after.committed
+  x = [] ∨ ∃ k < i, ∃ a s l, Acts r k a s ∧ s.before.commit < s.after.commit
+    ∧ Commit r a s.after.committed l ∧ x <+: s.after.committed
 
 theorem Decided.mono (h : Decided r i y) (le : i ≤ j) (hx : x <+: y) : Decided r j x := by
-  rcases h with rfl | ⟨k, lt, a, s, l, acts, commit, hy⟩
+  rcases h with rfl | ⟨k, lt, a, s, l, acts, raised, commit, hy⟩
   · exact .inl (List.prefix_nil.1 hx)
-  · exact .inr ⟨k, by omega, a, s, l, acts, commit, hx.trans hy⟩
+  · exact .inr ⟨k, by omega, a, s, l, acts, raised, commit, hx.trans hy⟩
 
 /-- The committed entries of a server, its state machine and its snapshots are decided. -/
 structure Settled (r : Lawful) (i : Nat) (n : ServerId) : Prop where
@@ -95,7 +105,7 @@ theorem Does.decided (h : Does r i n s) (ih : ∀ k ≤ i, ∀ n, Settled r k n)
   by_cases leads : s.Leads
   · obtain ⟨a, acts, -⟩ := h.acts leads
     obtain ⟨le, l, -, commit⟩ := acts.raises lt
-    exact ⟨le, .inr ⟨i, by omega, a, s, l, acts, commit, List.prefix_rfl⟩⟩
+    exact ⟨le, .inr ⟨i, by omega, a, s, l, acts, lt, commit, List.prefix_rfl⟩⟩
   obtain ⟨-, le, applied | ⟨o, offer, told⟩⟩ :=
     (h.keeps .followerLearnsCommit leads).resolve_left (by omega)
   · exact ⟨le, machine.mono (by omega) applied⟩
@@ -130,11 +140,11 @@ theorem settled (r : Lawful) (i : Nat) (n : ServerId) : Settled r i n := by
     rcases does.keeps .appliesWhatIsCommitted with same | ⟨-, within⟩
     · exact same ▸ does.before ▸ later machine
     · exact (step does).2.mono (by omega) within
-  | crash left _ mem state _ kept =>
+  | crash left _ mem state _ survived =>
     refine ⟨?_, ?_, ?_, snapshots⟩ <;> rw [state]
     · exact (old left mem).1
     · exact later (old left mem).2
-    rcases kept with rfl | within
+    rcases survived with rfl | within
     · exact later (old left mem).2
     · exact machine.mono (by omega) within
 

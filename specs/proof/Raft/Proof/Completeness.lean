@@ -33,7 +33,7 @@ include agrees commit
 
 /-- Nothing that is decided by time `i` conflicts with the commit. -/
 theorem AgreesUntil.decided (decided : Decided r i y) : Comparable x y := by
-  rcases decided with rfl | ⟨k, lt, c, s, l', acts, commit', hy⟩
+  rcases decided with rfl | ⟨k, lt, c, s, l', acts, -, commit', hy⟩
   · exact .inr List.nil_prefix
   obtain ⟨cb, bc⟩ := agrees c acts.won (Nat.lt_of_le_of_lt acts.start lt)
   rcases Nat.le_total b.term c.term with le | le
@@ -152,7 +152,7 @@ theorem agree (ha : Won r a) (hb : Won r b) : Agree r a b := by
 
 /-- Decided logs never conflict. -/
 theorem Decided.comparable {j} (hx : Decided r i x) (hy : Decided r j y) : Comparable x y := by
-  rcases hx with rfl | ⟨_, -, b, s, l, acts, commit, hx⟩
+  rcases hx with rfl | ⟨_, -, b, s, l, acts, -, commit, hx⟩
   · exact .inl List.nil_prefix
   have agrees : AgreesUntil r b j := fun c hc _ => ⟨agree hc acts.won, agree acts.won hc⟩
   exact (agrees.decided commit hy).mono hx List.prefix_rfl

@@ -37,7 +37,7 @@ theorem logMatching : r.LogMatching := by
   exact ((ha.comparable hb).prefix (by omega)).eq_of_length length
 
 theorem leaderCompleteness : r.LeaderCompleteness := by
-  intro i j m n t later hm term raised hn lt
+  intro i j m n t later ⟨hm, term, raised⟩ hn lt
   cases change r i m with
   | quiet state => simp [state] at raised
   | crash left _ mem state =>
@@ -62,10 +62,15 @@ theorem stateMachineSafety : r.StateMachineSafety := fun _ _ _ _ _ hx _ hy =>
   (decided_of_seen r hx).comparable (decided_of_seen r hy)
 
 theorem linearizableReads : r.LinearizableReads := fun _ _ _ _ _ event mem =>
-  (served event mem).imp_right fun sees x hx => sees x (decided_of_seen r hx)
+  (served event mem).imp_right fun sees _ le x hx =>
+    sees x ((decided_of_seen r hx).mono le List.prefix_rfl)
+
+theorem commitsAreReal : r.CommitsAreReal := fun _ _ _ mem =>
+  (decided_of_seen r mem).imp_right fun ⟨k, lt, a, _, _, acts, raised, _, hx⟩ =>
+    ⟨k, lt, a.leader, a.term, acts.commits raised, acts.does.after ▸ hx⟩
 
 theorem safe : r.Safe :=
   ⟨electionSafety r, leaderAppendOnly r, logMatching r, leaderCompleteness r, stateMachineSafety r,
-    linearizableReads r⟩
+    linearizableReads r, commitsAreReal r⟩
 
 end Raft.Proof

@@ -91,7 +91,7 @@ theorem Arrives.no_successor (h : Arrives r a read s) (serves : Acts r j a s') (
 theorem Arrives.covers (h : Arrives r a read s) (serves : Acts r j a s') (le : read.id ≤ j)
     (quorum : s'.ByQuorum (s'.confirms read.round)) (decided : Decided r read.id x) :
     x.length ≤ read.index := by
-  rcases decided with rfl | ⟨k, lt, b, step, l, acts, commit, hx⟩
+  rcases decided with rfl | ⟨k, lt, b, step, l, acts, -, commit, hx⟩
   · exact Nat.zero_le _
   have term := h.no_successor serves le quorum acts.won (Nat.lt_of_le_of_lt acts.start lt)
   refine Nat.le_trans ?_ h.index

@@ -7,7 +7,7 @@ What one event does to one host, and what follows from the obligations of a sing
 namespace Raft.Proof
 
 /-- A run in which all servers keep all obligations. -/
-abbrev Lawful := Run fun _ => True
+abbrev Lawful := Run allObligations
 
 variable {r : Lawful} {i j : Nat} {n : ServerId} {s : Step} {m : Message}
 
@@ -62,7 +62,7 @@ inductive Change (r : Lawful) (i : Nat) (n : ServerId) : Prop
   | crash (left : Stored) (machine : Log) (mem : left ∈ disk r i n)
     (state : r.state (i + 1) n = { left with commit := left.snapshot, machine })
     (images : disk r (i + 1) n = [left])
-    (kept : machine = left.log.take left.snapshot ∨ machine <+: (r.state i n).machine)
+    (survived : machine = left.log.take left.snapshot ∨ machine <+: (r.state i n).machine)
 
 /-- Every event is one of these changes, for every server. -/
 theorem change (r : Lawful) (i : Nat) (n : ServerId) : Change r i n := by
@@ -77,7 +77,7 @@ theorem change (r : Lawful) (i : Nat) (n : ServerId) : Change r i n := by
   case step => exact .step _ (does_of_event h)
   case flush | apply => exact .quiet state (.inl images)
   case sync => exact .quiet state (.inr ⟨images, allowed⟩)
-  case crash left kept =>
+  case crash left survived =>
     refine .crash left _ allowed.1 state images ?_
     split
     · exact .inl rfl

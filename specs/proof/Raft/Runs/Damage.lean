@@ -55,17 +55,17 @@ instance (d : Damage) : Decidable (d.In r last) := by
   cases d <;> dsimp only [In] <;> infer_instance
 
 theorem not_safe {d : Damage} (h : d.In r last) : ¬r.Safe := by
-  intro ⟨election, _, _, completeness, machines, reads⟩
+  intro ⟨election, _, _, completeness, machines, reads, _⟩
   cases d with
   | twoLeaders a b => exact h.1 (election _ _ _ _ _ h.2.1 h.2.2)
   | lostEntry a b =>
     obtain ⟨i, _, commits, led, stays, leads, later, lacks⟩ := h
-    exact lacks (completeness i last _ _ _ _ ⟨led, rfl⟩ stays commits ⟨leads, rfl⟩ later)
+    exact lacks (completeness i last _ _ _ _ ⟨⟨led, rfl⟩, stays, commits⟩ ⟨leads, rfl⟩ later)
   | differentEntries a b => exact h (machines last last a.id b.id _ (.head _) _ (.head _))
   | staleRead a =>
     obtain ⟨i, serves, stale⟩ := h
     obtain ⟨input, reaction, step, serves⟩ := step_of_served serves
-    exact stale ((reads i _ input reaction a.id step serves).2 _ (by simp))
+    exact stale ((reads i _ input reaction a.id step serves).2 i (Nat.le_refl i) _ (by simp))
 
 end Damage
 

@@ -36,7 +36,7 @@ def Possible (c : Cluster) (founders : Config) (broken : List Obligation) (now :
   | .flush => true
   | .sync => 1 < (c.hosts n).disk.length
   | .apply => (c.hosts n).applied < (c.hosts n).state.machine.length
-  | .crash left kept => left ∈ (c.hosts n).disk && kept ≤ (c.hosts n).applied
+  | .crash left survived => left ∈ (c.hosts n).disk && survived ≤ (c.hosts n).applied
 
 theorem allows_of_possible {c founders broken now n event} {kept : Obligation → Prop}
     (excused : ∀ o ∈ broken, ¬kept o) (possible : Possible c founders broken now n event) :

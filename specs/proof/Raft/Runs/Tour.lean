@@ -25,14 +25,15 @@ def tour : Script where
 
 theorem tour_valid : tour.Valid [] := by decide +kernel
 
-def tourRun : Run fun _ => True := tour.run tour_valid nofun
+def tourRun : Run allObligations := tour.run tour_valid nofun
 
 def isCrash : Event → Bool
   | .crash .. => true
   | _ => false
 
-theorem crash_of_isCrash : ∀ {event}, isCrash event → ∃ left kept, event = .crash left kept
-  | .crash left kept, _ => ⟨left, kept, rfl⟩
+theorem crash_of_isCrash :
+    ∀ {event}, isCrash event → ∃ left survived, event = .crash left survived
+  | .crash left survived, _ => ⟨left, survived, rfl⟩
 
 /-- What `not_vacuous` claims, with the times bounded so that it can be computed. -/
 theorem tour_shows :
