@@ -50,6 +50,12 @@ jobs:
             target
           key: gate-${{ env.TIER }}-${{ matrix.shard }}-${{ github.sha }}
           restore-keys: gate-${{ env.TIER }}-${{ matrix.shard }}-
+      - name: Lean, for the proof
+        if: ${{ env.TIER == 'nightly' }}
+        uses: leanprover/lean-action@v1
+        with:
+          lake-package-directory: specs/proof
+          auto-config: false
       # With the examples, cargo chooses the features of libraries as for tests: after the tests of `.ci/run`,
       # this builds nothing.
       - name: Build

@@ -20,3 +20,4 @@ mod questions;
 mod readme;
 mod scenarios;
 mod schedules;
+mod steps;

@@ -26,7 +26,7 @@ use crate::failure::Failure;
 /// The theorems, and what each says.
 const THEOREMS: [(&str, &str); 3] = [
     ("safe", "the obligations give Figure 3 and linearizable reads"),
-    ("not_vacuous", "they allow two leaders, a change of the members, a commit and a read"),
+    ("not_vacuous", "they allow leaders in turn, a change of members, a commit and a read"),
     ("each_is_needed", "without any one of them, there is a run with damage"),
 ];
 

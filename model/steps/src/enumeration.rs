@@ -1,7 +1,7 @@
 //! Tries all cases of a size, or random ones, on several threads.
 //!
 //! The work is a list of numbered tasks. The failure of the lowest number is reported, so the result does not depend
-//! on the threads.
+//! on the threads. A broken obligation says more than a state that is not well-formed, so only that ends the work.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
@@ -100,7 +100,7 @@ fn all_states(size: &Size, first: &Beginning, protocol: &dyn Protocol, watch: &W
             outcome.states += 1;
             Choices::each(|choices| outcome.try_input(choices, size, &server, &judge));
         }
-        outcome.failure.is_none() && !watch.stop.load(Relaxed)
+        !outcome.is_final() && !watch.stop.load(Relaxed)
     });
     outcome
 }
@@ -121,7 +121,7 @@ pub fn sample(
         let mut random = fastrand::Rng::with_seed(seed.rotate_left(32) ^ number);
         let mut draw = || random.u64(..);
         let (choices, mut outcome) = (&mut Choices::Drawn(&mut draw), Outcome::default());
-        while outcome.states < STATES_OF_A_TASK && outcome.failure.is_none() {
+        while outcome.states < STATES_OF_A_TASK && !outcome.is_final() {
             let first = beginning(choices, size);
             let Some(server) = first.and_then(|it| server(choices, size, &it)) else { continue };
             let judge = Judge::new(protocol, &server);
@@ -144,18 +144,24 @@ impl Outcome {
         let Some(stimulus) = stimulus(choices, size, server) else { return true };
         self.steps += 1;
         let Err(fault) = judge.take(&stimulus, &mut |_| {}) else { return true };
-        self.failure = Some(Failure { case: Case::new(server.clone(), stimulus), fault });
-        false
+        if self.failure.is_none() || matches!(fault, Fault::Broken(..)) {
+            self.failure = Some(Failure { case: Case::new(server.clone(), stimulus), fault });
+        }
+        !self.is_final()
+    }
+
+    fn is_final(&self) -> bool {
+        matches!(self.failure, Some(Failure { fault: Fault::Broken(..), .. }))
     }
 }
 
-/// Does tasks on several threads until there are none, or one has failed. `next` does a task, and returns its number.
+/// Does tasks on several threads until there are none, or one has broken an obligation. `next` does a task, and returns its number.
 fn share(
     threads: usize,
     watch: &Watch,
     next: &(dyn Fn() -> Option<(u64, Outcome)> + Sync),
 ) -> Outcome {
-    let total = Mutex::new((u64::MAX, Outcome::default()));
+    let total = Mutex::new(((true, u64::MAX), Outcome::default()));
     let work = || {
         while !watch.stop.load(Relaxed)
             && let Some((number, outcome)) = next()
@@ -165,10 +171,11 @@ fn share(
             let (failed, total) = &mut *total.lock().unwrap_or_else(PoisonError::into_inner);
             total.states += outcome.states;
             total.steps += outcome.steps;
-            if outcome.failure.is_some() && number < *failed {
-                (*failed, total.failure) = (number, outcome.failure);
+            let rank = (!outcome.is_final(), number);
+            if outcome.failure.is_some() && rank < *failed {
+                (*failed, total.failure) = (rank, outcome.failure);
             }
-            if total.failure.is_some() {
+            if total.is_final() {
                 return;
             }
         }

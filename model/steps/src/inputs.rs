@@ -61,7 +61,8 @@ pub(crate) fn stimulus(c: &mut Choices<'_>, size: &Size, server: &LoneServer) ->
         _ => {}
     }
     // Only pre-votes and their answers have term 0.
-    let lowest = u64::from(kind != ElectionInputs || !size.varies(Varies::Stability));
+    let lowest =
+        size.first_term - u64::from(kind == ElectionInputs && size.varies(Varies::Stability));
     let term = Term(c.number(lowest, size.terms + 1, field!(message => message.term().0))?);
     let mut offered = Vec::new();
     let message = match kind {
@@ -189,11 +190,16 @@ fn change(c: &mut Choices<'_>, size: &Size) -> Input {
 /// Chooses a position in some log, up to an index and a term.
 fn position(
     c: &mut Choices<'_>,
+    size: &Size,
     highest: (u64, u64),
     of: fn(&Example<'_>) -> Option<LogPosition>,
 ) -> Option<LogPosition> {
     let index = c.number(0, highest.0, |it| Some(of(it)?.index.0))?;
-    let term = if index == 0 { 0 } else { c.number(1, highest.1, |it| Some(of(it)?.term.0))? };
+    let term = if index == 0 {
+        0
+    } else {
+        c.number(size.first_term, highest.1, |it| Some(of(it)?.term.0))?
+    };
     Some(LogPosition { term: Term(term), index: Index(index) })
 }
 
@@ -216,7 +222,7 @@ fn election(c: &mut Choices<'_>, size: &Size, term: Term) -> Option<Message> {
             Message::RequestVote(RequestVote { last_log, .. })
                 | Message::PreVote(PreVote { last_log, .. }) => *last_log
         );
-        let last_log = position(c, (size.entries, latest), shown)?;
+        let last_log = position(c, size, (size.entries, latest), shown)?;
         if is_pre {
             return Some(Message::PreVote(PreVote { term, last_log }));
         }
@@ -235,7 +241,11 @@ fn election(c: &mut Choices<'_>, size: &Size, term: Term) -> Option<Message> {
     if !is_pre {
         return Some(Message::RequestVoteReply(RequestVoteReply { term, granted }));
     }
-    let asked = c.number(0, size.terms, field!(Message::PreVoteReply(it) => it.request_term.0))?;
+    let asked = c.number(
+        size.first_term - 1,
+        size.terms,
+        field!(Message::PreVoteReply(it) => it.request_term.0),
+    )?;
     Some(Message::PreVoteReply(PreVoteReply { term, request_term: Term(asked), granted }))
 }
 
@@ -326,7 +336,7 @@ fn refusal(c: &mut Choices<'_>, size: &Size, term: Term) -> Option<Message> {
     }
     let read_round = round(c, size)?;
     let refused = c.number(1, size.entries, |it| Some(conflict(it)?.0.0))?;
-    let hint = position(c, (refused, size.terms.min(term.0)), |it| Some(conflict(it)?.1))?;
+    let hint = position(c, size, (refused, size.terms.min(term.0)), |it| Some(conflict(it)?.1))?;
     let outcome = AppendOutcome::Conflict { prev_log_index: Index(refused), hint };
     Some(Message::AppendEntriesReply(AppendEntriesReply { term, outcome, read_round }))
 }

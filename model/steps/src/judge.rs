@@ -96,9 +96,7 @@ pub(crate) fn run(
             Ok((node, effects))
         }
         Stimulus::Restart => {
-            let Node { current_term, voted_for, .. } = *before;
-            let disk = PersistentState { current_term, voted_for, log: before.log.clone() };
-            let node = protocol.restart(before.config.clone(), disk, before.commit_index);
+            let node = protocol.restart(before.config.clone(), stored(before), before.commit_index);
             Ok((node.map_err(|_| "it does not start")?, Vec::new()))
         }
     };
@@ -124,11 +122,11 @@ impl<'s> Judge<'s> {
         stimulus: &Stimulus,
         look: &mut dyn FnMut(&ServerStep<'_>),
     ) -> Result<Node, Fault> {
-        let LoneServer { node: former, log } = self.server;
-        let (node, effects) = run(self.protocol, former, stimulus).map_err(Fault::IllFormed)?;
+        let LoneServer { node: earlier, log } = self.server;
+        let (node, effects) = run(self.protocol, earlier, stimulus).map_err(Fault::IllFormed)?;
         let (context, crashed) = (self.context(stimulus), self.crashed(stimulus));
         let before = crashed.as_ref().unwrap_or(&self.before);
-        let whole = if node.log == former.log {
+        let whole = if node.log == earlier.log {
             Cow::Borrowed(&log[..])
         } else {
             Cow::Owned([&context.data(node.log.snapshot()), node.log.entries()].concat())
@@ -141,7 +139,7 @@ impl<'s> Judge<'s> {
         }
         let mut step = ServerStep::new(&self.founders, before, &after);
         (step.cause, step.sends, step.serves) =
-            (cause(stimulus, former), &done.sends, &done.serves);
+            (cause(stimulus, earlier), &done.sends, &done.serves);
         if let Stimulus::Input(Input::Applied { index }, _) = stimulus {
             step.applied = *index;
         }
@@ -151,7 +149,11 @@ impl<'s> Judge<'s> {
             |waits| disk.iter().skip(waits).all(|it| it.log.starts_with(&done.machine));
         let formed = || {
             done.formed?;
-            need(node.config == former.config, "it changes its configuration")?;
+            need(node.config == earlier.config, "it changes its configuration")?;
+            need(
+                done.writes.is_empty() || is_stored_alike(earlier, &effects, &node),
+                "`PersistentState::write` makes another disk of its writes than they stand for",
+            )?;
             well_formed::server(&node, &whole)?;
             well_formed::beliefs(&node, &whole, &disk)?;
             need(node.disk.durable == context.durable, "it miscounts its durable writes")?;
@@ -233,6 +235,23 @@ fn judge_writes(
     }
     look(&first);
     first.first_broken().map_or(Ok(()), |(obligation, wrong)| Err(Fault::Broken(obligation, wrong)))
+}
+
+/// Returns whether raft-core's own image of a disk, which hosts use, follows the node through a step.
+fn is_stored_alike(before: &Node, effects: &[Effect], after: &Node) -> bool {
+    let mut disk = stored(before);
+    for effect in effects {
+        if let Effect::Persist { write, .. } = effect {
+            disk.write(write);
+        }
+    }
+    (disk.current_term, disk.voted_for, &disk.log)
+        == (after.current_term, after.voted_for, &after.log)
+}
+
+fn stored(node: &Node) -> PersistentState {
+    let Node { current_term, voted_for, .. } = *node;
+    PersistentState { current_term, voted_for, log: node.log.clone() }
 }
 
 fn state<'s>(node: &'s Node, log: &'s [Entry], machine: &'s [Entry]) -> State<'s> {

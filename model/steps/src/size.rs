@@ -57,7 +57,9 @@ pub struct Size {
     pub servers: u64,
     /// The entries of a whole log, the server's or a sender's.
     pub entries: u64,
-    /// The terms of the server and of entries. A message may have one more.
+    /// The lowest term of an entry or a message; usually 1.
+    pub first_term: u64,
+    /// The highest term of the server and of entries. A message may have one more.
     pub terms: u64,
     /// The writes under way.
     pub writes: u64,
@@ -76,24 +78,25 @@ impl Size {
     /// Returns a size without writes under way, changes or reads.
     pub fn new(servers: u64, entries: u64, terms: u64, varying: &[Varies]) -> Size {
         let varying = varying.iter().fold(0, |bits, part| bits | 1 << *part as u32);
-        Size {
-            servers,
-            entries,
-            terms,
-            writes: 0,
-            changes: 0,
-            reads: 0,
-            paces: 0,
-            limits: 0,
-            varying,
-        }
+        Size { paces: 0, limits: 0, varying, ..Size::everything(servers, entries, terms, 0) }
     }
 
     /// Returns a size in which everything varies, with up to `most` writes, changes and reads. It is far too large
     /// to be enumerated: cases are drawn from it.
     pub fn everything(servers: u64, entries: u64, terms: u64, most: u64) -> Size {
         let (writes, changes, reads, paces, limits) = (most, most, most, servers, entries);
-        Size { servers, entries, terms, writes, changes, reads, paces, limits, varying: u32::MAX }
+        Size {
+            servers,
+            entries,
+            terms,
+            writes,
+            changes,
+            reads,
+            paces,
+            limits,
+            first_term: 1,
+            varying: u32::MAX,
+        }
     }
 
     /// Returns whether a part varies.

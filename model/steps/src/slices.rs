@@ -153,6 +153,15 @@ fn members_and_stability() -> Vec<Row> {
         ("changes", "changes begin and end", Size { changes: 1, ..Size::new(3, 2, 2, &[
             Leader, Commit, Matches, Joint, LocalInputs, AckInputs, ChangeInputs,
         ]) }),
+        ("large-changes", "any voters follow any others", Size { changes: 1, ..Size::new(5, 1, 1, &[
+            Leader, Commit, Learners, ChangeInputs,
+        ]) }),
+        ("late-changes", "entries behind a change", Size { changes: 1, ..Size::new(2, 4, 1, &[
+            Follower, Leader, Commit, Snapshots, Matches, Joint, LocalInputs, AckInputs, ChangeInputs,
+        ]) }),
+        ("lost-changes", "a change is overwritten", Size { changes: 1, ..Size::new(2, 3, 2, &[
+            Follower, OfferInputs,
+        ]) }),
         ("two-changes", "one change after another", Size { changes: 2, ..Size::new(2, 2, 2, &[
             Leader, Commit, Matches, Joint, Transfers, LocalInputs, AckInputs, ChangeInputs,
         ]) }),

@@ -30,7 +30,9 @@ pub(crate) fn beginning(c: &mut Choices<'_>, size: &Size) -> Option<Beginning> {
     for _ in 0..length {
         log.push(entry(c, size, &log, size.terms, None, |it| it.log)?);
     }
-    let term = c.number(last(&log).term.0, size.terms, |it| Some(it.node.current_term.0))?;
+    let term = c.number(last(&log).term.0.max(size.first_term - 1), size.terms, |it| {
+        Some(it.node.current_term.0)
+    })?;
     let highest = if size.varies(Varies::Snapshots) { length } else { 0 };
     let base = c.number(0, highest, |it| Some(it.node.log.base().index.0))?;
     let highest = if size.varies(Varies::Commit) { length } else { base };
@@ -64,7 +66,10 @@ pub(crate) fn entry(
     of: for<'e> fn(&Example<'e>) -> &'e [Entry],
 ) -> Option<Entry> {
     let (place, former) = (log.len(), last(log).term);
-    let term = Term(c.number(former.0.max(1), highest, |it| Some(of(it).get(place)?.term.0))?);
+    let term =
+        Term(c.number(former.0.max(size.first_term), highest, |it| {
+            Some(of(it).get(place)?.term.0)
+        })?);
     if except == Some(term) {
         return None;
     }
@@ -257,7 +262,7 @@ fn role(c: &mut Choices<'_>, size: &Size, node: &mut Node) -> Option<Role> {
     }
     let leader = c.server(2, known, |it| it.node.known_leader());
     let LeaderStability { pre_vote, check_quorum } = node.config.stability;
-    let in_contact = c.flag(leader.is_some() && (pre_vote || check_quorum), |it| {
+    let in_contact = c.flag(pre_vote || check_quorum, |it| {
         matches!(it.node.role, Role::Follower { in_contact: true, .. })
     });
     Some(Role::Follower { leader, in_contact })

@@ -98,8 +98,8 @@ fn role(node: &Node, log: &[Entry]) -> Formed {
     match &node.role {
         Role::Follower { leader, in_contact } => {
             need(*leader != Some(id), "it follows itself")?;
-            let may_be = leader.is_some() && (stability.pre_vote || stability.check_quorum);
-            need(!in_contact || may_be, "it is in contact without a leader, or without need")
+            let may_be = stability.pre_vote || stability.check_quorum;
+            need(!in_contact || may_be, "it notes contact with its leader without need")
         }
         Role::PreCandidate { .. } => need(stability.pre_vote, "it is a pre-candidate without need"),
         Role::Candidate { votes } => {

@@ -17,13 +17,55 @@ one entry, two terms) and in random steps: there a finding would be a false alar
 ";
 
 /// The mutants that keep the obligations, and why they do not endanger safety.
+#[rustfmt::skip]
 const KEEP: &[(&[&str], &str)] = &[
-//KEEP
+    (
+        &[
+            "EL-07", "EL-17", "CO-06", "SN-02", "SN-10", "R-20", "R-21", "R-23", "LA-07",
+            "noop-at-term-start", "send-snapshot-if-compacted", "removed-leader-steps-down",
+        ],
+        "it stops progress and loses nothing; a cluster shows that",
+    ),
+    (
+        &[
+            "P-01", "P-02", "P-02b", "P-03", "P-04", "P-05", "P-06", "P-06b", "P-06c", "P-07", "P-08",
+            "P-09", "P-10", "pre-vote-raises-no-term", "refuse-stale-pre-candidate",
+            "pre-candidate-up-to-date", "pre-vote-quorum", "contact-refuses-vote",
+            "only-members-campaign",
+        ],
+        "it changes when elections begin or leaders step down, and both may happen at any time",
+    ),
+    (
+        &["P-11", "P-12", "P-13", "P-13b", "timeout-now-of-this-term"],
+        "a transfer fails or comes at the wrong time; its election is as safe as any",
+    ),
+    (&["RE-07"], "a lower match index is still true, and the commit index does not fall with it"),
+    (&["R-22"], "a voter that lags only slows commits down"),
+    (
+        &["AT-02"],
+        "it refuses more votes than it has to; one that it grants is still checked, and the only one",
+    ),
+    (&["AT-06"], "a leader of an old term gets no majority, whether or not it steps down"),
+    (&["reads-end-with-leadership"], "the reads get no answer, so they get no stale one"),
+    (
+        &["snapshot-only-applied"],
+        "it guards against a caller that reports a snapshot of what it has not applied",
+    ),
+    (&["NC-PE-06"], "each of the two writes keeps what agrees with the leader"),
 ];
 
 /// The mutants that no cluster of the matrix is hurt by, and that break an obligation all the same.
 const OUTSIDE_THE_THEOREM: &[(&str, &str)] = &[
-//OUT
+    (
+        "R-01",
+        "joint consensus may do without this rule, but changes of one server may not, and the theorem covers both",
+    ),
+    ("NC-EL-10", "it is harmless among three servers only; with four it is EL-10"),
+    ("NC-EL-08b", "it is harmless for an odd number of servers only; with four it is EL-08b"),
+    (
+        "NC-SN-12",
+        "Figure 13 refuses such a snapshot, and the theorem does not cover a server that takes it",
+    ),
 ];
 
 /// The result of a mutant's trial.

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use itertools::Itertools as _;
 use raft_core::Rule;
-use raft_support::text_width::wrap_to;
+use raft_support::text_width::{WIDTH, wrap_to};
 use raft_view::notation::describe_action;
 use raft_view::properties::{Property, committed_on_majority};
 
@@ -14,7 +14,7 @@ use crate::node_properties::UnfoldedServer;
 use crate::runs::replay::{Replay, ReplayedStep};
 
 /// Describes the broken properties in words, and lists the rules that were asked. No line of prose
-/// is wider than `width`, nor than [`WIDTH`](raft_support::text_width::WIDTH).
+/// is wider than `width`, nor than [`WIDTH`].
 pub fn explain(replay: &Replay, width: usize) -> String {
     let steps = replay.violation().map(|(place, _)| place).into_iter().chain(replay.contradicted());
     let rules = steps.map(|place| explain_rules(&replay.steps[place], place, width));
@@ -57,7 +57,10 @@ pub fn explain_violation(replay: &Replay, width: usize) -> String {
 /// Lists rules with their answers, one on each line.
 pub fn list_rules(asked: &[(Rule, Answer)]) -> String {
     let line = |(rule, answer): &(Rule, Answer)| {
-        format!("    {:5} {}  ({})\n", answer.text(), rule.name(), rule.text().source)
+        let (asked, source) =
+            (format!("    {:5} {}", answer.text(), rule.name()), rule.text().source);
+        let fits = asked.len() + source.len() + 4 <= WIDTH;
+        format!("{asked}{}({source})\n", if fits { "  " } else { "\n            " })
     };
     if asked.is_empty() {
         "    none was asked\n".to_owned()

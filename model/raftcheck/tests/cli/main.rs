@@ -9,6 +9,7 @@ mod explore;
 mod files;
 #[cfg(target_os = "linux")]
 mod kubernetes;
+mod obligations;
 mod options;
 mod output;
 #[cfg(target_os = "linux")]

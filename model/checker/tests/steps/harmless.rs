@@ -1,0 +1,91 @@
+//! Rafts that differ from raft-core in harmless ways keep the obligations.
+
+use raft_core::{
+    AppendOutcome, Config, Effect, HaltReason, Index, Input, LogPosition, Message, Node, Paper,
+    PersistentState, Rule, Rules, step,
+};
+use raft_steps::{Scale, Watch, enumerate, sample, slices};
+use raft_testing::size;
+use raft_view::protocol::{Memory, Protocol};
+
+fn assert_keeps_the_obligations(protocol: &(dyn Protocol + Sync)) {
+    let (watch, scale) = (Watch::default(), size(Scale::new(2, 1, 1), Scale::new(3, 1, 2)));
+    let random = sample(&Scale::DEFAULT.of_sample(), (size(500, 5_000), 0), protocol, 1, &watch);
+    let all = slices(scale).into_iter().take(9).map(|it| enumerate(&it.size, protocol, 1, &watch));
+    for outcome in all.chain([random]) {
+        assert!(outcome.steps > 0 && outcome.failure.is_none(), "{outcome:#?}");
+    }
+}
+
+/// Raft-core with another step function.
+struct Changed(fn(&mut Node, Input, &mut Vec<Effect>));
+
+impl Protocol for Changed {
+    fn step(&self, node: &mut Node, _: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
+        self.0(node, input, effects);
+    }
+
+    fn restart(
+        &self,
+        config: Config,
+        disk: PersistentState,
+        applied: Index,
+    ) -> Result<Node, HaltReason> {
+        Node::restart(&Paper, config, disk, applied)
+    }
+}
+
+#[test]
+fn another_hint_is_harmless() {
+    assert_keeps_the_obligations(&Changed(|node, input, effects| {
+        step(&Paper, node, input, effects);
+        for effect in effects {
+            if let Effect::Send { message: Message::AppendEntriesReply(reply), .. } = effect
+                && let AppendOutcome::Conflict { hint, .. } = &mut reply.outcome
+            {
+                *hint = LogPosition::default();
+            }
+        }
+    }));
+}
+
+#[test]
+fn larger_batches_are_harmless() {
+    assert_keeps_the_obligations(&Changed(|node, input, effects| {
+        let limits = node.config.limits;
+        (node.config.limits.batch, node.config.limits.window) = (1000, 1000);
+        step(&Paper, node, input, effects);
+        node.config.limits = limits;
+    }));
+}
+
+#[test]
+fn a_heartbeat_after_every_step_is_harmless() {
+    assert_keeps_the_obligations(&Changed(|node, input, effects| {
+        step(&Paper, node, input, effects);
+        step(&Paper, node, Input::Heartbeat, effects);
+    }));
+}
+
+/// Raft-core with another answer to one rule.
+struct Otherwise(Rule);
+
+impl Rules for Otherwise {
+    fn holds(&self, rule: Rule, answer: bool) -> bool {
+        answer && rule != self.0
+    }
+
+    fn value(&self, rule: Rule, value: u64) -> u64 {
+        value + u64::from(rule == self.0)
+    }
+}
+
+#[test]
+fn no_blank_entry_is_harmless() {
+    assert_keeps_the_obligations(&Otherwise(Rule::NoopAtTermStart));
+}
+
+#[test]
+fn a_leader_that_commits_later_is_harmless() {
+    assert_keeps_the_obligations(&Otherwise(Rule::CommitQuorum));
+}

@@ -1,0 +1,85 @@
+//! `raftcheck steps` and `raftcheck prove`.
+
+use raft_testing::{assert_exit, parse_json, repository, stderr, stdout};
+use tempfile::TempDir;
+
+use crate::support::raftcheck;
+
+fn run(line: &str) -> std::process::Output {
+    raftcheck(&line.split(' ').collect::<Vec<_>>(), TempDir::new().unwrap().path())
+}
+
+#[test]
+fn a_slice_holds_and_its_size_is_named() {
+    let output = run("steps votes --entries 2 --terms 3");
+    assert_exit(&output, 0);
+    let text = stdout(&output).replace('\n', " ");
+    assert!(text.contains("HOLDS:") && text.contains("3 servers, 2 entries and 3 terms"), "{text}");
+}
+
+#[test]
+fn random_steps_alone_are_never_a_pass() {
+    assert_exit(&run("steps random --random 100"), 6);
+}
+
+#[test]
+fn an_enumeration_that_is_cut_short_is_incomplete() {
+    let output = run("steps follower --entries 9 --terms 9 --time-limit 0.1");
+    assert_exit(&output, 6);
+    assert!(!stdout(&output).contains("HOLDS"));
+}
+
+#[test]
+fn a_broken_obligation_is_shown_with_its_step_its_rules_and_its_damage() {
+    let output = run("steps votes --mutant EL-02");
+    assert_exit(&output, 1);
+    let text = stdout(&output);
+    let parts = [
+        "obligation one-vote-per-term",
+        "A server votes for at most one candidate",
+        "before  n1 ",
+        "input   n1 <- n2 vote?",
+        "no    one-vote-per-term",
+        "X election-safety is broken",
+        "VIOLATED: ",
+    ];
+    assert!(parts.map(|part| text.rfind(part).expect(part)).is_sorted(), "{text}");
+    assert!(text.lines().all(|line| line.len() <= 100), "{text}");
+}
+
+#[test]
+fn the_json_report_has_the_wrong_step() {
+    let report = parse_json(&stdout(&run("steps votes --mutant EL-04 --no-damage --json -")));
+    assert_eq!(report["verdict"], "VIOLATED");
+    assert_eq!(report["failure"]["broken"], "vote-needs-up-to-date-log");
+    assert!(report["failure"]["input"]["receive"].is_object());
+}
+
+#[test]
+fn an_unknown_slice_is_refused_with_a_similar_name() {
+    let output = run("steps folower");
+    assert_exit(&output, 2);
+    assert!(stderr(&output).contains("follower"));
+}
+
+#[test]
+fn a_missing_prover_is_no_pass_and_says_how_to_install_it() {
+    let output = raftcheck(&["prove", "--lake", "no-such-lake"], &repository(""));
+    assert_exit(&output, 2);
+    assert!(stderr(&output).contains("conda-forge lean4="), "{output:?}");
+}
+
+#[test]
+#[cfg(unix)]
+fn a_prover_that_says_nothing_is_no_pass() {
+    let output = raftcheck(&["prove", "--lake", "true"], &repository(""));
+    assert_exit(&output, 1);
+    assert!(stdout(&output).contains("NOT PROVED"));
+}
+
+#[test]
+fn outside_a_clone_there_is_no_proof() {
+    let output = run("prove");
+    assert_exit(&output, 2);
+    assert!(stderr(&output).contains("--proof"));
+}
