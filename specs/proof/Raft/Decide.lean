@@ -51,6 +51,16 @@ theorem overlaps_iff_no_split (c d : Config) :
 instance (c d : Config) : Decidable (c.Overlaps d) :=
   decidable_of_iff _ (overlaps_iff_no_split c d).symm
 
+/-- To try the quorums of `c` that have only its own members is enough. -/
+theorem refines_iff_sides (c d : Config) :
+    c.Refines d ↔ ∀ side ∈ sides c.members, c.Quorum (· ∈ side) → d.Quorum (· ∈ side) := by
+  refine ⟨fun refines _ _ => refines _, fun all p hc => ?_⟩
+  have hd := all _ (filter_mem_sides p _) (quorum_of_more (fun n hn hp => by simp [hn, hp]) hc)
+  exact quorum_of_more (fun n _ hn => (List.mem_filter.1 (of_decide_eq_true hn)).2) hd
+
+instance (c d : Config) : Decidable (c.Refines d) :=
+  decidable_of_iff _ (refines_iff_sides c d).symm
+
 end Config
 
 /-! ## Steps -/

@@ -143,9 +143,10 @@ def Step.Keeps (s : Step) : Obligation → Prop
           ∨ ∃ o ∈ s.offer, s.after.committed <+: o.log.take o.commit)
   | .changeAfterCommit =>
     let new := configs (s.after.log.drop s.before.log.length)
-    s.Leads → ∀ c ∈ new, new = [c] ∧ s.config.Overlaps c ∧ ∃ index ≤ s.after.commit,
-      s.OwnEntry index ∧ configs (s.before.log.drop index) = []
-      ∧ (index ≤ s.before.commit ∨ s.config.Quorum (s.holds index))
+    s.Leads → ∀ c ∈ new, new = [c] ∧ (c.Refines s.config
+      ∨ s.config.Overlaps c ∧ ∃ index ≤ s.after.commit,
+        s.OwnEntry index ∧ configs (s.before.log.drop index) = []
+        ∧ (index ≤ s.before.commit ∨ s.config.Quorum (s.holds index)))
   | .snapshotIsCommitted =>
     s.after.snapshot ≤ s.after.commit
   | .appliesWhatIsCommitted =>

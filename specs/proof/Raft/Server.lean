@@ -22,6 +22,9 @@ def Config.Quorum (c : Config) (agrees : ServerId → Bool) : Prop :=
 def Config.Overlaps (c d : Config) : Prop :=
   ∀ p q, c.Quorum p → d.Quorum q → ∃ n, p n ∧ q n
 
+/-- Every quorum of `c` is a quorum of `d`, as when `c` is C_old,new and `d` is C_old. -/
+def Config.Refines (c d : Config) : Prop := ∀ p, c.Quorum p → d.Quorum p
+
 /-- An entry has a command, or a new configuration. -/
 structure Entry where
   term : Nat

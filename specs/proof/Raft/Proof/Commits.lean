@@ -3,7 +3,8 @@ import Raft.Proof.Entries
 /-! # Commits
 
 All that a server takes for committed goes back to a leader that counted a quorum, and so does
-every change of the configuration. Nothing here says yet that the leader was right. -/
+every change to a configuration that does not refine the former one. Nothing here says yet that the
+leader was right. -/
 
 namespace Raft.Proof
 
@@ -162,11 +163,12 @@ theorem Acts.committed (h : Acts r k a s) :
   exact (ih j lt acts).imp_right fun ⟨l, le, commit⟩ =>
     ⟨l, le.trans (acts.does.appends acts.leads), commit⟩
 
-/-- Section 6: a configuration overlaps the former one, and its leader has committed that one,
-with an entry of its own term, while its log was still shorter. -/
+/-- Section 6: a configuration refines the former one. Or it overlaps that one, which its leader has
+committed, with an entry of its own term, while its log was still shorter. -/
 theorem Led.enabled {e : Entry} {c : Config} (h : Led r i a (x ++ [e])) (own : a.term = e.term)
-    (config : e.config = some c) : (latestConfig r.founders x).Overlaps c
-      ∧ ∃ y l, Commit r a y l ∧ l <+: x ∧ configs y = configs x := by
+    (config : e.config = some c) : c.Refines (latestConfig r.founders x)
+      ∨ (latestConfig r.founders x).Overlaps c
+        ∧ ∃ y l, Commit r a y l ∧ l <+: x ∧ configs y = configs x := by
   obtain ⟨k, s, acts, hx, new⟩ := h.appended.resolve_left fun old => by
     simpa [own] using h.won.lastTerm_lt old
   have ge := (concat_prefix_or hx (acts.does.appends acts.leads)).resolve_left new
@@ -174,19 +176,18 @@ theorem Led.enabled {e : Entry} {c : Config} (h : Led r i a (x ++ [e])) (own : a
   obtain ⟨w, hw⟩ := hx
   have added : configs (s.after.log.drop s.before.log.length) = configs v ++ c :: configs w := by
     simp [← hw, ← hv, configs, config]
-  obtain ⟨single, overlap, index, -, entry, last, how⟩ :=
-    acts.does.keeps .changeAfterCommit acts.leads c (by simp [added])
+  obtain ⟨single, allowed⟩ := acts.does.keeps .changeAfterCommit acts.leads c (by simp [added])
   have former : configs x = configs s.before.log := by
     have : configs v = [] := by
       have := congrArg List.length (added.symm.trans single)
       simp at this; exact List.eq_nil_of_length_eq_zero (by omega)
     simp [← hv, this]
+  rw [Step.config, acts.does.founders] at allowed
+  rw [latestConfig_congr former, former]
+  refine allowed.imp_right fun ⟨overlap, index, _, entry, last, how⟩ => ⟨overlap, ?_⟩
   have upTo : configs s.before.log = configs (s.before.log.take index) := by
     conv => lhs; rw [← List.take_append_drop index s.before.log, configs_append, last]
     exact List.append_nil _
-  rw [Step.config, acts.does.founders] at overlap how
-  rw [latestConfig_congr former, former]
-  refine ⟨overlap, ?_⟩
   rcases how with le | quorum
   case inr =>
     exact ⟨_, _, acts.commit entry List.prefix_rfl (acts.does.appends acts.leads) quorum, ge,
@@ -208,7 +209,7 @@ theorem WrittenBy.changesKnown {authors l'} (h : WrittenBy r authors l)
   intro x e c hx config
   obtain ⟨i, a, led, own, author⟩ := h _ hx (by simp)
   rw [lastTerm_concat] at own
-  obtain ⟨overlap, y, z, commit, hz, former⟩ := led.enabled own config
+  refine (led.enabled own config).imp_right fun ⟨overlap, y, z, commit, hz, former⟩ => ?_
   refine ⟨overlap, y, commit.within.trans hz, ?_, commit.own.trans own, former⟩
   refine has a y z author commit (hz.trans ((List.prefix_append ..).trans hx)) ?_
   have := hz.length_le; have := hx.length_le

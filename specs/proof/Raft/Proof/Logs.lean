@@ -30,6 +30,9 @@ theorem prefix_common (h : x <+: l) (h' : x <+: l') : x <+: common l l' := by
   | nil => exact List.nil_prefix
   | cons e x ih => simpa [common] using ih
 
+theorem common_prefix (l l' : Log) : common l l' <+: l ∧ common l l' <+: l' := by
+  fun_induction common l l' <;> simp [*]
+
 theorem take_eq_of_prefix {i : Nat} (h : x <+: y) (le : i ≤ x.length) : y.take i = x.take i := by
   obtain ⟨u, rfl⟩ := h
   exact List.take_append_of_le_length le
@@ -69,11 +72,12 @@ theorem overlaps_self (c : Config) : c.Overlaps c := fun _ _ hp hq => majorities
 theorem overlaps_symm (h : c.Overlaps d) : d.Overlaps c :=
   fun p q hp hq => (h q p hq hp).imp fun _ => And.symm
 
+theorem overlaps_of_refines {c' : Config} (h : c.Overlaps d) (refines : c'.Refines d) :
+    c.Overlaps c' := fun p q hp hq => h p q hp (refines q hq)
+
 /-! ## Configurations -/
 
 @[simp] theorem configs_append : configs (x ++ y) = configs x ++ configs y := by simp [configs]
-
-theorem configs_singleton (h : e.config = some c) : configs [e] = [c] := by simp [configs, h]
 
 theorem configs_mono (h : x <+: y) : configs x <+: configs y := h.filterMap _
 
@@ -84,70 +88,74 @@ theorem configs_between (hx : x <+: y) (hy : y <+: z) (h : configs z = configs x
 theorem latestConfig_congr (h : configs x = configs y) :
     latestConfig founders x = latestConfig founders y := by simp [latestConfig, h]
 
-/-- A log has no configuration entry, or a last one. -/
-theorem last_config (l : Log) : configs l = [] ∨
-    ∃ x e c, x ++ [e] <+: l ∧ e.config = some c ∧ configs l = configs (x ++ [e]) := by
-  induction l with
-  | nil => exact .inl rfl
-  | cons a l ih =>
-    have cons (l : Log) : configs (a :: l) = configs [a] ++ configs l := configs_append (x := [a])
-    rcases ih with h | ⟨x, e, c, hx, he, h⟩
-    · cases ha : a.config with
-      | none => exact .inl (by rw [cons, h]; simp [configs, ha])
-      | some c => exact .inr ⟨[], a, c, by simp, ha, by rw [cons, h]; simp⟩
-    · exact .inr ⟨a :: x, e, c, by simpa using hx, he, by rw [cons, h, ← cons]; rfl⟩
+theorem latestConfig_concat :
+    latestConfig founders (x ++ [e]) = e.config.getD (latestConfig founders x) := by
+  cases h : e.config <;> simp [latestConfig, configs, h]
 
 /-- The terms of the entries never fall. -/
 def Sorted (l : Log) : Prop := ∀ x y, x <+: y → y <+: l → lastTerm x ≤ lastTerm y
 
-/-- Each configuration in `l` overlaps the former one, and comes after an entry of its own term
-that `l'` has too, and that is not before the former configuration. -/
+/-- Each configuration in `l` refines the former one. Or it overlaps that one, and comes after an
+entry of its own term that `l'` has too, and that is not before the former configuration. -/
 def ChangesKnown (founders : Config) (l l' : Log) : Prop :=
-  ∀ x e c, x ++ [e] <+: l → e.config = some c → (latestConfig founders x).Overlaps c ∧
-    ∃ y, y <+: x ∧ y <+: l' ∧ lastTerm y = e.term ∧ configs y = configs x
+  ∀ x e c, x ++ [e] <+: l → e.config = some c → c.Refines (latestConfig founders x)
+    ∨ (latestConfig founders x).Overlaps c
+      ∧ ∃ y, y <+: x ∧ y <+: l' ∧ lastTerm y = e.term ∧ configs y = configs x
 
-/-- If `l` has all configurations of `l'`, it is at most one change ahead. -/
-theorem overlaps_of_ahead (known : ChangesKnown founders l l') (hz : z <+: l) (hz' : z <+: l')
-    (all : configs l' = configs z) :
-    (latestConfig founders l).Overlaps (latestConfig founders l') := by
-  have same (h : configs l <+: configs l') :
-      (latestConfig founders l).Overlaps (latestConfig founders l') := by
-    rw [latestConfig_congr (h.eq_of_length_le (all ▸ configs_mono hz).length_le)]
-    exact overlaps_self _
-  rcases last_config l with h | ⟨x, e, c, hx, he, h⟩
-  · exact same (h ▸ List.nil_prefix)
-  rcases concat_prefix_or hx hz with within | before
-  · exact same (h ▸ configs_mono (within.trans hz'))
-  obtain ⟨overlap, y, -, hy, -, former⟩ := known x e c hx he
-  have : configs x = configs l' :=
-    (former ▸ configs_mono hy).eq_of_length_le (all ▸ configs_mono before).length_le
-  have latest : latestConfig founders l = c := by simp [latestConfig, h, configs_singleton he]
-  rw [latest, ← latestConfig_congr this]
-  exact overlaps_symm overlap
+/-- Let `z` have all that `l` shares with `l'`. Beyond `z`, the configurations of `l` only refine,
+except perhaps the first: that one overlaps, and is of the term in which `z` ends. -/
+theorem ChangesKnown.branch (known : ChangesKnown founders l l') (sorted : Sorted l) (hz : z <+: l)
+    (shared : ∀ {y}, y <+: l → y <+: l' → y <+: z) :
+    (latestConfig founders l).Refines (latestConfig founders z)
+      ∨ (latestConfig founders z).Overlaps (latestConfig founders l)
+        ∧ ∃ w, w <+: l ∧ ¬w <+: z ∧ lastTerm w = lastTerm z := by
+  induction length : l.length generalizing l with
+  | zero => exact .inl (hz.eq_of_length_le (by omega) ▸ fun _ => id)
+  | succ n ih =>
+  obtain ⟨x, e, rfl⟩ := exists_concat (List.ne_nil_of_length_eq_add_one length)
+  rcases List.prefix_concat_iff.1 hz with rfl | hzx
+  · exact .inl fun _ => id
+  have hx := List.prefix_append x [e]
+  have earlier := ih (fun x e c h => known x e c (h.trans hx))
+    (fun x y h h' => sorted x y h (h'.trans hx)) hzx (fun h => shared (h.trans hx))
+    (by simpa using length)
+  have change : (latestConfig founders (x ++ [e])).Refines (latestConfig founders x)
+      ∨ (latestConfig founders z).Overlaps (latestConfig founders (x ++ [e]))
+        ∧ e.term ≤ lastTerm z := by
+    rw [latestConfig_concat]
+    cases config : e.config with
+    | none => exact .inl fun _ => id
+    | some c =>
+      refine (known x e c List.prefix_rfl config).imp_right ?_
+      intro ⟨overlap, y, hyx, hy, term, former⟩
+      have hyz := shared (hyx.trans hx) hy
+      rw [latestConfig_congr ((configs_between hyz hzx former.symm).trans former)]
+      exact ⟨overlap, term ▸ sorted y z hyz hz⟩
+  rcases change with refines | ⟨overlap, le⟩
+  · exact earlier.imp (fun h p hp => h p (refines p hp)) fun ⟨overlap, w, hw, rest⟩ =>
+      ⟨overlaps_of_refines overlap refines, w, hw.trans hx, rest⟩
+  refine .inr ⟨overlap, _, List.prefix_rfl, fun h => ?_, ?_⟩
+  · have := (h.trans hzx).length_le
+    simp at this; omega
+  · exact Nat.le_antisymm (by simpa using le) (sorted _ _ hz List.prefix_rfl)
 
-/-- Two logs that know of each other's changes have the same latest configuration, or adjacent
-ones. They cannot both have a configuration that the other lacks: these would be of one term. -/
+/-- Quorums of two logs meet if they know of each other's changes. Beyond their common prefix, they
+cannot both have a configuration that does not refine: these would be of one term. -/
 theorem overlaps_latest (known : ChangesKnown founders l l') (known' : ChangesKnown founders l' l)
     (sorted : Sorted l) (sorted' : Sorted l')
     (matching : ∀ x y, x <+: l → y <+: l' → x ≠ [] → y ≠ [] → lastTerm x = lastTerm y →
       Comparable x y) :
     (latestConfig founders l).Overlaps (latestConfig founders l') := by
-  rcases last_config l' with h' | ⟨x', e', c', hx', he', h'⟩
-  · exact overlaps_of_ahead known List.nil_prefix List.nil_prefix h'
-  rcases last_config l with h | ⟨x, e, c, hx, he, h⟩
-  · exact overlaps_symm (overlaps_of_ahead known' List.nil_prefix List.nil_prefix h)
-  by_cases lacks : x' ++ [e'] <+: l
-  · exact overlaps_of_ahead known lacks hx' h'
-  by_cases lacks' : x ++ [e] <+: l'
-  · exact overlaps_symm (overlaps_of_ahead known' lacks' hx h)
-  obtain ⟨-, y, hyx, hy, term, -⟩ := known x e c hx he
-  obtain ⟨-, y', hyx', hy', term', -⟩ := known' x' e' c' hx' he'
-  have le := sorted y' _ ((comparable_of_prefix hy' hx).resolve_right
-    fun h => lacks' (h.trans (hyx'.trans ((List.prefix_append ..).trans hx')))) hx
-  have ge := sorted' y _ ((comparable_of_prefix hy hx').resolve_right
-    fun h => lacks (h.trans (hyx.trans ((List.prefix_append ..).trans hx)))) hx'
-  rcases matching _ _ hx hx' (by simp) (by simp) (by simp at le ge ⊢; omega) with h | h
-  · exact (lacks' (h.trans hx')).elim
-  · exact (lacks (h.trans hx)).elim
+  have ours := known.branch sorted (common_prefix l l').1 prefix_common
+  have theirs := known'.branch sorted' (common_prefix l l').2 fun h' h => prefix_common h h'
+  rcases ours with refines | ⟨overlap, w, hw, beyond, term⟩
+  · have overlap := theirs.elim (overlaps_of_refines (overlaps_self _)) (·.1)
+    exact overlaps_symm (overlaps_of_refines (overlaps_symm overlap) refines)
+  rcases theirs with refines | ⟨-, w', hw', beyond', term'⟩
+  · exact overlaps_of_refines (overlaps_symm overlap) refines
+  rcases matching w w' hw hw' (fun h => beyond (h ▸ List.nil_prefix))
+    (fun h => beyond' (h ▸ List.nil_prefix)) (term.trans term'.symm) with h | h
+  · exact (beyond (prefix_common hw (h.trans hw'))).elim
+  · exact (beyond' (prefix_common (h.trans hw) hw')).elim
 
 end Raft.Proof
