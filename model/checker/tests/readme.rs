@@ -3,7 +3,9 @@
 use itertools::Itertools as _;
 use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::mutants;
+use raft_steps::Scale;
 use raft_view::bounds::ANY;
+use raft_view::obligations::Obligation;
 use raft_view::properties::Property;
 use raft_view::verdict::Network;
 
@@ -25,7 +27,14 @@ fn count(has: impl Fn(&BoundedConfig) -> bool) -> usize {
 fn the_numbers_of_clusters_and_properties_are_right() {
     assert_says(&format!("explores {} small clusters", smoke_tier().len()));
     assert_says(&format!("all {} properties were tested", Property::ALL.len()));
-    assert_says(&format!("and {} more", Property::ALL.len() - 5));
+    assert_says(&format!("and {} more properties", Property::ALL.len() - 5));
+}
+
+#[test]
+fn the_obligations_and_the_size_of_the_steps_are_right() {
+    assert_says(&format!("keep [{} obligations]", Obligation::ALL.len()));
+    assert_eq!(Scale::DEFAULT, Scale::new(5, 4, 4));
+    assert_says("up to five servers, four entries and four terms");
 }
 
 #[test]

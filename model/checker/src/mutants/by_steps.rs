@@ -40,6 +40,7 @@ const KEEP: &[(&[&str], &str)] = &[
         "a transfer fails or comes at the wrong time; its election is as safe as any",
     ),
     (&["RE-07"], "a lower match index is still true, and the commit index does not fall with it"),
+    (&["R-01"], "raft-core changes voters through a joint configuration, which needs no such commit"),
     (&["R-22"], "a voter that lags only slows commits down"),
     (
         &["AT-02"],
@@ -56,10 +57,6 @@ const KEEP: &[(&[&str], &str)] = &[
 
 /// The mutants that no cluster of the matrix is hurt by, and that break an obligation all the same.
 const OUTSIDE_THE_THEOREM: &[(&str, &str)] = &[
-    (
-        "R-01",
-        "joint consensus may do without this rule, but changes of one server may not, and the theorem covers both",
-    ),
     ("NC-EL-10", "it is harmless among three servers only; with four it is EL-10"),
     ("NC-EL-08b", "it is harmless for an odd number of servers only; with four it is EL-08b"),
     (

@@ -212,6 +212,9 @@ impl ServerStep<'_> {
         let Some(next) = new.next().filter(|_| self.leads()) else { return Ok(()) };
         need(new.next().is_none(), "it appends two configurations at once")?;
         let former = self.members(before);
+        if refines(next, former) {
+            return Ok(());
+        }
         need(overlap(former, next), "the new configuration can decide without the former one")?;
         let settles = |count: usize| {
             let index = Index(count as u64);
@@ -429,5 +432,14 @@ fn is_quorum(members: &Membership, agrees: &dyn Fn(NodeId) -> bool) -> bool {
 fn overlap(one: &Membership, other: &Membership) -> bool {
     !one.voters.union(&one.old_voters).powerset().any(|side| {
         is_quorum(one, &|it| side.contains(&&it)) && is_quorum(other, &|it| !side.contains(&&it))
+    })
+}
+
+/// Returns whether every quorum of one configuration is a quorum of the other, as with a joint configuration and the
+/// one before it.
+fn refines(one: &Membership, other: &Membership) -> bool {
+    one.voters.union(&one.old_voters).powerset().all(|side| {
+        let agrees = |it| side.contains(&&it);
+        !is_quorum(one, &agrees) || is_quorum(other, &agrees)
     })
 }

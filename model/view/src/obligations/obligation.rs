@@ -57,7 +57,7 @@ obligations! {
     FollowerLearnsCommit "follower-learns-commit" "5.3"
         "Any other server raises its commit index only over entries that its leader has committed, or it has applied.";
     ChangeAfterCommit "change-after-commit" "6; thesis 4.1; Ongaro 2015"
-        "A leader appends a configuration whose majorities meet the former's, after it has committed that one in its term.";
+        "A new configuration keeps the former's majorities, or meets them and follows the former's commit in the leader's term.";
     SnapshotIsCommitted "snapshot-is-committed" "7"
         "A snapshot replaces only committed entries.";
     AppliesWhatIsCommitted "applies-what-is-committed" "5.3"
