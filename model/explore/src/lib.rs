@@ -25,6 +25,7 @@ mod hash;
 mod intern;
 mod lock;
 mod message_set;
+mod parallel;
 pub mod system;
 mod transition_cache;
 #[cfg(feature = "stateright")]

@@ -6,7 +6,6 @@
 use std::sync::{Mutex, MutexGuard};
 
 use hashbrown::HashTable;
-use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 
 use super::id_translation::{Defined, Definitions, Translation};
@@ -16,6 +15,7 @@ use super::symmetry_reduction::Canonical;
 use crate::hash::mix;
 use crate::intern::number;
 use crate::lock::lock;
+use crate::parallel;
 use crate::system::{Findings, System};
 use crate::transition_cache::Cache;
 
@@ -220,12 +220,11 @@ impl Antichains {
 
     /// Counts the kept tuples, states and steps, and hashes the states.
     pub(crate) fn count<S: System>(&self, inboxes: &Inboxes<S>) -> Kept {
-        let shards = self.shards.par_iter();
-        let counts = shards.map(|shard| {
+        let counts = parallel::map(&self.shards, |shard| {
             let shard = lock(shard);
             shard.tuples.iter().map(|tuple| shard.count(tuple, inboxes)).fold(Kept::default(), add)
         });
-        counts.reduce(Kept::default, add)
+        counts.into_iter().fold(Kept::default(), add)
     }
 
     /// Counts only tuples and states, without the steps and the hash. A search that was stopped has

@@ -12,22 +12,25 @@
 //!   the same to every server that was reached;
 //! - a server that learns nothing from refusals never does so again, and they make no difference to it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
 
-use rayon::prelude::*;
-use rustc_hash::FxHashMap;
+use itertools::Itertools as _;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::inbox::Inboxes;
 use super::peers::{PeerError, Peers};
 use super::state::Tuple;
+use crate::intern::number;
+use crate::lock::lock;
 use crate::message_set::MessageId;
+use crate::parallel;
 use crate::system::System;
 use crate::transition_cache::{Cache, Label, Relevant, ServerId};
 
 /// The servers that were reached at a place, and the messages to it.
 #[derive(Clone, Default)]
 struct Place {
-    servers: BTreeSet<ServerId>,
+    servers: Vec<ServerId>,
     messages: Vec<MessageId>,
 }
 
@@ -51,7 +54,10 @@ pub(crate) fn removals_hold<S: System>(
         cache.intern_message(message);
     }
     let places = places(inboxes, tuples);
-    let refusals = if claims_last(cache, &places) { refusals_of_all(cache, &places) } else { None };
+    let claimed = |server, message| cache.claimed_relevance(server, message);
+    let learns = |server| cache.learns_from_refusals(server);
+    let lasts = claims_last(&places, &mut cache.changes(), &claimed, &learns);
+    let refusals = if lasts { refusals_of_all(cache, &places) } else { None };
     let content = |(a, b): &Refusals| (cache.message(*a).clone(), cache.message(*b).clone());
     let own: Vec<_> = refusals.iter().flatten().map(content).collect();
     let all = peers.share(own)?;
@@ -61,7 +67,7 @@ pub(crate) fn removals_hold<S: System>(
         let renamings = 0..cache.renamings.len();
         renamings.map(move |by| (cache.rename_message(by, a), cache.rename_message(by, b)))
     };
-    let all: BTreeSet<Refusals> = all.iter().flatten().flat_map(renamed).collect();
+    let all = distinct(all.iter().flatten().flat_map(renamed).collect());
     let holds = refusals.is_some() && refusals_do_the_same(cache, &places, &all);
     peers.all(holds)
 }
@@ -75,10 +81,8 @@ fn places<S: System>(inboxes: &Inboxes<S>, tuples: &[Tuple]) -> Vec<Place> {
         }
     }
     let mut places = vec![Place::default(); inboxes.count()];
-    for tuple in tuples {
-        for (place, id) in places.iter_mut().zip(tuple.servers) {
-            place.servers.insert(id);
-        }
+    for (place, at) in places.iter_mut().enumerate() {
+        at.servers = servers_at(place, tuples);
     }
     for id in cache.message_ids() {
         places[cache.receiver(id)].messages.push(id);
@@ -86,23 +90,42 @@ fn places<S: System>(inboxes: &Inboxes<S>, tuples: &[Tuple]) -> Vec<Place> {
     places
 }
 
-/// Returns whether the claims about each server agree with those about the servers after it.
-fn claims_last<S: System>(cache: &Cache<S>, places: &[Place]) -> bool {
-    let mut changes: BTreeMap<ServerId, BTreeSet<ServerId>> = BTreeMap::new();
-    for (from, to) in cache.changes() {
+/// Returns the servers that some tuple has at a place, in ascending order.
+fn servers_at(place: usize, tuples: &[Tuple]) -> Vec<ServerId> {
+    let servers: FxHashSet<ServerId> = tuples.iter().map(|tuple| tuple.servers[place]).collect();
+    servers.into_iter().sorted_unstable().collect()
+}
+
+/// Returns each pair of numbers once, in ascending order.
+fn distinct(mut pairs: Vec<(u32, u32)>) -> Vec<(u32, u32)> {
+    pairs.sort_unstable();
+    pairs.dedup();
+    pairs
+}
+
+/// Returns whether the claims about each server agree with those about the servers after it. `steps` has each
+/// server with one that follows it. Not generic, so that it is compiled once.
+fn claims_last(
+    places: &[Place],
+    steps: &mut dyn Iterator<Item = (ServerId, ServerId)>,
+    claimed: &(dyn Fn(ServerId, MessageId) -> Relevant + Sync),
+    learns: &(dyn Fn(ServerId) -> bool + Sync),
+) -> bool {
+    let mut changes: FxHashMap<ServerId, FxHashSet<ServerId>> = FxHashMap::default();
+    for (from, to) in steps {
         changes.entry(from).or_default().insert(to);
     }
     places.iter().all(|Place { servers, messages }| {
         let claims = |server: &ServerId| {
-            let claims = messages.iter().map(|id| cache.claimed_relevance(*server, *id));
+            let claims = messages.iter().map(|id| claimed(*server, *id));
             (*server, claims.collect::<Box<[Relevant]>>())
         };
-        let claims: FxHashMap<ServerId, _> = servers.par_iter().map(claims).collect();
+        let claims: FxHashMap<ServerId, _> = parallel::map(servers, claims).into_iter().collect();
         let columns: FxHashMap<MessageId, usize> =
             messages.iter().enumerate().map(|(column, id)| (*id, column)).collect();
         let relevance = |server: ServerId, id: MessageId| {
             let known = claims.get(&server).zip(columns.get(&id));
-            known.map_or_else(|| cache.claimed_relevance(server, id), |(row, column)| row[*column])
+            known.map_or_else(|| claimed(server, id), |(row, column)| row[*column])
         };
         let lasts = |id: MessageId, from: ServerId, to: ServerId| {
             let before = relevance(from, id);
@@ -114,8 +137,7 @@ fn claims_last<S: System>(cache: &Cache<S>, places: &[Place]) -> bool {
             after.message() == replaced
                 && (!before.is_refused() || after.is_refused() || replaced.is_none())
         };
-        let learns = |server: ServerId| cache.learns_from_refusals(server);
-        servers.par_iter().all(|from| {
+        parallel::all(servers, |from| {
             changes.get(from).into_iter().flatten().all(|to| {
                 (learns(*from) || !learns(*to)) && messages.iter().all(|id| lasts(*id, *from, *to))
             })
@@ -125,22 +147,21 @@ fn claims_last<S: System>(cache: &Cache<S>, places: &[Place]) -> bool {
 
 /// Returns the refusals of one server of each class, where renamings make no difference; none if a message
 /// that was removed makes one.
-fn refusals_of_all<S: System>(cache: &Cache<S>, places: &[Place]) -> Option<BTreeSet<Refusals>> {
+fn refusals_of_all<S: System>(cache: &Cache<S>, places: &[Place]) -> Option<Vec<Refusals>> {
     let representative = |(place, id): (usize, &ServerId)| {
         let hashes = cache.server_hashes(*id).iter().enumerate();
         let (least, _) = hashes.min_by_key(|(_, hash)| **hash)?;
-        Some((cache.renamings[least][place], cache.rename_server(least, *id)))
+        Some((number(cache.renamings[least][place]), cache.rename_server(least, *id)))
     };
     let servers = places.iter().enumerate();
     let servers = servers.flat_map(|(place, at)| at.servers.iter().map(move |id| (place, id)));
-    let representatives: BTreeSet<(usize, ServerId)> = servers.filter_map(representative).collect();
-    let refusals = representatives
-        .par_iter()
-        .map(|(place, server)| refusals(cache, *server, &places[*place].messages));
-    refusals.try_reduce(BTreeSet::new, |mut all, mut more| {
-        all.append(&mut more);
-        Some(all)
-    })
+    let representatives = distinct(servers.filter_map(representative).collect());
+    let all = Mutex::new(FxHashSet::default());
+    let hold = parallel::all(&representatives, |(place, server)| {
+        let more = refusals(cache, *server, &places[*place as usize].messages);
+        more.map(|more| lock(&all).extend(more)).is_some()
+    });
+    hold.then(|| lock(&all).drain().collect())
 }
 
 /// Returns the refusals of a server; none if a message that was removed makes a difference.
@@ -148,8 +169,8 @@ fn refusals<S: System>(
     cache: &Cache<S>,
     server: ServerId,
     messages: &[MessageId],
-) -> Option<BTreeSet<Refusals>> {
-    let mut refusals = BTreeSet::new();
+) -> Option<Vec<Refusals>> {
+    let mut refusals = Vec::new();
     // One message replaces many.
     let mut of_others: FxHashMap<MessageId, Option<Vec<MessageId>>> = FxHashMap::default();
     for message in messages.iter().copied() {
@@ -177,9 +198,9 @@ fn refusals<S: System>(
 fn refusals_do_the_same<S: System>(
     cache: &Cache<S>,
     places: &[Place],
-    refusals: &BTreeSet<Refusals>,
+    refusals: &[Refusals],
 ) -> bool {
-    refusals.par_iter().all(|(a, b)| {
+    parallel::all(refusals, |(a, b)| {
         let place = cache.receiver(*a);
         place == cache.receiver(*b)
             && places[place].servers.iter().all(|server| {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use rayon::prelude::*;
 use serde::{Deserialize, Serialize};
 
 use super::antichains::{Antichains, StateId};
@@ -14,6 +13,7 @@ use super::state::{State, Tuple};
 use super::symmetry_reduction::Canonical;
 use crate::control::Control;
 use crate::lock::lock;
+use crate::parallel;
 use crate::system::{Findings, System};
 
 /// The order in which states are expanded. The kept states are the same for each.
@@ -94,18 +94,19 @@ impl<S: System> Expansion<'_, S> {
 
     /// Expands states, unless the search is over.
     pub(crate) fn expand(&self, states: &[Parent]) -> Successors {
-        let chunks = states.par_chunks(CHUNK).map(|chunk| self.expand_chunk(chunk));
-        chunks.reduce(Successors::default, |mut all, mut more| {
+        let chunks: Vec<&[Parent]> = states.chunks(CHUNK).collect();
+        let mut all = Successors::default();
+        for mut more in parallel::map(&chunks, |chunk| self.expand_chunk(chunk)) {
             all.waiting.append(&mut more.waiting);
             all.elsewhere.append(&mut more.elsewhere);
-            all
-        })
+        }
+        all
     }
 
     /// Keeps states that other processes have sent.
     pub(crate) fn keep_all(&self, states: &[Successor]) -> Vec<Parent> {
-        let kept = states.par_iter().filter_map(|state| self.keep(&state.canonical, state.parent));
-        let kept: Vec<Parent> = kept.collect();
+        let kept = parallel::map(states, |state| self.keep(&state.canonical, state.parent));
+        let kept: Vec<Parent> = kept.into_iter().flatten().collect();
         self.control.progress.add(kept.len() as u64, 0);
         kept
     }

@@ -5,13 +5,11 @@
 //! the content and notes its own number for it. So states are compared as exactly as within one
 //! process, and no hash stands for a content.
 
-use std::hash::Hash;
-
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 
 use super::state::{Messages, Tuple};
-use crate::message_set::{MessageId, SetId};
+use crate::message_set::{MessageId, MessageSets, SetId};
 use crate::system::{MAX_SERVERS, System};
 use crate::transition_cache::{Cache, HistoryId, ServerId, UsedId};
 
@@ -36,37 +34,67 @@ pub(crate) struct Defined {
     histories: FxHashSet<HistoryId>,
 }
 
+/// The numbers whose contents a reader lacks. The sets have theirs, which do not depend on the system.
+#[derive(Default)]
+struct Lacking {
+    messages: Vec<MessageId>,
+    sets: Vec<(SetId, Vec<MessageId>)>,
+    servers: Vec<ServerId>,
+    used: Vec<UsedId>,
+    histories: Vec<HistoryId>,
+}
+
 impl Defined {
     /// Returns the contents that the reader lacks for these tuples and messages. From now on it has them.
     pub(crate) fn define<'s, S: System>(
         &mut self,
         cache: &Cache<S>,
-        tuples: impl Iterator<Item = &'s Tuple> + Clone,
-        messages: impl Iterator<Item = &'s Messages>,
+        mut tuples: impl Iterator<Item = &'s Tuple>,
+        mut messages: impl Iterator<Item = &'s Messages>,
     ) -> Definitions<S> {
-        let count = cache.server_count();
-        let sets = messages.flat_map(|sets| &sets[..count]).copied();
-        let sets = new_contents(&mut self.sets, sets, |id| cache.sets.messages(id).to_vec());
-        let messages = sets.iter().flat_map(|(_, messages)| messages).copied();
-        let servers = tuples.clone().flat_map(|tuple| &tuple.servers[..count]).copied();
-        let (used, histories) = (tuples.clone().map(|it| it.used), tuples.map(|it| it.history));
-        Definitions {
-            messages: new_contents(&mut self.messages, messages, |id| cache.message(id).clone()),
-            sets,
-            servers: new_contents(&mut self.servers, servers, |id| cache.server(id).clone()),
-            used: new_contents(&mut self.used, used, |id| cache.used(id)),
-            histories: new_contents(&mut self.histories, histories, |id| cache.history(id).clone()),
+        let lacking = self.add(&cache.sets, cache.server_count(), &mut tuples, &mut messages);
+        Definitions::of(cache, lacking)
+    }
+
+    // Not generic, so that it is compiled once.
+    fn add(
+        &mut self,
+        sets: &MessageSets,
+        count: usize,
+        tuples: &mut dyn Iterator<Item = &Tuple>,
+        messages: &mut dyn Iterator<Item = &Messages>,
+    ) -> Lacking {
+        let mut lacking = Lacking::default();
+        for set in messages.flat_map(|sets| &sets[..count]).filter(|set| self.sets.insert(**set)) {
+            let content = sets.messages(*set);
+            add_new(&mut self.messages, content, &mut lacking.messages);
+            lacking.sets.push((*set, content.to_vec()));
         }
+        for tuple in tuples {
+            add_new(&mut self.servers, &tuple.servers[..count], &mut lacking.servers);
+            add_new(&mut self.used, &[tuple.used], &mut lacking.used);
+            add_new(&mut self.histories, &[tuple.history], &mut lacking.histories);
+        }
+        lacking
     }
 }
 
-/// Returns the numbers that are not `defined` yet, each once and with its content, and adds them.
-fn new_contents<Id: Copy + Eq + Hash, T>(
-    defined: &mut FxHashSet<Id>,
-    ids: impl Iterator<Item = Id>,
-    content: impl Fn(Id) -> T,
-) -> Vec<(Id, T)> {
-    ids.filter(|id| defined.insert(*id)).map(|id| (id, content(id))).collect()
+/// Adds the numbers that are not `defined` yet to both.
+fn add_new(defined: &mut FxHashSet<u32>, ids: &[u32], lacking: &mut Vec<u32>) {
+    lacking.extend(ids.iter().filter(|id| defined.insert(**id)));
+}
+
+impl<S: System> Definitions<S> {
+    fn of(cache: &Cache<S>, lacking: Lacking) -> Definitions<S> {
+        let Lacking { messages, sets, servers, used, histories } = lacking;
+        Definitions {
+            messages: messages.iter().map(|id| (*id, cache.message(*id).clone())).collect(),
+            sets,
+            servers: servers.iter().map(|id| (*id, cache.server(*id).clone())).collect(),
+            used: used.iter().map(|id| (*id, cache.used(*id))).collect(),
+            histories: histories.iter().map(|id| (*id, cache.history(*id).clone())).collect(),
+        }
+    }
 }
 
 /// A writer's numbers, each with the reader's own.
@@ -94,8 +122,7 @@ impl Translation {
             self.messages.insert(*id, cache.intern_message(message));
         }
         for (id, messages) in &definitions.sets {
-            let own: Option<Vec<_>> = messages.iter().map(|id| self.messages.get(id)).collect();
-            self.sets.insert(*id, cache.set_of(own?.into_iter().copied()));
+            self.sets.insert(*id, cache.set_of(self.own_messages(messages)?.into_iter()));
         }
         for (id, server) in &definitions.servers {
             self.servers.insert(*id, cache.intern_server(server));
@@ -107,6 +134,10 @@ impl Translation {
             self.histories.insert(*id, cache.intern_history(history));
         }
         Some(())
+    }
+
+    fn own_messages(&self, messages: &[MessageId]) -> Option<Vec<MessageId>> {
+        messages.iter().map(|id| self.messages.get(id).copied()).collect()
     }
 
     /// Returns a tuple of `count` servers in the reader's numbers; none if a part has no content.

@@ -225,17 +225,20 @@ impl Peers {
         values: Vec<T>,
     ) -> Result<Vec<T>, PeerError> {
         let mut own = None;
-        for ((process, link), value) in self.links.iter_mut().enumerate().zip(values) {
-            match link {
+        for (process, value) in values.into_iter().enumerate() {
+            match &mut self.links[process] {
                 None => own = Some(value),
                 Some(link) => link.send(&value).map_err(|source| link.lost(process, source))?,
             }
         }
-        let receive = |(process, link): (usize, &mut Option<Link>)| match link {
-            None => Ok(own.take().expect("one value for each process, this one included")),
-            Some(link) => link.receive().map_err(|source| link.lost(process, source)),
-        };
-        self.links.iter_mut().enumerate().map(receive).collect()
+        let mut received = Vec::new();
+        for (process, link) in self.links.iter_mut().enumerate() {
+            received.push(match link {
+                None => own.take().expect("one value for each process, this one included"),
+                Some(link) => link.receive().map_err(|source| link.lost(process, source))?,
+            });
+        }
+        Ok(received)
     }
 
     /// Returns the failure of a process that sends blocks which contradict each other.
@@ -282,18 +285,29 @@ impl Link {
 
     fn send<T: Serialize>(&mut self, value: &T) -> io::Result<()> {
         let block = postcard::to_stdvec(&(type_tag::<T>(), value)).map_err(io::Error::other)?;
+        self.send_block(&block)
+    }
+
+    fn send_block(&mut self, block: &[u8]) -> io::Result<()> {
         self.stream.write_all(&(block.len() as u64).to_le_bytes())?;
-        self.stream.write_all(&block)
+        self.stream.write_all(block)
     }
 
     fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        let (block, start) = self.receive_block(type_tag::<T>())?;
+        postcard::from_bytes(&block[start..]).map_err(io::Error::other)
+    }
+
+    /// Returns the next block, which must have this tag, and the place where its value starts.
+    fn receive_block(&mut self, tag: u64) -> io::Result<(Vec<u8>, usize)> {
         let closed = || io::Error::from(io::ErrorKind::UnexpectedEof);
         let block = self.blocks.recv().map_err(|_| closed())??;
         let (sent, rest) = postcard::take_from_bytes::<u64>(&block).map_err(io::Error::other)?;
-        if sent != type_tag::<T>() {
+        if sent != tag {
             return Err(io::Error::other("it is at another step of the search"));
         }
-        postcard::from_bytes(rest).map_err(io::Error::other)
+        let start = block.len() - rest.len();
+        Ok((block, start))
     }
 
     fn lost(&self, process: usize, source: io::Error) -> PeerError {

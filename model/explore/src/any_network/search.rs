@@ -20,6 +20,7 @@ use super::state::Tuple;
 use super::{counterexample, merge_results};
 use crate::control::Control;
 use crate::hash::{content_hash, mix};
+use crate::parallel::{self, in_pool};
 use crate::system::{Findings, Input, RunStep, System};
 use crate::transition_cache::{Cache, Class, Removed};
 
@@ -193,8 +194,7 @@ pub fn explore_at_scale<S: System>(
     scale: &Scale,
     control: &Control,
 ) -> Result<Exploration<S>, SearchError> {
-    let pool = rayon::ThreadPoolBuilder::new().num_threads(options.threads).build();
-    let pool = pool.expect("threads can be started");
+    let pool = parallel::pool(options.threads);
     // Searches with different reductions keep different states. Processes write checkpoints together.
     let identity = mix(scale.identity
         ^ content_hash(&(options.symmetry, options.prune, scale.checkpoints.is_some())));
@@ -219,8 +219,8 @@ pub fn explore_at_scale<S: System>(
         recent: (0..options.threads.max(1)).map(|_| Mutex::new(RecentStates::new())).collect(),
         process: place,
     };
-    let complete = pool.install(|| SearchLoop::new(&mut expansion, &mut peers, folder).run())?;
-    pool.install(|| sum_up(options, expansion, complete, &mut peers))
+    let complete = in_pool(&pool, || SearchLoop::new(&mut expansion, &mut peers, folder).run())?;
+    in_pool(&pool, || sum_up(options, expansion, complete, &mut peers))
 }
 
 /// Puts the results of all processes together.

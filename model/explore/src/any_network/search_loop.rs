@@ -44,7 +44,7 @@ struct Queue {
 }
 
 impl Queue {
-    fn extend(&mut self, states: impl IntoIterator<Item = Parent>) {
+    fn extend(&mut self, states: Vec<Parent>) {
         for state in states {
             self.states.entry(state.rank).or_default().push(state);
             self.len += 1;
