@@ -12,9 +12,10 @@
 //! Witness: a server that is in contact with its leader refused a pre-vote.
 
 use raft_core::{
-    Effect, Input, LeaderStability, Message, Node, NodeId, Paper, PreVote, RequestVote, Role, step,
+    Effect, Input, LeaderStability, Message, Node, NodeId, Paper, PreVote, RequestVote, Role,
 };
 use raft_trace::{Action, Envelope};
+use raft_view::protocol::{Memory, Protocol as _};
 
 use crate::cluster::server::Server;
 
@@ -65,7 +66,7 @@ fn would_vote(node: &Node, from: NodeId, request: &PreVote) -> bool {
         leadership_transfer: false,
     });
     let mut effects = Vec::new();
-    step(&Paper, &mut node, Input::Receive { from, message }, &mut effects);
+    Paper.step(&mut node, &mut Memory::new(), Input::Receive { from, message }, &mut effects);
     effects.iter().any(|effect| {
         matches!(effect, Effect::Send { message: Message::RequestVoteReply(reply), .. } if reply.granted)
     })
