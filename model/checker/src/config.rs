@@ -1,6 +1,9 @@
 //! Bounded configurations: small TOML files that define the cluster to explore, and describe the
 //! cases that it leaves out.
 
+// The functions that lead to `toml::from_str` are `#[inline]`. So its many instances are compiled in the
+// programs, which are not optimised, and not in this crate.
+
 use std::path::{Path, PathBuf};
 
 use raft_cli::file_kind::{Kind, mistaken};
@@ -173,6 +176,7 @@ impl BoundedConfig {
     /// # Errors
     ///
     /// [`ConfigError::Syntax`] or [`ConfigError::Bounds`].
+    #[inline]
     pub fn parse(path: &Path, text: &str) -> Result<BoundedConfig, ConfigError> {
         let file: File = toml::from_str(text).map_err(|error| ConfigError::Syntax {
             path: path.to_owned(),
@@ -211,6 +215,7 @@ impl BoundedConfig {
     /// # Errors
     ///
     /// [`ConfigError`], except [`ConfigError::Unknown`].
+    #[inline]
     pub fn read(path: &Path) -> Result<BoundedConfig, ConfigError> {
         let text = text::read_settings(path)
             .map_err(|source| ConfigError::Io { path: path.to_owned(), source })?;
@@ -330,6 +335,7 @@ impl Catalog {
     /// # Errors
     ///
     /// [`ConfigError`] of the first file that cannot be used.
+    #[inline]
     pub fn open(folder: Option<&Path>) -> Result<Catalog, ConfigError> {
         folder.map_or_else(Catalog::embedded, Catalog::read)
     }
@@ -339,6 +345,7 @@ impl Catalog {
     /// # Errors
     ///
     /// [`ConfigError`] of the first one that cannot be used.
+    #[inline]
     pub fn embedded() -> Result<Catalog, ConfigError> {
         let parse = |(name, text): &(&str, &str)| {
             BoundedConfig::parse(Path::new(&format!("specs/configs/{name}.toml")), text)
@@ -351,6 +358,7 @@ impl Catalog {
     /// # Errors
     ///
     /// [`ConfigError`] of the first file that cannot be used.
+    #[inline]
     pub fn read(folder: &Path) -> Result<Catalog, ConfigError> {
         let io = |source| ConfigError::Io { path: folder.to_owned(), source };
         if folder.is_file() {
@@ -395,6 +403,7 @@ impl Catalog {
     /// # Errors
     ///
     /// As for [`find`](Catalog::find), and [`ConfigError::EmptyTier`].
+    #[inline]
     pub fn choose(
         &self,
         names: &[String],
@@ -429,6 +438,7 @@ impl Catalog {
     /// # Errors
     ///
     /// [`ConfigError::Unknown`] with the nearest names, or the error of the file.
+    #[inline]
     pub fn find(&self, name: &str) -> Result<BoundedConfig, ConfigError> {
         let unknown = |nearest| ConfigError::Unknown { name: name.to_owned(), nearest };
         match name_or_file(name, self.configs.iter().map(|config| config.name.as_str())) {

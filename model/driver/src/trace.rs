@@ -75,6 +75,8 @@ impl Trace {
     /// # Errors
     ///
     /// [`TraceError`].
+    // Inline like `fmt`, so that the code for JSON is compiled in the programs, which are not optimised.
+    #[inline]
     pub fn parse(text: &str) -> Result<Trace, TraceError> {
         let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
         let first = lines.next().filter(|(_, line)| line.contains(SCHEMA));
@@ -102,6 +104,7 @@ fn parse_line<T: DeserializeOwned>((number, line): (usize, &str)) -> Result<T, T
 }
 
 impl fmt::Display for Trace {
+    #[inline]
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let head = serde_json::to_string(&Head {
             schema: SCHEMA.to_owned(),

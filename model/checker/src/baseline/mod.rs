@@ -5,6 +5,9 @@
 //! compared with it. A refactoring changes nothing; a change of behaviour shows which rules answer
 //! otherwise, which transitions are new or gone, and one transition before and after.
 
+// The functions that lead to `toml::from_str` are `#[inline]`. So its many instances are compiled in the
+// programs, which are not optimised, and not in this crate.
+
 pub mod behaviour;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -131,6 +134,7 @@ impl Baseline {
     /// # Errors
     ///
     /// [`BaselineError`].
+    #[inline]
     pub fn read(path: &Path) -> Result<Baseline, BaselineError> {
         let text = text::read_at_most(path, MOST_BYTES)
             .map_err(|source| BaselineError::Io { path: path.to_owned(), source })?;
@@ -142,6 +146,7 @@ impl Baseline {
     /// # Errors
     ///
     /// [`BaselineError`], except [`BaselineError::Io`].
+    #[inline]
     pub fn parse(path: &Path, text: &str) -> Result<Baseline, BaselineError> {
         let mistake = |span: Option<Range<usize>>, message| BaselineError::Syntax {
             path: path.to_owned(),

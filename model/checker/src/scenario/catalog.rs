@@ -1,5 +1,8 @@
 //! The scenarios that the program carries.
 
+// The functions that lead to `toml::from_str` are `#[inline]`. So its many instances are compiled in the
+// programs, which are not optimised, and not in this crate.
+
 use std::path::Path;
 
 use raft_cli::name::{Meant, name_or_file};
@@ -12,6 +15,7 @@ use crate::embedded::embedded;
 /// # Errors
 ///
 /// [`ScenarioError`] of the first one that cannot be used.
+#[inline]
 pub fn embedded() -> Result<Vec<Scenario>, ScenarioError> {
     EMBEDDED.iter().map(parse).collect()
 }
@@ -21,6 +25,7 @@ pub fn embedded() -> Result<Vec<Scenario>, ScenarioError> {
 /// # Errors
 ///
 /// [`ScenarioError::Unknown`] with the nearest names, or the error of the file.
+#[inline]
 pub fn find(name: &str) -> Result<Scenario, ScenarioError> {
     let unknown = |nearest| ScenarioError::Unknown { name: name.to_owned(), nearest };
     match name_or_file(name, EMBEDDED.iter().map(|(name, _)| *name)) {
@@ -33,6 +38,7 @@ pub fn find(name: &str) -> Result<Scenario, ScenarioError> {
     }
 }
 
+#[inline]
 fn parse((name, text): &(&str, &str)) -> Result<Scenario, ScenarioError> {
     Scenario::parse(Path::new(&format!("specs/scenarios/{name}.toml")), text)
 }

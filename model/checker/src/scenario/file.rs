@@ -1,5 +1,8 @@
 //! A scenario and its file.
 
+// The functions that lead to `toml::from_str` are `#[inline]`. So its many instances are compiled in the
+// programs, which are not optimised, and not in this crate.
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -153,6 +156,7 @@ impl Scenario {
     /// # Errors
     ///
     /// [`ScenarioError::Mistake`].
+    #[inline]
     pub fn parse(path: &Path, text: &str) -> Result<Scenario, ScenarioError> {
         let mistake = |mistake| ScenarioError::Mistake {
             path: path.to_owned(),
@@ -173,6 +177,7 @@ impl Scenario {
     /// # Errors
     ///
     /// [`ScenarioError::Io`] or [`ScenarioError::Mistake`].
+    #[inline]
     pub fn read(path: &Path) -> Result<Scenario, ScenarioError> {
         let text = text::read_settings(path)
             .map_err(|source| ScenarioError::Io { path: path.to_owned(), source })?;

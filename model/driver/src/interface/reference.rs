@@ -67,7 +67,9 @@ impl Raft for RaftCore {
     }
 }
 
+// The large methods are inline, so that they are compiled only for those who run this Raft.
 impl Server for RaftCoreServer {
+    #[inline]
     fn input(&mut self, input: &Input, out: &mut Output) {
         use raft_core::Input as Core;
         let input = match input {
@@ -105,6 +107,7 @@ impl Server for RaftCoreServer {
         self.run(input, out);
     }
 
+    #[inline]
     fn view(&self) -> View {
         let node = &self.node;
         let mut view = View {
@@ -158,6 +161,7 @@ impl RaftCoreServer {
     }
 
     /// Handles an input, and then the reports of the disk and of the state machine, until nothing is left to do.
+    #[inline]
     fn run(&mut self, input: raft_core::Input, out: &mut Output) {
         let mut inputs = VecDeque::from([input]);
         while let Some(input) = inputs.pop_front() {
@@ -171,6 +175,7 @@ impl RaftCoreServer {
         self.node.disk = DiskProgress::default();
     }
 
+    #[inline]
     fn execute(
         &mut self,
         effect: Effect,
