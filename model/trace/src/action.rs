@@ -33,6 +33,7 @@ fn is_zero(number: &u64) -> bool {
 
 impl Settings {
     /// Returns the servers with which the cluster is founded.
+    #[inline]
     pub fn founders(&self) -> BTreeSet<NodeId> {
         (1..=self.servers.saturating_sub(self.spares)).map(NodeId).collect()
     }
@@ -176,6 +177,7 @@ pub enum Action {
 impl Action {
     /// Returns the server whose state the action may change; none for an action of the network
     /// alone.
+    #[inline]
     pub fn server(&self) -> Option<NodeId> {
         match self {
             Action::ElectionTimeout { server }

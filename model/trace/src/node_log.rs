@@ -116,6 +116,8 @@ impl NodeRecord {
     /// # Errors
     ///
     /// A sentence that describes the mistake in the line.
+    // Inline, so that it is compiled and optimised only for the programs that read logs.
+    #[inline]
     pub fn parse(line: &str) -> Result<NodeRecord, String> {
         // Nearly every line is a valid step. Reading it directly, without a `Value` in between, is
         // many times faster. The code below examines all other lines.
