@@ -61,6 +61,7 @@ impl MessageSets {
     }
 
     /// Returns the set of these messages, which are in ascending order.
+    #[inline]
     fn intern(&self, messages: &[MessageId], hash: u64) -> SetId {
         let same = |known: &KnownSet| *known.messages == *messages;
         SetId(self.sets.intern(hash, same, || KnownSet {
@@ -75,10 +76,12 @@ impl MessageSets {
         self.unions.free_old();
     }
 
+    #[inline]
     pub(crate) fn messages(&self, id: SetId) -> &[MessageId] {
         &self.sets.get(id.0).messages
     }
 
+    #[inline]
     pub(crate) fn hash(&self, id: SetId) -> u64 {
         self.sets.get(id.0).hash
     }

@@ -157,6 +157,7 @@ impl Antichains {
         Antichains { process, shards: (0..SHARDS).map(|_| Mutex::default()).collect() }
     }
 
+    #[inline]
     fn lock(&self, shard: usize) -> MutexGuard<'_, Shard> {
         lock(&self.shards[shard])
     }

@@ -23,6 +23,7 @@ impl RecentStates {
 
     /// Returns whether a state is among the recent ones. Adds it, in the place of an older one, if it is
     /// not.
+    #[inline]
     pub(crate) fn has_or_add(&mut self, state: &State) -> bool {
         let hash = FxBuildHasher.hash_one(state);
         let place = usize::try_from(hash % PLACES as u64).unwrap_or(0);
