@@ -261,8 +261,7 @@ fn role(c: &mut Choices<'_>, size: &Size, node: &mut Node) -> Option<Role> {
         return Some(Role::PreCandidate { pre_votes: servers(c, size, &|_| true, &counted) });
     }
     let leader = c.server(2, known, |it| it.node.known_leader());
-    let LeaderStability { pre_vote, check_quorum } = node.config.stability;
-    let in_contact = c.flag(pre_vote || check_quorum, |it| {
+    let in_contact = c.flag(size.varies(Varies::Stability), |it| {
         matches!(it.node.role, Role::Follower { in_contact: true, .. })
     });
     Some(Role::Follower { leader, in_contact })

@@ -96,11 +96,7 @@ fn role(node: &Node, log: &[Entry]) -> Formed {
     let (id, stability) = (node.config.id, node.config.stability);
     let has_own_vote = node.voted_for == Some(id) && node.current_term > Term(0);
     match &node.role {
-        Role::Follower { leader, in_contact } => {
-            need(*leader != Some(id), "it follows itself")?;
-            let may_be = stability.pre_vote || stability.check_quorum;
-            need(!in_contact || may_be, "it notes contact with its leader without need")
-        }
+        Role::Follower { leader, .. } => need(*leader != Some(id), "it follows itself"),
         Role::PreCandidate { .. } => need(stability.pre_vote, "it is a pre-candidate without need"),
         Role::Candidate { votes } => {
             need(has_own_vote, "it campaigns without its own vote")?;
