@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use raft_checker::config::{BoundedConfig, Catalog};
+use raft_checker::config::{BoundedConfig, Catalog, Tier};
 use raft_checker::control::StopReason;
 use raft_cli::file::{FileError, probe_folder};
 use raft_cli::output::Output;
@@ -16,6 +16,10 @@ use crate::args::SearchArgs;
 use crate::failure::Failure;
 use crate::tla_args::TlaArgs;
 use crate::watch::Watch;
+
+/// The configurations whose steps are compared beside those of the default ones.
+const LARGER: [&str; 5] =
+    ["add-voter-3", "commit-3", "election-4", "reads-3-rounds", "remove-voter-3"];
 
 pub(crate) fn run(folder: Option<&Path>, args: &TlaArgs) -> Result<Exit, Failure> {
     let search =
@@ -88,6 +92,9 @@ impl Work<'_> {
         let (names, threads) = (&self.args.names, self.args.threads.number());
         let mut configs = self.catalog.choose(names, None)?;
         if names.is_empty() {
+            // A folder of the user's need not have them, or may have them as default ones.
+            let larger = LARGER.iter().filter_map(|name| self.catalog.find(name).ok());
+            configs.extend(larger.filter(|config| config.tier != Tier::Smoke));
             configs.extend([self.beside("steps")?, self.beside("clusters")?].concat());
         }
         let mut export = Export::default();

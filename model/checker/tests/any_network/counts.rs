@@ -26,9 +26,8 @@ const PINNED: [(&str, [u64; 3]); 10] = [
 
 /// Configurations with more than 30,000 states. The gate explores them, and compares the counts with the
 /// baseline.
-const LARGE: [&str; 13] = [
+const LARGE: [&str; 11] = [
     "check-quorum-3",
-    "commit-3",
     "election-5",
     "everything-2",
     "figure-8-end-3",
@@ -36,7 +35,6 @@ const LARGE: [&str; 13] = [
     "persistence-3-commands",
     "reads-3",
     "reads-queue-2",
-    "remove-voter-3",
     "replication-3",
     "snapshot-3",
     "snapshot-members-3",

@@ -1,12 +1,13 @@
 //! The enumeration assumes no more than is true.
 
+use raft_checker::baseline::Baseline;
 use raft_checker::check::{Options, Strategy, check_and_look};
 use raft_checker::cluster::server::Server;
-use raft_checker::config::{Catalog, Tier};
+use raft_checker::config::Catalog;
 use raft_checker::control::Control;
 use raft_core::{Index, Input, NodeId, Paper, Role};
 use raft_steps::{Case, LoneServer, Size, Stimulus, Varies};
-use raft_testing::size;
+use raft_testing::{repository, size};
 use raft_view::obligations::Stored;
 use raft_view::snapshot_data::decode;
 use raft_view::verdict::Verdict;
@@ -41,8 +42,9 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
     let catalog = Catalog::embedded().unwrap();
     let few =
         ["election-3", "overwritten-queue-3", "snapshot-2", "recover-members-3", "transfer-2"];
-    let configs =
-        size(few.map(|name| catalog.find(name).unwrap()).to_vec(), catalog.tier(Tier::Smoke));
+    let baseline = Baseline::read(&repository("specs/baseline.toml")).unwrap();
+    let names = size(few.to_vec(), baseline.entries().iter().map(|it| it.name.as_str()).collect());
+    let configs = names.into_iter().map(|name| catalog.find(name).unwrap());
     let strategy = Strategy::Stateright(raft_checker::bounded_network::stateright::Strategy::Dfs);
     let options = Options { strategy, threads: 2, symmetry: true, network: None };
     for config in configs {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use raft_checker::bounded_cluster::BoundedCluster;
-use raft_checker::config::{BoundedConfig, Catalog, Tier};
+use raft_checker::config::{BoundedConfig, Catalog};
 use raft_checker::mutants::{self, Mutant};
 use raft_checker::searches::over_any_network;
 use raft_core::{NodeId, Paper};
@@ -139,12 +139,13 @@ fn raft_core_recovers_from_every_state_with_every_feature() {
     }
 }
 
-/// Returns the first configuration that should expose a mutant, if it is a default one and a driver can have it.
+/// Returns the first configuration that should expose a mutant, if the baseline has it and a driver can have it.
 fn config_of(mutant: &Mutant) -> Option<BoundedConfig> {
-    let fits = |BoundedConfig { settings, script, tier, .. }: &BoundedConfig| {
-        (settings.disk, settings.apply, settings.spares, *tier)
-            == (DiskMode::Atomic, ApplyMode::AtOnce, 0, Tier::Smoke)
+    let baseline = include_str!("../../../../specs/baseline.toml");
+    let fits = |BoundedConfig { name, settings, script, .. }: &BoundedConfig| {
+        (settings.disk, settings.apply, settings.spares) == (DiskMode::Atomic, ApplyMode::AtOnce, 0)
             && script.is_empty()
+            && baseline.contains(&format!("name = \"{name}\""))
     };
     Catalog::embedded().unwrap().find(mutant.configs.first()?).ok().filter(fits)
 }

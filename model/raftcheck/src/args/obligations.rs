@@ -10,7 +10,7 @@ use raft_steps::Scale;
 
 const STEPS_EXAMPLES: &str = "\
 Examples:
-  raftcheck steps                         All slices: about ten seconds
+  raftcheck steps                         All slices: 12 s on two cores
   raftcheck steps follower --entries 5    One slice, with longer logs
   raftcheck steps --mutant CO-01          What a broken obligation looks like: Figure 8
 
