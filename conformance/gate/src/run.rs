@@ -242,7 +242,7 @@ fn in_shard(mut checks: Vec<&Check>, shard: Option<Shard>) -> Vec<Check> {
 
 /// Returns the check that tries the mutants of changed rules; none if no rule has changed.
 fn of_changed_rules(change: &Change) -> Option<Check> {
-    let words = ["raftcheck", "mutants", "--tier", "smoke"].into_iter().map(str::to_owned);
+    let words = ["raftcheck", "mutants"].into_iter().map(str::to_owned);
     (!change.mutants.is_empty()).then(|| Check {
         name: CHANGED_RULES.to_owned(),
         about: format!(

@@ -137,7 +137,10 @@ impl<'a> Results<'a> {
         let Some((tried, tier)) = decided else { return };
         self.done += 1;
         self.cut |= tried.cut;
-        let Some(tier) = tier else { return };
+        let Some(tier) = tier else {
+            writeln!(out, "{:28} is left to the nightly tier", mutant.id);
+            return;
+        };
         report(out, mutant, &tried);
         if let Some(kill) = tried.kill(mutant).filter(|_| self.shows_runs) {
             show(out, mutant, &kill.trace);

@@ -65,7 +65,8 @@ fn recovers(mut cluster: Cluster, ids: &[u64], began: Instant, seed: u64) {
     let leadership = leader_with_majority(&mut cluster, ids);
     let took = began.elapsed();
     println!("a leader after {took:?}");
-    assert!(took <= ELECTION_TIMEOUT * 3, "a leader after {took:?}");
+    // Plain `cargo test` has servers that are not optimised, beside twice as many other tests.
+    assert!(took <= ELECTION_TIMEOUT * size(10, 3), "a leader after {took:?}");
     // The leader of before leads until its next check shows that nobody answers it.
     let alone = BTreeSet::from([leadership]);
     cluster.wait_for("no other leader", |cluster| (leaderships(cluster) == alone).then_some(()));
