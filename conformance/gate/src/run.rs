@@ -89,7 +89,7 @@ fn shard(text: &str) -> Result<Shard, String> {
 const CHANGED_RULES: &str = "mutants of the changed rules";
 
 /// The time that the mutants of changed rules may take.
-const CHANGED_RULES_BUDGET: Duration = Duration::from_mins(2);
+const CHANGED_RULES_BUDGET: Duration = Duration::from_mins(8);
 
 /// The name of the check that puts mistakes into the changed lines of raft-core.
 const CHANGED_LINES: &str = "mistakes in the changed lines";

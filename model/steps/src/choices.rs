@@ -16,10 +16,44 @@ pub(crate) struct Example<'e> {
     pub(crate) names: Vec<NodeId>,
 }
 
+/// All sequences of answers, one after the other. The last answer changes fastest.
+#[derive(Default)]
+pub(crate) struct Odometer {
+    /// The present sequence: each answer, and the highest that it can have.
+    digits: Vec<(u64, u64)>,
+    asked: usize,
+    is_finished: bool,
+}
+
+impl Odometer {
+    /// Calls `make` with the next sequence of answers. Returns none after the last.
+    pub(crate) fn turn<T>(&mut self, make: impl FnOnce(&mut Choices<'_>) -> T) -> Option<T> {
+        if self.is_finished {
+            return None;
+        }
+        self.asked = 0;
+        let made = make(&mut Choices::All(self));
+        while self.digits.pop_if(|(value, highest)| value == highest).is_some() {}
+        match self.digits.last_mut() {
+            Some((value, _)) => *value += 1,
+            None => self.is_finished = true,
+        }
+        Some(made)
+    }
+
+    fn answer(&mut self, lowest: u64, highest: u64) -> u64 {
+        if self.asked == self.digits.len() {
+            self.digits.push((lowest, highest));
+        }
+        self.asked += 1;
+        self.digits[self.asked - 1].0
+    }
+}
+
 /// The source of the answers.
 pub(crate) enum Choices<'c> {
-    /// All sequences of answers, one after the other, like an odometer. Each digit has its value and its highest.
-    All { digits: Vec<(u64, u64)>, asked: usize },
+    /// One of all sequences of answers.
+    All(&'c mut Odometer),
     /// Any numbers, which are cut to the range.
     Drawn(&'c mut dyn FnMut() -> u64),
     /// The answers that make an example.
@@ -27,28 +61,10 @@ pub(crate) enum Choices<'c> {
 }
 
 impl Choices<'_> {
-    /// Calls `make` with every sequence of answers.
+    /// Calls `make` with every sequence of answers, as long as it returns true.
     pub(crate) fn each(mut make: impl FnMut(&mut Choices<'_>) -> bool) {
-        let mut choices = Choices::first();
-        while make(&mut choices) && choices.advance() {}
-    }
-
-    /// Returns the first of all sequences of answers.
-    pub(crate) fn first() -> Choices<'static> {
-        Choices::All { digits: Vec::new(), asked: 0 }
-    }
-
-    /// Goes on to the next sequence of answers. Returns whether there is one.
-    pub(crate) fn advance(&mut self) -> bool {
-        let Choices::All { digits, asked } = self else { return false };
-        *asked = 0;
-        while let Some((value, highest)) = digits.pop() {
-            if value < highest {
-                digits.push((value + 1, highest));
-                return true;
-            }
-        }
-        false
+        let mut odometer = Odometer::default();
+        while odometer.turn(&mut make) == Some(true) {}
     }
 
     /// Chooses a number from `lowest` to `highest`. Returns none if there is none, or if the example has another.
@@ -62,21 +78,8 @@ impl Choices<'_> {
         match self {
             Choices::Like(example) => of(example).filter(|it| (lowest..=highest).contains(it)),
             _ if lowest >= highest => (lowest == highest).then_some(lowest),
-            _ => Some(self.next(lowest, highest)),
-        }
-    }
-
-    fn next(&mut self, lowest: u64, highest: u64) -> u64 {
-        match self {
-            Choices::All { digits, asked } => {
-                if *asked == digits.len() {
-                    digits.push((lowest, highest));
-                }
-                *asked += 1;
-                digits[*asked - 1].0
-            }
-            Choices::Drawn(draw) => lowest + draw() % (highest - lowest + 1),
-            Choices::Like(_) => lowest,
+            Choices::All(odometer) => Some(odometer.answer(lowest, highest)),
+            Choices::Drawn(draw) => Some(lowest + draw() % (highest - lowest + 1)),
         }
     }
 

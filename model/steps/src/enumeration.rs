@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use raft_view::protocol::Protocol;
 
 use crate::case::Case;
-use crate::choices::Choices;
+use crate::choices::{Choices, Odometer};
 use crate::inputs::stimulus;
 use crate::judge::{Fault, Judge};
 use crate::lone_server::LoneServer;
@@ -70,21 +70,12 @@ pub fn enumerate(
         !watch.stop.load(Relaxed)
     });
     watch.all.store(tasks, Relaxed);
-    // Choices that are sent to another thread are always those of all sequences.
-    let odometer = Mutex::new((0, Some(Vec::new())));
+    let beginnings = Mutex::new((0, Odometer::default()));
     let next = || {
-        let (number, digits) = &mut *odometer.lock().unwrap_or_else(PoisonError::into_inner);
-        loop {
-            let mut choices = Choices::All { digits: digits.take()?, asked: 0 };
-            let first = beginning(&mut choices, size);
-            if let (true, Choices::All { digits: next, .. }) = (choices.advance(), choices) {
-                *digits = Some(next);
-            }
-            if let Some(first) = first {
-                *number += 1;
-                return Some((*number, first));
-            }
-        }
+        let (number, odometer) = &mut *beginnings.lock().unwrap_or_else(PoisonError::into_inner);
+        *number += 1;
+        let mut all = std::iter::from_fn(|| odometer.turn(|choices| beginning(choices, size)));
+        Some((*number, all.find_map(|first| first)?))
     };
     share(threads, watch, &|| {
         let (number, first) = next()?;
@@ -155,7 +146,8 @@ impl Outcome {
     }
 }
 
-/// Does tasks on several threads until there are none, or one has broken an obligation. `next` does a task, and returns its number.
+/// Does tasks on several threads until there are none, or one has broken an obligation. `next` does a task, and
+/// returns its number.
 fn share(
     threads: usize,
     watch: &Watch,

@@ -1,14 +1,20 @@
 //! The enumeration assumes no more than is true.
 
+use std::collections::HashSet;
+use std::sync::Mutex;
+
 use raft_checker::baseline::Baseline;
 use raft_checker::check::{Options, Strategy, check_and_look};
 use raft_checker::cluster::server::Server;
 use raft_checker::config::Catalog;
 use raft_checker::control::Control;
-use raft_core::{Index, Input, NodeId, Paper, Role};
-use raft_steps::{Case, LoneServer, Size, Stimulus, Varies};
+use raft_core::{
+    Config, Effect, HaltReason, Index, Input, Node, NodeId, Paper, PersistentState, Role,
+};
+use raft_steps::{Case, LoneServer, Scale, Size, Stimulus, Varies, Watch, enumerate, slices};
 use raft_testing::{repository, size};
 use raft_view::obligations::Stored;
+use raft_view::protocol::{Memory, Protocol};
 use raft_view::snapshot_data::decode;
 use raft_view::verdict::Verdict;
 
@@ -91,7 +97,7 @@ fn a_case_is_not_among_those_of_a_smaller_size() {
 
 #[test]
 fn a_state_that_is_not_well_formed_is_not_generated() {
-    let spoil: [fn(&mut raft_core::Node); 3] = [
+    let spoil: [fn(&mut Node); 3] = [
         |node| node.commit_index = node.log.last_index().next(),
         |node| node.last_applied = Index(node.apply_requested.0 + 1),
         |node| node.role = Role::Follower { leader: Some(NodeId(1)), in_contact: false },
@@ -101,5 +107,37 @@ fn a_state_that_is_not_well_formed_is_not_generated() {
     {
         spoil(&mut case.server.node);
         assert!(!case.is_among(&huge()), "{case:#?}");
+    }
+}
+
+/// Raft-core, which notes every state and input that it is given.
+#[derive(Default)]
+struct Noting(Mutex<Vec<(Node, Input)>>);
+
+impl Protocol for Noting {
+    fn step(&self, node: &mut Node, memory: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
+        self.0.lock().unwrap().push((node.clone(), input.clone()));
+        Paper.step(node, memory, input, effects);
+    }
+
+    fn restart(
+        &self,
+        config: Config,
+        disk: PersistentState,
+        applied: Index,
+    ) -> Result<Node, HaltReason> {
+        Paper.restart(config, disk, applied)
+    }
+}
+
+#[test]
+fn the_enumeration_meets_every_case_that_can_be_drawn_from_its_size() {
+    let (size, noting) = (slices(Scale::new(2, 1, 2))[0].size, Noting::default());
+    let outcome = enumerate(&size, &noting, 3, &Watch::default());
+    assert!(outcome.failure.is_none() && !outcome.stopped);
+    let met: HashSet<_> = noting.0.into_inner().unwrap().into_iter().collect();
+    for case in cases(size, 8).take(20_000) {
+        let Stimulus::Input(input, _) = case.stimulus else { continue };
+        assert!(met.contains(&(case.server.node, input)));
     }
 }
