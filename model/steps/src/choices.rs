@@ -32,13 +32,13 @@ impl Odometer {
             return None;
         }
         self.asked = 0;
-        let made = make(&mut Choices::All(self));
+        let result = make(&mut Choices::All(self));
         while self.digits.pop_if(|(value, highest)| value == highest).is_some() {}
         match self.digits.last_mut() {
             Some((value, _)) => *value += 1,
             None => self.is_finished = true,
         }
-        Some(made)
+        Some(result)
     }
 
     fn answer(&mut self, lowest: u64, highest: u64) -> u64 {
