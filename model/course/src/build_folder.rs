@@ -10,8 +10,10 @@ use raft_support::process::shell;
 use tempfile::TempDir;
 
 use crate::deadline::Deadline;
+use crate::embedded::{IN_TESTS, RAFTDRIVER, REST_OF_HARNESS};
 use crate::error::Error;
 use crate::go::{Go, build, confined, finish, version};
+use crate::instrument::instrumented;
 use crate::solution::Solution;
 use crate::sources::{Files, Sources, language};
 
@@ -22,23 +24,6 @@ const LONGEST_TEST: Duration = Duration::from_secs(20);
 
 /// The most lines of the compiler that are shown.
 const MOST_ERRORS: usize = 12;
-
-macro_rules! embedded {
-    ($folder:expr; $($name:literal)*) => { &[$(($name, include_str!(concat!($folder, $name)))),*] };
-}
-
-/// The files of the harness that a generated test contains.
-pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../go/";
-    "replay.go" "cluster.go" "heal.go" "server.go" "service.go" "message.go" "clock.go" "labrpc.go" "fields.go");
-
-const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
-    "go.mod" "conventions.go" "inspect.go" "locks/locks.go" "locks/once.go" "main.go" "recorder.go"
-    "probe.go" "race.go" "search.go" "stacks.go" "walk.go" "wire.go");
-
-const RAFTDRIVER: &[(&str, &str)] = embedded!(
-    concat!("../", env!("REPOSITORY"), "/model/driver/go/");
-    "go.mod" "bubble.go" "calls.go" "disk.go" "driver.go" "host.go" "notation.go" "protocol.go"
-    "reflect.go" "requests.go" "serve.go" "session.go" "stacks.go");
 
 const OWN_LOCKS: &str = "The solution does not build with raftcheck's locks, and was checked with those of Go. Virtual \
     time stands still while a goroutine waits for one of these, so a deadlock makes a stage INCOMPLETE.";
@@ -148,7 +133,7 @@ impl<'w> BuildFolder<'w> {
     pub(crate) fn explorer(&self, deadline: Deadline<'_>) -> Result<Built, Error> {
         let mut errors = String::new();
         for note in [None, Some(OWN_LOCKS)] {
-            self.write_copy("instrumented", &self.sources.instrumented(note.is_none()))?;
+            self.write_copy("instrumented", &instrumented(&self.sources.files, note.is_none()))?;
             match self.build("instrumented", &["build"], "explorer", deadline) {
                 Err(Error::Build(text)) => errors = text,
                 built => return Ok(Built::Program(confined(&built?, self.most_bytes), note)),

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use raft_cli::interrupt::Interrupt;
 use raft_driver::{Obstacle, Property, Run};
 
 use crate::build_folder::{BuildFolder, Built};
@@ -12,15 +11,17 @@ use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::go::Go;
 use crate::harness::Harness;
+use crate::options::Options;
 use crate::random_runs::walk;
 use crate::report::{Races, Searched, SolutionReport};
 use crate::script::Script;
 use crate::script_of_run;
 use crate::search::{LeftOut, Plan, explore};
 use crate::shrink_script::shrink;
-use crate::solution::Solution;
+use crate::solution::{Lab, Solution};
 use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
 use crate::stage::{Profile, Unfit};
+use crate::{kv, tinykv};
 
 const TIME_TO_PROBE: Duration = Duration::from_secs(20);
 const TIME_TO_REPRODUCE: Duration = Duration::from_secs(2);
@@ -35,24 +36,6 @@ const MOST_SUSPECTS: usize = 3;
 
 const NO_RECOVERIES: &str = "A search that proved nothing was begun again without healing the network. From there \
     on, only random runs have checked can-recover.";
-
-/// The options of a check.
-pub struct Options<'o> {
-    /// The stages to check.
-    pub stages: &'o [Stage],
-    /// The time for searches and random runs. Building, and explaining a violation, come on top.
-    pub time_limit: Duration,
-    /// The memory that each process of the solution may have, in bytes.
-    pub memory_limit: u64,
-    /// The number of processes that explore side by side.
-    pub threads: usize,
-    /// Whether Go's race detector runs as well.
-    pub race: bool,
-    /// It ends the check early.
-    pub interrupt: &'o Interrupt,
-    /// It is told what begins.
-    pub progress: &'o (dyn Fn(&str) + Sync),
-}
 
 #[derive(Clone, Copy)]
 enum Task {
@@ -105,7 +88,17 @@ const TASKS: [(Task, u32); 24] = [
 pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<SolutionReport, Error> {
     let (began, deadline) = (Instant::now(), Deadline::new(options.time_limit, options.interrupt));
     (options.progress)("building");
-    solution.require_labrpc()?;
+    let alone = |parts| {
+        let report = SolutionReport::of_parts(&solution.package, parts);
+        Ok(report.conclude(began.elapsed(), deadline.is_interrupted()))
+    };
+    match solution.lab {
+        Lab::TinyKv => return alone(tinykv::check(go, &solution.package, options)?),
+        Lab::KeyValue => {
+            return alone(Vec::from_iter(kv::check(go, solution, options, options.time_limit)?));
+        }
+        Lab::Raft => solution.require_labrpc()?,
+    }
     let folder = BuildFolder::new(go, solution, options.memory_limit, deadline)?;
     let (command, note) = match folder.explorer(deadline)? {
         Built::Program(command, note) => (command, note),
@@ -148,6 +141,9 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
                 .report
                 .doubt(script.stage(), "A run broke a property, but not when it was taken again."),
         }
+    }
+    if check.report.finding.is_none() && options.stages == Stage::ALL {
+        check.report.parts.extend(kv::check(go, solution, options, options.time_limit / 2)?);
     }
     Ok(check.report.conclude(began.elapsed(), deadline.is_interrupted()))
 }

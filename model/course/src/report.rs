@@ -12,8 +12,10 @@ use raft_view::exit_code::Exit;
 use serde::Serialize;
 
 use crate::counterexample::Counterexample;
+use crate::part::{self, GoTest, Part, Violation};
 use crate::search::Plan;
 use crate::stage::{Profile, Stage};
+use crate::verdict::Verdict;
 use crate::wrap::wrap;
 
 const LIMITS: &str = "HOLDS: no run within the bounds of a line that says \"all\" breaks a property, and no random run \
@@ -27,41 +29,6 @@ const GIVEN_UP: &str = "raftcheck cannot check this stage; the cause is below.";
 const NOT_TRIED: &str =
     "A run without faults has failed before it showed whether this stage is written.";
 
-/// The result of a stage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Verdict {
-    /// A search has come to its end, and nothing is broken.
-    Holds,
-    /// A run breaks a property.
-    Violated,
-    /// A run breaks a property in the explorer, but not as a test of the unchanged solution.
-    Suspected,
-    /// No search has come to its end, or there is a doubt.
-    Incomplete,
-    /// The check has ended at a violation in another stage.
-    Stopped,
-    /// The stage is not written, or not in the form of the lab.
-    NotYet,
-    /// The stage was not asked for.
-    Skipped,
-}
-
-impl Verdict {
-    /// Returns the verdict as a report has it.
-    pub fn word(self) -> &'static str {
-        match self {
-            Verdict::Holds => "HOLDS",
-            Verdict::Violated => "VIOLATED",
-            Verdict::Suspected => "SUSPECTED",
-            Verdict::Incomplete => "INCOMPLETE",
-            Verdict::Stopped => "stopped",
-            Verdict::NotYet => "not yet",
-            Verdict::Skipped => "skipped",
-        }
-    }
-}
-
 /// The result of a check.
 #[derive(Debug, Serialize)]
 pub struct SolutionReport {
@@ -70,6 +37,8 @@ pub struct SolutionReport {
     pub stages: [StageReport; 4],
     /// The run that breaks a property.
     pub finding: Option<Counterexample>,
+    /// The key/value lab, or the projects of TinyKV.
+    pub(crate) parts: Vec<Part>,
     pub(crate) races: Option<Races>,
     pub(crate) notes: Vec<String>,
     interrupted: bool,
@@ -198,11 +167,17 @@ impl SolutionReport {
             package,
             stages,
             finding: None,
+            parts: Vec::new(),
             races: None,
             notes,
             interrupted: false,
             seconds: 0.0,
         }
+    }
+
+    /// Returns the report of a solution whose Raft lab is not checked.
+    pub(crate) fn of_parts(package: &Path, parts: Vec<Part>) -> SolutionReport {
+        SolutionReport { parts, ..SolutionReport::new(package, &Profile::default(), &[], true) }
     }
 
     pub(crate) fn stage(&mut self, stage: Stage) -> &mut StageReport {
@@ -256,6 +231,7 @@ impl SolutionReport {
     pub(crate) fn conclude(mut self, took: Duration, interrupted: bool) -> SolutionReport {
         let worst = self.finding.as_ref().map_or(Verdict::Holds, verdict_of);
         let violated = self.finding.as_ref().map(|it| it.stage);
+        let is_stopped = violated.is_some() || self.violations().next().is_some();
         for it in &mut self.stages {
             let is_sure = it.doubt.is_none() && it.cannot_check.is_none();
             let holds = it.is_searched() && is_sure && !interrupted;
@@ -268,11 +244,11 @@ impl SolutionReport {
                 (Verdict::NotYet, None) if !is_sure => Verdict::Incomplete,
                 (Verdict::Incomplete, _) if holds && it.missing.is_some() => Verdict::NotYet,
                 (Verdict::Incomplete, _) if holds => Verdict::Holds,
-                (Verdict::Incomplete, Some(_)) => Verdict::Stopped,
+                (Verdict::Incomplete, _) if is_stopped => Verdict::Stopped,
                 (verdict, _) => verdict,
             };
         }
-        if violated.is_some() {
+        if is_stopped {
             self.notes.clear();
         }
         SolutionReport { interrupted, seconds: took.as_secs_f64(), ..self }
@@ -280,13 +256,35 @@ impl SolutionReport {
 
     fn has(&self, verdict: Verdict) -> bool {
         self.stages.iter().any(|it| it.verdict == verdict)
+            || self.parts.iter().any(|it| it.verdict == verdict)
+    }
+
+    pub(crate) fn violations(&self) -> impl Iterator<Item = &Violation> {
+        self.parts.iter().filter_map(|part| part.violation.as_ref())
+    }
+
+    /// Returns the run that breaks a property, as a Go test.
+    pub fn test(&self) -> Option<GoTest> {
+        let own = self.finding.as_ref().map(|it| GoTest {
+            text: it.test.clone(),
+            beside: "raft.go".to_owned(),
+            command: it.test_command().to_owned(),
+        });
+        own.or_else(|| self.violations().find_map(|it| it.test.clone()))
+    }
+
+    /// Returns the run that breaks a property, as a log in the lecture's format.
+    pub fn log(&self) -> Option<&str> {
+        let own = self.finding.as_ref().map(|it| it.log.as_str());
+        own.or_else(|| self.violations().find_map(|it| it.log.as_deref()))
     }
 
     /// Returns the name of the property that is broken.
     pub fn broken(&self) -> Option<String> {
         let race =
             self.races.as_ref().and_then(|it| it.found.as_ref()).map(|_| "no-data-race".to_owned());
-        self.finding.as_ref().map(Counterexample::property).or(race)
+        let of_part = self.violations().next().map(|it| it.property.clone());
+        self.finding.as_ref().map(Counterexample::property).or(of_part).or(race)
     }
 
     /// Returns the exit code of a program with this result.
@@ -306,7 +304,10 @@ impl SolutionReport {
     /// Returns the report for people.
     pub fn show(&self, width: usize) -> String {
         let mut out = format!("{} ({:.1} s)\n\n", printable_line(&self.package), self.seconds);
-        self.stages.iter().for_each(|stage| stage.write(&mut out, width));
+        if self.stages.iter().any(|it| it.verdict != Verdict::Skipped) {
+            self.stages.iter().for_each(|stage| stage.write(&mut out, width));
+        }
+        self.parts.iter().for_each(|part| part.write(&mut out, width));
         if let Some(Races { runs, found }) = &self.races {
             let _ = match found {
                 Some(text) => {
@@ -322,7 +323,11 @@ impl SolutionReport {
             let _ = writeln!(out, "\n{}", wrap(&text, "", width));
         }
         let endings = [
-            (self.has(Verdict::Holds) && self.finding.is_none(), LIMITS),
+            (
+                self.stages.iter().any(|it| it.verdict == Verdict::Holds)
+                    && self.broken().is_none(),
+                LIMITS,
+            ),
             (self.interrupted, "The check was interrupted."),
             (
                 Stage::ALL.into_iter().any(|it| self.is_checked(it)) && !self.interrupted,
@@ -338,7 +343,8 @@ impl SolutionReport {
         {
             let _ = writeln!(out, "\n{}", wrap(text, "", width));
         }
-        out + &self.finding.as_ref().map(|it| it.show(width)).unwrap_or_default()
+        out.extend(self.finding.as_ref().map(|it| it.show(width)));
+        out + &self.violations().map(|it| part::show(&it.explanation, width)).join("")
     }
 }
 

@@ -22,6 +22,18 @@ pub struct Solution {
     pub package: PathBuf,
     /// The folder that has labrpc and the course's other packages.
     pub(crate) root: PathBuf,
+    pub(crate) lab: Lab,
+}
+
+/// What is checked of a solution.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lab {
+    /// Its Raft, and then its key/value service if that is written.
+    Raft,
+    /// Its key/value service alone.
+    KeyValue,
+    /// The package `raft` of TinyKV.
+    TinyKv,
 }
 
 impl Solution {
@@ -32,7 +44,7 @@ impl Solution {
 
     /// Returns what stands for a folder of a class that cannot be checked.
     fn without_labrpc(folder: &Path) -> Solution {
-        Solution { package: folder.to_owned(), root: folder.to_owned() }
+        Solution { package: folder.to_owned(), root: folder.to_owned(), lab: Lab::Raft }
     }
 
     fn has_labrpc(&self) -> bool {
@@ -53,7 +65,14 @@ impl Solution {
 ///
 /// If the folder cannot be read, or has none.
 pub fn find(folder: &Path) -> Result<Vec<Solution>, Error> {
-    let mut found = below(&folder.canonicalize().map_err(Error::at(folder))?, DEEPEST);
+    let top = folder.canonicalize().map_err(Error::at(folder))?;
+    if let Some(service) = top.ancestors().take(2).find(|it| is_key_value(it)) {
+        let raft =
+            below(service.parent().unwrap_or(service), 1).into_iter().find(Solution::has_labrpc);
+        let raft = raft.ok_or_else(|| Error::NoSolution(folder.to_owned()))?;
+        return Ok(vec![Solution { lab: Lab::KeyValue, ..raft }]);
+    }
+    let mut found = below(&top, DEEPEST);
     let (first, last) = match &found[..] {
         [only] if only.has_labrpc() => return Ok(found),
         [first, .., last] => (first, last),
@@ -74,7 +93,15 @@ fn below(folder: &Path, depth: usize) -> Vec<Solution> {
     let root = folder.ancestors().skip(1).take(2).find(|it| it.join("labrpc").is_dir());
     let has_raft = go_files(folder).is_ok_and(|files| is_raft(&files));
     if let Some(root) = root.filter(|_| has_raft) {
-        return vec![Solution { package: folder.to_owned(), root: root.to_owned() }];
+        return vec![Solution {
+            package: folder.to_owned(),
+            root: root.to_owned(),
+            lab: Lab::Raft,
+        }];
+    }
+    if go_files(folder).is_ok_and(|files| is_tinykv(&files)) {
+        let root = folder.parent().unwrap_or(folder).to_owned();
+        return vec![Solution { package: folder.to_owned(), root, lab: Lab::TinyKv }];
     }
     // Links are followed only at the top, where a class may be collected. So no circle is.
     let is_open = |it: &PathBuf| depth > 0 && it.is_dir() && (depth == DEEPEST || !it.is_symlink());
@@ -95,6 +122,17 @@ fn is_course(folder: &Path) -> bool {
 fn is_raft(files: &[(String, String)]) -> bool {
     let has = |mark: &&str| files.iter().any(|(_, text)| text.contains(mark));
     [MAKE, "ClientEnd", ") GetState("].iter().all(has)
+}
+
+fn is_key_value(folder: &Path) -> bool {
+    let marks = ["\nfunc StartKVServer(", "\nfunc MakeClerk(", "maxraftstate"];
+    go_files(folder)
+        .is_ok_and(|files| marks.iter().all(|mark| files.iter().any(|it| it.1.contains(mark))))
+}
+
+fn is_tinykv(files: &[(String, String)]) -> bool {
+    let has = |mark: &&str| files.iter().any(|(_, text)| text.contains(mark));
+    ["\nfunc NewRawNode(", "eraftpb"].iter().all(has)
 }
 
 /// Returns what a folder has, without the names that Go ignores.

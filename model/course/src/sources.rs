@@ -167,28 +167,6 @@ impl Sources {
         !self.libraries.iter().all(|it| it.import().contains(PORCUPINE))
             || own.flat_map(|(_, text)| GoHeader::of(text).imports()).any(|it| it == "time")
     }
-
-    /// Returns the files with a short way through labrpc, and if wanted with the harness's locks and sleeps.
-    pub(crate) fn instrumented(&self, with_locks: bool) -> Files {
-        const END: &str = "type ClientEnd struct {";
-        const CALL: &str = "func (e *ClientEnd) Call(";
-        let instrument = |(path, text): (&String, &String)| {
-            let text = if text.contains(END) && text.contains(CALL) {
-                let signature = "method string, args, reply interface{}) bool";
-                let call =
-                    format!("{CALL}{signature} {{ return e.Shortcut(method, args, reply) }}");
-                text.replace(END, &format!("{END} Shortcut func({signature};"))
-                    .replace(CALL, &format!("{call}; func (e *ClientEnd) _("))
-            } else if !with_locks || path.starts_with("labgob/") {
-                text.clone()
-            } else {
-                GoHeader::of(&without_ties(text))
-                    .with_imports(|path| (path == "sync").then(|| "harness/locks".to_owned()))
-            };
-            (path.clone(), text)
-        };
-        self.files.iter().map(instrument).collect()
-    }
 }
 
 /// Returns the minor version of Go for the copy of a module, as far as the toolchain has it.
@@ -198,15 +176,6 @@ pub(crate) fn language(wanted: &str, toolchain: u32) -> u32 {
         // Since Go 1.22, each turn of a loop has its own variables. A module keeps the meaning that it has.
         _ => 21,
     }
-}
-
-/// Makes each sleep longer by the number of its line, in nanoseconds. Timers that run out together do so in a random
-/// order, and a search needs the same one every time.
-fn without_ties(text: &str) -> String {
-    let lines = text.split_inclusive('\n').enumerate();
-    lines
-        .map(|(number, line)| line.replace("time.Sleep(", &format!("time.Sleep({number} + ")))
-        .collect()
 }
 
 #[cfg(test)]

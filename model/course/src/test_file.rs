@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 use raft_cli::text::printable_line;
 
-use crate::build_folder::IN_TESTS;
 use crate::damage::name;
+use crate::embedded::IN_TESTS;
 use crate::script::{Script, ScriptStep};
 
 /// What a test says beside the harness.

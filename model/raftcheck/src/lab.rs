@@ -11,7 +11,7 @@ use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
 use raft_cli::progress::{Progress, Share};
 use raft_cli::text::printable_line;
-use raft_course::{Error, Go, Options, Outcome, Solution, SolutionReport, Stage};
+use raft_course::{Error, Go, GoTest, Options, Outcome, Solution, SolutionReport, Stage};
 use raft_view::exit_code::Exit;
 
 use crate::args::LabArgs;
@@ -118,22 +118,23 @@ impl Lab<'_> {
         self.check_all(|_, checked| result = checked);
         let report = result?;
         out.print(&report.show(self.args.table.width()));
-        match (&report.finding, test) {
-            (Some(finding), Some(file)) => {
-                file.write(finding.test.as_bytes())?;
-                let command = finding.test_command();
-                writeln!(out, "The test is written. With it beside raft.go, run: {command}");
+        let is_missing = (test.is_some() && report.test().is_none())
+            || (log.is_some() && report.log().is_none());
+        match (report.test(), test) {
+            (Some(GoTest { text, beside, command, .. }), Some(file)) => {
+                file.write(text.as_bytes())?;
+                writeln!(out, "The test is written. With it beside {beside}, run: {command}");
             }
             (Some(_), None) => {
                 writeln!(out, "To get that test, add --write-test raftcheck_test.go");
             }
-            (None, test) if test.is_some() || log.is_some() => {
-                writeln!(out, "\nThere is no run to write.");
-            }
             (None, _) => {}
         }
-        if let Some((finding, file)) = report.finding.as_ref().zip(log) {
-            file.write(finding.log.as_bytes())?;
+        if is_missing {
+            writeln!(out, "\nThere is no run to write.");
+        }
+        if let Some((text, file)) = report.log().zip(log) {
+            file.write(text.as_bytes())?;
         }
         Ok(Outcome::new(self.names[0].clone(), Ok(report)))
     }

@@ -1,7 +1,9 @@
 //! `raftcheck lab` on a subject of our own. These tests need Go 1.25.
 
 mod folder;
+mod kv;
 mod styles;
+mod tinykv;
 
 use std::fs;
 use std::process::Command;

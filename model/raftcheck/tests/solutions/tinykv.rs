@@ -1,0 +1,1 @@
+//! The package `raft` of TinyKV.
