@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -15,6 +16,9 @@ var (
 	voteField      = named(`voted?_?(for|to)|vote`)
 	roleField      = named(`(cur|current|raft|server|node)?_?(state|role|status)|identity`)
 	matchField     = named(`match(ed)?_?(index|idx)(es)?`)
+	nextField      = named(`next_?(index|idx)(es)?`)
+	appliedField   = named(`last_?applied(index|idx)?|appl(y|ied)_?(index|idx)?`)
+	baseTermField  = named(`\w*(included?|snap(shot)?)_?(log)?_?term`)
 	termField      = named(`(cur+|current|leader|candidate|follower|reply|response)?term`)
 	entryTermField = named(`\w*term\w*`)
 	indexField     = named(`\w*(last|prev?)_?(log|included?)?_?(index|idx)`)
@@ -60,6 +64,8 @@ func (s *server) state(yield func(string, reflect.Value) bool) {
 
 var entriesField = firstField(func(f field) bool { return isLogName(f.name) && holdsEntries(f.typ) })
 
+var dataField = firstField(func(f field) bool { return f.typ == reflect.TypeFor[[]byte]() })
+
 func holdsEntries(t reflect.Type) bool {
 	return t.Kind() == reflect.Slice && commandField(t.Elem()).index != nil && entryTermField(t.Elem()).index != nil
 }
@@ -73,21 +79,35 @@ func entriesOf(slice reflect.Value) []raftdriver.Entry {
 	return entries
 }
 
-// log returns the log from index 1 on; nil if it is not found. Solutions differ too much in how they count after a
-// snapshot, so it is nil then as well.
-func (s *server) log() []raftdriver.Entry {
+// log returns the end of the stored snapshot, and the entries after it; nil if they are not found.
+// The term of that end is 0 if it is not found.
+func (p *profile) log(s *server) (base raftdriver.Position, entries []raftdriver.Entry) {
 	slice := entriesField.of(reflect.ValueOf(s.raft))
-	if !slice.IsValid() || s.service.snapshot > 0 || len(s.disk.ReadSnapshot()) > 0 {
-		return nil
+	base.Index = uint64(len(decodeSnapshot(string(s.disk.ReadSnapshot()))))
+	if !slice.IsValid() || (!p.ShowsSnapshot && base.Index > 0) || uint64(s.service.snapshot) > base.Index {
+		return base, nil
 	}
-	entries := entriesOf(slice)
-	switch {
-	case len(entries) > 0 && entries[0].Term == 0:
-		return entries[1:]
-	case len(entries) > 0 && entries[0].Command == "nil": // it stands for a snapshot
-		return nil
+	entries = entriesOf(slice)
+	if term, ok := baseTermField.number(reflect.ValueOf(s.raft)); ok && base.Index > 0 {
+		base.Term = uint64(max(term, 0))
 	}
-	return entries
+	if len(entries) > 0 && (entries[0].Term == 0 || (base.Index > 0 && p.Placeholder)) {
+		base.Term, entries = cmp.Or(base.Term, entries[0].Term), entries[1:]
+	} else if len(entries) > 0 && entries[0].Command == "nil" { // it stands for a snapshot that is lost
+		return base, nil
+	}
+	return base, entries
+}
+
+// matches returns matchIndex; nil if it is not found.
+func matches(s *server) (all []int) {
+	for slice := matchField.of(reflect.ValueOf(s.raft)); slice.Kind() == reflect.Slice && len(all) < slice.Len(); {
+		if !slice.Index(len(all)).CanInt() {
+			return nil
+		}
+		all = append(all, max(0, int(slice.Index(len(all)).Int())))
+	}
+	return all
 }
 
 func (s *server) roleText() string {

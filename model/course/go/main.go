@@ -77,7 +77,8 @@ func (j job) run(t *testing.T) *failure {
 	stepsBegun.Add(1)
 	locks.Tracing.Store(j.WithRecords)
 	locks.Contended.Store(0)
-	n := &recorder{job: j, places: map[*call]string{}}
+	n := &recorder{job: j, places: map[*call]string{}, changes: changes{}}
+	locks.Noted = n.note
 	fresh := func(solution Solution) *cluster { return newCluster(t, solution, j.Servers, j.Seed, n) }
 	switch j.Do {
 	case "probe":

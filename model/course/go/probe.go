@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
+	"strings"
 
 	"raftdriver"
 )
@@ -14,12 +15,18 @@ type profile struct {
 	features
 	Elections bool `json:"elections"`
 	// Whether the fields that were found by their names hold what the paper's would.
-	ShowsLog  bool `json:"shows_log"`
-	ShowsVote bool `json:"shows_vote"`
+	ShowsLog      bool `json:"shows_log"`
+	ShowsVote     bool `json:"shows_vote"`
+	ShowsMatch    bool `json:"shows_match"`
+	ShowsSnapshot bool `json:"shows_snapshot"`
+	// Placeholder says that the first entry of the log stands for the snapshot.
+	Placeholder bool `json:"placeholder"`
 	// Zeros has the value of each index while the log is empty. Some solutions count from -1, or send lengths.
 	Zeros map[string]int `json:"zeros,omitempty"`
 	// Roles has the role for each value of the field that holds it.
 	Roles map[string]raftdriver.Role `json:"roles,omitempty"`
+	// Timers are the fields of a leader that hold times, and the lines at which it sleeps.
+	Timers []string `json:"timers,omitempty"`
 	// Shared is the place that starts a goroutine for all servers together.
 	Shared string `json:"shared"`
 	// OtherSnapshots says why the solution's snapshots are none of the lab.
@@ -47,6 +54,7 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 		return c.failure
 	}
 	leader := leaderOf(c.servers)
+	c.clocks[leader.me].run(func() { p.Timers = timers(leader) })
 	p.noteZeros(fresh(p.Solution))
 	p.Commands = true
 	report(p)
@@ -56,13 +64,15 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 	}
 	p.Crashes = slices.ContainsFunc(c.servers, func(s *server) bool { return len(s.disk.ReadRaftState()) > 0 })
 	if !p.Commands || c.failure != nil {
-		p.ShowsLog = p.Commands && len(leader.log()) > 0
+		_, log := p.log(leader)
+		p.ShowsLog = p.Commands && len(log) > 0
 		if c.failure != nil {
 			p.Obstacle = misreadMessages(p.Solution, c.failure)
 		}
 		return c.failure
 	}
 	p.ShowsLog, p.OtherSnapshots = p.showsLog(leader), otherSnapshots(leader)
+	p.ShowsMatch = p.ShowsLog && slices.Max(append(matches(leader), 0)) == p.commit(leader)
 	if p.Snapshots = p.OtherSnapshots == ""; p.Snapshots {
 		report(p)
 		p.probeSnapshot(c, leader)
@@ -76,11 +86,18 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 }
 
 func (p *profile) probeSnapshot(c *cluster, leader *server) {
-	before := len(leader.log())
+	c.take(Step{Server: leader.me, Do: "start"})
+	_, before := p.log(leader)
+	length := func() int { return entriesField.of(reflect.ValueOf(leader.raft)).Len() }
 	c.take(Step{Server: leader.me, Do: "snapshot"})
+	if p.ShowsLog {
+		p.ShowsSnapshot, p.Placeholder = true, length() == 2
+		base, after := p.log(leader)
+		p.ShowsSnapshot = len(after) == 1 && len(before) == int(base.Index)+1 &&
+			after[0].Command == before[base.Index].Command && base.Term <= before[0].Term
+	}
 	c.on(leader.me, func() { leader.passTime(longestPoll, func() bool { return false }) })
-	p.Snapshots = c.failure != nil || len(leader.disk.ReadSnapshot()) > 0 ||
-		(p.ShowsLog && entriesField.of(reflect.ValueOf(leader.raft)).Len() < before)
+	p.Snapshots = c.failure != nil || len(leader.disk.ReadSnapshot()) > 0 || (p.ShowsLog && length() < len(before))
 }
 
 func (p *profile) probeElection(c *cluster) {
@@ -111,11 +128,22 @@ func (p *profile) probeElection(c *cluster) {
 	p.ShowsVote = vote == candidate.me
 }
 
+func timers(s *server) []string {
+	names := strings.Split(whereabouts(ownStacks(), "[sleep", "sleeps"), "\n  ")[1:]
+	for _, f := range allFields(reflect.TypeOf(s.raft)) {
+		if t := pointee(f.typ); t.PkgPath() == "time" && t.Name() != "Duration" {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
 // noteZeros looks at a server and at the requests of a first election.
 func (p *profile) noteZeros(c *cluster) {
 	zeros := zeroListener{listener: c.listener, values: map[string]int{}}
 	c.listener = zeros
 	zeros.note(commitField, reflect.ValueOf(c.servers[0].raft))
+	zeros.note(appliedField, reflect.ValueOf(c.servers[0].raft))
 	c.take(Step{Do: "elect"})
 	for _, s := range c.servers {
 		c.take(Step{Server: s.me, Do: "heartbeat"})
@@ -158,7 +186,8 @@ func (p *profile) commit(s *server) int {
 func (p *profile) showsLog(s *server) bool {
 	commit := p.commit(s)
 	same := func(entry raftdriver.Entry, command any) bool { return entry.Command == raftdriver.Text(command) }
-	log, commands := s.log(), s.service.commands
+	commands := s.service.commands
+	_, log := p.log(s)
 	if slices.ContainsFunc(log, func(entry raftdriver.Entry) bool { return entry.Term == 0 }) {
 		return false // room for later entries, or a field that is not their term
 	}

@@ -8,28 +8,36 @@ import (
 	"slices"
 	"strings"
 
+	locks "harness/locks"
 	"raftdriver"
 )
 
 // mostRecorded limits the steps that are recorded. A healing that fails has thousands.
 const mostRecorded = 800
 
+// mostFrames limits the frames that name a place.
+const mostFrames = 3
+
 // stepRecord describes a step, and its server afterwards. What is not found in the solution is nil.
 type stepRecord struct {
-	Fields   [][2]string        `json:"fields,omitempty"`
-	Term     int                `json:"term"`
-	Leads    bool               `json:"leads"`
-	Role     raftdriver.Role    `json:"role,omitempty"`
-	VotedFor *int               `json:"voted_for"`
-	Commit   *int               `json:"commit"`
-	Log      []raftdriver.Entry `json:"log"`
-	Match    []int64            `json:"match_index,omitempty"`
-	Commands []string           `json:"commands,omitempty"`
-	Started  *[2]int            `json:"started"` // the command and its index
-	Request  *message           `json:"request"`
-	Reply    *message           `json:"reply"`
-	Sent     []*message         `json:"sent,omitempty"`
-	Place    string             `json:"place"` // of the code that takes the step
+	Fields    [][2]string         `json:"fields,omitempty"`
+	Term      int                 `json:"term"`
+	Leads     bool                `json:"leads"`
+	Role      raftdriver.Role     `json:"role,omitempty"`
+	VotedFor  *int                `json:"voted_for"`
+	Commit    *int                `json:"commit"`
+	Log       []raftdriver.Entry  `json:"log"`
+	Snapshot  raftdriver.Position `json:"snapshot"`
+	Match     []int               `json:"match_index,omitempty"`
+	Applied   *int                `json:"last_applied"`
+	Changes   map[string][]change `json:"changes,omitempty"` // by the paper's name of what is changed
+	Contended string              `json:"contended"`         // the place that has taken a lock for which a goroutine had to wait
+	Commands  []string            `json:"commands,omitempty"`
+	Started   *[2]int             `json:"started"` // the command and its index
+	Request   *message            `json:"request"`
+	Reply     *message            `json:"reply"`
+	Sent      []*message          `json:"sent,omitempty"`
+	Place     string              `json:"place"` // of the code that takes the step
 }
 
 // message is a request or a reply, in the solution's words and in the paper's.
@@ -52,12 +60,26 @@ type recorder struct {
 	cluster  *cluster
 	steps    int
 	promises int
+	boots    bool    // whether the present step is a crash
 	made     []*call // in the present step
 	places   map[*call]string
+	changes  changes
+}
+
+// note gives a statement to the server whose clock runs; to none while Make runs.
+func (n *recorder) note(statement string, frames [12]uintptr) {
+	var s *server
+	if c := n.cluster; c != nil {
+		if me := slices.IndexFunc(c.clocks, func(it clock) bool { return it.number == turn.Load() }); me >= 0 && !n.boots {
+			s = c.servers[me]
+		}
+	}
+	n.changes.note(s, statement, frames)
 }
 
 func (n *recorder) begins(step Step) {
 	stepsBegun.Add(1)
+	n.boots = step.Do == "crash"
 	if n.steps++; n.WithSteps && n.steps <= mostRecorded {
 		tell("step", step)
 	}
@@ -74,6 +96,7 @@ func (n *recorder) ends(step Step, it *call) {
 		return
 	}
 	s := n.cluster.servers[step.Server]
+	n.boots = false
 	now := n.describe(s)
 	if promises := n.cluster.promises; len(promises) > n.promises {
 		now.Started = &[2]int{firstCommand + n.promises, promises[n.promises].index}
@@ -94,14 +117,17 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 	}
 	raft, p := reflect.ValueOf(s.raft), &n.Profile
 	now = stepRecord{Fields: p.fields(s), Term: s.term, Leads: s.leads, Role: p.Roles[s.roleText()]}
+	now.Changes, now.Contended = n.changes.take(s), placeOf(stack{locks.Contended.Load()})
+	now.Applied = p.number(appliedField, raft)
 	if p.ShowsVote {
 		now.VotedFor = p.number(voteField, raft)
 	}
 	if p.ShowsLog {
-		now.Log, now.Commit = s.log(), p.number(commitField, raft)
-		for i, match := 0, matchField.of(raft); match.Kind() == reflect.Slice && i < match.Len() && match.Index(i).CanInt(); i++ {
-			now.Match = append(now.Match, match.Index(i).Int())
-		}
+		now.Snapshot, now.Log = p.log(s)
+		now.Commit = p.number(commitField, raft)
+	}
+	if p.ShowsMatch {
+		now.Match = matches(s)
 	}
 	for _, command := range s.service.commands {
 		now.Commands = append(now.Commands, raftdriver.Text(command))
@@ -126,6 +152,10 @@ func (n *recorder) message(it *call, v reflect.Value) *message {
 	if entries := entriesField.of(v); entries.IsValid() {
 		m.Entries = entriesOf(entries)
 	}
+	if data := dataField.of(v); data.IsValid() && data.Len() > 0 { // solutions count its index in many ways
+		index := len(decodeSnapshot(string(data.Bytes())))
+		m.Index = &index
+	}
 	return m
 }
 
@@ -141,7 +171,7 @@ func callers() (frames stack) {
 var placeOf = memoized(func(of stack) string {
 	var places []string
 	frames := runtime.CallersFrames(of[:])
-	for more := true; more; {
+	for more := true; more && len(places) < mostFrames; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
 		if name := frame.Function; strings.HasPrefix(name, "course/") && !strings.Contains(name, "/labrpc.") {

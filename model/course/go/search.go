@@ -13,13 +13,18 @@ import (
 	"raftdriver"
 )
 
-// search says what an exhaustive search sees of a solution.
+// search says what an exhaustive search or a hunt sees of a solution.
 type search struct {
 	Profile profile `json:"profile"`
 	// LateReplies keeps all calls open. Otherwise a reply arrives only for the newest call of its kind, and only
 	// as long as the caller has the same term and role.
 	LateReplies bool `json:"late_replies"`
-	// Ignored are fields that count without end.
+	// Hunts says that nobody compares views. They show votes and followers then, and nothing but the paper's state.
+	Hunts bool `json:"hunts"`
+	// MostHeartbeats is for a server whose fields do not show how far its timers are. Its state has those that it
+	// had at each heartbeat then, and so their number needs a limit. 0 is none.
+	MostHeartbeats int `json:"most_heartbeats"`
+	// Ignored are fields that count without end, or are random.
 	Ignored []string `json:"ignored"`
 }
 
@@ -39,6 +44,7 @@ type driven struct {
 	host    *raftdriver.Host
 	mu      sync.Mutex
 	waiters []*waiter
+	past    []uint32 // its states at the heartbeats
 }
 
 var numbered sync.Once
@@ -113,11 +119,19 @@ func (d *driven) Step(in raftdriver.Input) {
 	case raftdriver.ElectionTimeout:
 		d.electionTimeout()
 	case raftdriver.Heartbeat:
+		if d.MostHeartbeats > 0 {
+			if len(d.past) == d.MostHeartbeats {
+				return
+			}
+			d.past = append(d.past, crc32.ChecksumIEEE(fmt.Append(nil, d.more())))
+		}
 		d.heartbeat()
 	case raftdriver.Propose:
 		d.await("Start", func() { d.raft.Start(firstCommand + int(in.Command[0]-'a')) })
 	case raftdriver.Snapshot:
-		d.await("Snapshot", func() { d.service.do(d.service.takeSnapshot) })
+		if !d.Hunts {
+			d.await("Snapshot", func() { d.service.do(d.service.takeSnapshot) })
+		}
 	case raftdriver.Receive:
 		d.receive(method, decode(encoded{in.Message, d.handler(method).Type.In(1)}), func(reply reflect.Value) {
 			if !d.host.Replaying() {
@@ -157,7 +171,7 @@ func (d *driven) finishStep() {
 
 // View implements [raftdriver.Server].
 func (d *driven) View() raftdriver.View {
-	view := raftdriver.View{Term: uint64(max(d.term, 0)), Role: raftdriver.Follower, More: d.more()}
+	view := raftdriver.View{Term: uint64(max(d.term, 0)), Role: raftdriver.Follower, Disk: "-"}
 	if d.leads {
 		view.Role = raftdriver.Leader
 	} else if d.Profile.Roles[d.roleText()] == raftdriver.Candidate {
@@ -168,18 +182,35 @@ func (d *driven) View() raftdriver.View {
 	}
 	view.Applied = uint64(len(view.Commands))
 	if d.Profile.ShowsLog {
-		view.Log = d.log()
+		_, view.Log = d.Profile.log(d.server)
 		view.Commit = uint64(min(d.Profile.commit(d.server), len(view.Log)))
 		for i := range view.Log {
 			view.Log[i].Command = letter(view.Log[i].Command)
 		}
 	}
+	if d.Hunts {
+		d.addVoteAndFollowers(&view)
+		return view
+	}
+	view.More = d.more()
 	view.Disk = fmt.Sprintf("%x %x", crc32.ChecksumIEEE(d.disk.ReadRaftState()), crc32.ChecksumIEEE(d.disk.ReadSnapshot()))
 	return view
 }
 
+func (d *driven) addVoteAndFollowers(view *raftdriver.View) {
+	if vote, _ := voteField.number(reflect.ValueOf(d.raft)); d.Profile.ShowsVote && 0 <= vote && vote < len(d.host.Servers) {
+		view.VotedFor = uint64(vote + 1)
+	}
+	view.Followers = map[uint64]raftdriver.Progress{}
+	for peer, match := range matches(d.server) {
+		if d.Profile.ShowsMatch && d.leads && peer != d.me {
+			view.Followers[uint64(peer+1)] = raftdriver.Progress{Match: uint64(match), Next: uint64(match + 1)}
+		}
+	}
+}
+
 func (d *driven) more() map[string]string {
-	more := map[string]string{"the service's snapshot": strconv.Itoa(d.service.snapshot)}
+	more := map[string]string{"the service's snapshot": strconv.Itoa(d.service.snapshot), "past": fmt.Sprint(d.past)}
 	for name, value := range d.state {
 		if (d.leads || !leaderOnly(name)) && !slices.Contains(d.Ignored, name) {
 			more["rf."+name] = raftdriver.Text(value, isNoise)

@@ -27,11 +27,16 @@ func stacks() []string {
 	return strings.Split(string(dump()[:runtime.Stack(dump(), true)]), "\n\n")
 }
 
-// waitingGoroutines says where the goroutines of the caller's server are blocked, one line for each.
-func waitingGoroutines() string {
+// ownStacks returns the stacks of the goroutines of the caller's server.
+func ownStacks() []string {
 	all := stacks()
 	bubble := bubblePattern.FindString(all[0])
-	all = slices.DeleteFunc(all, func(stack string) bool { return !strings.Contains(stack, bubble) })
+	return slices.DeleteFunc(all, func(stack string) bool { return !strings.Contains(stack, bubble) })
+}
+
+// waitingGoroutines says where the goroutines of the caller's server are blocked, one line for each.
+func waitingGoroutines() string {
+	all := ownStacks()
 	return whereabouts(all, "[chan send", "waits to send on a channel") +
 		whereabouts(all, "(*ClientEnd).Call(", "waits for a reply") +
 		whereabouts(all, "(*lock).wait(", "waits for a lock")

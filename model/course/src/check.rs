@@ -1,22 +1,25 @@
 //! The check of one solution, from its folder to the report.
 
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use raft_driver::{Obstacle, Property, Run};
 
 use crate::build_folder::{BuildFolder, Built};
+use crate::cause::first_cause;
 use crate::counterexample::Counterexample;
 use crate::damage::{Damage, Failure};
 use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::go::Go;
-use crate::harness::Harness;
+use crate::harness::{Detail, Harness};
+use crate::hunt::hunt;
 use crate::options::Options;
 use crate::random_runs::walk;
 use crate::report::{Races, Searched, SolutionReport};
 use crate::script::Script;
 use crate::script_of_run;
-use crate::search::{LeftOut, Plan, explore};
+use crate::search::{LeftOut, Plan, explore, restless_field};
 use crate::shrink_script::shrink;
 use crate::solution::{Lab, Solution};
 use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
@@ -24,7 +27,7 @@ use crate::stage::{Profile, Unfit};
 use crate::{kv, tinykv};
 
 const TIME_TO_PROBE: Duration = Duration::from_secs(20);
-const TIME_TO_REPRODUCE: Duration = Duration::from_secs(2);
+const TIME_TO_REPRODUCE: Duration = Duration::from_millis(400);
 const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
 const TIME_FOR_RACES: Duration = Duration::from_secs(3);
 
@@ -34,47 +37,46 @@ const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
 /// The most runs that are tried as tests. One that depends on the order of goroutines may pass there.
 const MOST_SUSPECTS: usize = 3;
 
-const NO_RECOVERIES: &str = "A search that proved nothing was begun again without healing the network. From there \
-    on, only random runs have checked can-recover.";
+/// The most findings of the hunt from which random runs go on for long.
+const MOST_PURSUED: usize = 8;
+
+/// The heartbeats of a search in which the fields do not show the timers.
+const FEW_HEARTBEATS: u64 = 2;
 
 #[derive(Clone, Copy)]
 enum Task {
     /// Random runs with so many servers.
     Walk(Stage, usize),
+    Hunt,
+    Pursue,
+    KeyValue,
     Search(Plan),
 }
 
 /// What a check does, each with the most that it takes of the time limit, in percent. What is quick comes first, so
-/// that most mistakes are found within seconds. A search is left out if a larger one has ended before it.
-const TASKS: [(Task, u32); 24] = [
+/// that most mistakes are found within seconds. The smallest search of each stage comes before all larger ones.
+const TASKS: &[(Task, u32)] = &[
     (Task::Walk(Elections, 3), 1),
-    (Task::Walk(Replication, 3), 3),
-    (Task::Walk(Crashes, 3), 3),
+    (Task::Walk(Replication, 3), 2),
+    (Task::Walk(Crashes, 3), 2),
+    (Task::Walk(Snapshots, 3), 4),
     (Task::Walk(Elections, 5), 1),
-    (Task::Search(Plan::of(Elections, 2, 0).late()), 20),
-    (Task::Search(Plan::of(Crashes, 2, 0)), 15),
-    (Task::Walk(Snapshots, 3), 6),
-    (Task::Walk(Replication, 5), 2),
-    (Task::Search(Plan::of(Replication, 1, 1)), 15),
-    (Task::Search(Plan::of(Snapshots, 1, 1)), 20),
-    (Task::Walk(Replication, 3), 6),
-    (Task::Walk(Crashes, 3), 6),
-    (Task::Walk(Snapshots, 3), 6),
     (Task::Walk(Replication, 5), 3),
-    (Task::Walk(Crashes, 5), 2),
+    (Task::Hunt, 8),
+    (Task::Walk(Replication, 3), 8),
+    (Task::Walk(Replication, 5), 8),
+    (Task::Walk(Crashes, 5), 3),
+    (Task::Walk(Crashes, 3), 4),
+    (Task::Walk(Snapshots, 3), 6),
+    (Task::Pursue, 12),
+    (Task::KeyValue, 50),
+    (Task::Search(Plan::of(Elections, 2, 0)), 14),
+    (Task::Search(Plan::of(Replication, 1, 1)), 20),
+    (Task::Search(Plan::of(Crashes, 1, 1)), 24),
+    (Task::Search(Plan::of(Snapshots, 1, 1)), 40),
+    (Task::Search(Plan::of(Elections, 2, 0).late()), 15),
     (Task::Search(Plan::of(Crashes, 2, 1)), 30),
-    (Task::Search(Plan::of(Crashes, 1, 1)), 10),
-    (
-        Task::Search(Plan {
-            servers: 2,
-            failing_calls: true,
-            ..Plan::of(Replication, 1, 2).late()
-        }),
-        8,
-    ),
     (Task::Search(Plan::of(Replication, 2, 2)), 60),
-    (Task::Search(Plan::of(Replication, 2, 1)), 30),
-    (Task::Search(Plan::of(Replication, 1, 2)), 10),
     (Task::Search(Plan::of(Elections, 3, 0)), 10),
     (Task::Search(Plan::of(Snapshots, 1, 2)), 12),
     (Task::Search(Plan::of(Crashes, 2, 2)), 100),
@@ -118,11 +120,14 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
     }
     let deadline = deadline.renewed(options.time_limit);
     let mut check = Check {
+        go,
+        solution,
         options,
         harness,
         deadline,
         report,
         left_out: LeftOut::default(),
+        suspects: Vec::new(),
         seed: 1,
         done: 0,
     };
@@ -141,9 +146,6 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
                 .report
                 .doubt(script.stage(), "A run broke a property, but not when it was taken again."),
         }
-    }
-    if check.report.finding.is_none() && options.stages == Stage::ALL {
-        check.report.parts.extend(kv::check(go, solution, options, options.time_limit / 2)?);
     }
     Ok(check.report.conclude(began.elapsed(), deadline.is_interrupted()))
 }
@@ -204,11 +206,15 @@ fn races(mut detector: Harness, deadline: Deadline<'_>) -> Result<Races, Error> 
 type Found = Option<(Script, Damage)>;
 
 struct Check<'c> {
+    go: &'c Go,
+    solution: &'c Solution,
     options: &'c Options<'c>,
     harness: Harness,
     deadline: Deadline<'c>,
     report: SolutionReport,
     left_out: LeftOut,
+    /// The runs of the hunt that have not yet led to damage.
+    suspects: Vec<Script>,
     /// The first seed that no random run has had.
     seed: u64,
     /// The number of tasks that have ended without a run.
@@ -218,35 +224,64 @@ struct Check<'c> {
 impl Check<'_> {
     fn find(&mut self) -> Result<Found, Error> {
         while let Some(&(task, percent)) = TASKS.get(self.done) {
-            let stage = match task {
-                Task::Walk(stage, _) => stage,
-                Task::Search(plan) => plan.stage(),
-            };
             let time = (self.options.time_limit / 100 * percent).min(self.deadline.left());
+            let is_due = |stage| self.report.is_checked(stage) && !self.deadline.is_over();
             let found = match task {
-                _ if !self.report.is_checked(stage) || self.deadline.is_over() => None,
-                Task::Walk(_, servers) => {
+                _ if std::env::var("ONLY").is_ok_and(|it| {
+                    it != match task {
+                        Task::Walk(..) => "w",
+                        Task::Hunt | Task::Pursue => "h",
+                        _ => "s",
+                    } || self.done > 17
+                }) =>
+                {
+                    None
+                } // DEBUG
+                Task::Walk(stage, servers) if is_due(stage) => {
                     (self.options.progress)(&format!("{stage}: random runs"));
                     self.walk(stage, &Script::empty(servers, 0), time)?
                 }
+                Task::Hunt if is_due(Crashes) => self.hunt(Crashes, time)?,
+                Task::Hunt if is_due(Replication) => self.hunt(Replication, time)?,
                 Task::Search(plan)
-                    if plan.fits(&self.harness.profile) && !self.report.has_covered(plan) =>
+                    if is_due(plan.stage())
+                        && self.report.wants(plan.fitted(&self.harness.profile)) =>
                 {
-                    (self.options.progress)(&format!("{stage}: {plan}"));
-                    self.search(plan, time)?
+                    self.search(plan.fitted(&self.harness.profile), time)?
                 }
-                Task::Search(_) => None,
+                Task::Pursue => self.pursue(time)?,
+                Task::KeyValue => {
+                    self.key_value(self.options.time_limit / 100 * percent)?;
+                    None
+                }
+                _ => None,
             };
-            if found.is_some() {
+            if found.is_some() || self.report.violations().next().is_some() {
                 return Ok(found);
             }
             self.done += 1;
         }
+        if std::env::var("ONLY").is_ok() {
+            return Ok(None);
+        } // DEBUG
         // Where no search can end, random runs get the rest of the time.
         match Stage::ALL.into_iter().rfind(|stage| self.report.is_open(*stage)) {
             Some(stage) => self.walk(stage, &Script::empty(3, 0), self.deadline.left()),
             None => Ok(None),
         }
+    }
+
+    /// Checks the service on top of the Raft, in a time of its own.
+    fn key_value(&mut self, time: Duration) -> Result<(), Error> {
+        let left = self.deadline.left();
+        if self.options.stages == Stage::ALL
+            && self.report.finding.is_none()
+            && !self.deadline.is_interrupted()
+        {
+            self.report.parts.extend(kv::check(self.go, self.solution, self.options, time)?);
+        }
+        self.deadline = self.deadline.renewed(left);
+        Ok(())
     }
 
     fn walk(&mut self, stage: Stage, beginning: &Script, time: Duration) -> Result<Found, Error> {
@@ -280,40 +315,78 @@ impl Check<'_> {
         Ok(None)
     }
 
+    /// Hunts, and takes random runs from the end of each finding until one does damage that a service can see.
+    fn hunt(&mut self, stage: Stage, time: Duration) -> Result<Found, Error> {
+        (self.options.progress)(&format!("{stage}: a hunt"));
+        let (harness, threads, deadline) =
+            (self.harness.fresh(), self.options.threads, self.deadline.renewed(time));
+        let state = Mutex::new((self, Ok(None)));
+        let runs = hunt(&harness, harness.profile.up_to(stage), threads, deadline, &|run| {
+            let (check, found) = &mut *state.lock().expect("nothing panics while it is held");
+            check.suspects.push(script_of_run::script(run));
+            *found = check.walk(stage, &script_of_run::script(run), TIME_TO_REPRODUCE);
+            !matches!(found, Ok(None))
+        });
+        let (check, found) = state.into_inner().expect("nothing panics while it is held");
+        check.report.stage(stage).random_runs += runs;
+        found
+    }
+
+    /// Goes on from the findings of the hunt. One that breaks an obligation keeps its stage from
+    /// holding, even without damage.
+    fn pursue(&mut self, time: Duration) -> Result<Found, Error> {
+        let suspects = std::mem::take(&mut self.suspects);
+        let (mut causes, deadline) = (Vec::new(), self.deadline.renewed(time + TIME_TO_PROBE));
+        for script in suspects.iter().take(MOST_PURSUED) {
+            let played = self.harness.play(script, None, Detail::Records, deadline)?;
+            causes.extend(
+                played
+                    .and_then(|it| first_cause(&it, Damage::DifferentCommands))
+                    .map(|it| (script, it)),
+            );
+        }
+        for (script, _) in &causes {
+            let share = time / u32::try_from(causes.len()).unwrap_or(1);
+            if let Some(found) = self.walk(script.stage().max(Replication), script, share)? {
+                return Ok(Some(found));
+            }
+        }
+        if let Some((script, cause)) = causes.last() {
+            self.report.doubt(script.stage(), &cause.without_damage());
+        }
+        Ok(None)
+    }
+
     /// Explores, and begins again whenever there is something to leave out.
-    fn search(&mut self, plan: Plan, time: Duration) -> Result<Found, Error> {
-        let deadline = self.deadline.renewed(time);
+    fn search(&mut self, mut plan: Plan, time: Duration) -> Result<Found, Error> {
+        (self.options.progress)(&format!("{}: {plan}", plan.stage()));
+        let (stage, deadline) = (plan.stage(), self.deadline.renewed(time));
         loop {
             let report =
                 explore(&self.harness, plan, &self.left_out, self.options.threads, deadline);
-            let mut again = false;
-            if let Some(run) = &report.run {
+            let searched = Searched::of(plan, &report, &self.harness.profile);
+            if std::env::var("HUNT").is_ok() && report.obstacle.is_some() {
+                eprintln!("{plan} {:?}", report.obstacle);
+            } // DEBUG
+            let again = if let Some(run) = &report.run {
                 if let Some(found) =
-                    self.walk(plan.stage(), &script_of_run::script(run), TIME_TO_REPRODUCE)?
+                    self.walk(stage, &script_of_run::script(run), 5 * TIME_TO_REPRODUCE)?
                 {
                     return Ok(Some(found));
                 }
-                again = self.report.is_checked(plan.stage()) && self.dismiss(plan.stage(), run);
-            } else if let Some(Obstacle::Grows(growth)) = &report.obstacle
-                && let Some(field) = growth.field.strip_prefix("rf.")
-            {
+                self.report.is_checked(stage) && self.dismiss(stage, run)
+            } else if let Some(field) = report.obstacle.as_ref().and_then(restless_field) {
                 self.report.notes.push(format!(
                     "The field {field} gets new values without end. The searches ignore it."
                 ));
                 self.left_out.fields.push(field.to_owned());
-                again = true;
-            } else if matches!(report.obstacle, Some(Obstacle::Forgotten(_)))
-                && !plan.failing_calls
-                && self.left_out.has_recoveries(plan)
-            {
-                // Recoveries have failing calls and further terms. Often the fields show enough without those.
-                self.report.stage(plan.stage()).searches.push(Searched::of(plan, &report));
-                self.report.notes.push(NO_RECOVERIES.to_owned());
-                self.left_out.properties.insert(Property::CanRecover);
-                again = true;
-            }
+                true
+            } else {
+                let is_hidden = matches!(report.obstacle, Some(Obstacle::Forgotten(_)));
+                is_hidden && plan.heartbeats.replace(FEW_HEARTBEATS).is_none()
+            };
             if !again || deadline.is_over() {
-                self.report.stage(plan.stage()).searches.push(Searched::of(plan, &report));
+                self.report.stage(stage).searches.push(searched);
                 return Ok(None);
             }
         }
@@ -328,8 +401,6 @@ impl Check<'_> {
             property.name()
         );
         match property {
-            // The search knows no time. The same recoveries have just succeeded with the solution's timers.
-            Property::CanRecover => {}
             Property::OwnTermCommit | Property::CommittedOnMajority => self.report.notes.push(text),
             _ => {
                 self.report.doubt(stage, &text);

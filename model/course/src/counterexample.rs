@@ -8,15 +8,17 @@ use raft_view::table::{Row, table_of_rows};
 use serde::Serialize;
 
 use crate::build_folder::BuildFolder;
+use crate::cause::{Cause, first_cause};
 use crate::damage::{Damage, Failure, name};
 use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::exit_cause::cause_of_exit;
-use crate::figure_2::{Deviation, first_deviation};
 use crate::harness::{Detail, Harness};
+use crate::record::{Change, RunRecord};
 use crate::run_table;
 use crate::script::{Script, StepKind};
 use crate::stage::Stage;
+use crate::stall::stall;
 use crate::test_file::TestFile;
 use crate::wrap::wrap;
 
@@ -36,7 +38,10 @@ const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchang
     second opinion on those.";
 
 const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way. It may need goroutines \
-    to run in a certain order. A test also stalls if a goroutine sleeps while it holds a lock.";
+    to run in a certain order.";
+
+const HELD_LOCK: &str = "is held during a sleep or a send. Virtual time stands still while another goroutine waits for \
+    a lock of Go.";
 
 /// A run that breaks a property.
 #[derive(Debug, Serialize)]
@@ -50,7 +55,11 @@ pub struct Counterexample {
     run: Vec<Row>,
     /// Whether the run goes on after its last row.
     cut: bool,
-    deviation: Option<Deviation>,
+    deviation: Option<Cause>,
+    /// What a cluster that does not recover ends with.
+    stall: Option<String>,
+    /// The places to look at, each with its statement if that is known.
+    look_at: Vec<String>,
     /// The first step whose request is later than labrpc would let it be.
     late_request: Option<usize>,
     /// Whether a service stops reading `applyCh` in the run.
@@ -89,7 +98,13 @@ impl Counterexample {
             return Ok(None);
         };
         played.hide_idle_failures();
-        let deviation = first_deviation(&played, damage);
+        let deviation = first_cause(&played, damage);
+        let (stall, places) = (damage == Damage::NoRecovery).then(|| stall(&played)).unzip();
+        let places = deviation
+            .as_ref()
+            .map(|it| it.places.clone())
+            .or(places)
+            .unwrap_or_else(|| sender(&played, damage));
         let marked = deviation.as_ref().map_or(0, |it| it.step);
         let mut run = run_table::rows(&played, script.servers, marked);
         for row in &mut run {
@@ -111,7 +126,7 @@ impl Counterexample {
         let package = folder.solution.name();
         let (confirmed, test_obstacle) =
             match folder.test(&file.text(&format!("course/{package}")), deadline) {
-                Ok(Some(errors)) => compare(&errors, &failure),
+                Ok(Some(errors)) => compare(&errors, &failure, &played),
                 Ok(None) | Err(Error::Interrupted) => (false, None),
                 Err(Error::Build(errors)) => (false, Some(errors)),
                 Err(error) => return Err(error),
@@ -127,7 +142,9 @@ impl Counterexample {
             log: run_table::log(&played, &run),
             failure,
             run,
+            stall: stall.filter(|_| deviation.is_none()),
             deviation,
+            look_at: places.iter().map(look_at).collect(),
             confirmed,
             test_obstacle,
             test_command,
@@ -145,7 +162,13 @@ impl Counterexample {
 
     pub(crate) fn show(&self, width: usize) -> String {
         let wrap = |text: &str| wrap(text, "", width);
-        let mut parts = Vec::new();
+        let verdict = if self.confirmed { "VIOLATED" } else { "SUSPECTED" };
+        let mut parts =
+            vec![wrap(&format!("{verdict} {}: {}", self.property(), self.failure.text))];
+        parts.extend(self.deviation.as_ref().map(|it| wrap(&it.to_string())));
+        parts.extend((!self.look_at.is_empty()).then(|| wrap(&self.look_at.join("\n"))));
+        parts.extend(self.stall.as_deref().map(wrap));
+        parts.push(wrap(demand(self.failure.damage)));
         if !self.run.is_empty() {
             let names = (0..self.servers).map(|server| format!("S{server}")).collect_vec();
             let table = table_of_rows(&names, &self.run, width);
@@ -153,10 +176,6 @@ impl Counterexample {
             let rest = if self.cut { "\n        and so on" } else { "" };
             parts.push(format!("{}{rest}", table.trim_end()));
         }
-        let verdict = if self.confirmed { "VIOLATED" } else { "SUSPECTED" };
-        parts.push(wrap(&format!("{verdict} {}: {}", self.property(), self.failure.text)));
-        parts.push(wrap(demand(self.failure.damage)));
-        parts.extend(self.deviation.as_ref().map(|it| wrap(&it.to_string())));
         parts.extend(self.late_request.map(|step| wrap(&format!(
             "The request of step {step} arrives late. labrpc delays a request by 27 ms at most, so the course's tests \
              seldom or never take this run. Raft has to cope with any delay."
@@ -175,13 +194,41 @@ impl Counterexample {
     }
 }
 
-/// Returns whether a test that has failed shows the same damage, and the failure of the harness if it shows one.
-fn compare(errors: &str, failure: &Failure) -> (bool, Option<String>) {
+/// Returns the statement that has given a service what it must not get.
+fn sender(played: &RunRecord, damage: Damage) -> Vec<Change> {
+    let is_sent = matches!(
+        damage,
+        Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack
+    );
+    let last = played.steps.last().filter(|_| is_sent).map(|it| it.0.server);
+    let records =
+        played.steps.iter().rev().filter(|it| Some(it.0.server) == last).flat_map(|it| &it.1);
+    let sends = records.filter_map(|it| it.changes.get("applyCh")).flat_map(|it| it.iter().rev());
+    sends.unique_by(|it| &it.statement).take(2).cloned().collect()
+}
+
+fn look_at(Change { statement, place }: &Change) -> String {
+    if statement.is_empty() {
+        format!("Look at {place}.")
+    } else {
+        format!("Look at {place}:\n    {statement}")
+    }
+}
+
+/// Returns whether a test that has failed shows the same damage, and what stands in its way if that is known.
+fn compare(errors: &str, failure: &Failure, played: &RunRecord) -> (bool, Option<String>) {
     // Only `replay.go` ends a test in an orderly way.
     if errors.contains("--- FAIL") {
         let damage =
             if failure.damage == Damage::BusyLoop { Damage::Deadlock } else { failure.damage };
-        return (errors.contains(&format!("breaks {}:", name(damage))), None);
+        let is_same = errors.contains(&format!("breaks {}:", name(damage)));
+        let records = played.steps.iter().flat_map(|it| &it.1);
+        let held = records.map(|it| &it.contended).find(|it| !it.is_empty());
+        let held = held.filter(|_| !is_same && errors.contains("breaks comes-to-rest:"));
+        return (
+            is_same,
+            held.map(|place| format!("The lock that is taken in {place} {HELD_LOCK}")),
+        );
     }
     match cause_of_exit(errors) {
         Failure { damage: Damage::HarnessFailed, text } => (false, Some(text)),
@@ -229,13 +276,18 @@ fn demand(damage: Damage) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use super::{Damage, Failure, compare};
+    use super::{Damage, Failure, RunRecord, compare};
 
     #[test]
     fn a_test_that_ends_in_its_harness_confirms_no_panic() {
         let failure = Failure { damage: Damage::Panic, text: String::new() };
         let confirms = |function| {
-            compare(&format!("panic: x\n\ngoroutine 1:\n{function}()\n\ta.go:1\n"), &failure).0
+            compare(
+                &format!("panic: x\n\ngoroutine 1:\n{function}()\n\ta.go:1\n"),
+                &failure,
+                &RunRecord::default(),
+            )
+            .0
         };
         assert!(confirms("course/raft.(*Raft).Start"));
         assert!(!confirms("course/raft_test.(*service).read"));

@@ -10,7 +10,7 @@ pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../go/";
     "replay.go" "cluster.go" "heal.go" "server.go" "service.go" "message.go" "clock.go" "labrpc.go" "fields.go");
 
 pub(crate) const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
-    "go.mod" "conventions.go" "inspect.go" "locks/locks.go" "locks/notes.go" "locks/once.go" "main.go" "recorder.go"
+    "go.mod" "changes.go" "conventions.go" "inspect.go" "locks/locks.go" "locks/notes.go" "locks/once.go" "main.go" "recorder.go"
     "probe.go" "race.go" "search.go" "stacks.go" "walk.go" "wire.go");
 
 pub(crate) const RAFTDRIVER: &[(&str, &str)] = embedded!(

@@ -14,6 +14,7 @@
 //! | show results | `report`, `results_page`, [`columns`] |
 
 mod build_folder;
+mod cause;
 mod check;
 pub mod columns;
 mod counterexample;
@@ -22,15 +23,16 @@ mod deadline;
 mod embedded;
 mod error;
 mod exit_cause;
-mod figure_2;
 mod former_paths;
 mod go;
 mod go_imports;
 mod go_list;
 mod harness;
+mod hunt;
 mod instrument;
 mod kv;
 mod notes;
+mod observer;
 mod options;
 mod package_layout;
 mod part;
@@ -46,6 +48,7 @@ mod shrink_script;
 mod solution;
 mod sources;
 mod stage;
+mod stall;
 mod test_file;
 mod tinykv;
 mod verdict;

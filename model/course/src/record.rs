@@ -1,7 +1,9 @@
 //! What the harness records of a run; see `recorder.go`.
 
+use std::collections::BTreeMap;
+
 use itertools::Itertools as _;
-use raft_driver::{Entry, Role};
+use raft_driver::{Entry, Position, Role};
 use serde::Deserialize;
 
 use crate::damage::{Damage, Failure};
@@ -53,8 +55,16 @@ pub(crate) struct StepRecord {
     pub(crate) role: Option<Role>,
     pub(crate) voted_for: Option<i64>,
     pub(crate) commit: Option<i64>,
+    /// The end of the snapshot. Its term is 0 if that is not known.
+    pub(crate) snapshot: Position,
+    /// The entries after the snapshot.
     pub(crate) log: Option<Vec<Entry>>,
-    pub(crate) match_index: Vec<i64>,
+    pub(crate) match_index: Vec<u64>,
+    pub(crate) last_applied: Option<i64>,
+    /// The statements that have changed the `term`, the `vote`, and so on.
+    pub(crate) changes: BTreeMap<String, Vec<Change>>,
+    /// The place that has taken the last lock for which a goroutine had to wait.
+    pub(crate) contended: String,
     /// What the service has.
     pub(crate) commands: Vec<String>,
     /// The command that `Start` has accepted, and its index.
@@ -64,6 +74,45 @@ pub(crate) struct StepRecord {
     pub(crate) sent: Vec<Message>,
     /// The function that takes the step, with its line.
     pub(crate) place: String,
+}
+
+/// A statement that has changed a field, or sent on a channel.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+pub(crate) struct Change {
+    pub(crate) statement: String,
+    pub(crate) place: String,
+}
+
+impl StepRecord {
+    /// Returns the first and the last statement that have changed the first of some things which the step has
+    /// changed; or else the function that takes the step.
+    pub(crate) fn places(&self, step: &ScriptStep, things: &[&str]) -> Vec<Change> {
+        if let Some(all) = things.iter().find_map(|thing| self.changes.get(*thing)) {
+            return all.first().into_iter().chain(all.last()).unique().cloned().collect();
+        }
+        let place = match (step.what, self.sent.first()) {
+            (StepKind::Start, _) => "Start".to_owned(),
+            (StepKind::Crash, _) => "Make".to_owned(),
+            (StepKind::Snapshot, _) => "Snapshot".to_owned(),
+            (StepKind::Reply | StepKind::Fail, _) => {
+                format!("what follows the call in {}", self.place)
+            }
+            (StepKind::Timeout, Some(sent)) => {
+                format!("what comes before the call in {}", sent.place)
+            }
+            _ => self.place.clone(),
+        };
+        Change::at(&place)
+    }
+}
+
+impl Change {
+    /// Returns a place without its statement; nothing if the place is not known.
+    pub(crate) fn at(place: &str) -> Vec<Change> {
+        Vec::from_iter(
+            (!place.is_empty()).then(|| Change { place: place.to_owned(), ..Change::default() }),
+        )
+    }
 }
 
 /// A request or a reply.
@@ -83,4 +132,14 @@ pub(crate) struct Message {
     /// 1 for success, and for a granted vote.
     pub(crate) success: Option<i64>,
     pub(crate) entries: Option<Vec<Entry>>,
+}
+
+impl Message {
+    pub(crate) fn is_vote(&self) -> bool {
+        self.method.to_lowercase().contains("vote")
+    }
+
+    pub(crate) fn is_snapshot(&self) -> bool {
+        self.method.to_lowercase().contains("snap")
+    }
 }

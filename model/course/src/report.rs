@@ -19,7 +19,7 @@ use crate::verdict::Verdict;
 use crate::wrap::wrap;
 
 const LIMITS: &str = "HOLDS: no run within the bounds of a line that says \"all\" breaks a property, and no random run \
-    did. The network was healed at the end of each random run, but at most in a sample of the states of a search. \
+    did. Only random runs heal the network, and check can-recover. \
     Crashes and snapshots have no bound. \"No late replies\": only the newest call of each kind to a peer gets a \
     reply, and only in its term. Everywhere, a server's goroutines run in one order, and come to rest before its next \
     input or crash.";
@@ -81,19 +81,29 @@ pub(crate) struct Races {
 }
 
 impl Searched {
-    pub(crate) fn of(plan: Plan, report: &raft_driver::Report) -> Searched {
+    pub(crate) fn of(plan: Plan, report: &raft_driver::Report, profile: &Profile) -> Searched {
         let obstacle = match &report.obstacle {
             Some(Obstacle::Grows(growth)) => {
                 Some(format!("{} gets new values without end", growth.field))
             }
             Some(Obstacle::Forgotten(it)) => {
                 let input = kind_of_input(&it.input);
+                let what = it.differences.iter().map(|it| it.field.trim_start_matches("rf."));
+                let what = what
+                    .filter(|it| !["calls", "goroutines in calls", "past", "disk"].contains(it))
+                    .take(4)
+                    .join(", ");
                 Some(format!(
-                    "at {input}, the time or a local variable decides more than the fields of Raft show"
+                    "at {input}, two servers with equal fields differ in: {what}. A local variable decides that, \
+                     or a timer ({})",
+                    profile.timers.join(", ")
                 ))
             }
             Some(Obstacle::Driver(error)) if error.problem.contains("deterministic") => {
-                Some("a server does different things after the same inputs".to_owned())
+                let fields = error.problem.split('`').skip(1).step_by(2).take(4).join(", ");
+                Some(format!(
+                    "after the same inputs, a server differs in: {fields}. Go chooses at random in a select or a map"
+                ))
             }
             Some(Obstacle::Driver(error)) => error.problem.lines().next().map(str::to_owned),
             None if report.summary.verdict == raft_driver::Verdict::Vacuous => Some(
@@ -194,12 +204,9 @@ impl SolutionReport {
         self.is_checked(stage) && !self.stages[stage as usize].is_searched()
     }
 
-    /// Returns whether an ended search of the same stage has had all runs of this one.
-    pub(crate) fn has_covered(&self, plan: Plan) -> bool {
-        self.stages[plan.stage() as usize]
-            .searches
-            .iter()
-            .any(|it| it.complete && it.plan.covers(plan))
+    /// Returns whether a search is new, and all smaller ones of its stage have come to their ends.
+    pub(crate) fn wants(&self, plan: Plan) -> bool {
+        self.stages[plan.stage() as usize].searches.iter().all(|it| it.complete && it.plan != plan)
     }
 
     /// Keeps a stage from holding.

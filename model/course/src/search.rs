@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use raft_cli::options::shell_word;
 use raft_driver::{
-    ANY, About, Answer, Bounds, Connection, Control, Driver, DriverError, Options, Pipe, Property,
-    PropertySet, Recovery, Report, Request, check_with,
+    ANY, About, Answer, Bounds, Connection, Control, Driver, DriverError, Obstacle, Options, Pipe,
+    Property, PropertySet, Recovery, Report, Request, check_with,
 };
 use raft_explore::control::StopReason;
 use raft_support::quantity::counted;
@@ -32,7 +32,10 @@ pub(crate) struct Plan {
     pub(crate) snapshots: bool,
     /// Whether all calls stay open; see `search.go`.
     pub(crate) late_replies: bool,
-    pub(crate) failing_calls: bool,
+    /// No search lets calls fail by choice: random runs and the hunt do.
+    failing_calls: bool,
+    /// The most heartbeats from a start to a crash; see `search.go`.
+    pub(crate) heartbeats: Option<u64>,
 }
 
 impl Plan {
@@ -48,6 +51,7 @@ impl Plan {
             snapshots,
             late_replies: false,
             failing_calls: false,
+            heartbeats: None,
         }
     }
 
@@ -64,19 +68,13 @@ impl Plan {
         }
     }
 
-    /// Returns whether another search differs only by fewer terms or commands.
-    pub(crate) fn covers(self, other: Plan) -> bool {
-        self == Plan {
-            terms: self.terms.max(other.terms),
-            commands: self.commands.max(other.commands),
-            ..other
+    /// Returns the search without commands if they are not written, but crashes can be checked.
+    pub(crate) fn fitted(self, profile: &Profile) -> Plan {
+        if self.crashes && !profile.features.commands {
+            Plan::of(Stage::Crashes, 2, 0)
+        } else {
+            self
         }
-    }
-
-    /// Returns whether everything that the search needs is written.
-    pub(crate) fn fits(self, profile: &Profile) -> bool {
-        (self.commands == 0 || profile.features.commands)
-            && (!self.crashes || profile.features.crashes)
     }
 }
 
@@ -88,7 +86,7 @@ impl fmt::Display for Plan {
             (self.commands > 0, &counted(self.commands.into(), "command")),
             (self.crashes, "crashes"),
             (self.snapshots, "snapshots"),
-            (self.failing_calls, "failing calls"),
+            (self.heartbeats.is_some(), &counted(self.heartbeats.unwrap_or(0), "heartbeat")),
             (true, if self.late_replies { "late replies" } else { "no late replies" }),
         ];
         out.pad(&itertools::join(parts.iter().filter(|it| it.0).map(|it| it.1), ", "))
@@ -98,17 +96,10 @@ impl fmt::Display for Plan {
 /// What searches have learned to leave out.
 #[derive(Default)]
 pub(crate) struct LeftOut {
-    /// Fields that count without end.
+    /// Fields that count without end, or are random.
     pub(crate) fields: Vec<String>,
-    /// Properties that were broken without damage, or that keep a search from its end.
+    /// Properties that were broken without damage.
     pub(crate) properties: PropertySet,
-}
-
-impl LeftOut {
-    /// Returns whether a search heals the network in a sample of its states.
-    pub(crate) fn has_recoveries(&self, plan: Plan) -> bool {
-        plan.commands > 0 && !self.properties.contains(Property::CanRecover)
-    }
 }
 
 /// Explores until the end, a violation, or the deadline.
@@ -121,13 +112,8 @@ pub(crate) fn explore(
 ) -> Report {
     let mut profile = harness.profile.clone();
     profile.shows_log &= !plan.snapshots;
-    let config =
-        json!({"profile": profile, "late_replies": plan.late_replies, "ignored": left_out.fields});
-    let pipe = Pipe::new(&format!(
-        "export RAFTCHECK_SEARCH={}; {}",
-        shell_word(&config.to_string()),
-        harness.command
-    ));
+    let config = json!({"profile": profile, "late_replies": plan.late_replies, "ignored": left_out.fields,
+        "most_heartbeats": plan.heartbeats});
     let any = |wanted| if wanted { ANY } else { 0 };
     let bounds = Bounds {
         servers: plan.servers,
@@ -135,8 +121,8 @@ pub(crate) fn explore(
         commands: plan.commands,
         crashes: any(plan.crashes),
         snapshots: any(plan.snapshots),
-        failing_calls: plan.failing_calls,
-        recovery: if left_out.has_recoveries(plan) { Recovery::Sample } else { Recovery::None },
+        failing_calls: false,
+        recovery: Recovery::None,
         ..Bounds::default()
     };
     // Many correct solutions let commitIndex go back, or note their leader in votedFor.
@@ -147,7 +133,7 @@ pub(crate) fn explore(
     }
     let (options, control) =
         (Options { threads, except, ..Options::default() }, Control::default());
-    let driver = Until(pipe, deadline.renewed(deadline.left().saturating_add(GRACE)));
+    let driver = driver(harness, &config, deadline);
     let look = || {
         if deadline.is_over() {
             control.stop(StopReason::TimeLimit);
@@ -155,7 +141,30 @@ pub(crate) fn explore(
     };
     let report = watched(POLL_INTERVAL, look, || check_with(&driver, &bounds, &options, &control));
     let report = report.expect("the bounds are valid, and there are no checkpoints");
-    Report { obstacle: report.obstacle.filter(|_| !driver.1.is_over()), ..report }
+    Report { obstacle: report.obstacle.filter(|_| !deadline.is_over()), ..report }
+}
+
+/// Returns the field of `Raft` that counts without end, or that differs after the same inputs.
+pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
+    match obstacle {
+        Obstacle::Grows(growth) => growth.field.strip_prefix("rf."),
+        // A field that is random from the first start on, such as a name for a log.
+        Obstacle::Driver(error) if error.request.as_ref()?.ends_with("[]}") => {
+            error.problem.split_once("`rf.")?.1.split('`').next()
+        }
+        _ => None,
+    }
+}
+
+/// Returns the solution as a driver; see `search.go`.
+pub(crate) fn driver<'i>(
+    harness: &Harness,
+    config: &serde_json::Value,
+    deadline: Deadline<'i>,
+) -> impl Driver + use<'i> {
+    let line =
+        format!("export RAFTCHECK_SEARCH={}; {}", shell_word(&config.to_string()), harness.command);
+    Until(Pipe::new(&line), deadline.renewed(deadline.left().saturating_add(GRACE)))
 }
 
 /// A driver or a connection that fails after a deadline. A stopped search finishes the state that it is at, and that
@@ -182,17 +191,5 @@ impl Connection for Until<'_, Box<dyn Connection + '_>> {
             });
         }
         self.0.ask(request)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Plan, Stage};
-
-    #[test]
-    fn a_search_covers_only_those_with_less_of_the_same() {
-        let plan = |terms, commands| Plan::of(Stage::Replication, terms, commands);
-        let others = [plan(1, 2), plan(3, 1), plan(1, 3), plan(1, 1).late()];
-        assert_eq!(others.map(|other| plan(2, 2).covers(other)), [true, false, false, false]);
     }
 }

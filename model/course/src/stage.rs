@@ -83,10 +83,16 @@ pub(crate) struct Profile {
     pub(crate) polls_votes: bool,
     pub(crate) shows_log: bool,
     shows_vote: bool,
+    shows_match: bool,
+    shows_snapshot: bool,
+    placeholder: bool,
     #[serde(default)]
     roles: BTreeMap<String, String>,
     #[serde(default)]
     zeros: BTreeMap<String, i64>,
+    /// The fields that hold times, and the lines that sleep.
+    #[serde(skip_serializing, default)]
+    pub(crate) timers: Vec<String>,
     /// The place that starts a goroutine for all servers together; empty if there is none.
     #[serde(skip_serializing)]
     pub(crate) shared: String,

@@ -12,13 +12,16 @@ use crate::check::{Breach, Check, Harm};
 use crate::hosts::{Hosts, Path, Reaction, place};
 use crate::judge::ledger::Ledger;
 use crate::judge::{self, Shown};
-use crate::network::{Network, Packet};
+use crate::network::{Fate, Network, Packet};
 use crate::script::{Event, Mention, Script, Trigger};
 
 /// What all clusters of a hunt have in common.
 #[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Conventions {
     pub(crate) is_ordered: bool,
+    pub(crate) never_crashes: bool,
+    pub(crate) never_repeats: bool,
     /// Whether a change of the members may have an effect that no entry shows.
     pub(crate) hides_members: bool,
 }
@@ -145,10 +148,16 @@ impl Cluster {
     pub(crate) fn allows(&self, server: u64, stimulus: &Stimulus) -> bool {
         let view = self.view(server);
         let is_possible = match stimulus {
-            Stimulus::Arrival(letter) => self.network.packet(*letter).reaches(view),
+            Stimulus::Arrival(letter) => {
+                let is_repeated = self.network.letters[*letter].fate == Fate::Arrived;
+                self.network.packet(*letter).reaches(view)
+                    && !(is_repeated && self.conventions.never_repeats)
+            }
             Stimulus::Failure(letter) => self.calls(server).contains(letter),
             Stimulus::Local(input) => match **input {
-                Input::Restart { writes } => return writes.is_none() && !self.is_over,
+                Input::Restart { writes } => {
+                    return writes.is_none() && !self.is_over && !self.conventions.never_crashes;
+                }
                 Input::Snapshot => view.applied > view.snapshot.index,
                 Input::Fail { to, .. } => self.conventions.is_ordered && to != server,
                 Input::Transfer { to } => self.leads(server) && to != server,

@@ -84,7 +84,9 @@ pub fn hunt_with(
     // The greeting may wait for a build.
     hosts.connection(1)?;
     let began = Instant::now();
-    let capabilities = survey(&mut hosts, &sizes.into_iter().unique().collect_vec())?;
+    let mut capabilities = survey(&mut hosts, &sizes.into_iter().unique().collect_vec())?;
+    capabilities.conventions.never_crashes = !options.crashes;
+    capabilities.conventions.never_repeats = !options.repeats;
     let board = Board::new(options, control, listener, began);
     let firsts = match &options.from {
         Some(script) => vec![follow_exactly(&mut hosts, &capabilities, script, false)?],

@@ -35,6 +35,10 @@ pub struct Options {
     pub until_first: bool,
     /// How it looks.
     pub method: Method,
+    /// Whether servers crash in long runs. A Raft that stores nothing yet is hunted without.
+    pub crashes: bool,
+    /// Whether a message may arrive twice in long runs, where the network is not ordered.
+    pub repeats: bool,
 }
 
 /// How a hunt looks for bugs.
@@ -64,6 +68,8 @@ impl Default for Options {
             from: None,
             until_first: false,
             method: Method::default(),
+            crashes: true,
+            repeats: true,
         }
     }
 }

@@ -19,7 +19,7 @@ const USUAL: u64 = 3;
 pub(crate) fn survey(hosts: &mut Hosts<'_>, sizes: &[u64]) -> Result<Capabilities, DriverError> {
     let connection = hosts.connection(1)?;
     let (about, is_ordered) = (connection.about(), connection.needs_order());
-    let conventions = Conventions { is_ordered, hides_members: true };
+    let conventions = Conventions { is_ordered, hides_members: true, ..Conventions::default() };
     let mut survey = Survey {
         hosts,
         capabilities: Capabilities { about, conventions, ..Capabilities::default() },

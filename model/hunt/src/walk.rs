@@ -190,7 +190,8 @@ impl Walk<'_, '_> {
         let (cluster, network) = (&*self.cluster, &self.cluster.network);
         let is_possible = |letter: &usize| {
             let packet = network.packet(*letter);
-            at.is_none_or(|at| at == packet.to) && packet.reaches(cluster.view(packet.to))
+            at.is_none_or(|at| at == packet.to)
+                && cluster.allows(packet.to, &Stimulus::Arrival(*letter))
         };
         let mut letters = (0..network.letters.len()).filter(is_possible).collect_vec();
         self.rng.shuffle(&mut letters);

@@ -1,0 +1,70 @@
+package harness
+
+import (
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// change is a statement that has changed a field, or sent on a channel.
+type change struct {
+	Statement string `json:"statement"`
+	Place     string `json:"place"`
+	before    map[string]string
+}
+
+// changes has the statements that each server has run since its last record.
+type changes map[*server][]change
+
+var (
+	changeable = map[string]meaning{"term": termField, "vote": voteField, "role": roleField, "leads": named(`is_?leader`),
+		"log": entriesField, "commit": commitField, "match": matchField, "next": nextField, "applied": appliedField}
+	targetPattern = regexp.MustCompile(`^.*?( [-+]?= |$)`)
+	wordPattern   = regexp.MustCompile(`\w+`)
+	isApplication = matcher(`^\S*(appl|commit)\S* <- `)
+	isSignal      = matcher(` <- (struct|true|\d)`)
+)
+
+// values returns the changeable fields of a server as texts; nothing before Make has returned.
+func values(s *server) map[string]string {
+	texts := map[string]string{}
+	for name, m := range changeable {
+		if s != nil && s.raft != nil && m.of(reflect.ValueOf(s.raft)).IsValid() {
+			texts[name] = show(m.of(reflect.ValueOf(s.raft)))
+		}
+	}
+	return texts
+}
+
+func (all changes) note(s *server, statement string, frames stack) {
+	if len(all[s]) < mostRecorded {
+		all[s] = append(all[s], change{statement, placeOf(frames), values(s)})
+	}
+}
+
+// take returns the statements of a server by what they have changed. "saved vote" is a write after that of the vote.
+func (all changes) take(s *server) map[string][]change {
+	sorted, own := map[string][]change{}, slices.Concat(all[nil], all[s])
+	for name, m := range changeable {
+		field, after, saved := shortName(m(reflect.TypeOf(s.raft)).name), values(s)[name], ""
+		for _, it := range slices.Backward(own) {
+			if slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field) && it.before[name] != after {
+				if sorted[name] == nil && saved != "" {
+					sorted["saved "+name] = []change{{Place: saved}}
+				}
+				sorted[name], after = slices.Insert(sorted[name], 0, it), it.before[name]
+			} else if strings.HasPrefix(it.Place, "(*Persister)") {
+				_, saved, _ = strings.Cut(it.Place, ", from ")
+			}
+		}
+	}
+	for _, it := range own {
+		if isApplication(it.Statement) && !isSignal(it.Statement) {
+			sorted["applyCh"] = append(sorted["applyCh"], it)
+		}
+	}
+	delete(all, nil)
+	delete(all, s)
+	return sorted
+}

@@ -1,0 +1,328 @@
+//! Finds the first step of a run that breaks an obligation, and the statement that has made the change.
+//!
+//! This only explains a run that does damage. What a safe solution may do in another way is forgiven.
+
+use std::fmt;
+
+use itertools::Itertools as _;
+use raft_core::{Entry, Index, Membership, Payload};
+use raft_view::Progress;
+use raft_view::obligations::whole_log::up_to;
+use raft_view::obligations::{Body, Obligation as O, Outgoing, ServerStep};
+use serde::Serialize;
+
+use crate::damage::Damage;
+use crate::observer::{Observed, Observer, Server, id, natural};
+use crate::record::{Change, RunRecord, StepRecord};
+use crate::script::{ScriptStep, StepKind};
+
+/// The most steps of a healing that are judged.
+const MOST_HEALING: usize = 60;
+
+/// The obligations that records show. Each has a rule of Figure 2 for programs, and what its statement changes.
+/// The first four are all that two leaders of one term rest on.
+const JUDGED: [(O, &str, &[&str]); 12] = [
+    (O::TermNeverFalls, "term-only-rises", &["term"]),
+    (O::OneVotePerTerm, "one-vote", &["vote"]),
+    (O::MajorityElects, "majority", &["role", "leads", "term"]),
+    (O::VoteNeedsUpToDateLog, "up-to-date", &["vote"]),
+    (O::CandidateShowsItsLog, "last-log", &["log"]),
+    (O::LeaderOnlyAppends, "only-leaders", &["log"]),
+    (O::FollowerKeepsWhatAgrees, "conflict", &["log"]),
+    (O::MajorityCommits, "commit-majority", &["commit"]),
+    (O::CommitInOwnTerm, "commit-own-term", &["commit"]),
+    (O::FollowerLearnsCommit, "follower-commit", &["commit"]),
+    (O::LeaderSendsItsLog, "send-from-log", &[]),
+    (O::AcknowledgementIsTrue, "prev-log", &[]),
+];
+
+/// A step that breaks an obligation.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Cause {
+    /// The step, from 1 on.
+    pub(crate) step: usize,
+    obligation: &'static str,
+    rule: &'static str,
+    /// What the server does.
+    text: String,
+    /// The first of the places.
+    place: String,
+    #[serde(skip)]
+    sentence: String,
+    #[serde(skip)]
+    pub(crate) places: Vec<Change>,
+}
+
+impl Cause {
+    /// Describes it where no run has led from it to damage.
+    pub(crate) fn without_damage(&self) -> String {
+        let Cause { obligation, text, place, .. } = self;
+        format!(
+            "A run breaks the obligation {obligation}, but no damage was found after it. {text}. Look at {place}."
+        )
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Cause { step, obligation, text, sentence, .. } = self;
+        write!(
+            out,
+            "Step {step} (>) is the first that breaks an obligation. {text}.\n{obligation}: {sentence}"
+        )
+    }
+}
+
+/// Returns the first broken obligation, as far as the solution's names can be understood.
+pub(crate) fn first_cause(played: &RunRecord, damage: Damage) -> Option<Cause> {
+    if played.start.iter().any(|it| it.term < 0) {
+        return None; // the obligations count terms from 0
+    }
+    let founders = &Membership::of_voters((0..played.start.len()).map(id).collect());
+    let (mut observer, mut past) = (Observer::new(&played.start), Vec::new());
+    // A server that is blocked does not say its term.
+    let shown = played.steps.len().saturating_sub(usize::from(damage == Damage::Deadlock));
+    for (number, (step, record)) in
+        (1..=shown.min(played.folded().count() + MOST_HEALING)).zip(&played.steps)
+    {
+        let Some(record) = record.as_ref().filter(|_| step.server < observer.servers.len()) else {
+            continue;
+        };
+        let (committed, seen) = (observer.committed.clone(), observer.observe(step, record));
+        let sees_logs = !observer.is_blind && damage != Damage::TwoLeaders;
+        let now = Judged { number, step, record, seen, founders, committed, sees_logs, damage };
+        let cause = if step.what == StepKind::Crash { now.lost(&past) } else { now.cause(&past) };
+        if let Some(cause) = cause.or_else(|| now.applied(&past)) {
+            return Some(cause);
+        }
+        past.push(now);
+    }
+    None
+}
+
+struct Judged<'j> {
+    number: usize,
+    step: &'j ScriptStep,
+    record: &'j StepRecord,
+    seen: Observed,
+    founders: &'j Membership,
+    /// What was committed before the step.
+    committed: Vec<Entry>,
+    sees_logs: bool,
+    damage: Damage,
+}
+
+impl Judged<'_> {
+    fn at(&self, obligation: O, rule: &'static str, clause: &str, places: Vec<Change>) -> Cause {
+        let text = clause
+            .replacen("its ", "it's ", usize::from(clause.starts_with("its ")))
+            .replacen("it", &format!("S{}", self.step.server), 1);
+        let sentence = raft_hunt::Check::from(obligation).sentence();
+        let place = places.first().map(|it| it.place.clone()).unwrap_or_default();
+        Cause {
+            step: self.number,
+            obligation: obligation.name(),
+            rule,
+            text,
+            place,
+            sentence,
+            places,
+        }
+    }
+
+    fn places(&self, things: &[&str]) -> Vec<Change> {
+        self.record.places(self.step, things)
+    }
+
+    fn cause(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        let vote = self.seen.answer.clone().filter(|it| matches!(it.body, Body::Vote(_)));
+        let request = |(request, place): &(Outgoing<'_>, String)| {
+            let cause = self.broken(std::slice::from_ref(request))?;
+            let next = self
+                .record
+                .changes
+                .get("next")
+                .and_then(|it| it.last())
+                .filter(|_| self.step.what == StepKind::Reply);
+            let places = Change::at(place).into_iter().chain(next.cloned()).collect();
+            Some(Cause { places, place: place.clone(), ..cause })
+        };
+        (self.forgotten_vote())
+            .or_else(|| self.broken(vote.as_slice()))
+            .or_else(|| self.false_acknowledgement(past))
+            .or_else(|| self.seen.requests.iter().find_map(request))
+    }
+
+    /// Judges the step as if it sent these messages.
+    fn broken(&self, sends: &[Outgoing<'_>]) -> Option<Cause> {
+        let (before, after) = self.forgiven();
+        let disk = [before.stored()];
+        let mut step = ServerStep::new(self.founders, &before, &after);
+        (step.cause, step.disk, step.sends) = (self.seen.cause.clone(), &disk, sends);
+        let judged = if self.sees_logs { &JUDGED[..] } else { &JUDGED[..4] };
+        judged.iter().find_map(|&(obligation, rule, things)| {
+            let clause = step.keeps(obligation).err()?;
+            let (rule, things) = if clause.contains("match index") {
+                ("match-index", &["match", "role", "leads"][..])
+            } else {
+                (rule, things)
+            };
+            let logs = match obligation {
+                O::LeaderOnlyAppends | O::FollowerKeepsWhatAgrees => {
+                    format!(". It had {}, and has {}", show(before.log()), show(after.log()))
+                }
+                _ => String::new(),
+            };
+            Some(self.at(obligation, rule, &format!("{clause}{logs}"), self.places(things)))
+        })
+    }
+
+    /// Returns the server before and after the step, without what is harmless although the theorem does not allow it.
+    fn forgiven(&self) -> (Server, Server) {
+        let (mut before, mut after) = (self.seen.before.clone(), self.seen.after.clone());
+        let is_true = self.committed.starts_with(after.committed())
+            && after.committed().len() as u64 == after.view.commit.0;
+        if is_true {
+            before.view.commit = after.view.commit;
+        }
+        // A timer has run out while a message was handled, or a service has installed a snapshot late.
+        let campaigns =
+            after.view.voted_for == Some(after.view.id) && after.view.term > before.view.term;
+        let installs = self.record.snapshot.index > 0
+            && !matches!(self.step.what, StepKind::Request | StepKind::Snapshot | StepKind::Start);
+        if campaigns || installs {
+            (before.view.log, before.view.commit) = (after.view.log.clone(), after.view.commit);
+        }
+        if !self.sees_logs {
+            (before.view.log, after.view.log) = Default::default();
+        }
+        // A match index up to the commit decides nothing.
+        for (peer, &shown) in
+            self.record.match_index.iter().enumerate().filter(|it| it.0 != self.step.server)
+        {
+            if Index(shown) > self.seen.before.view.commit {
+                after.view.followers.push(Progress::new(id(peer), Index(shown), Index(shown)));
+            }
+        }
+        (before, after)
+    }
+
+    /// A vote that `votedFor` does not hold does no other damage than a second leader.
+    fn forgotten_vote(&self) -> Option<Cause> {
+        let (vote, shown) = (self.seen.after.view.voted_for?, self.record.voted_for?);
+        let is_new = self.seen.before.view.voted_for != Some(vote)
+            || self.seen.before.view.term != self.seen.after.view.term;
+        let is_lost = if is_new { natural(Some(shown + 1)) != vote.0 } else { shown < 0 };
+        let clause = format!(
+            "it has voted for S{} in term {}, but votedFor is {shown}",
+            vote.0 - 1,
+            self.record.term
+        );
+        let places = Vec::from_iter(self.places(&["vote", "term"]).pop());
+        (is_lost && self.damage == Damage::TwoLeaders)
+            .then(|| self.at(O::OneVotePerTerm, "keep-vote", &clause, places))
+    }
+
+    /// Some solutions say yes to a request that they ignore. That counts only once the leader believes it.
+    fn false_acknowledgement(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        let former = past.iter().rfind(|it| it.step.server == self.step.server)?.record;
+        let believes =
+            (&former.match_index, former.commit) != (&self.record.match_index, self.record.commit);
+        let call = |it: &ScriptStep| (it.sent_at, it.nth, it.method.clone());
+        let is_request = |it: &&Judged<'_>| {
+            (it.step.what, it.step.server, call(it.step))
+                == (StepKind::Request, self.step.peer, call(self.step))
+        };
+        let request = past.iter().rfind(is_request).filter(|it| {
+            believes && it.record.request.as_ref().is_some_and(|it| !it.is_snapshot())
+        })?;
+        request.broken(request.seen.answer.as_slice())
+    }
+
+    /// Returns the step whose change a crash has undone.
+    fn lost(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        type Keeps = fn(&Server, &Server) -> bool;
+        let (before, after) = (&self.seen.before, &self.seen.after);
+        let shown = self.record.voted_for.filter(|_| after.view.term == before.view.term);
+        let (thing, rule, keeps): (_, _, Keeps) = if self.sees_logs && before.log() != after.log() {
+            ("log", "persist-log", |a, b| a.log() == b.log())
+        } else if after.view.term < before.view.term {
+            ("term", "persist-term", |a, b| a.view.term == b.view.term)
+        } else if shown? < 0 && before.view.voted_for.is_some() && self.damage == Damage::TwoLeaders
+        {
+            ("vote", "persist-vote", |a, b| {
+                (a.view.term, a.view.voted_for) == (b.view.term, b.view.voted_for)
+            })
+        } else {
+            return None;
+        };
+        let writer = past.iter().rfind(|it| {
+            it.step.server == self.step.server && !keeps(&it.seen.before, &it.seen.after)
+        })?;
+        let (saved, crash) = (format!("saved {thing}"), self.number);
+        if !writer.record.changes.contains_key(&saved) {
+            let clause = format!(
+                "it changes its {thing}, and does not save it. The crash at step {crash} undoes that"
+            );
+            return Some(writer.at(O::StateIsWritten, rule, &clause, writer.places(&[thing])));
+        }
+        let clause = format!(
+            "it restarts with another {thing} than it had when it saved its state at step {}",
+            writer.number
+        );
+        let read = self.places(&[thing]).pop();
+        Some(self.at(
+            O::StateIsWritten,
+            rule,
+            &clause,
+            read.into_iter().chain(writer.places(&[&saved])).collect(),
+        ))
+    }
+
+    /// Judges `lastApplied`, and what the service has got.
+    fn applied(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        let (has, shown) = (
+            self.record.commands.len() as u64,
+            self.record.last_applied.map(|it| natural(Some(it))),
+        );
+        let former = past.iter().rfind(|it| it.step.server == self.step.server).map(|it| it.record);
+        let is_disorder =
+            matches!(self.damage, Damage::AppliedOutOfOrder | Damage::SnapshotGoesBack);
+        let committed = self.seen.after.view.commit.max(self.seen.before.view.commit);
+        let clause = match shown {
+            Some(shown) if is_disorder && self.step.what == StepKind::Crash && shown > has => {
+                format!("it restarts with lastApplied {shown}, but its service has only {has}")
+            }
+            Some(shown)
+                if is_disorder
+                    && self.step.what != StepKind::Crash
+                    && shown < natural(former?.last_applied) =>
+            {
+                format!("its lastApplied falls to {shown}")
+            }
+            _ if self.sees_logs
+                && has > committed.0
+                && up_to(&self.committed, Index(has)).len() as u64 != has =>
+            {
+                format!("it applies index {has}, which is not committed")
+            }
+            _ => return None,
+        };
+        Some(self.at(
+            O::AppliesWhatIsCommitted,
+            "apply",
+            &clause,
+            self.places(&["applied", "applyCh"]),
+        ))
+    }
+}
+
+fn show(entries: &[Entry]) -> String {
+    let entry = |it: &Entry| match &it.payload {
+        Payload::Command(command) => {
+            format!("{}@{}", String::from_utf8_lossy(command.as_slice()), it.term.0)
+        }
+        _ => format!("-@{}", it.term.0),
+    };
+    format!("[{}]", entries.iter().map(entry).join(" "))
+}

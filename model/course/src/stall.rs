@@ -1,0 +1,76 @@
+//! Explains a cluster that does not recover: the state that is stuck, and the exchange that repeats.
+
+use itertools::Itertools as _;
+
+use crate::record::{Change, RunRecord, StepRecord};
+use crate::script::{ScriptStep, StepKind};
+
+/// The last steps of a healing, in which an exchange is looked for.
+const LAST_STEPS: usize = 200;
+
+type Recorded<'r> = (&'r ScriptStep, &'r StepRecord);
+
+/// Returns what a healing ends with, and the places that take part in it.
+pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
+    let all = played
+        .steps
+        .iter()
+        .filter_map(|(step, record)| Some((step, record.as_ref()?)))
+        .collect_vec();
+    let healing =
+        played.steps[played.folded().count()..].iter().filter(|it| it.1.is_some()).count();
+    let last = &all[all.len() - healing.div_ceil(2).min(LAST_STEPS)..];
+    let up = all[all.len() - healing..]
+        .iter()
+        .rev()
+        .unique_by(|it| it.0.server)
+        .sorted_by_key(|it| it.0.server)
+        .collect_vec();
+    let state = |(step, record): &&Recorded<'_>| {
+        let fields = record.fields.iter().map(|(name, value)| format!("{name}={value}")).join(" ");
+        format!("\n  S{}: {fields}", step.server)
+    };
+    let leader = up.iter().filter(|it| it.1.leads).max_by_key(|it| it.1.term);
+    let behind = up
+        .iter()
+        .min_by_key(|it| (it.1.commands.len(), it.1.leads, it.1.log.as_ref().map(Vec::len)));
+    // An exchange without effect is one that is refused, or else one with the server that is behind.
+    let weight = |(step, record): &&Recorded<'_>| {
+        let is_refused = record.reply.as_ref().is_some_and(|it| it.success == Some(0));
+        (is_refused, behind.is_some_and(|it| it.0.server == step.peer))
+    };
+    let mut text = format!("The servers stay like this:{}", up.iter().map(state).join(""));
+    let replies = last.iter().filter(|it| it.0.what == StepKind::Reply);
+    let Some((step, record)) = replies.clone().max_by_key(weight) else {
+        return (text + "\nNobody makes a call.", Vec::new());
+    };
+    let is_alike = |it: &&Recorded<'_>| {
+        (it.0.server, it.0.peer, &it.0.method) == (step.server, step.peer, &step.method)
+    };
+    let [request, reply] =
+        [&record.request, &record.reply].map(|it| it.as_ref().map_or("", |it| &it.text));
+    let (ScriptStep { server, peer, method, .. }, times) = (step, replies.filter(is_alike).count());
+    text += &format!(
+        "\nThis exchange repeats, {times} times in the last {} steps:\n  S{server} -> S{peer} {method} {request}\n  S{server} <- S{peer} {reply}",
+        last.len()
+    );
+    let is_handler = |it: &&Recorded<'_>| {
+        (it.0.what, it.0.server, &it.0.method) == (StepKind::Request, *peer, method)
+    };
+    let handler =
+        all.iter().rfind(is_handler).map(|it| Change::at(&it.1.place)).unwrap_or_default();
+    let places = match (leader, behind) {
+        // It knows what is committed, and does not apply it.
+        (_, Some((at, it))) if it.commit > Some(it.commands.len() as i64) => {
+            let applies = all
+                .iter()
+                .rev()
+                .sorted_by_key(|it| it.0.server != at.server)
+                .find_map(|it| it.1.changes.get("applyCh"));
+            applies.and_then(|it| it.last()).cloned().into_iter().collect()
+        }
+        (None, _) if !weight(&&(*step, *record)).0 => record.places(step, &[]),
+        _ => [record.places(step, &["next"]), handler].concat(),
+    };
+    (text, places)
+}
