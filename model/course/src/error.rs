@@ -15,7 +15,7 @@ pub enum Error {
     #[error("Go 1.25 or newer is not installed: `go` is {0:?}")]
     OldGo(String),
     /// A folder has no solution.
-    #[error("there is no solution of the Raft lab in {}", printable_line(&.0.to_string_lossy()))]
+    #[error("{} {}", lack(.0).0, printable_line(&.0.to_string_lossy()))]
     NoSolution(PathBuf),
     /// The compiler refuses a solution, with this text.
     #[error("the solution does not build:\n{}", printable(.0))]
@@ -36,6 +36,24 @@ pub enum Error {
     Interrupted,
 }
 
+/// What Go says if it cannot get a module.
+const NO_MODULE: [&str; 4] =
+    ["module lookup disabled", "cannot find module", ": Get \"", ": reading "];
+
+/// Returns what a folder without a solution lacks, and what to do. A class's row has the words before the colon.
+fn lack(folder: &Path) -> (&'static str, &'static str) {
+    let files = folder.read_dir().into_iter().flatten().flatten();
+    let mut kinds = files.filter_map(|it| Some(it.path().extension()?.to_str()?.to_owned()));
+    if folder.join("raft.go").is_file() {
+        ("the solution needs --skeleton COURSE:", "name the course's folder with --skeleton")
+    } else if kinds.any(|it| ["zip", "gz", "tgz", "tar", "7z", "rar"].contains(&it.as_str())) {
+        ("the solution may be in an archive:", "unpack it first")
+    } else {
+        let help = "name the folder of MIT's labs or of TinyKV, or its package raft, raft1, kvraft or kvraft1";
+        ("there is no solution of the Raft lab, the key/value lab or TinyKV in", help)
+    }
+}
+
 impl Error {
     /// Returns what to do.
     pub fn help(&self) -> Option<&'static str> {
@@ -43,8 +61,10 @@ impl Error {
             Error::NoGo(_) | Error::OldGo(_) => {
                 "get Go 1.25 or newer from https://go.dev/dl, and put its folder bin on your PATH"
             }
-            Error::NoSolution(_) => {
-                "name the course's folder, its src, or the package with `func Make`; labrpc has to be beside it"
+            Error::NoSolution(folder) => lack(folder).1,
+            Error::Build(text) if NO_MODULE.iter().any(|it| text.contains(it)) => {
+                "a module is missing and cannot be downloaded; with a network, run `go mod tidy` in the \
+                 package, and also `go mod vendor` if you check it on another machine"
             }
             Error::Build(_) => "make `go build` work in the package first",
             Error::Start(_) => "look at its functions `init`; it runs in an empty folder",

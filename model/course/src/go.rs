@@ -132,7 +132,8 @@ pub(crate) fn confined(program: &Path, most_bytes: u64) -> String {
     let limits =
         format!("{{ ulimit -d {}; ulimit -f {LARGEST_FILE}; }} 2>/dev/null", most_bytes >> 10);
     let folder = word(program.parent().unwrap_or(program));
-    format!("{limits}; cd {folder} && exec {} 3>&1 1>&2", word(program))
+    // Loggers such as glog write to the folder for temporary files.
+    format!("{limits}; cd {folder} && export TMPDIR={folder} && exec {} 3>&1 1>&2", word(program))
 }
 
 /// A process, and the thread that reads its standard error. Ctrl-C does not reach it: its end would look like a panic.

@@ -2,7 +2,13 @@
 
 use crate::go_imports::GoHeader;
 use crate::notes::with_notes;
-use crate::sources::Files;
+use crate::sources::{DEADLOCK, Files};
+
+/// Libraries that do not work in virtual time: a part of their path, and the package that takes their place.
+const STAND_INS: [(&str, &str); 2] = [
+    (DEADLOCK, include_str!("../go/deadlock.go.txt")),
+    ("natefinch/lumberjack", include_str!("../go/lumberjack.go.txt")),
+];
 
 /// Returns the files with a short way through labrpc, and if wanted with the harness's locks and sleeps.
 pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
@@ -17,12 +23,16 @@ pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
         } else if !with_locks || path.starts_with("labgob/") {
             text.clone()
         } else {
-            GoHeader::of(&without_ties(&with_notes(text)))
-                .with_imports(|path| (path == "sync").then(|| "harness/locks".to_owned()))
+            GoHeader::of(&without_ties(&with_notes(text))).with_imports(|path| {
+                let stand_in = STAND_INS.iter().find(|it| path.contains(it.0));
+                let stand_in = stand_in.map(|it| format!("course/{}", it.0));
+                stand_in.or_else(|| (path == "sync").then(|| "harness/locks".to_owned()))
+            })
         };
         (path.clone(), text)
     };
-    files.iter().map(instrument).collect()
+    let stand_ins = STAND_INS.map(|(path, text)| (format!("{path}/stand_in.go"), text.to_owned()));
+    files.iter().map(instrument).chain(stand_ins).collect()
 }
 
 /// Makes each sleep longer by the number of its line, in nanoseconds. Timers that run out together do so in a random

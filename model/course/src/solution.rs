@@ -15,6 +15,16 @@ const LARGEST: u64 = 4 << 20;
 
 pub(crate) const MAKE: &str = "\nfunc Make(";
 
+/// What CMU's 15-440 has in its place. Its labrpc is called `rpc`.
+pub(crate) const NEW_PEER: &str = "\nfunc NewPeer(";
+
+/// The texts by which a Raft is known, and what it needs of the course.
+const KINDS: [(&[&str], &str, Lab); 3] = [
+    (&[MAKE, "ClientEnd", ") GetState("], "labrpc", Lab::Raft),
+    (&[NEW_PEER, "ClientEnd", ") PutCommand("], "rpc", Lab::Raft),
+    (&["\nfunc NewRawNode(", "eraftpb"], "go.mod", Lab::TinyKv),
+];
+
 /// A solution of the lab.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Solution {
@@ -42,8 +52,8 @@ impl Solution {
         self.package.strip_prefix(&self.root).unwrap_or(&self.package).display().to_string()
     }
 
-    /// Returns what stands for a folder of a class that cannot be checked.
-    fn without_labrpc(folder: &Path) -> Solution {
+    /// Returns what stands for a folder of a class that cannot be checked. [`check`](crate::check) refuses it.
+    pub fn missing(folder: &Path) -> Solution {
         Solution { package: folder.to_owned(), root: folder.to_owned(), lab: Lab::Raft }
     }
 
@@ -67,41 +77,37 @@ impl Solution {
 pub fn find(folder: &Path) -> Result<Vec<Solution>, Error> {
     let top = folder.canonicalize().map_err(Error::at(folder))?;
     if let Some(service) = top.ancestors().take(2).find(|it| is_key_value(it)) {
-        let raft =
-            below(service.parent().unwrap_or(service), 1).into_iter().find(Solution::has_labrpc);
+        let rafts = below(service.parent().unwrap_or(service), 1).into_iter();
+        let is_other = |it: &Solution| !service.ends_with(format!("kv{}", it.name()));
+        let raft = rafts.filter(Solution::has_labrpc).min_by_key(is_other);
         let raft = raft.ok_or_else(|| Error::NoSolution(folder.to_owned()))?;
         return Ok(vec![Solution { lab: Lab::KeyValue, ..raft }]);
     }
     let mut found = below(&top, DEEPEST);
     let (first, last) = match &found[..] {
         [only] if only.has_labrpc() => return Ok(found),
+        [only] => return Err(Error::NoSolution(only.package.clone())),
         [first, .., last] => (first, last),
-        _ => return Err(Error::NoSolution(folder.to_owned())),
+        [] => return Err(Error::NoSolution(folder.to_owned())),
     };
     let class = first.package.ancestors().find(|it| last.package.starts_with(it));
     if let Some(class) = class.filter(|it| !is_course(it)) {
         let is_empty =
             |it: &PathBuf| it.is_dir() && !found.iter().any(|found| found.package.starts_with(it));
         let empty = entries(class)?.into_iter().filter(is_empty).collect_vec();
-        found.extend(empty.iter().map(|it| Solution::without_labrpc(it)));
+        found.extend(empty.iter().map(|it| Solution::missing(it)));
         found.sort_by(|a, b| a.package.cmp(&b.package));
     }
     Ok(found)
 }
 
 fn below(folder: &Path, depth: usize) -> Vec<Solution> {
-    let root = folder.ancestors().skip(1).take(2).find(|it| it.join("labrpc").is_dir());
-    let has_raft = go_files(folder).is_ok_and(|files| is_raft(&files));
-    if let Some(root) = root.filter(|_| has_raft) {
-        return vec![Solution {
-            package: folder.to_owned(),
-            root: root.to_owned(),
-            lab: Lab::Raft,
-        }];
-    }
-    if go_files(folder).is_ok_and(|files| is_tinykv(&files)) {
-        let root = folder.parent().unwrap_or(folder).to_owned();
-        return vec![Solution { package: folder.to_owned(), root, lab: Lab::TinyKv }];
+    let files = go_files(folder).unwrap_or_default();
+    let kind = KINDS.iter().find(|(marks, ..)| has_all(&files, marks));
+    if let Some(&(_, beside, lab)) = kind
+        && let Some(root) = folder.ancestors().skip(1).take(2).find(|it| it.join(beside).exists())
+    {
+        return vec![Solution { package: folder.to_owned(), root: root.to_owned(), lab }];
     }
     // Links are followed only at the top, where a class may be collected. So no circle is.
     let is_open = |it: &PathBuf| depth > 0 && it.is_dir() && (depth == DEEPEST || !it.is_symlink());
@@ -109,8 +115,8 @@ fn below(folder: &Path, depth: usize) -> Vec<Solution> {
     let mut found = inner.flat_map(|it| below(&it, depth - 1)).collect_vec();
     if is_course(folder) && found.iter().any(Solution::has_labrpc) {
         found.retain(Solution::has_labrpc); // the others are copies that its student keeps
-    } else if has_raft && found.is_empty() {
-        found.push(Solution::without_labrpc(folder));
+    } else if kind.is_some() && found.is_empty() {
+        found.push(Solution::missing(folder));
     }
     found
 }
@@ -119,20 +125,13 @@ fn is_course(folder: &Path) -> bool {
     ["labrpc", "src/labrpc"].iter().any(|it| folder.join(it).is_dir())
 }
 
-fn is_raft(files: &[(String, String)]) -> bool {
-    let has = |mark: &&str| files.iter().any(|(_, text)| text.contains(mark));
-    [MAKE, "ClientEnd", ") GetState("].iter().all(has)
+fn has_all(files: &[(String, String)], marks: &[&str]) -> bool {
+    marks.iter().all(|mark| files.iter().any(|(_, text)| text.contains(mark)))
 }
 
 fn is_key_value(folder: &Path) -> bool {
     let marks = ["\nfunc StartKVServer(", "\nfunc MakeClerk(", "maxraftstate"];
-    go_files(folder)
-        .is_ok_and(|files| marks.iter().all(|mark| files.iter().any(|it| it.1.contains(mark))))
-}
-
-fn is_tinykv(files: &[(String, String)]) -> bool {
-    let has = |mark: &&str| files.iter().any(|(_, text)| text.contains(mark));
-    ["\nfunc NewRawNode(", "eraftpb"].iter().all(has)
+    go_files(folder).is_ok_and(|files| has_all(&files, &marks))
 }
 
 /// Returns what a folder has, without the names that Go ignores.
@@ -172,13 +171,8 @@ mod tests {
                 .expect("it is ours");
         }
         let described = |it: super::Solution| {
-            let name = it
-                .package
-                .strip_prefix(&top)
-                .expect("it is inside")
-                .to_string_lossy()
-                .replace('\\', "/");
-            (name, it.has_labrpc())
+            let name = it.package.strip_prefix(&top).expect("it is inside");
+            (name.to_string_lossy().replace('\\', "/"), it.has_labrpc())
         };
         find(&top).expect("there is one").into_iter().map(described).collect()
     }

@@ -14,7 +14,7 @@ use crate::go::{Go, LEAST_MINOR, output, version};
 use crate::go_imports::GoHeader;
 use crate::go_list::{LIST, Listed};
 use crate::package_layout::Layout;
-use crate::solution::{MAKE, Solution, go_files};
+use crate::solution::{MAKE, NEW_PEER, Solution, go_files};
 
 /// The package of the tester since 2025. A solution needs only its `Persister`.
 const TESTER: &str = "tester1";
@@ -24,6 +24,9 @@ pub(crate) type Files = BTreeMap<String, String>;
 
 /// The module that the tester needs to draw annotations.
 const PORCUPINE: &str = "porcupine";
+
+/// A library of locks. It keeps timers for all servers together, unless it is disabled.
+pub(crate) const DEADLOCK: &str = "github.com/sasha-s/go-deadlock";
 
 /// The copy of a solution.
 pub(crate) struct Sources {
@@ -40,6 +43,8 @@ pub(crate) struct Sources {
     pub(crate) go: Go,
     /// The name in the `package` clause.
     pub(crate) package: String,
+    /// Whether it has the interface of CMU's lab.
+    is_of_cmu: bool,
 }
 
 impl Sources {
@@ -49,11 +54,12 @@ impl Sources {
         deadline: Deadline<'_>,
     ) -> Result<Sources, Error> {
         let own = go_files(&solution.package)?;
+        let is_of_cmu = !own.iter().any(|(_, text)| text.contains(MAKE));
+        let (make, rpc) = if is_of_cmu { (NEW_PEER, "rpc") } else { (MAKE, "labrpc") };
         // A file that is left out of the build may have another package.
-        let own = own.iter().sorted_by_key(|(_, text)| !text.contains(MAKE));
+        let own = own.iter().sorted_by_key(|(_, text)| !text.contains(make));
         let heads = own.map(|(_, text)| GoHeader::of(text)).collect_vec();
-        let prefix =
-            heads.iter().flat_map(GoHeader::imports).find_map(|it| it.strip_suffix("labrpc"));
+        let prefix = heads.iter().flat_map(GoHeader::imports).find_map(|it| it.strip_suffix(rpc));
         let layout = Layout::new(solution, prefix.unwrap_or_default());
         let mut sources = Sources {
             files: Files::new(),
@@ -63,6 +69,7 @@ impl Sources {
             go: go.chosen_in(&solution.package, &layout, deadline),
             layout,
             package: heads.first().map_or("raft", |it| it.package).to_owned(),
+            is_of_cmu,
         };
         let (mut open, mut copied) =
             (vec![(solution.package.clone(), solution.name())], BTreeMap::new());
@@ -75,11 +82,33 @@ impl Sources {
         if copied.values().any(|name| name == TESTER) {
             sources.files.insert(format!("{TESTER}/annotations.go"), sources.annotations());
         }
+        let (import, code) = sources.glue();
+        let glue =
+            format!("package {}\n{import}{}", sources.package, code.replace("underTest.", ""));
+        // With this name, its `init` is the last one.
+        sources.files.insert(format!("{}/zz_raftcheck.go", solution.name()), glue);
         let mut list = sources.go.in_place(&solution.package, &sources.layout);
         let listed = output(list.args(LIST).env("GOPROXY", "off"), deadline).map(Listed::parse);
         sources.lacks_modules = listed.is_none();
         listed.into_iter().flatten().for_each(|it| sources.add(it, &copied));
         Ok(sources)
+    }
+
+    /// Returns the import and the code by which a solution fits the harness.
+    fn glue(&self) -> (String, String) {
+        let code = if self.is_of_cmu { include_str!("../go/new_peer.go.txt") } else { "" };
+        if !self.files.values().any(|text| GoHeader::of(text).imports().contains(&DEADLOCK)) {
+            return (String::new(), code.to_owned());
+        }
+        let init = "\nfunc init() { goDeadlock.Opts.Disable = true }\n";
+        (format!("import goDeadlock {DEADLOCK:?}\n"), format!("{code}{init}"))
+    }
+
+    /// Returns a test of the copy as one for the student's own folder, which lacks the glue.
+    pub(crate) fn with_glue(&self, test: &str) -> String {
+        let (import, code) = self.glue();
+        let test = test.replacen("\nimport (", &format!("\n{import}import ("), 1) + &code;
+        if self.is_of_cmu { test.replace("underTest.Make", "Make") } else { test }
     }
 
     /// Copies a package, and returns the folders and names of the course's packages that it imports.
@@ -98,6 +127,7 @@ impl Sources {
                 let found =
                     self.layout.resolve(folder, path).filter(|_| !self.go.is_standard(path))?;
                 let name = self.layout.name(&found)?;
+                let name = if self.is_of_cmu && name == "rpc" { "labrpc".to_owned() } else { name };
                 imported.push((found, name.clone()));
                 Some(format!("course/{name}"))
             });
