@@ -17,6 +17,7 @@ use raft_view::exit_code::Exit;
 use crate::args::LabArgs;
 use crate::failure::{Failure, refuse_without_effect};
 use crate::side_by_side;
+use crate::skeleton::Class;
 use crate::suite::{Case, Suite, digest};
 
 pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
@@ -25,12 +26,18 @@ pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
     let mut out = if has_stdout { Output::stderr() } else { Output::stdout() };
     let [test, log, page, json] = files;
     let (junit, began) = (args.part.junit.open()?, Instant::now());
-    let solutions = raft_course::find(&args.folder)?;
+    let class = args.skeleton.as_ref().map(|it| Class::new(&args.folder, it)).transpose()?;
+    let (all, solutions) = if let Some(class) = &class {
+        class.solutions().unzip()
+    } else {
+        let solutions = raft_course::find(&args.folder)?;
+        (names(&args.folder, &solutions), solutions)
+    };
     for (file, option) in [(&test, "--write-test"), (&log, "--write-log")] {
         let is_useless = file.is_some() && solutions.len() > 1;
         refuse_without_effect(is_useless, option, "with several solutions")?;
     }
-    let (all, shard) = (names(&args.folder, &solutions), args.part.shard.unwrap_or_default());
+    let shard = args.part.shard.unwrap_or_default();
     refuse_without_effect(all.len() == 1 && shard.count() > 1, "--shard", "with one solution")?;
     let (names, solutions) = shard.take(all.iter().cloned().zip(solutions)).unzip();
     let lab = Lab { args, go: Go::find()?, solutions, names };

@@ -35,6 +35,7 @@ mod prove;
 mod replay;
 mod scripts;
 mod side_by_side;
+mod skeleton;
 mod stepper;
 mod steps;
 mod suite;

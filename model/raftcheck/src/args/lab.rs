@@ -12,12 +12,18 @@ use super::shared::TableArgs;
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("files").multiple(true))]
 pub(crate) struct LabArgs {
-    /// The course's folder, its src, the package, or a folder of such folders. Nothing is written
-    /// there. The code runs with your rights, as in `go test`; it needs Go 1.25
+    /// The folder of MIT's labs or of TinyKV, its package for Raft or for the key/value lab, or a
+    /// folder of such folders. Nothing is written there. The code runs with your rights, as in
+    /// `go test`; it needs Go 1.25
     #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
 
-    /// Check only these stages: 3A, 3B, 3C, 3D [default: all that the solution implements]
+    /// The course's folder as it was handed out. DIR then has the files that a student has handed
+    /// in, or a folder for each student; they are laid over a temporary copy of COURSE
+    #[arg(long, value_name = "COURSE")]
+    pub(crate) skeleton: Option<PathBuf>,
+
+    /// Check only these stages of the Raft lab: 3A, 3B, 3C, 3D [default: all that is written]
     #[arg(long, value_delimiter = ',')]
     pub(crate) stage: Vec<raft_course::Stage>,
 

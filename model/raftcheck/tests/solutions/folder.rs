@@ -85,6 +85,29 @@ impl Course {
         self.edit(RAFT, "6.5840/", "../")
     }
 
+    /// A GOPATH with `rpc`, `NewPeer`, `PutCommand` and `ApplyCommand`, as at CMU. The package is `src/cmu.edu/raft`.
+    pub(crate) fn of_cmu(self) -> Course {
+        let Course(files) = self
+            .of_2020()
+            .edit(RAFT, "../labrpc", "cmu.edu/labrpc")
+            .edit(RAFT, "func Make(", "func NewPeer(")
+            .edit(
+                RAFT,
+                "persister *Persister, applyCh chan ApplyMsg) *Raft {",
+                "applyCh chan ApplyMsg) *Raft { persister := new(Persister)",
+            )
+            .edit(RAFT, ") Start(", ") PutCommand(")
+            .edit(RAFT, ") Snapshot(", ") unused(")
+            .edit(RAFT, "GetState() (int, bool)", "GetState() (int, int, bool)")
+            .edit(RAFT, "return rf.currentTerm, rf.role", "return rf.me, rf.currentTerm, rf.role");
+        let renamed =
+            |text: &str| text.replace("labrpc", "rpc").replace("ApplyMsg", "ApplyCommand");
+        let file = |(path, text): (PathBuf, String)| {
+            (renamed(&path.to_string_lossy()).replace("src", "src/cmu.edu").into(), renamed(&text))
+        };
+        Course(files.into_iter().map(file).collect())
+    }
+
     /// `raftapi`, and a `tester1` that needs a module which is not there.
     pub(crate) fn of_2025(self) -> Course {
         self.edit(
@@ -112,6 +135,7 @@ impl Course {
             "src/tester1/annotation.go",
             "package tester\nimport _ \"github.com/anishathalye/porcupine\"\n",
         )
+        .with("src/raft1/proxy.go", "package raft\nvar _ rfsrv // since 2026\n")
         .with(
             "src/raft1/server.go",
             "package raft\nimport \"6.5840/tester1\"\ntype rfsrv tester.Config\n",

@@ -1,5 +1,6 @@
 //! Solutions that are written or laid out in other ways than the subject. A failure of the harness is no verdict.
 
+use std::path::Path;
 use std::process::Command;
 
 use crate::folder::{Course, RAFT, Said, lab, raftcheck};
@@ -24,6 +25,15 @@ impl Course {
         self.with("src/raft/hook.go", &format!("package raft\n{code}\n"))
             .edit(RAFT, "go rf.ticker()", "hook(); go rf.ticker()")
             .edit(RAFT, "rf.persist() // its own vote", "rf.persist(); hook()")
+    }
+
+    /// Adds a module with one file, which `go.mod` finds in a folder.
+    fn with_library(self, path: &str, text: &str) -> Course {
+        let version = if path.ends_with("v2") { "v2.0.0" } else { "v1.0.0" };
+        let lines = format!("go 1.22\nrequire {path} {version}\nreplace {path} => ../lib");
+        self.edit("src/go.mod", "go 1.22", &lines)
+            .with("lib/go.mod", &format!("module {path}\n"))
+            .with("lib/lib.go", text)
     }
 
     /// Expects that random runs are taken, and that nothing is wrong in them.
@@ -214,22 +224,160 @@ fn the_printed_command_runs_the_test_without_a_module() {
     };
     for course in [course(), course().edit(RAFT, "../labrpc", "labrpc")] {
         let folder = course.folder();
-        let (package, gopath) = (folder.path().join("src/raft"), folder.path().join("go"));
-        let args = ["lab", ".", "--stage", "3A", "--threads", "1", "--write-test", "a_test.go"];
-        let said = Said::by(raftcheck(&package).args(args).env("GOPATH", &gopath));
-        said.expect(1, &["Confirmed"]);
-        let (_, line) = said.text.rsplit_once("run: ").expect("there is a command");
-        // With these flags, Go has compiled its library already.
-        let flags = ("GOFLAGS", "-trimpath -vet=off");
-        Said::by(
-            Command::new("sh")
-                .args(["-c", line])
-                .current_dir(&package)
-                .env("GOPATH", &gopath)
-                .envs([flags]),
-        )
-        .expect(1, &["breaks election-safety"]);
+        its_test_shows_two_leaders(folder.path(), "src/raft");
     }
+}
+
+/// Writes the test into a package, and runs the command that is printed. `go` in the folder is the GOPATH.
+#[track_caller]
+fn its_test_shows_two_leaders(folder: &Path, package: &str) {
+    let (package, gopath) = (folder.join(package), folder.join("go"));
+    let args = ["lab", ".", "--stage", "3A", "--threads", "1", "--write-test", "a_test.go"];
+    let said = Said::by(raftcheck(&package).args(args).env("GOPATH", &gopath));
+    said.expect(1, &["Confirmed"]);
+    let (_, line) = said.text.rsplit_once("run: ").expect("there is a command");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", line]).current_dir(&package).env("GOPATH", &gopath);
+    // With these flags, Go has compiled its library already.
+    Said::by(shell.env("GOFLAGS", "-trimpath -vet=off")).expect(1, &["breaks election-safety"]);
+}
+
+#[test]
+fn the_lab_of_cmu_is_checked_without_crashes() {
+    let text = Course::correct().of_cmu().is_checked("3B,3C");
+    assert!(text.contains("crashes not yet: nothing is saved"), "{text}");
+}
+
+#[test]
+fn the_test_for_the_lab_of_cmu_runs_in_its_own_folder() {
+    let folder = Course::with_mistake("votes-twice").of_cmu().folder();
+    its_test_shows_two_leaders(folder.path(), "src/cmu.edu/raft");
+}
+
+/// Gives a solution the lock of a library that, like go-deadlock, has one timer for all servers unless it is disabled.
+fn with_go_deadlock(course: Course) -> Course {
+    let library = "package deadlock\nimport (\"sync\"; \"time\")\nvar timer *time.Timer\n\
+        var Opts struct { Disable bool; DeadlockTimeout time.Duration }\ntype Mutex struct{ sync.Mutex }\n\
+        func (m *Mutex) Lock() {\nif !Opts.Disable {\nif timer == nil { timer = time.NewTimer(time.Hour) }\n\
+        select { case <-timer.C: default: } }\nm.Mutex.Lock() }\n";
+    course
+        .with_library("github.com/sasha-s/go-deadlock", library)
+        .edit(RAFT, "\"sync\"", "\"sync\"; \"github.com/sasha-s/go-deadlock\"")
+        .edit(RAFT, "sync.Mutex", "deadlock.Mutex")
+        .edit(RAFT, "go rf.ticker()", "deadlock.Opts.DeadlockTimeout = time.Second; go rf.ticker()")
+}
+
+#[test]
+fn the_test_of_a_solution_with_go_deadlock_runs_in_its_own_folder() {
+    let folder = with_go_deadlock(Course::with_mistake("votes-twice")).folder();
+    its_test_shows_two_leaders(folder.path(), "src/raft");
+}
+
+#[test]
+fn a_deadlock_on_a_lock_of_go_deadlock_is_explained() {
+    with_go_deadlock(Course::correct())
+        .edit(RAFT, "rf.persist() // the vote", "rf.GetState()")
+        .check(&["--stage", "3A"])
+        .expect(1, &["VIOLATED comes-to-rest", "The lock was taken in RequestVote"]);
+}
+
+#[test]
+fn a_log_that_lumberjack_rotates_for_all_servers_is_checked() {
+    let library = "package lumberjack\ntype Logger struct { MaxSize int; mill chan bool }\n\
+        func (l *Logger) Rotate() error {\nif l.mill == nil { l.mill = make(chan bool, 1) }\n\
+        select { case l.mill <- true: default: }\nreturn nil }\n";
+    let path = "gopkg.in/natefinch/lumberjack.v2";
+    let code = format!(
+        "import {path:?}\nvar file = &lumberjack.Logger{{MaxSize: 1}}\nfunc hook() {{ file.Rotate() }}"
+    );
+    Course::correct().with_library(path, library).with_hook(&code).is_checked("3A");
+}
+
+#[test]
+fn a_module_that_cannot_be_downloaded_is_named_with_what_to_do() {
+    Course::correct()
+        .with_hook("import _ \"example.com/absent\"\nfunc hook() {}")
+        .check(&[])
+        .expect(2, &["example.com/absent", "a module is missing"]);
+}
+
+/// Returns a skeleton that does not build without a student's `raft.go`, and a `raft.go` that is quickly checked.
+fn skeleton_and_handed_in(path: &str) -> (Course, Course) {
+    let skeleton = Course::correct().edit(RAFT, "go rf.ticker()", "todo()");
+    (skeleton, Course::correct().edit(RAFT, "go rf.ticker()", "/* mine */").only(RAFT, path))
+}
+
+fn lab_over(skeleton: &Course, folder: &Path, args: &[&str]) -> Said {
+    let skeleton = skeleton.folder();
+    lab(folder, &[&["--skeleton", &*skeleton.path().to_string_lossy()], args].concat())
+}
+
+#[test]
+fn every_folder_that_is_handed_in_gets_a_row() {
+    let class = tempfile::tempdir().expect("a temporary folder");
+    let (skeleton, alone) = skeleton_and_handed_in("raft.go");
+    let at = |path| skeleton_and_handed_in(path).1;
+    let uses = |path, code| at(path).edit(path, "/* mine */", code);
+    let students = [
+        ("alone", alone.clone()),
+        ("archive", alone.clone().only("raft.go", "lab.zip")),
+        (
+            "nested",
+            uses("lab 3/raft/raft.go", "dbg.Say(); hook()")
+                .edit("lab 3/raft/raft.go", "\"sync\"", "\"sync\"; \"6.5840/dbg\"")
+                .with("lab 3/raft/hook.go", "package raft\nfunc hook() {}\n")
+                .with("lab 3/dbg/dbg.go", "package dbg\nfunc Say() {}\n")
+                .with("lab 3/old/raft.go", "package raft\nbroken\n"),
+        ),
+        (
+            "several",
+            uses("raft.go", "hook()")
+                .with("hook.go", "package raft\nfunc hook() {}\n")
+                .with("server.go", "package kvraft\n"),
+        ),
+        ("twice", uses("a/raft.go", "a()").with("b/raft.go", "")),
+        ("whole", Course::with_mistake("votes-twice")),
+    ];
+    for (name, files) in students {
+        files.write_to(&class.path().join(name));
+    }
+    std::fs::create_dir(class.path().join("empty")).expect("it can be made");
+    let before = Course::read(class.path());
+    let rows = [
+        "alone not yet",
+        "archive - - - - may be in an archive",
+        "empty - - - - has no solution",
+        "nested not yet",
+        "several not yet",
+        "twice/a - - - - does not build",
+        "twice/b - - - - does not build",
+        "whole VIOLATED",
+    ];
+    lab_over(&skeleton, class.path(), &["--stage", "3A"]).expect(1, &rows);
+    assert_eq!(Course::read(class.path()), before);
+}
+
+#[test]
+fn results_over_a_skeleton_name_the_paths_of_the_students() {
+    let class = tempfile::tempdir().expect("a temporary folder");
+    let (skeleton, files) = skeleton_and_handed_in("raft.go");
+    for name in ["a", "b", "c"] {
+        let code = if name == "a" { "" } else { "typo()" };
+        files.clone().edit("raft.go", "/* mine */", code).write_to(&class.path().join(name));
+    }
+    let top = class.path().canonicalize().expect("it exists");
+    let said = lab_over(&skeleton, &top, &["--json", "-", "--shard", "1/2"]);
+    let paths = [format!("\"{}/a\"", top.display()), format!("{}/c/raft.go:", top.display())];
+    said.expect(6, &[&paths[0], &paths[1], "undefined: typo", "2 solutions."]);
+    assert!(!said.text.contains("raftcheck-class"), "{}", said.text);
+}
+
+#[test]
+fn the_files_of_one_student_are_no_class() {
+    let (skeleton, files) = skeleton_and_handed_in("raft/raft.go");
+    let folder = files.with("notes/lab.txt", "").folder();
+    lab_over(&skeleton, folder.path(), &[]).expect(0, &["3A elections not yet"]);
+    lab(folder.path(), &[]).expect(2, &["needs --skeleton"]);
 }
 
 #[test]
@@ -238,13 +386,10 @@ fn a_solution_that_needs_the_locks_of_go_is_checked_with_them() {
         .with_hook(
             "import (\"sync\"; \"example.com/lib\")\nfunc hook() { lib.Take(new(sync.Mutex)) }",
         )
-        .edit(
-            "src/go.mod",
-            "go 1.22",
-            "go 1.22\nrequire example.com/lib v1.0.0\nreplace example.com/lib => ../lib",
+        .with_library(
+            "example.com/lib",
+            "package lib\nimport \"sync\"\nfunc Take(*sync.Mutex) {}\n",
         )
-        .with("lib/go.mod", "module example.com/lib\n")
-        .with("lib/lib.go", "package lib\nimport \"sync\"\nfunc Take(*sync.Mutex) {}\n")
         .is_checked("3A");
     assert!(text.contains("was checked with those of Go"), "{text}");
 }
@@ -268,4 +413,37 @@ fn files_are_written_again_only_with_force() {
         .expect(0, &["\"solutions\""]);
     let page = std::fs::read_to_string(folder.path().join("old.html")).expect("it is there");
     assert!(page.contains("not yet"), "{page}");
+}
+
+/// Returns the packages of the solutions in a folder of a course.
+fn found(course: &Course, inner: &str) -> Vec<String> {
+    let folder = course.folder();
+    let found = raft_course::find(&folder.path().join(inner)).unwrap_or_default();
+    found.iter().filter_map(|it| Some(it.package.file_name()?.to_str()?.to_owned())).collect()
+}
+
+#[test]
+fn only_the_key_value_lab_is_taken_for_it_and_it_has_the_raft_of_its_year() {
+    let service = |start| format!("package p\nfunc MakeClerk() {{}}\nfunc {start} {{}}\n");
+    let course = Course::correct()
+        .of_2025()
+        .with(RAFT, "package raft\nfunc Make(ClientEnd) GetState(")
+        .with("src/kvraft1/server.go", &service("StartKVServer(maxraftstate int)"))
+        .with("src/kvraft1/rsm/rsm.go", "package rsm\n")
+        .with("src/shardkv/server.go", &service("StartServer(maxraftstate int)"))
+        .with("src/kvsrv1/server.go", &service("StartKVServer()"));
+    let folders = ["src/kvraft1", "src/kvraft1/rsm", "src/shardkv", "src/kvsrv1"];
+    assert_eq!(folders.map(|it| found(&course, it).concat()), ["raft1", "raft1", "", ""]);
+}
+
+#[test]
+fn a_repository_of_tinykv_is_one_solution() {
+    let course = Course::correct()
+        .only("src/go.mod", "go.mod")
+        .with("raft/rawnode.go", "package raft\nimport \"eraftpb\"\nfunc NewRawNode() {}\n")
+        .with(
+            "kv/raftstore/peer.go",
+            "package raftstore\nimport \"eraftpb\"\nvar _ = raft.NewRawNode()\n",
+        );
+    assert_eq!([".", "raft"].map(|it| found(&course, it)), [["raft"], ["raft"]]);
 }
