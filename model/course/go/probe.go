@@ -2,6 +2,7 @@ package harness
 
 import (
 	"cmp"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -149,6 +150,9 @@ func (p *profile) noteZeros(c *cluster) {
 		c.take(Step{Server: s.me, Do: "heartbeat"})
 	}
 	p.Zeros = zeros.values
+	if _, log := p.log(cmp.Or(leaderOf(c.servers), c.servers[0])); len(log) > 0 { // a blank entry has come first
+		maps.DeleteFunc(p.Zeros, func(name string, zero int) bool { return zero > 0 && !isVote(name) })
+	}
 }
 
 type zeroListener struct {

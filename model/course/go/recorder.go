@@ -106,7 +106,11 @@ func (n *recorder) ends(step Step, it *call) {
 		now.Request, now.Reply, now.Place = n.message(it, it.args), n.message(it, it.reply), n.places[it]
 	}
 	if step.Do == "request" {
-		now.Place = placeOf(stack{s.handler(it.method).Func.Pointer() + 1})
+		raft := reflect.TypeOf(s.raft)
+		if pointee(raft).Name() == "cmuPeer" { // it only embeds the solution; see new_peer.go.txt
+			raft = raft.Elem().Field(0).Type
+		}
+		now.Place = placeOf(stack{methodsOf(raft)[it.method].Func.Pointer() + 1})
 	}
 	tell("record", now)
 }

@@ -135,7 +135,12 @@ impl<'w> BuildFolder<'w> {
         for note in [None, Some(OWN_LOCKS)] {
             self.write_copy("instrumented", &instrumented(&self.sources.files, note.is_none()))?;
             match self.build("instrumented", &["build"], "explorer", deadline) {
-                Err(Error::Build(text)) => errors = text,
+                Err(Error::Build(text)) => {
+                    if std::env::var("HUNT").is_ok() {
+                        eprintln!("BUILD {text}");
+                    }
+                    errors = text
+                } // DEBUG
                 built => return Ok(Built::Program(confined(&built?, self.most_bytes), note)),
             }
         }

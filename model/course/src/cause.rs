@@ -218,7 +218,7 @@ impl Judged<'_> {
             vote.0 - 1,
             self.record.term
         );
-        let places = Vec::from_iter(self.places(&["vote", "term"]).pop());
+        let places = self.places(&["vote", "term"]);
         (is_lost && self.damage == Damage::TwoLeaders)
             .then(|| self.at(O::OneVotePerTerm, "keep-vote", &clause, places))
     }

@@ -74,6 +74,8 @@ const TASKS: &[(Task, u32)] = &[
     (Task::Search(Plan::of(Replication, 1, 1)), 20),
     (Task::Search(Plan::of(Crashes, 1, 1)), 24),
     (Task::Search(Plan::of(Snapshots, 1, 1)), 40),
+    (Task::Walk(Snapshots, 3), 12),
+    (Task::Walk(Snapshots, 5), 3),
     (Task::Search(Plan::of(Elections, 2, 0).late()), 15),
     (Task::Search(Plan::of(Crashes, 2, 1)), 30),
     (Task::Search(Plan::of(Replication, 2, 2)), 60),

@@ -104,7 +104,7 @@ impl Counterexample {
             .as_ref()
             .map(|it| it.places.clone())
             .or(places)
-            .unwrap_or_else(|| sender(&played, damage));
+            .unwrap_or_else(|| places_of(&played, &failure));
         let marked = deviation.as_ref().map_or(0, |it| it.step);
         let mut run = run_table::rows(&played, script.servers, marked);
         for row in &mut run {
@@ -138,11 +138,13 @@ impl Counterexample {
             cut: run.len() < played.steps.len(),
             late_request: script.late_request().map(|step| step.n),
             slow_service: script.steps.iter().any(|step| step.what == StepKind::Pause),
-            test: file.text(&format!("{}{package}", folder.sources.layout.prefix)),
+            test: folder
+                .sources
+                .with_glue(&file.text(&format!("{}{package}", folder.sources.layout.prefix))),
             log: run_table::log(&played, &run),
             failure,
             run,
-            stall: stall.filter(|_| deviation.is_none()),
+            stall,
             deviation,
             look_at: places.iter().map(look_at).collect(),
             confirmed,
@@ -194,17 +196,32 @@ impl Counterexample {
     }
 }
 
-/// Returns the statement that has given a service what it must not get.
-fn sender(played: &RunRecord, damage: Damage) -> Vec<Change> {
-    let is_sent = matches!(
-        damage,
-        Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack
-    );
-    let last = played.steps.last().filter(|_| is_sent).map(|it| it.0.server);
-    let records =
-        played.steps.iter().rev().filter(|it| Some(it.0.server) == last).flat_map(|it| &it.1);
-    let sends = records.filter_map(|it| it.changes.get("applyCh")).flat_map(|it| it.iter().rev());
-    sends.unique_by(|it| &it.statement).take(2).cloned().collect()
+/// Returns the places of a damage that follows from no broken obligation.
+fn places_of(played: &RunRecord, failure: &Failure) -> Vec<Change> {
+    let last = played.steps.last().map(|it| &it.0);
+    match failure.damage {
+        Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack => {
+            let own = played
+                .steps
+                .iter()
+                .rev()
+                .filter(|it| Some(it.0.server) == last.map(|it| it.server));
+            let sends = own
+                .flat_map(|it| &it.1)
+                .filter_map(|it| it.changes.get("applyCh"))
+                .flat_map(|it| it.iter().rev());
+            sends.unique_by(|it| &it.statement).take(2).cloned().collect()
+        }
+        Damage::WrongResultOfStart => Change::at("Start"),
+        Damage::Panic => {
+            let stack = failure.text.split_once("\n  in ").map_or("", |it| it.1);
+            // Another goroutine may fail at what a handler has just done.
+            let handler =
+                last.filter(|it| it.what == StepKind::Request && !stack.contains(&it.method));
+            [stack, handler.map_or("", |it| &it.method)].into_iter().flat_map(Change::at).collect()
+        }
+        _ => Vec::new(),
+    }
 }
 
 fn look_at(Change { statement, place }: &Change) -> String {

@@ -7,18 +7,24 @@ pub(crate) fn with_notes(text: &str) -> String {
     let (mut is_imported, mut may_begin) = (false, false);
     let noted = |line: &str| {
         let code = line.split("//").next().unwrap_or_default().trim();
-        let is_noted = may_begin && is_change(code);
+        let statement = code.trim_start_matches("case ").trim_start_matches("go func() { ");
+        let note =
+            format!("raftcheck.Note({:?})", statement.replace(|it| !matches!(it, ' '..='~'), " "));
+        let is_noted = may_begin && !code.starts_with("case ") && is_change(statement);
         if !code.is_empty() {
             may_begin = code.ends_with("++") || !code.ends_with([',', '(', '&', '|', '+', '.']);
         }
         if !is_imported && code.starts_with("package ") && code.split(' ').count() == 2 {
             is_imported = true;
             format!("{code}; import raftcheck \"harness/locks\"")
+        } else if is_imported
+            && code.starts_with("case ")
+            && code.contains(" <- ")
+            && code.ends_with(':')
+        {
+            format!("{code} {note}")
         } else if is_noted && is_imported {
-            format!(
-                "raftcheck.Note({:?}); {line}",
-                code.replace(|it| !matches!(it, ' '..='~'), " ")
-            )
+            format!("{note}; {line}")
         } else {
             line.to_owned()
         }
@@ -62,7 +68,7 @@ mod tests {
     #[test]
     fn what_begins_no_statement_is_left_alone() {
         let others =
-            ["case rf.ch <- 1:", "if rf.a = 1; b {", "A = iota", "A: rf.b.Add(1),", "// rf.a = 1"];
+            ["case rf.a = <-ch:", "if rf.a = 1; b {", "A = iota", "A: rf.b.Add(1),", "// rf.a = 1"];
         assert_eq!(others.map(|it| is_noted("{", it)), [false; 5]);
         assert!(!is_noted("f(1,", "rf.time.Add(1))"));
     }

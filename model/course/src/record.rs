@@ -84,11 +84,15 @@ pub(crate) struct Change {
 }
 
 impl StepRecord {
-    /// Returns the first and the last statement that have changed the first of some things which the step has
+    /// Returns the last statement that has changed the first of some things which the step has
     /// changed; or else the function that takes the step.
     pub(crate) fn places(&self, step: &ScriptStep, things: &[&str]) -> Vec<Change> {
-        if let Some(all) = things.iter().find_map(|thing| self.changes.get(*thing)) {
-            return all.first().into_iter().chain(all.last()).unique().cloned().collect();
+        if let Some((thing, all)) =
+            things.iter().find_map(|thing| self.changes.get_key_value(*thing))
+        {
+            // A log is cut by one statement, and filled by another.
+            let first = all.first().filter(|_| thing == "log");
+            return first.into_iter().chain(all.last()).unique().cloned().collect();
         }
         let place = match (step.what, self.sent.first()) {
             (StepKind::Start, _) => "Start".to_owned(),

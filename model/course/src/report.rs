@@ -32,7 +32,8 @@ const NOT_TRIED: &str =
 /// The result of a check.
 #[derive(Debug, Serialize)]
 pub struct SolutionReport {
-    package: String,
+    /// The folder of the solution.
+    pub package: String,
     /// All stages, in the order of the lab.
     pub stages: [StageReport; 4],
     /// The run that breaks a property.

@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::error::Error;
 use crate::report::SolutionReport;
 use crate::stage::Stage;
+use crate::verdict::Verdict;
 
 const TITLE: &str = "Lab solutions";
 
@@ -45,6 +46,21 @@ impl Outcome {
             .map_or(["-"; 4], |report| report.stages.each_ref().map(|it| it.verdict.word()))
     }
 
+    /// Returns the worst verdict of the key/value lab, or of the projects of TinyKV; `-` if there is none.
+    pub fn key_value(&self) -> &'static str {
+        let order = [
+            Verdict::Violated,
+            Verdict::Suspected,
+            Verdict::Incomplete,
+            Verdict::Holds,
+            Verdict::NotYet,
+        ];
+        let has = |verdict: &Verdict| {
+            self.report.iter().flat_map(|it| &it.parts).any(|it| it.verdict == *verdict)
+        };
+        order.into_iter().find(has).map_or("-", Verdict::word)
+    }
+
     /// Returns the property that is broken, or in a few words why there is no report.
     pub fn remark(&self) -> String {
         match (&self.report, self.error.as_deref().unwrap_or_default()) {
@@ -52,9 +68,7 @@ impl Outcome {
                 let given_up = report.is_given_up().then(|| "raftcheck cannot check it".to_owned());
                 report.broken().or(given_up).unwrap_or_default()
             }
-            (_, error) if error.starts_with("there is no solution") => {
-                "has no Raft with labrpc beside it".to_owned()
-            }
+            (_, error) if error.starts_with("there is no solution") => "has no solution".to_owned(),
             (_, error) => {
                 let cause = error.trim_start_matches("the solution ").split(':').next();
                 cause.unwrap_or_default().to_owned()
@@ -71,12 +85,15 @@ impl Outcome {
 /// Returns a page with a table of all solutions, and the report of each. It needs no other file.
 pub fn page(outcomes: &[Outcome]) -> String {
     let header = Stage::ALL.map(|stage| format!("<th>{stage}</th>")).concat();
-    let mut rows = format!("<tr><th>solution</th>{header}<th>what is wrong</th></tr>\n");
+    let mut rows =
+        format!("<tr><th>solution</th>{header}<th>key/value</th><th>what is wrong</th></tr>\n");
     let mut reports = String::new();
     for (number, outcome) in outcomes.iter().enumerate() {
         let (name, remark) = (escape(&printable_line(&outcome.name)), escape(&outcome.remark()));
         let link = format!(r##"<a href="#solution-{number}">{name}</a>"##);
-        let verdicts = outcome.verdicts().map(|it| format!(r#"<td class="{it}">{it}</td>"#));
+        let verdicts = outcome.verdicts().into_iter().chain([outcome.key_value()]);
+        let verdicts: Vec<_> =
+            verdicts.map(|it| format!(r#"<td class="{it}">{it}</td>"#)).collect();
         let _ = writeln!(rows, "<tr><td>{link}</td>{}<td>{remark}</td></tr>", verdicts.concat());
         let text = outcome.report.as_ref().map(|report| report.show(WIDTH));
         let text = escape(&text.or_else(|| outcome.error.clone()).unwrap_or_default());

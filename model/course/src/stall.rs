@@ -20,29 +20,37 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
     let healing =
         played.steps[played.folded().count()..].iter().filter(|it| it.1.is_some()).count();
     let last = &all[all.len() - healing.div_ceil(2).min(LAST_STEPS)..];
-    let up = all[all.len() - healing..]
-        .iter()
-        .rev()
-        .unique_by(|it| it.0.server)
-        .sorted_by_key(|it| it.0.server)
-        .collect_vec();
+    let end = played
+        .folded()
+        .last()
+        .filter(|it| matches!(it.what, StepKind::ElectWithout | StepKind::AgreeWithout));
+    let up = all.iter().rev().filter(|it| end.as_ref().is_none_or(|end| end.server != it.0.server));
+    let up = up.unique_by(|it| it.0.server).sorted_by_key(|it| it.0.server).collect_vec();
     let state = |(step, record): &&Recorded<'_>| {
         let fields = record.fields.iter().map(|(name, value)| format!("{name}={value}")).join(" ");
         format!("\n  S{}: {fields}", step.server)
     };
     let leader = up.iter().filter(|it| it.1.leads).max_by_key(|it| it.1.term);
-    let behind = up
-        .iter()
-        .min_by_key(|it| (it.1.commands.len(), it.1.leads, it.1.log.as_ref().map(Vec::len)));
+    let behind = up.iter().min_by_key(|it| {
+        (it.1.term, it.1.commands.len(), it.1.leads, it.1.log.as_ref().map(Vec::len))
+    });
     // An exchange without effect is one that is refused, or else one with the server that is behind.
     let weight = |(step, record): &&Recorded<'_>| {
         let is_refused = record.reply.as_ref().is_some_and(|it| it.success == Some(0));
         (is_refused, behind.is_some_and(|it| it.0.server == step.peer))
     };
-    let mut text = format!("The servers stay like this:{}", up.iter().map(state).join(""));
+    let matters = |it: &&&Recorded<'_>| {
+        leader.is_none() || [leader, behind].iter().flatten().any(|of| of.0.server == it.0.server)
+    };
+    let mut text =
+        format!("The servers stay like this:{}", up.iter().filter(matters).map(state).join(""));
     let replies = last.iter().filter(|it| it.0.what == StepKind::Reply);
     let Some((step, record)) = replies.clone().max_by_key(weight) else {
-        return (text + "\nNobody makes a call.", Vec::new());
+        let call = all.iter().rev().find_map(|it| it.1.sent.last()).map_or("", |it| &it.place);
+        return (
+            text + "\nNobody makes a call. The place above has made the last one.",
+            Change::at(call),
+        );
     };
     let is_alike = |it: &&Recorded<'_>| {
         (it.0.server, it.0.peer, &it.0.method) == (step.server, step.peer, &step.method)
@@ -60,6 +68,12 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
     let handler =
         all.iter().rfind(is_handler).map(|it| Change::at(&it.1.place)).unwrap_or_default();
     let places = match (leader, behind) {
+        // It does not take the term of a request.
+        (Some(leader), Some(behind))
+            if behind.1.term < leader.1.term && behind.0.server == *peer =>
+        {
+            handler
+        }
         // It knows what is committed, and does not apply it.
         (_, Some((at, it))) if it.commit > Some(it.commands.len() as i64) => {
             let applies = all
@@ -70,7 +84,7 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
             applies.and_then(|it| it.last()).cloned().into_iter().collect()
         }
         (None, _) if !weight(&&(*step, *record)).0 => record.places(step, &[]),
-        _ => [record.places(step, &["next"]), handler].concat(),
+        _ => handler.into_iter().chain(record.places(step, &[])).collect(),
     };
     (text, places)
 }

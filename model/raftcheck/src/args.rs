@@ -69,7 +69,7 @@ pub(crate) enum Command {
     Steps(StepsArgs),
     /// Check the proof that the obligations give Figure 3 without any bound; needs Lean
     Prove(ProveArgs),
-    /// Check your solution of the Raft lab of MIT's 6.5840 (6.824), or a folder of solutions
+    /// Check solutions of the Raft and key/value labs of MIT's 6.5840 (6.824), or of TinyKV
     Lab(LabArgs),
     /// Join the results of the shards of a hunt, of steps or of a class
     Merge(MergeArgs),

@@ -40,7 +40,7 @@ pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
     let shard = args.part.shard.unwrap_or_default();
     refuse_without_effect(all.len() == 1 && shard.count() > 1, "--shard", "with one solution")?;
     let (names, solutions) = shard.take(all.iter().cloned().zip(solutions)).unzip();
-    let lab = Lab { args, go: Go::find()?, solutions, names };
+    let lab = Lab { args, go: Go::find()?, solutions, names, class };
     let outcomes =
         if all.len() == 1 { vec![lab.one(&mut out, test, log)?] } else { lab.many(&mut out) };
     let suite = Suite { seconds: began.elapsed().as_secs_f64(), ..suite(args, &all, &outcomes) };
@@ -112,6 +112,7 @@ struct Lab<'a> {
     go: Go,
     solutions: Vec<Solution>,
     names: Vec<String>,
+    class: Option<Class>,
 }
 
 impl Lab<'_> {
@@ -149,15 +150,20 @@ impl Lab<'_> {
     fn many(&self, out: &mut Output) -> Vec<Outcome> {
         let widths = self.names.iter().map(|name| printable_line(name).chars().count());
         let width = widths.fold("solution".len(), usize::max);
-        let mut row = |name: &str, cells: [&str; 4], remark: &str| {
+        let mut row = |name: &str, cells: [&str; 4], other: &str, remark: &str| {
             let cells = cells.map(|cell| format!("{cell:12}")).concat();
-            writeln!(out, "{}", format!("{name:width$}  {cells}{remark}").trim_end());
+            writeln!(out, "{}", format!("{name:width$}  {cells}{other:12}{remark}").trim_end());
         };
-        row("solution", ["3A", "3B", "3C", "3D"], "what is wrong");
+        row("solution", ["3A", "3B", "3C", "3D"], "key/value", "what is wrong");
         let mut outcomes = Vec::new();
         self.check_all(|place, result| {
             let outcome = Outcome::new(self.names[place].clone(), result);
-            row(&printable_line(&outcome.name), outcome.verdicts(), &outcome.remark());
+            row(
+                &printable_line(&outcome.name),
+                outcome.verdicts(),
+                outcome.key_value(),
+                &outcome.remark(),
+            );
             outcomes.push(outcome);
         });
         let counts = outcomes.iter().counts_by(|it| it.exit().code());
@@ -188,7 +194,11 @@ impl Lab<'_> {
                 interrupt: &interrupt,
                 progress: &|what| what.clone_into(&mut doing()),
             };
-            raft_course::check(&self.go, &self.solutions[place], &options)
+            let result = raft_course::check(&self.go, &self.solutions[place], &options);
+            match &self.class {
+                Some(class) => class.with_own_paths(&self.names[place], result),
+                None => result,
+            }
         };
         let (mut progress, mut taken) = (Progress::new(), 0);
         side_by_side::run(all, at_once, job, |results| {

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use itertools::Itertools as _;
-use raft_course::Solution;
+use raft_course::{Error, Solution, SolutionReport};
 use tempfile::TempDir;
 
 use crate::failure::Failure;
@@ -101,6 +101,30 @@ impl Class {
             let solution = copy.as_ref().map(|it| it.solution.clone());
             (name.clone(), solution.unwrap_or_else(|_| Solution::missing(folder)))
         })
+    }
+
+    /// Returns the result of a row with the student's paths in the place of those of the copy.
+    pub(crate) fn with_own_paths(
+        &self,
+        name: &str,
+        result: Result<SolutionReport, Error>,
+    ) -> Result<SolutionReport, Error> {
+        let Some(Row { folder, copy, .. }) = self.rows.iter().find(|it| it.name == name) else {
+            return result;
+        };
+        match (copy, result) {
+            (Err(error), _) => Err(Error::Build(format!("{}: {error}", folder.display()))),
+            (_, Ok(mut report)) => {
+                report.package = folder.display().to_string();
+                Ok(report)
+            }
+            (Ok(copy), Err(Error::Build(text))) => {
+                Err(Error::Build(copy.originals.iter().fold(text, |text, (copy, original)| {
+                    text.replace(&*copy.to_string_lossy(), &original.to_string_lossy())
+                })))
+            }
+            (_, error) => error,
+        }
     }
 }
 

@@ -153,12 +153,12 @@ fn one_solution_of_a_class_harms_no_other() {
         course.write_to(&class.path().join(name));
     }
     let rows = [
-        "<d> VIOLATED stopped stopped stopped election-safety",
-        "a - - - - does not build",
-        "b VIOLATED stopped stopped stopped no-panic",
-        "c VIOLATED stopped stopped stopped no-busy-loop",
-        "d VIOLATED stopped stopped stopped no-busy-loop",
-        r"e\u{1b}[2J - - - - has no Raft with labrpc beside it",
+        "<d> VIOLATED stopped stopped stopped - election-safety",
+        "a - - - - - does not build",
+        "b VIOLATED stopped stopped stopped - no-panic",
+        "c VIOLATED stopped stopped stopped - no-busy-loop",
+        "d VIOLATED stopped stopped stopped - no-busy-loop",
+        r"e\u{1b}[2J - - - - - needs --skeleton COURSE",
     ];
     lab(class.path(), &["--json", "all.json", "--html", "all.html"]).expect(1, &rows);
     let read = |name| fs::read_to_string(class.path().join(name)).expect("it is written");

@@ -345,12 +345,12 @@ fn every_folder_that_is_handed_in_gets_a_row() {
     let before = Course::read(class.path());
     let rows = [
         "alone not yet",
-        "archive - - - - may be in an archive",
-        "empty - - - - has no solution",
+        "archive - - - - - may be in an archive",
+        "empty - - - - - has no solution",
         "nested not yet",
         "several not yet",
-        "twice/a - - - - does not build",
-        "twice/b - - - - does not build",
+        "twice/a - - - - - does not build",
+        "twice/b - - - - - does not build",
         "whole VIOLATED",
     ];
     lab_over(&skeleton, class.path(), &["--stage", "3A"]).expect(1, &rows);
