@@ -94,8 +94,8 @@ func (p *profile) probeSnapshot(c *cluster, leader *server) {
 	if p.ShowsLog {
 		p.ShowsSnapshot, p.Placeholder = true, length() == 2
 		base, after := p.log(leader)
-		p.ShowsSnapshot = len(after) == 1 && len(before) == int(base.Index)+1 &&
-			after[0].Command == before[base.Index].Command && base.Term <= before[0].Term
+		p.ShowsSnapshot = base.Index > 0 && len(after) == 1 && len(before) == int(base.Index)+1 &&
+			after[0].Command == before[base.Index].Command && base.Term == before[base.Index-1].Term
 	}
 	c.on(leader.me, func() { leader.passTime(longestPoll, func() bool { return false }) })
 	p.Snapshots = c.failure != nil || len(leader.disk.ReadSnapshot()) > 0 || (p.ShowsLog && length() < len(before))

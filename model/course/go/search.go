@@ -129,7 +129,7 @@ func (d *driven) Step(in raftdriver.Input) {
 	case raftdriver.Propose:
 		d.await("Start", func() { d.raft.Start(firstCommand + int(in.Command[0]-'a')) })
 	case raftdriver.Snapshot:
-		if !d.Hunts {
+		if !d.Hunts || d.Profile.ShowsSnapshot {
 			d.await("Snapshot", func() { d.service.do(d.service.takeSnapshot) })
 		}
 	case raftdriver.Receive:
@@ -182,8 +182,8 @@ func (d *driven) View() raftdriver.View {
 	}
 	view.Applied = uint64(len(view.Commands))
 	if d.Profile.ShowsLog {
-		_, view.Log = d.Profile.log(d.server)
-		view.Commit = uint64(min(d.Profile.commit(d.server), len(view.Log)))
+		view.Snapshot, view.Log = d.Profile.log(d.server)
+		view.Commit = view.Snapshot.Index + uint64(min(max(d.Profile.commit(d.server)-int(view.Snapshot.Index), 0), len(view.Log)))
 		for i := range view.Log {
 			view.Log[i].Command = letter(view.Log[i].Command)
 		}

@@ -185,11 +185,17 @@ func (w walker) campaign(candidate int, voters []int) {
 func (w walker) commit() {
 	leader := w.leader()
 	w.do(leader, "start")
-	for _, follower := range w.others(leader)[:len(w.servers)/2] {
+	others, half := w.others(leader), len(w.servers)/2
+	for _, follower := range others[:half] {
 		w.replicate(leader, follower)
 	}
-	if w.Snapshots && w.IntN(2) == 0 {
-		w.do(leader, "snapshot")
+	for _, server := range []int{leader, others[0]} {
+		if w.Snapshots && w.IntN(2) == 0 {
+			w.do(server, "snapshot")
+		}
+	}
+	if w.IntN(4) == 0 { // one that lacks the command must not win
+		w.campaign(others[half], others)
 	}
 }
 

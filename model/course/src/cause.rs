@@ -150,6 +150,8 @@ impl Judged<'_> {
         (self.forgotten_vote())
             .or_else(|| self.broken(vote.as_slice()))
             .or_else(|| self.false_acknowledgement(past))
+            .or_else(|| self.late_reply())
+            .or_else(|| self.miscounted(past))
             .or_else(|| self.seen.requests.iter().find_map(request))
     }
 
@@ -196,11 +198,13 @@ impl Judged<'_> {
         if !self.sees_logs {
             (before.view.log, after.view.log) = Default::default();
         }
-        // A match index up to the commit decides nothing.
+        // A match index decides nothing up to the commit, or at an entry of an earlier term.
         for (peer, &shown) in
             self.record.match_index.iter().enumerate().filter(|it| it.0 != self.step.server)
         {
-            if Index(shown) > self.seen.before.view.commit {
+            let is_old =
+                after.view.log.entry(Index(shown)).is_some_and(|it| it.term < after.view.term);
+            if Index(shown) > self.seen.before.view.commit && !is_old {
                 after.view.followers.push(Progress::new(id(peer), Index(shown), Index(shown)));
             }
         }
@@ -239,6 +243,38 @@ impl Judged<'_> {
         request.broken(request.seen.answer.as_slice())
     }
 
+    /// This needs no log. A next index that is only wrong costs time, unless it is out of range.
+    fn late_reply(&self) -> Option<Cause> {
+        let of = self.record.request.as_ref()?.term.filter(|of| *of < self.record.term)?;
+        let things = if self.damage == Damage::Panic { &["match", "next"][..] } else { &["match"] };
+        let counts = self.step.what == StepKind::Reply
+            && self.seen.before.view.leads().is_some()
+            && self.record.leads;
+        let clause = format!(
+            "it leads term {}, and counts the reply to a request of term {of}",
+            self.record.term
+        );
+        (counts
+            && self.damage != Damage::TwoLeaders
+            && things.iter().any(|it| self.record.changes.contains_key(*it)))
+        .then(|| self.at(O::MajorityCommits, "match-index", &clause, self.places(things)))
+    }
+
+    /// Where the log is not found behind a snapshot, `Start` shows its length.
+    fn miscounted(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        let (has, wanted) = (self.record.started?.1, self.seen.after.log().len());
+        let writer = past.iter().rfind(|it| {
+            it.step.server == self.step.server && it.record.changes.contains_key("log")
+        })?;
+        let clause = format!(
+            "it changes the length of its log. Start returns index {has} at step {}, and not {wanted}",
+            self.number
+        );
+        (self.sees_logs && self.record.log.is_none() && usize::try_from(has) != Ok(wanted)).then(
+            || writer.at(O::FollowerKeepsWhatAgrees, "conflict", &clause, writer.places(&["log"])),
+        )
+    }
+
     /// Returns the step whose change a crash has undone.
     fn lost(&self, past: &[Judged<'_>]) -> Option<Cause> {
         type Keeps = fn(&Server, &Server) -> bool;
@@ -270,13 +306,8 @@ impl Judged<'_> {
             "it restarts with another {thing} than it had when it saved its state at step {}",
             writer.number
         );
-        let read = self.places(&[thing]).pop();
-        Some(self.at(
-            O::StateIsWritten,
-            rule,
-            &clause,
-            read.into_iter().chain(writer.places(&[&saved])).collect(),
-        ))
+        let places = [writer.places(&[&saved]), self.places(&[thing])].concat();
+        Some(self.at(O::StateIsWritten, rule, &clause, places))
     }
 
     /// Judges `lastApplied`, and what the service has got.

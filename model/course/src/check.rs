@@ -59,16 +59,16 @@ const TASKS: &[(Task, u32)] = &[
     (Task::Walk(Elections, 3), 1),
     (Task::Walk(Replication, 3), 2),
     (Task::Walk(Crashes, 3), 2),
-    (Task::Walk(Snapshots, 3), 4),
     (Task::Walk(Elections, 5), 1),
-    (Task::Walk(Replication, 5), 3),
-    (Task::Hunt, 8),
-    (Task::Walk(Replication, 3), 8),
-    (Task::Walk(Replication, 5), 8),
-    (Task::Walk(Crashes, 5), 3),
-    (Task::Walk(Crashes, 3), 4),
     (Task::Walk(Snapshots, 3), 6),
+    (Task::Walk(Replication, 5), 3),
+    (Task::Hunt, 10),
+    (Task::Walk(Replication, 3), 7),
+    (Task::Walk(Replication, 5), 8),
+    (Task::Walk(Crashes, 5), 2),
+    (Task::Walk(Crashes, 3), 3),
     (Task::Pursue, 12),
+    (Task::Walk(Snapshots, 3), 6),
     (Task::KeyValue, 50),
     (Task::Search(Plan::of(Elections, 2, 0)), 14),
     (Task::Search(Plan::of(Replication, 1, 1)), 20),
@@ -243,8 +243,10 @@ impl Check<'_> {
                     (self.options.progress)(&format!("{stage}: random runs"));
                     self.walk(stage, &Script::empty(servers, 0), time)?
                 }
-                Task::Hunt if is_due(Crashes) => self.hunt(Crashes, time)?,
-                Task::Hunt if is_due(Replication) => self.hunt(Replication, time)?,
+                Task::Hunt => match Stage::ALL[1..].iter().rfind(|it| is_due(**it)) {
+                    Some(stage) => self.hunt(*stage, time)?,
+                    None => None,
+                },
                 Task::Search(plan)
                     if is_due(plan.stage())
                         && self.report.wants(plan.fitted(&self.harness.profile)) =>

@@ -20,8 +20,9 @@ pub(crate) fn hunt(
     deadline: Deadline<'_>,
     does_damage: &(dyn Fn(&Run) -> bool + Sync),
 ) -> u64 {
-    let config =
-        serde_json::json!({"profile": harness.profile, "late_replies": true, "hunts": true});
+    let mut profile = harness.profile.clone();
+    profile.shows_snapshot &= features.snapshots;
+    let config = serde_json::json!({"profile": profile, "late_replies": true, "hunts": true});
     let driver = driver(harness, &config, deadline);
     let (mut options, control) = (Options::default(), Control::default());
     (options.time, options.threads, options.method) = (deadline.left(), threads, Method::LongRuns);
