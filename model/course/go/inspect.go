@@ -64,6 +64,17 @@ func (s *server) state(yield func(string, reflect.Value) bool) {
 
 var entriesField = firstField(func(f field) bool { return isLogName(f.name) && holdsEntries(f.typ) })
 
+// onlyFlag finds the success of a reply under any name.
+var onlyFlag meaning = func(t reflect.Type) (only field) {
+	flags := slices.DeleteFunc(slices.Clone(allFields(t)), func(f field) bool { return f.typ.Kind() != reflect.Bool })
+	if len(flags) == 1 && !isComplaint(flags[0].name) {
+		only = flags[0]
+	}
+	return only
+}
+
+var isComplaint = matcher(`fail|reject|conflict|err|stale|out|deny|denied|refus|expire`)
+
 var dataField = firstField(func(f field) bool { return f.typ == reflect.TypeFor[[]byte]() })
 
 func holdsEntries(t reflect.Type) bool {

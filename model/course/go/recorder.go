@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"reflect"
@@ -152,6 +153,7 @@ func (n *recorder) message(it *call, v reflect.Value) *message {
 	p := &n.Profile
 	m := &message{To: it.to, Method: it.method, Text: showMessage(v), Place: n.places[it]}
 	m.Term, m.Success, m.Commit = p.number(termField, v), p.number(successField, v), p.number(commitField, v)
+	m.Success = cmp.Or(m.Success, p.number(onlyFlag, v))
 	m.Index, m.LogTerm = p.number(indexField, v), p.number(logTermField, v)
 	if entries := entriesField.of(v); entries.IsValid() {
 		m.Entries = entriesOf(entries)

@@ -135,12 +135,7 @@ impl<'w> BuildFolder<'w> {
         for note in [None, Some(OWN_LOCKS)] {
             self.write_copy("instrumented", &instrumented(&self.sources.files, note.is_none()))?;
             match self.build("instrumented", &["build"], "explorer", deadline) {
-                Err(Error::Build(text)) => {
-                    if std::env::var("HUNT").is_ok() {
-                        eprintln!("BUILD {text}");
-                    }
-                    errors = text
-                } // DEBUG
+                Err(Error::Build(text)) => errors = text,
                 built => return Ok(Built::Program(confined(&built?, self.most_bytes), note)),
             }
         }

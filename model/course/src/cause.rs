@@ -169,13 +169,18 @@ impl Judged<'_> {
             } else {
                 (rule, things)
             };
-            let logs = match obligation {
+            let asked = self.record.request.as_ref().and_then(|it| it.term);
+            let late =
+                asked.filter(|it| self.step.what == StepKind::Reply && *it < self.record.term);
+            let detail = match obligation {
                 O::LeaderOnlyAppends | O::FollowerKeepsWhatAgrees => {
                     format!(". It had {}, and has {}", show(before.log()), show(after.log()))
                 }
-                _ => String::new(),
+                _ => late
+                    .map(|term| format!(". The reply is to a request of term {term}"))
+                    .unwrap_or_default(),
             };
-            Some(self.at(obligation, rule, &format!("{clause}{logs}"), self.places(things)))
+            Some(self.at(obligation, rule, &format!("{clause}{detail}"), self.places(things)))
         })
     }
 

@@ -229,16 +229,6 @@ impl Check<'_> {
             let time = (self.options.time_limit / 100 * percent).min(self.deadline.left());
             let is_due = |stage| self.report.is_checked(stage) && !self.deadline.is_over();
             let found = match task {
-                _ if std::env::var("ONLY").is_ok_and(|it| {
-                    it != match task {
-                        Task::Walk(..) => "w",
-                        Task::Hunt | Task::Pursue => "h",
-                        _ => "s",
-                    } || self.done > 17
-                }) =>
-                {
-                    None
-                } // DEBUG
                 Task::Walk(stage, servers) if is_due(stage) => {
                     (self.options.progress)(&format!("{stage}: random runs"));
                     self.walk(stage, &Script::empty(servers, 0), time)?
@@ -265,9 +255,6 @@ impl Check<'_> {
             }
             self.done += 1;
         }
-        if std::env::var("ONLY").is_ok() {
-            return Ok(None);
-        } // DEBUG
         // Where no search can end, random runs get the rest of the time.
         match Stage::ALL.into_iter().rfind(|stage| self.report.is_open(*stage)) {
             Some(stage) => self.walk(stage, &Script::empty(3, 0), self.deadline.left()),
@@ -369,9 +356,6 @@ impl Check<'_> {
             let report =
                 explore(&self.harness, plan, &self.left_out, self.options.threads, deadline);
             let searched = Searched::of(plan, &report, &self.harness.profile);
-            if std::env::var("HUNT").is_ok() && report.obstacle.is_some() {
-                eprintln!("{plan} {:?}", report.obstacle);
-            } // DEBUG
             let again = if let Some(run) = &report.run {
                 if let Some(found) =
                     self.walk(stage, &script_of_run::script(run), 5 * TIME_TO_REPRODUCE)?

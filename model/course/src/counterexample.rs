@@ -110,7 +110,7 @@ impl Counterexample {
         for row in &mut run {
             row.action = printable_line(&row.action);
             row.servers.iter_mut().for_each(|cell| *cell = printable(cell).replace('\t', " "));
-            let marks = [(played.steps.len(), 'X'), (marked, '>')];
+            let marks = [(marked, '>'), (played.steps.len(), 'X')];
             row.mark = marks.iter().find(|it| it.0 == row.number).map(|it| it.1);
         }
         let script = &script.with(played.folded());
@@ -210,7 +210,7 @@ fn places_of(played: &RunRecord, failure: &Failure) -> Vec<Change> {
                 .flat_map(|it| &it.1)
                 .filter_map(|it| it.changes.get("applyCh"))
                 .flat_map(|it| it.iter().rev());
-            sends.unique_by(|it| &it.statement).take(2).cloned().collect()
+            sends.unique_by(|it| it.place.split(", from").next()).take(2).cloned().collect()
         }
         Damage::WrongResultOfStart => Change::at("Start"),
         Damage::Panic => {

@@ -41,20 +41,5 @@ pub(crate) fn hunt(
         }
     };
     let report = watched(POLL_INTERVAL, look, || hunt_with(&driver, &options, &control, &listener));
-    if std::env::var("HUNT").is_ok() {
-        eprintln!(
-            "{}",
-            report.as_ref().map_or_else(ToString::to_string, |it| format!(
-                "{:?} {} {:?} {:?}",
-                it.reach,
-                it.requests,
-                it.error.as_ref().map(|it| &it.problem),
-                it.findings
-                    .iter()
-                    .map(|it| (it.cause.name(), it.harm(), it.found_after))
-                    .collect::<Vec<_>>()
-            ))
-        );
-    } // DEBUG
     report.map_or(0, |it| it.reach.runs)
 }

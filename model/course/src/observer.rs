@@ -158,7 +158,10 @@ impl Observer {
                 after.view.log = LogView::whole(replaced);
             }
             None => {
-                self.is_blind |= record.commit.is_none();
+                let adds_blank = record.leads
+                    && step.what == StepKind::Reply
+                    && record.changes.contains_key("log");
+                self.is_blind |= record.commit.is_none() || adds_blank;
                 after.view.log = LogView::whole(self.lawful_log(before, step, record));
             }
         }
@@ -214,7 +217,7 @@ impl Observer {
                 .filter(|_| it.log_term.is_some())
                 .into_iter()
                 .for_each(|it| it.term = log_term);
-            log.extend(entries(new).filter(|_| !it.is_snapshot()));
+            log.extend(entries(new).filter(|entry| !it.is_snapshot() && entry.term > Term::ZERO));
         }
         let commit = if it.is_snapshot() { index } else { Index(natural(it.commit)) };
         Some(Outgoing {

@@ -87,16 +87,9 @@ impl StepRecord {
     /// Returns the last statement that has changed the first of some things which the step has
     /// changed; or else the function that takes the step.
     pub(crate) fn places(&self, step: &ScriptStep, things: &[&str]) -> Vec<Change> {
-        if let Some((thing, all)) =
-            things.iter().find_map(|thing| self.changes.get_key_value(*thing))
-        {
-            // A log is cut by one statement, and filled by another.
-            let first = all.first().filter(|_| thing == "log");
-            return first.into_iter().chain(all.last()).unique().cloned().collect();
-        }
         let place = match (step.what, self.sent.first()) {
             (StepKind::Start, _) => "Start".to_owned(),
-            (StepKind::Crash, _) => "Make".to_owned(),
+            (StepKind::Crash, _) => "what Make reads from the persister".to_owned(),
             (StepKind::Snapshot, _) => "Snapshot".to_owned(),
             (StepKind::Reply | StepKind::Fail, _) => {
                 format!("what follows the call in {}", self.place)
@@ -106,7 +99,27 @@ impl StepRecord {
             }
             _ => self.place.clone(),
         };
-        Change::at(&place)
+        let Some((thing, all)) = things.iter().find_map(|thing| self.changes.get_key_value(*thing))
+        else {
+            return Change::at(&place);
+        };
+        // A log is cut by one statement, and filled by another.
+        let first = all.first().filter(|_| thing == "log");
+        let mut places = first.into_iter().chain(all.last()).unique().cloned().collect_vec();
+        // A handler may pass its decision to another goroutine.
+        let functions = |place: &str| {
+            place
+                .split(", from ")
+                .filter_map(|it| Some(it.split_once(" (")?.0.to_owned()))
+                .collect_vec()
+        };
+        let is_apart = places
+            .iter()
+            .flat_map(|it| functions(&it.place))
+            .all(|it| !functions(&self.place).contains(&it));
+        places
+            .extend(Change::at(&place).into_iter().filter(|_| is_apart && !self.place.is_empty()));
+        places
     }
 }
 

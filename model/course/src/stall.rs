@@ -2,7 +2,7 @@
 
 use itertools::Itertools as _;
 
-use crate::record::{Change, RunRecord, StepRecord};
+use crate::record::{Change, Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// The last steps of a healing, in which an exchange is looked for.
@@ -34,10 +34,15 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
     let behind = up.iter().min_by_key(|it| {
         (it.1.term, it.1.commands.len(), it.1.leads, it.1.log.as_ref().map(Vec::len))
     });
-    // An exchange without effect is one that is refused, or else one with the server that is behind.
+    // An exchange without effect is one with the server that is behind, or else one that is refused.
     let weight = |(step, record): &&Recorded<'_>| {
         let is_refused = record.reply.as_ref().is_some_and(|it| it.success == Some(0));
-        (is_refused, behind.is_some_and(|it| it.0.server == step.peer))
+        (
+            leader.is_some()
+                && !record.request.as_ref().is_some_and(Message::is_vote)
+                && behind.is_some_and(|it| it.0.server == step.peer),
+            is_refused,
+        )
     };
     let matters = |it: &&&Recorded<'_>| {
         leader.is_none() || [leader, behind].iter().flatten().any(|of| of.0.server == it.0.server)
@@ -46,10 +51,11 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
         format!("The servers stay like this:{}", up.iter().filter(matters).map(state).join(""));
     let replies = last.iter().filter(|it| it.0.what == StepKind::Reply);
     let Some((step, record)) = replies.clone().max_by_key(weight) else {
-        let call = all.iter().rev().find_map(|it| it.1.sent.last()).map_or("", |it| &it.place);
+        let call =
+            all.iter().flat_map(|it| &it.1.sent).max_by_key(|it| leader.is_some() != it.is_vote());
         return (
-            text + "\nNobody makes a call. The place above has made the last one.",
-            Change::at(call),
+            text + "\nNobody makes the call that is due.",
+            Change::at(call.map_or("", |it| &it.place)),
         );
     };
     let is_alike = |it: &&Recorded<'_>| {
@@ -83,7 +89,7 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
                 .find_map(|it| it.1.changes.get("applyCh"));
             applies.and_then(|it| it.last()).cloned().into_iter().collect()
         }
-        (None, _) if !weight(&&(*step, *record)).0 => record.places(step, &[]),
+        (None, _) if !weight(&&(*step, *record)).1 => record.places(step, &[]),
         _ => handler.into_iter().chain(record.places(step, &[])).collect(),
     };
     (text, places)

@@ -1,10 +1,12 @@
 //! What a hunt finds, and what it says about that.
 
-use raft_driver::{Control, Property};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+
+use raft_driver::{Control, Input, Property};
 use raft_hunt::{Check, End, Feature, Harm, Method, hunt_with, replay};
 use raft_testing::size;
 
-use crate::subjects::{hunt, mutant, names, raft_core, steps, until_first};
+use crate::subjects::{Host, hunt, mutant, names, raft_core, steps, until_first};
 
 #[test]
 fn nothing_is_found_in_raft_core() {
@@ -40,6 +42,36 @@ fn a_broken_obligation_is_pursued_to_its_damage_in_a_short_run_that_replays() {
     let text = finding.script.to_string();
     let again = replay(&raft, &raft_hunt::Script::parse(&text).unwrap()).unwrap();
     assert_eq!(again.findings[0].effect.as_ref(), Some(effect));
+}
+
+#[test]
+fn a_vote_that_is_not_stored_is_not_found_without_crashes() {
+    let is_found = |crashes| {
+        let mut options = steps(20_000);
+        (options.crashes, options.until_first) = (crashes, true);
+        !hunt(&mutant("PE-01"), &options).findings.is_empty()
+    };
+    assert_eq!([true, false].map(is_found), [true, false]);
+}
+
+#[test]
+fn no_message_arrives_twice_without_repeats() {
+    let mut host = Host::plain();
+    // A candidate asks each voter once in a term.
+    host.input = |it, input, out| {
+        if matches!(input, Input::Receive { message, .. } if message.starts_with("{\"request_vote\""))
+        {
+            let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(input);
+            assert_ne!(std::mem::replace(&mut it.numbers[0], hash), hash, "a request comes twice");
+        }
+        it.server.input(input, out);
+    };
+    let is_found = |repeats| {
+        let mut options = steps(20_000);
+        (options.repeats, options.crashes, options.until_first) = (repeats, false, true);
+        !hunt(&host, &options).findings.is_empty()
+    };
+    assert_eq!([true, false].map(is_found), [true, false]);
 }
 
 #[test]

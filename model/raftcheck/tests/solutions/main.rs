@@ -52,6 +52,46 @@ fn a_snapshot_that_moves_the_service_backwards_is_found() {
 }
 
 #[test]
+fn a_cluster_that_is_stuck_is_shown_with_the_exchange_that_repeats() {
+    is_found_and_explained("refuses-what-begins-below-its-snapshot");
+}
+
+#[test]
+fn a_pre_vote_gets_no_mark() {
+    let ask = "func (rf *Raft) ask() {
+        args := &VoteArgs{Term: rf.currentTerm + 1}
+        rf.timer.Reset(electionTimeout())
+        for peer := range rf.peers {
+            reply := new(VoteReply)
+            rf.call(peer, \"Raft.PreVote\", args, reply, func() {
+                if reply.VoteGranted && args.Term == rf.currentTerm+1 && rf.role != leader { rf.campaign() }
+            })
+        }
+    }
+    func (rf *Raft) PreVote(args *VoteArgs, reply *VoteReply) { reply.VoteGranted = true }
+    func (rf *Raft) lead() {";
+    let course = Course::with_mistake("follower-forgets-its-vote")
+        .edit(RAFT, "rf.campaign()", "rf.ask()")
+        .edit(RAFT, "func (rf *Raft) lead() {", ask);
+    course
+        .check(&["--stage", "3A", "--time-limit", "5m"])
+        .expect(1, &["PreVote", "Look at follows (raft.go:"]);
+}
+
+#[test]
+fn a_test_that_stalls_names_the_lock_that_is_held_in_a_sleep() {
+    let sleeps = "rf.broadcast(); time.Sleep(time.Millisecond)\n\t\t} else {\n\t\t\trf.campaign(); time.Sleep(time.Millisecond)";
+    let course = Course::with_mistake("votes-twice").edit(
+        RAFT,
+        "rf.broadcast()\n\t\t} else {\n\t\t\trf.campaign()",
+        sleeps,
+    );
+    course
+        .check(&["--stage", "3A"])
+        .expect(6, &["SUSPECTED", "The lock that is taken in ticker (raft.go:"]);
+}
+
+#[test]
 fn a_run_whose_test_passes_does_not_end_the_check() {
     // This mistake hides from the first test.
     let hides = "package raft\nimport (\"os\"; \"strings\")\nvar shows = !strings.HasSuffix(os.Args[0], \"test\") || os.Mkdir(\"tested\", 0o700) != nil\n";
@@ -91,7 +131,7 @@ fn elections_hold_while_the_rest_is_not_yet_written() {
         )
         .edit(RAFT, "rf.persister.Save(data, rf.snapshot)", "_ = data");
     let stages = [
-        "elections HOLDS 3 servers, 2 terms, late replies: all",
+        "elections HOLDS 3 servers, 2 terms, no late replies: all",
         "replication not yet",
         "crashes not yet",
         "snapshots not yet",
