@@ -1,17 +1,19 @@
-//! Checks a student's solution of the Raft lab of MIT's 6.5840 (formerly 6.824), and explains the run that breaks it.
+//! Checks a student's solution of the Raft lab of MIT's 6.5840 (formerly 6.824), of its key/value lab, or of TinyKV's
+//! package `raft`, and explains the run that breaks it.
 //!
-//! A copy of the solution is built with the harness in `go/`, which runs it as a deterministic simulation in virtual
-//! time. Exhaustive searches by [`raft_driver`] and random runs look for a violation. It is reported only if real
-//! servers, under the rules of the course's network labrpc, do *damage*: break a property that a service can see. A
-//! search also lets the network repeat messages, so its counterexample first has to be reproduced under those rules.
+//! A copy of a solution of the Raft lab is built with the harness in `go/`, which runs it as a deterministic simulation
+//! in virtual time. Random runs, a hunt by [`raft_hunt`] and exhaustive searches by [`raft_driver`] look for a
+//! violation. It is reported only if real servers, under the rules of the course's network labrpc, do *damage*: break a
+//! property that a service can see. Its cause is the first step that breaks an obligation of [`raft_view::obligations`].
 //!
 //! | job | files |
 //! | --- | --- |
-//! | find and build a solution | `solution`, `sources`, `package_layout`, `go*`, `build_folder` |
+//! | find and build a solution | `solution`, `sources`, `package_layout`, `go*`, `instrument`, `notes`, `embedded`, `build_folder` |
 //! | run it | `harness`, `script`, `record`, `damage`, `exit_cause` |
-//! | look for damage | `check`, `stage`, `search`, `script_of_run`, `random_runs` |
-//! | explain a run | `shrink_script`, `counterexample`, `run_table`, `figure_2`, `test_file` |
-//! | show results | `report`, `results_page`, [`columns`] |
+//! | look for damage | `check`, `options`, `stage`, `tasks`, `random_runs`, `hunt`, `search`, `script_of_run` |
+//! | explain a run | `shrink_script`, `counterexample`, `observer`, `cause`, `stall`, `run_table`, `test_file` |
+//! | the other labs | `kv`, `tinykv`, `part` |
+//! | show results | `verdict`, `report`, `results_page`, [`columns`] |
 
 mod build_folder;
 mod cause;
@@ -49,6 +51,7 @@ mod solution;
 mod sources;
 mod stage;
 mod stall;
+mod tasks;
 mod test_file;
 mod tinykv;
 mod verdict;

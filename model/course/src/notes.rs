@@ -7,7 +7,10 @@ pub(crate) fn with_notes(text: &str) -> String {
     let (mut is_imported, mut may_begin) = (false, false);
     let noted = |line: &str| {
         let code = line.split("//").next().unwrap_or_default().trim();
-        let statement = code.trim_start_matches("case ").trim_start_matches("go func() { ");
+        let statement = code
+            .trim_start_matches("case ")
+            .trim_start_matches("go func() { ")
+            .trim_end_matches(" }()");
         let note =
             format!("raftcheck.Note({:?})", statement.replace(|it| !matches!(it, ' '..='~'), " "));
         let is_noted = may_begin && !code.starts_with("case ") && is_change(statement);

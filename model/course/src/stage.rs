@@ -95,7 +95,7 @@ pub(crate) struct Profile {
     pub(crate) timers: Vec<String>,
     /// The place that starts a goroutine for all servers together; empty if there is none.
     #[serde(skip_serializing)]
-    pub(crate) shared: String,
+    shared: String,
     /// The reason why the solution's snapshots are none of the lab; empty if they are.
     #[serde(skip_serializing)]
     other_snapshots: String,
@@ -134,6 +134,17 @@ impl Profile {
             }
             _ => stage.missing(),
         }
+    }
+
+    /// Returns why it may be the harness's doing if a cluster does not get on.
+    pub(crate) fn shared_goroutine(&self) -> Option<String> {
+        (!self.shared.is_empty()).then(|| {
+        format!(
+            "That may be because all servers share the goroutine that is started at {}: it does not run in their \
+             virtual times. Start one in each Make, or leave it out for the check.",
+            self.shared
+        )
+    })
     }
 
     /// Returns what is written of a stage and of those before it.

@@ -53,7 +53,7 @@ fn a_snapshot_that_moves_the_service_backwards_is_found() {
 
 #[test]
 fn a_cluster_that_is_stuck_is_shown_with_the_exchange_that_repeats() {
-    is_found_and_explained("refuses-what-begins-below-its-snapshot");
+    is_found_and_explained("never-goes-back");
 }
 
 #[test]

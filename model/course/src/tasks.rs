@@ -1,0 +1,316 @@
+//! Looks for a run that does damage: random runs, a hunt and searches take turns.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use raft_driver::{Obstacle, Property, Run};
+
+use crate::cause::first_cause;
+use crate::damage::{Damage, Failure};
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::go::Go;
+use crate::harness::{Detail, Harness};
+use crate::hunt::hunt;
+use crate::options::Options;
+use crate::random_runs::walk;
+use crate::report::{Searched, SolutionReport};
+use crate::script::Script;
+use crate::search::{LeftOut, Plan, explore, restless_field};
+use crate::shrink_script::shrink;
+use crate::solution::Solution;
+use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
+use crate::{kv, script_of_run};
+
+const TIME_TO_REPRODUCE: Duration = Duration::from_millis(400);
+const TIME_TO_RECORD: Duration = Duration::from_secs(20);
+const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
+
+/// The time in which further runs with the same damage are looked for. The shortest one is shown.
+const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
+
+/// The most findings of the hunt from which random runs go on for long.
+const MOST_PURSUED: usize = 8;
+
+/// The heartbeats of a search in which the fields do not show the timers.
+const FEW_HEARTBEATS: u64 = 2;
+
+#[derive(Clone, Copy)]
+enum Task {
+    /// Random runs with so many servers.
+    Walk(Stage, usize),
+    Hunt,
+    Pursue,
+    KeyValue,
+    Search(Plan),
+}
+
+/// What a check does, each with the most that it takes of the time limit, in percent. What is quick comes first, so
+/// that most mistakes are found within seconds. The smallest search of each stage comes before all larger ones.
+const TASKS: &[(Task, u32)] = &[
+    (Task::Walk(Elections, 3), 1),
+    (Task::Walk(Replication, 3), 2),
+    (Task::Walk(Crashes, 3), 2),
+    (Task::Walk(Elections, 5), 1),
+    (Task::Walk(Snapshots, 3), 6),
+    (Task::Walk(Replication, 5), 3),
+    (Task::Hunt, 10),
+    (Task::Walk(Replication, 3), 7),
+    (Task::Walk(Replication, 5), 8),
+    (Task::Walk(Crashes, 5), 2),
+    (Task::Walk(Crashes, 3), 3),
+    (Task::Pursue, 12),
+    (Task::Walk(Snapshots, 3), 6),
+    (Task::KeyValue, 50),
+    (Task::Search(Plan::of(Elections, 2, 0)), 14),
+    (Task::Search(Plan::of(Replication, 1, 1)), 20),
+    (Task::Search(Plan::of(Crashes, 1, 1)), 24),
+    (Task::Search(Plan::of(Snapshots, 1, 1)), 40),
+    (Task::Walk(Snapshots, 3), 12),
+    (Task::Walk(Snapshots, 5), 3),
+    (Task::Search(Plan::of(Elections, 2, 0).late()), 15),
+    (Task::Search(Plan::of(Crashes, 2, 1)), 30),
+    (Task::Search(Plan::of(Replication, 2, 2)), 60),
+    (Task::Search(Plan::of(Elections, 3, 0)), 10),
+    (Task::Search(Plan::of(Snapshots, 1, 2)), 12),
+    (Task::Search(Plan::of(Crashes, 2, 2)), 100),
+];
+
+type Found = Option<(Script, Damage)>;
+
+pub(crate) struct Tasks<'c> {
+    go: &'c Go,
+    solution: &'c Solution,
+    options: &'c Options<'c>,
+    pub(crate) harness: Harness,
+    deadline: Deadline<'c>,
+    pub(crate) report: SolutionReport,
+    left_out: LeftOut,
+    /// The runs of the hunt that have not yet led to damage.
+    suspects: Vec<(Stage, Script)>,
+    /// The first seed that no random run has had.
+    seed: u64,
+    /// The number of tasks that have ended without a run.
+    done: usize,
+}
+
+impl<'c> Tasks<'c> {
+    /// The time limit begins here.
+    pub(crate) fn new(
+        go: &'c Go,
+        solution: &'c Solution,
+        options: &'c Options<'c>,
+        harness: Harness,
+        report: SolutionReport,
+    ) -> Tasks<'c> {
+        let (deadline, left_out) =
+            (Deadline::new(options.time_limit, options.interrupt), LeftOut::default());
+        Tasks {
+            go,
+            solution,
+            options,
+            harness,
+            deadline,
+            report,
+            left_out,
+            suspects: Vec::new(),
+            seed: 1,
+            done: 0,
+        }
+    }
+
+    /// Goes on until a run does damage, or all tasks are done.
+    pub(crate) fn find(&mut self) -> Result<Found, Error> {
+        while let Some(&(task, percent)) = TASKS.get(self.done) {
+            let time = (self.options.time_limit / 100 * percent).min(self.deadline.left());
+            let is_due = |stage| self.report.is_checked(stage) && !self.deadline.is_over();
+            let found = match task {
+                Task::Walk(stage, servers) if is_due(stage) => {
+                    (self.options.progress)(&format!("{stage}: random runs"));
+                    self.walk(stage, &Script::empty(servers, 0), time)?
+                }
+                Task::Hunt => match Stage::ALL[1..].iter().rfind(|it| is_due(**it)) {
+                    Some(stage) => self.hunt(*stage, time)?,
+                    None => None,
+                },
+                Task::Search(plan)
+                    if is_due(plan.stage())
+                        && self.report.wants(plan.fitted(&self.harness.profile)) =>
+                {
+                    self.search(plan.fitted(&self.harness.profile), time)?
+                }
+                Task::Pursue => self.pursue(time)?,
+                Task::KeyValue => {
+                    self.key_value(self.options.time_limit / 100 * percent)?;
+                    None
+                }
+                _ => None,
+            };
+            if found.is_some() || self.report.violations().next().is_some() {
+                return Ok(found);
+            }
+            self.done += 1;
+        }
+        // Where no search can end, random runs get the rest of the time.
+        match Stage::ALL.into_iter().rfind(|stage| self.report.is_open(*stage)) {
+            Some(stage) => self.walk(stage, &Script::empty(3, 0), self.deadline.left()),
+            None => Ok(None),
+        }
+    }
+
+    /// Checks the service on top of the Raft, in a time of its own.
+    fn key_value(&mut self, time: Duration) -> Result<(), Error> {
+        let left = self.deadline.left();
+        if self.options.stages == Stage::ALL
+            && self.report.finding.is_none()
+            && !self.deadline.is_interrupted()
+        {
+            self.report.parts.extend(kv::check(self.go, self.solution, self.options, time)?);
+        }
+        self.deadline = self.deadline.renewed(left);
+        Ok(())
+    }
+
+    fn walk(&mut self, stage: Stage, beginning: &Script, time: Duration) -> Result<Found, Error> {
+        let (first, features) = (self.seed, self.harness.profile.up_to(stage));
+        let script = |number| Script { seed: first + number, ..beginning.clone() };
+        let walked = walk(
+            &self.harness,
+            script,
+            features,
+            self.options.threads,
+            self.deadline.renewed(time),
+        )?;
+        self.seed += walked.runs;
+        self.report.stage(stage).random_runs += walked.runs;
+        if let Some(text) = walked.not_repeated {
+            self.report.doubt(
+                stage,
+                &format!(
+                    "This happened in a random run, but not each time that it was taken: {text}"
+                ),
+            );
+        }
+        let Some((script, Failure { damage, text })) = walked.found else { return Ok(None) };
+        match (damage, self.harness.profile.shared_goroutine()) {
+            (Damage::HarnessFailed, _) => self.report.give_up(stage, &text),
+            (Damage::NoRecovery, Some(shared)) => {
+                self.report.give_up(stage, &format!("{text} {shared}"));
+            }
+            _ => return Ok(Some((script, damage))),
+        }
+        Ok(None)
+    }
+
+    /// Hunts, and takes random runs from the end of each finding until one does damage that a service can see.
+    fn hunt(&mut self, stage: Stage, time: Duration) -> Result<Found, Error> {
+        (self.options.progress)(&format!("{stage}: a hunt"));
+        let (harness, threads, deadline) =
+            (self.harness.fresh(), self.options.threads, self.deadline.renewed(time));
+        let state = Mutex::new((self, Ok(None)));
+        let runs = hunt(&harness, harness.profile.up_to(stage), threads, deadline, &|run| {
+            let (tasks, found) = &mut *state.lock().expect("nothing panics while it is held");
+            tasks.suspects.push((stage, script_of_run::script(run)));
+            *found = tasks.walk(stage, &script_of_run::script(run), TIME_TO_REPRODUCE);
+            !matches!(found, Ok(None))
+        });
+        let (tasks, found) = state.into_inner().expect("nothing panics while it is held");
+        tasks.report.stage(stage).random_runs += runs;
+        found
+    }
+
+    /// Goes on from the findings of the hunt. One that breaks an obligation keeps its stage from
+    /// holding, even without damage.
+    fn pursue(&mut self, time: Duration) -> Result<Found, Error> {
+        let suspects = std::mem::take(&mut self.suspects);
+        let (mut causes, deadline) = (Vec::new(), self.deadline.renewed(time + TIME_TO_RECORD));
+        for (stage, script) in suspects.iter().take(MOST_PURSUED) {
+            let played = self.harness.play(script, None, Detail::Records, deadline)?;
+            causes.extend(
+                played
+                    .and_then(|it| first_cause(&it, Damage::DifferentCommands))
+                    .map(|it| (*stage, script, it)),
+            );
+        }
+        for (stage, script, _) in &causes {
+            let share = time / u32::try_from(causes.len()).unwrap_or(1);
+            if let Some(found) = self.walk(*stage, script, share)? {
+                return Ok(Some(found));
+            }
+        }
+        if let Some((stage, script, cause)) = causes.last() {
+            let own = Some(script.stage()).filter(|it| self.report.is_checked(*it));
+            self.report.doubt(own.unwrap_or(*stage), &cause.without_damage());
+        }
+        Ok(None)
+    }
+
+    /// Explores, and begins again whenever there is something to leave out.
+    fn search(&mut self, mut plan: Plan, time: Duration) -> Result<Found, Error> {
+        (self.options.progress)(&format!("{}: {plan}", plan.stage()));
+        let (stage, deadline) = (plan.stage(), self.deadline.renewed(time));
+        loop {
+            let report =
+                explore(&self.harness, plan, &self.left_out, self.options.threads, deadline);
+            let searched = Searched::of(plan, &report, &self.harness.profile);
+            let again = if let Some(run) = &report.run {
+                if let Some(found) =
+                    self.walk(stage, &script_of_run::script(run), 5 * TIME_TO_REPRODUCE)?
+                {
+                    return Ok(Some(found));
+                }
+                self.report.is_checked(stage) && self.dismiss(stage, run)
+            } else if let Some(field) = report.obstacle.as_ref().and_then(restless_field) {
+                self.report.notes.push(format!(
+                    "The field {field} gets new values without end. The searches ignore it."
+                ));
+                self.left_out.fields.push(field.to_owned());
+                true
+            } else {
+                let is_hidden = matches!(report.obstacle, Some(Obstacle::Forgotten(_)));
+                is_hidden && plan.heartbeats.replace(FEW_HEARTBEATS).is_none()
+            };
+            if !again || deadline.is_over() {
+                self.report.stage(stage).searches.push(searched);
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Notes a run of a search that has led to no damage. Returns whether a search can go on without its property.
+    fn dismiss(&mut self, stage: Stage, run: &Run) -> bool {
+        let Some(property) = run.broken().next() else { return false };
+        let text = format!(
+            "A run of a search breaks {}, over a network that can also repeat messages. Under labrpc's rules, no run \
+             that begins like it did damage.",
+            property.name()
+        );
+        match property {
+            Property::OwnTermCommit | Property::CommittedOnMajority => self.report.notes.push(text),
+            _ => {
+                self.report.doubt(stage, &text);
+                return false;
+            }
+        }
+        self.left_out.properties.insert(property);
+        true
+    }
+
+    /// Shrinks a run, and some others with the same damage. Returns the shortest.
+    pub(crate) fn shortest(&mut self, script: &Script, damage: Damage) -> Result<Script, Error> {
+        let rivalry = self.deadline.renewed(TIME_FOR_RIVALS);
+        let mut best =
+            shrink(&mut self.harness, script, damage, self.deadline.renewed(TIME_TO_SHRINK))?;
+        while let Some((rival, other)) =
+            self.walk(best.stage(), &Script::empty(3, 0), rivalry.left())?
+        {
+            if other == damage {
+                let rival = shrink(&mut self.harness, &rival, damage, rivalry)?;
+                best = std::cmp::min_by_key(best, rival, |it| {
+                    (it.late_request().is_some(), it.steps.len())
+                });
+            }
+        }
+        Ok(best)
+    }
+}
