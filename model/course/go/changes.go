@@ -20,10 +20,10 @@ type changes map[*server][]change
 var (
 	changeable = map[string]meaning{"term": termField, "vote": voteField, "role": roleField, "leads": named(`is_?leader`),
 		"log": entriesField, "commit": commitField, "match": matchField, "next": nextField, "applied": appliedField}
-	targetPattern = regexp.MustCompile(`^.*?( [-+]?= |$)`)
+	targetPattern = regexp.MustCompile(`^[^=]*`)
 	wordPattern   = regexp.MustCompile(`\w+`)
-	isApplication = matcher(`^\S*(appl|commit)\S* <- `)
-	isSignal      = matcher(` <- (struct|true|\d)`)
+	isApplication = matcher(`^[\w.]*(appl|commit)[\w.]* ?<-|^\w+ ?<- ?\S*(msg|\*)`)
+	isSignal      = matcher(`<- ?(struct|true|\d)`)
 )
 
 // values returns the changeable fields of a server as texts; nothing before Make has returned.

@@ -20,7 +20,7 @@ func messageOf(solution Solution) reflect.Type {
 
 // unknownMake says why Make cannot be called; nothing if it can.
 func unknownMake(solution Solution) *obstacle {
-	if t := reflect.TypeOf(solution.Make); t.NumIn() != 4 || t.In(3).Kind() != reflect.Chan {
+	if t := reflect.TypeOf(solution.Make); t.NumIn() != 4 && (t.NumIn() != 5 || !t.IsVariadic()) || t.In(3).Kind() != reflect.Chan {
 		return &obstacle{"3A", fmt.Sprintf("Make is a %v. The course's takes peers, me, persister and applyCh.", t)}
 	}
 	return nil

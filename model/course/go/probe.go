@@ -2,7 +2,6 @@ package harness
 
 import (
 	"cmp"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -56,9 +55,9 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 	}
 	leader := leaderOf(c.servers)
 	c.clocks[leader.me].run(func() { p.Timers = timers(leader) })
-	p.noteZeros(fresh(p.Solution))
 	p.Commands = true
 	report(p)
+	p.noteZeros(fresh(p.Solution))
 	c.take(Step{Server: leader.me, Do: "start"})
 	if p.Commands = c.failure != nil || len(c.promises) > 0; p.Commands {
 		c.take(Step{Do: "agree"})
@@ -139,9 +138,9 @@ func timers(s *server) []string {
 	return names
 }
 
-// noteZeros looks at a server and at the requests of a first election.
+// noteZeros looks at a server and at the requests of a first election and a first command.
 func (p *profile) noteZeros(c *cluster) {
-	zeros := zeroListener{listener: c.listener, values: map[string]int{}}
+	zeros := zeroListener{listener: c.listener, values: map[string]int{}, withEntries: map[string]bool{}}
 	c.listener = zeros
 	zeros.note(commitField, reflect.ValueOf(c.servers[0].raft))
 	zeros.note(appliedField, reflect.ValueOf(c.servers[0].raft))
@@ -149,18 +148,29 @@ func (p *profile) noteZeros(c *cluster) {
 	for _, s := range c.servers {
 		c.take(Step{Server: s.me, Do: "heartbeat"})
 	}
-	p.Zeros = zeros.values
-	if _, log := p.log(cmp.Or(leaderOf(c.servers), c.servers[0])); len(log) > 0 { // a blank entry has come first
-		maps.DeleteFunc(p.Zeros, func(name string, zero int) bool { return zero > 0 && !isVote(name) })
+	if leader := leaderOf(c.servers); leader != nil {
+		c.take(Step{Server: leader.me, Do: "start"})
+		for left := longestHeartbeat; left > 0 && c.failure == nil; left -= healingTick {
+			c.tick(c.servers, -1)
+		}
 	}
+	p.Zeros = zeros.values
 }
 
 type zeroListener struct {
 	listener
-	values map[string]int
+	values      map[string]int
+	withEntries map[string]bool
 }
 
 func (z zeroListener) calls(it *call) {
+	// A heartbeat may have any index. The first entry has the right one before it.
+	if entries := entriesField.of(it.args); entries.IsValid() && entries.Len() > 0 {
+		name := nameOf(indexField, it.args)
+		if index, _ := indexField.number(it.args); !z.withEntries[name] || index < z.values[name] {
+			z.values[name], z.withEntries[name] = index, true
+		}
+	}
 	z.note(indexField, it.args)
 	z.note(commitField, it.args)
 }

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"path"
 	"reflect"
+	"regexp"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -88,7 +90,7 @@ func (n *recorder) begins(step Step) {
 
 func (n *recorder) calls(it *call) {
 	if n.WithRecords {
-		n.made, n.places[it] = append(n.made, it), placeOf(callers())
+		n.made, n.places[it] = append(n.made, it), placeOf(callers())+creator()
 	}
 }
 
@@ -163,6 +165,16 @@ func (n *recorder) message(it *call, v reflect.Value) *message {
 		m.Index = &index
 	}
 	return m
+}
+
+var starterPattern = regexp.MustCompile(`(?m)^created by course/[^.\s]+\.(?:\(\*Raft\)\.)?(\S+).*\n\t.*/(.+:\d+)`)
+
+// creator names the function that has started the goroutine, as a further frame.
+func creator() string {
+	if found := starterPattern.FindSubmatch(debug.Stack()); found != nil {
+		return fmt.Sprintf(", from %s (%s)", found[1], found[2])
+	}
+	return ""
 }
 
 // stack has the innermost frames of a goroutine.

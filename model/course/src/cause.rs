@@ -163,15 +163,18 @@ impl Judged<'_> {
         (step.cause, step.disk, step.sends) = (self.seen.cause.clone(), &disk, sends);
         let judged = if self.sees_logs { &JUDGED[..] } else { &JUDGED[..4] };
         judged.iter().find_map(|&(obligation, rule, things)| {
-            let clause = step.keeps(obligation).err()?;
+            // A second vote makes no cluster stall.
+            let is_apart = obligation == O::OneVotePerTerm && self.damage == Damage::NoRecovery;
+            let clause = step.keeps(obligation).err().filter(|_| !is_apart)?;
             let (rule, things) = if clause.contains("match index") {
                 ("match-index", &["match", "role", "leads"][..])
             } else {
                 (rule, things)
             };
             let asked = self.record.request.as_ref().and_then(|it| it.term);
-            let late =
-                asked.filter(|it| self.step.what == StepKind::Reply && *it < self.record.term);
+            let late = asked.filter(|it| {
+                self.step.what == StepKind::Reply && natural(Some(*it)) < before.view.term.0
+            });
             let detail = match obligation {
                 O::LeaderOnlyAppends | O::FollowerKeepsWhatAgrees => {
                     format!(". It had {}, and has {}", show(before.log()), show(after.log()))

@@ -103,6 +103,8 @@ fn begin(
             Stage::ALL.into_iter().rfind(|it| profile.has(*it)).unwrap_or(Elections),
             text,
         );
+    } else if let Some(Failure { text, .. }) = failure.filter(|it| !it.text.is_empty()) {
+        report.notes.push(format!("In a run without faults: {text}"));
     }
     Ok((harness, report))
 }

@@ -100,11 +100,11 @@ impl Counterexample {
         played.hide_idle_failures();
         let deviation = first_cause(&played, damage);
         let (stall, places) = (damage == Damage::NoRecovery).then(|| stall(&played)).unzip();
-        let places = deviation
-            .as_ref()
-            .map(|it| it.places.clone())
-            .or(places)
-            .unwrap_or_else(|| places_of(&played, &failure));
+        let marked_places = deviation.as_ref().map(|it| it.places.clone());
+        let places = match (marked_places, places) {
+            (None, None) => places_of(&played, &failure),
+            (cause, stall) => cause.into_iter().chain(stall).flatten().unique().collect(),
+        };
         let marked = deviation.as_ref().map_or(0, |it| it.step);
         let mut run = run_table::rows(&played, script.servers, marked);
         for row in &mut run {

@@ -37,20 +37,20 @@ pub(crate) fn with_notes(text: &str) -> String {
 }
 
 fn is_change(code: &str) -> bool {
-    let signs = [" = ", "++", "--", " += ", " -= ", " <- ", ".Store(", ".Add(", "(&"];
-    let Some(target) =
-        signs.iter().filter_map(|sign| code.find(sign)).min().map(|end| &code[..end])
-    else {
-        return false;
-    };
+    let signs = ["=", "<-", "++", "--", ".Store(", ".Add(", "(&"];
+    let Some(end) = signs.iter().filter_map(|sign| code.find(sign)).min() else { return false };
+    let (target, rest) = (code[..end].trim_end_matches([' ', '+', '-']), &code[end..]);
     let is_path = |it: &str| {
-        !it.is_empty() && !it.split('[').next().unwrap_or(it).contains([' ', '(', ':', '"'])
+        let name = it.trim().split('[').next().unwrap_or_default();
+        !name.is_empty() && name.chars().all(|it| it.is_alphanumeric() || "._".contains(it))
     };
-    let is_field = target.contains('.') || code[target.len()..].starts_with(" <- ");
-    is_field
-        && target.split(", ").all(is_path)
-        && !target.starts_with(['}', '/', '*'])
-        && !code.ends_with([',', '`'])
+    // A call may be an element of a list.
+    let is_statement =
+        !rest.starts_with("==") && (rest.starts_with(['=', '<']) || !code.ends_with(','));
+    is_statement
+        && (target.contains('.') || rest.starts_with('<'))
+        && target.split(',').all(is_path)
+        && !["return", "defer", "go"].contains(&target)
 }
 
 #[cfg(test)]
@@ -64,7 +64,7 @@ mod tests {
     #[test]
     fn changes_of_fields_and_sends_are_noted() {
         let changes =
-            ["rf.a, b = 1, 2", "rf.next[i + 1]--", "ch <- Msg{", "atomic.StoreInt32(&rf.a, 1)"];
+            ["rf.a,b=1,2", "rf.next[i + 1]--", "ch <- Msg{A: 1,", "atomic.StoreInt32(&rf.a, 1)"];
         assert_eq!(changes.map(|it| is_noted("{", it)), [true; 4]);
     }
 

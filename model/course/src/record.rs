@@ -87,18 +87,19 @@ impl StepRecord {
     /// Returns the last statement that has changed the first of some things which the step has
     /// changed; or else the function that takes the step.
     pub(crate) fn places(&self, step: &ScriptStep, things: &[&str]) -> Vec<Change> {
-        let place = match (step.what, self.sent.first()) {
-            (StepKind::Start, _) => "Start".to_owned(),
-            (StepKind::Crash, _) => "what Make reads from the persister".to_owned(),
-            (StepKind::Snapshot, _) => "Snapshot".to_owned(),
-            (StepKind::Reply | StepKind::Fail, _) => {
-                format!("what follows the call in {}", self.place)
-            }
-            (StepKind::Timeout, Some(sent)) => {
-                format!("what comes before the call in {}", sent.place)
-            }
-            _ => self.place.clone(),
-        };
+        let place =
+            match (step.what, self.sent.iter().find(|it| it.is_vote()).or(self.sent.first())) {
+                (StepKind::Start, _) => "Start".to_owned(),
+                (StepKind::Crash, _) => "what Make reads from the persister".to_owned(),
+                (StepKind::Snapshot, _) => "Snapshot".to_owned(),
+                (StepKind::Reply | StepKind::Fail, _) => {
+                    format!("what follows the call in {}", self.place)
+                }
+                (StepKind::Timeout, Some(sent)) => {
+                    format!("what comes before the call in {}", sent.place)
+                }
+                _ => self.place.clone(),
+            };
         let Some((thing, all)) = things.iter().find_map(|thing| self.changes.get_key_value(*thing))
         else {
             return Change::at(&place);
@@ -113,12 +114,13 @@ impl StepRecord {
                 .filter_map(|it| Some(it.split_once(" (")?.0.to_owned()))
                 .collect_vec()
         };
+        let call = self.sent.iter().find(|it| it.is_vote() && self.leads);
+        let own = call.map_or(&self.place, |it| &it.place);
         let is_apart = places
             .iter()
             .flat_map(|it| functions(&it.place))
-            .all(|it| !functions(&self.place).contains(&it));
-        places
-            .extend(Change::at(&place).into_iter().filter(|_| is_apart && !self.place.is_empty()));
+            .all(|it| !functions(own).contains(&it));
+        places.extend(Change::at(&place).into_iter().filter(|_| is_apart && !own.is_empty()));
         places
     }
 }

@@ -152,6 +152,18 @@ pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
         Obstacle::Driver(error) if error.request.as_ref()?.ends_with("[]}") => {
             error.problem.split_once("`rf.")?.1.split('`').next()
         }
+        // A timer under a name of its own.
+        Obstacle::Forgotten(it) => {
+            let [only] = &it.differences[..] else { return None };
+            let (field, papers) = (
+                only.field.strip_prefix("rf.")?,
+                [
+                    "ind", "idx", "term", "vote", "log", "stat", "role", "lead", "appl", "commit",
+                    "snap",
+                ],
+            );
+            (!papers.iter().any(|word| field.to_lowercase().contains(word))).then_some(field)
+        }
         _ => None,
     }
 }

@@ -32,7 +32,7 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
     };
     let leader = up.iter().filter(|it| it.1.leads).max_by_key(|it| it.1.term);
     let behind = up.iter().min_by_key(|it| {
-        (it.1.term, it.1.commands.len(), it.1.leads, it.1.log.as_ref().map(Vec::len))
+        (it.1.leads, it.1.term, it.1.commands.len(), it.1.log.as_ref().map(Vec::len))
     });
     // An exchange without effect is one with the server that is behind, or else one that is refused.
     let weight = |(step, record): &&Recorded<'_>| {
@@ -49,14 +49,21 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
     };
     let mut text =
         format!("The servers stay like this:{}", up.iter().filter(matters).map(state).join(""));
+    // A timer that has run out in one role may not be started again for the next.
+    let calls =
+        |server: usize| last.iter().any(|it| it.0.server == server && !it.1.sent.is_empty());
+    let silent = up.iter().rfind(|it| (it.1.leads || leader.is_none()) && !calls(it.0.server));
+    let of_silent =
+        all.iter().rev().filter(|it| silent.is_some_and(|of| of.0.server == it.0.server));
+    let mut role =
+        of_silent.filter_map(|it| it.1.changes.get("role").or(it.1.changes.get("leads"))?.last());
+    let role = Vec::from_iter(role.next().cloned());
+    text.extend(silent.map(|it| format!("\nS{} makes no call.", it.0.server)));
     let replies = last.iter().filter(|it| it.0.what == StepKind::Reply);
     let Some((step, record)) = replies.clone().max_by_key(weight) else {
         let call =
             all.iter().flat_map(|it| &it.1.sent).max_by_key(|it| leader.is_some() != it.is_vote());
-        return (
-            text + "\nNobody makes the call that is due.",
-            Change::at(call.map_or("", |it| &it.place)),
-        );
+        return (text, [role, Change::at(call.map_or("", |it| &it.place))].concat());
     };
     let is_alike = |it: &&Recorded<'_>| {
         (it.0.server, it.0.peer, &it.0.method) == (step.server, step.peer, &step.method)
@@ -92,5 +99,5 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
         (None, _) if !weight(&&(*step, *record)).1 => record.places(step, &[]),
         _ => handler.into_iter().chain(record.places(step, &[])).collect(),
     };
-    (text, places)
+    (text, [role, places].concat())
 }
