@@ -18,7 +18,7 @@ use crate::solution::Solution;
 use crate::sources::{Files, Sources, language};
 
 /// The first build compiles Go's standard library as well.
-const LONGEST_BUILD: Duration = Duration::from_mins(5);
+pub(crate) const LONGEST_BUILD: Duration = Duration::from_mins(5);
 
 const LONGEST_TEST: Duration = Duration::from_secs(20);
 
@@ -43,19 +43,34 @@ pub(crate) struct BuildFolder<'w> {
     folder: TempDir,
     /// The memory that a process may have.
     most_bytes: u64,
+    /// The imports and the function `main` of the program that explores.
+    main: String,
 }
 
 impl<'w> BuildFolder<'w> {
+    /// Makes the folder for a Raft.
     pub(crate) fn new(
         go: &Go,
         solution: &'w Solution,
         most_bytes: u64,
         deadline: Deadline<'_>,
     ) -> Result<BuildFolder<'w>, Error> {
+        let sources = Sources::read(solution, go, deadline.renewed(LONGEST_BUILD))?;
+        let imports = format!("import \"harness\"\nimport raft \"course/{}\"", solution.name());
+        let main = format!("{imports}\nfunc main() {{ harness.Main(raft.Make) }}\n");
+        BuildFolder::of(solution, sources, main, most_bytes)
+    }
+
+    /// Makes the folder for any package. `main` is the rest of a file after `package main`.
+    pub(crate) fn of(
+        solution: &'w Solution,
+        sources: Sources,
+        main: String,
+        most_bytes: u64,
+    ) -> Result<BuildFolder<'w>, Error> {
         let folder =
             TempDir::with_prefix("raftcheck-lab-").map_err(Error::at(std::env::temp_dir()))?;
-        let sources = Sources::read(solution, go, deadline.renewed(LONGEST_BUILD))?;
-        let folder = BuildFolder { solution, sources, folder, most_bytes };
+        let folder = BuildFolder { solution, sources, folder, most_bytes, main };
         for (module, files) in
             [("harness", IN_TESTS), ("harness", REST_OF_HARNESS), ("raftdriver", RAFTDRIVER)]
         {
@@ -79,7 +94,7 @@ impl<'w> BuildFolder<'w> {
         made.and_then(|()| fill(&path)).map_err(Error::at(&path))
     }
 
-    fn write(&self, path: &str, text: &str) -> Result<(), Error> {
+    pub(crate) fn write(&self, path: &str, text: &str) -> Result<(), Error> {
         self.make(path, |path| fs::write(path, text))
     }
 
@@ -123,17 +138,23 @@ impl<'w> BuildFolder<'w> {
             self.write(&format!("{copy}{folder}/go.mod"), &(go_mod + &libraries))?;
             self.write(&format!("{copy}{folder}/go.sum"), &sources.layout.go_sum)?;
         }
-        let imports =
-            format!("import \"harness\"\nimport raft \"course/{}\"", self.solution.name());
-        let main = format!("package main\n{imports}\nfunc main() {{ harness.Main(raft.Make) }}\n");
-        self.write(&format!("{copy}/main.go"), &main)
+        self.write(&format!("{copy}/main.go"), &format!("package main\n{}", self.main))
     }
 
     /// Builds the program that explores. [`Error::Build`] is only for a solution that does not build as it is either.
     pub(crate) fn explorer(&self, deadline: Deadline<'_>) -> Result<Built, Error> {
+        self.explorer_of(&self.sources.files, deadline)
+    }
+
+    /// Builds the program that explores from files that have been changed for it.
+    pub(crate) fn explorer_of(
+        &self,
+        files: &Files,
+        deadline: Deadline<'_>,
+    ) -> Result<Built, Error> {
         let mut errors = String::new();
         for note in [None, Some(OWN_LOCKS)] {
-            self.write_copy("instrumented", &instrumented(&self.sources.files, note.is_none()))?;
+            self.write_copy("instrumented", &instrumented(files, note.is_none()))?;
             match self.build("instrumented", &["build"], "explorer", deadline) {
                 Err(Error::Build(text)) => errors = text,
                 built => return Ok(Built::Program(confined(&built?, self.most_bytes), note)),
@@ -170,12 +191,24 @@ impl<'w> BuildFolder<'w> {
 
     /// Runs a test on the unchanged solution. Returns what it prints if it fails.
     pub(crate) fn test(&self, text: &str, deadline: Deadline<'_>) -> Result<Option<String>, Error> {
+        self.run_test(&self.build_test(text, deadline)?, deadline.renewed(LONGEST_TEST))
+    }
+
+    /// Builds a test with the unchanged solution, and returns its program.
+    pub(crate) fn build_test(&self, text: &str, deadline: Deadline<'_>) -> Result<PathBuf, Error> {
         let package = format!("plain/course/{}", self.solution.name());
         self.write(&format!("{package}/raftcheck_test.go"), text)?;
-        let program = self.build(&package, &["test", "-c", "-vet=off"], "test", deadline)?;
-        let mut command = shell(&confined(&program, self.most_bytes));
-        let (passed, errors) =
-            finish(command.stdout(Stdio::null()), deadline.renewed(LONGEST_TEST))?;
+        self.build(&package, &["test", "-c", "-vet=off"], "test", deadline)
+    }
+
+    /// Runs the program of a test. Returns what it prints if it fails before the deadline.
+    pub(crate) fn run_test(
+        &self,
+        program: &Path,
+        deadline: Deadline<'_>,
+    ) -> Result<Option<String>, Error> {
+        let mut command = shell(&confined(program, self.most_bytes));
+        let (passed, errors) = finish(command.stdout(Stdio::null()), deadline)?;
         Ok((passed == Some(false)).then_some(errors))
     }
 

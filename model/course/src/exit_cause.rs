@@ -80,7 +80,8 @@ fn is_in_solution(stack: &str) -> bool {
     let owner = functions.find_map(|function| {
         let package = function.split('.').next().filter(|_| !function.contains(".go:"))?;
         // A generated test has the harness in the package of the solution's tests.
-        if ["harness", "raftdriver"].contains(&package) || package.ends_with("_test") {
+        if ["harness", "harness/kv", "raftdriver"].contains(&package) || package.ends_with("_test")
+        {
             return Some(false);
         }
         let is_given = package.ends_with("/labrpc")

@@ -63,7 +63,7 @@ func TestRaftcheck(t *testing.T) {{
 }
 
 /// Returns the imports of some files, each once, and the rest of their lines. A clone may have them with CRLF.
-fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
+pub(crate) fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
     let (mut imports, mut bodies) = (BTreeSet::new(), String::new());
     for file in files {
         let mut lines = file.lines().skip_while(|line| *line != "import (").skip(1);

@@ -1,19 +1,101 @@
-//! The key/value lab.
+//! The key/value lab: `kvraft` of 2020 to 2024, and `kvraft1` with `rsm` of 2025 and later.
+//!
+//! The harness in `go/kv` runs the solution's servers, its Raft and its clerks in one virtual time. A run is a script
+//! of calls and faults. The calls have to be linearizable, and to end once the network heals.
+//!
+//! | job | files |
+//! | --- | --- |
+//! | find and copy the service | `service` |
+//! | describe and choose runs | `script`, `plans`, `search` |
+//! | take and judge one | `runner`, `history` |
+//! | explain a violation | `finding`, `diagnosis`, `time_line` |
+
+mod diagnosis;
+mod finding;
+mod history;
+mod plans;
+mod runner;
+mod script;
+mod search;
+mod service;
+mod time_line;
 
 use std::time::Duration;
 
+use self::finding::Examiner;
+use self::search::{Outcome, search};
+use self::service::{Code, IN_TESTS, REST_OF_HARNESS};
+use crate::build_folder::{BuildFolder, Built, LONGEST_BUILD};
+use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::go::Go;
 use crate::options::Options;
 use crate::part::Part;
-use crate::solution::Solution;
+use crate::solution::{Lab, Solution};
+use crate::sources::Sources;
+use crate::verdict::Verdict;
 
 /// Checks the key/value service beside a Raft for some time. Returns none if there is no such package.
 pub(crate) fn check(
-    _: &Go,
-    _: &Solution,
-    _: &Options<'_>,
-    _: Duration,
+    go: &Go,
+    solution: &Solution,
+    options: &Options<'_>,
+    time: Duration,
 ) -> Result<Option<Part>, Error> {
-    Ok(None)
+    let is_asked_for = solution.lab == Lab::KeyValue;
+    let outcome = match service::beside(solution).map(|it| check_service(go, &it, options, time)) {
+        Some(Ok(outcome)) => outcome,
+        Some(Err(error)) if is_asked_for => return Err(error),
+        // The report of the Raft lab does not depend on the service.
+        Some(Err(error)) => Outcome::cannot_check(&error.to_string()),
+        None if is_asked_for => {
+            Outcome::cannot_check("Its package has to be kvraft or kvraft1, beside labrpc.")
+        }
+        None => return Ok(None),
+    };
+    let Outcome { verdict, lines, violation } = outcome;
+    Ok(Some(Part { name: "key/value".to_owned(), verdict, lines, violation }))
+}
+
+fn check_service(
+    go: &Go,
+    service: &Solution,
+    options: &Options<'_>,
+    time: Duration,
+) -> Result<Outcome, Error> {
+    (options.progress)("key/value: building");
+    let (deadline, name) = (Deadline::new(LONGEST_BUILD, options.interrupt), service.name());
+    let mut sources = Sources::read(service, go, deadline)?;
+    service::without_tester(&mut sources.files, &name);
+    if is_skeleton(&Code { files: &sources.files, package: name.clone() }) {
+        return Ok(Outcome::of(
+            Verdict::NotYet,
+            "Its clerk calls no server, and its server never calls Start.",
+        ));
+    }
+    let main = format!(
+        "import \"harness/kv\"\nimport service \"course/{name}\"\n\
+         func main() {{ harness.Main(service.StartKVServer, service.MakeClerk) }}\n"
+    );
+    let folder = BuildFolder::of(service, sources, main, options.memory_limit)?;
+    for (file, text) in IN_TESTS.into_iter().chain(REST_OF_HARNESS).flatten() {
+        folder.write(&format!("harness/kv/{file}"), text)?;
+    }
+    let files = &folder.sources.files;
+    match folder.explorer_of(&service::tapped(files), deadline)? {
+        Built::Program(command, _) => {
+            let code = Code { files, package: name };
+            search(
+                &Examiner { folder: &folder, command: &command, code: &code, deadline },
+                options,
+                time,
+            )
+        }
+        Built::Nothing(cause) => Ok(Outcome::cannot_check(&cause)),
+    }
+}
+
+/// Returns whether a service is as the course hands it out. That takes no build to see.
+fn is_skeleton(code: &Code<'_>) -> bool {
+    code.places(&[".Call("]).is_empty() && code.places(&[".Start("]).is_empty()
 }

@@ -1,0 +1,371 @@
+//! Says whose mistake a violation is, which kind of mistake it looks like, and where to look.
+
+use std::collections::BTreeMap;
+
+use itertools::Itertools as _;
+
+use super::history::{Call, Event, Kind, Operation};
+use super::runner::{Property, Run};
+use super::script::{NO_SNAPSHOTS, Script};
+use super::service::Code;
+
+const RAFT_IS_RIGHT: &str =
+    "The service is at fault: Raft has sent the same commands, in order, on each applyCh.";
+
+const NOT_WATCHED: &str = "It is not known whether Raft or the service is at fault: the run does not fail while \
+    applyCh is watched.";
+
+const CHECK_RAFT: &str = "Check Raft alone first: run raftcheck lab on its package.";
+
+/// A kind of mistake in a service.
+struct Mistake {
+    text: String,
+    /// The places that it concerns.
+    places: Vec<String>,
+}
+
+/// A run, as the evidence against a solution.
+pub(super) struct Evidence<'e> {
+    pub(super) run: &'e Run,
+    pub(super) script: &'e Script,
+    pub(super) code: &'e Code<'e>,
+    /// Whether the run has what passes between the service and Raft.
+    pub(super) is_tapped: bool,
+}
+
+impl Evidence<'_> {
+    /// Returns the paragraphs of the diagnosis.
+    pub(super) fn diagnosis(&self) -> Vec<String> {
+        let Some((property, text)) = &self.run.failure else { return Vec::new() };
+        if let Some(fault) = self.fault_of_raft() {
+            return vec![format!("Raft is at fault: {fault} {CHECK_RAFT}")];
+        }
+        let (side, mistake) = match property {
+            Property::NoPanic if text.contains("\n  in ") && !self.code.is_first_in(text) => {
+                return vec![format!(
+                    "The panic is outside of the service. Raft is at fault, unless the service has given it a wrong \
+                     argument. {CHECK_RAFT}"
+                )];
+            }
+            Property::NoPanic if !text.contains("\n  in ") => {
+                ("The run does not show whether Raft or the service ends the process.".to_owned(), None)
+            }
+            Property::NoPanic => (self.side(), self.overwritten_request()),
+            Property::CallsEnd => return self.standstill(),
+            Property::LogIsTrimmed => (
+                "The service has to take a snapshot whenever the state of Raft nears maxraftstate, on followers too. \
+                 If it does, Raft is at fault: it has to drop the entries that a snapshot covers."
+                    .to_owned(),
+                Some(Mistake { text: String::new(), places: self.code.places(&["maxraftstate", ">"]) }),
+            ),
+            Property::Linearizable | Property::Harness => (self.side(), self.wrong_answer()),
+        };
+        let Some(Mistake { text, places }) = mistake else { return vec![side] };
+        let look = (!places.is_empty())
+            .then(|| format!("\nLook at {}.", places.iter().unique().join(", ")));
+        vec![format!("{side} {text}").trim_end().to_owned() + &look.unwrap_or_default()]
+    }
+
+    fn side(&self) -> String {
+        match self.disorder() {
+            _ if !self.is_tapped => NOT_WATCHED.to_owned(),
+            Some(text) => {
+                format!("Raft is at fault, unless the service is meant to cope with this: {text}")
+            }
+            None => RAFT_IS_RIGHT.to_owned(),
+        }
+    }
+
+    fn events(&self, kind: Kind) -> impl DoubleEndedIterator<Item = (usize, &Event)> {
+        self.run.events.iter().enumerate().filter(move |it| it.1.kind == kind)
+    }
+
+    /// Returns what Raft has done that no service can cope with.
+    fn fault_of_raft(&self) -> Option<String> {
+        let (mut leaders, mut log) = (BTreeMap::new(), BTreeMap::new());
+        let two_leaders =
+            self.events(Kind::Leads).find_map(|(_, Event { server, number: term, .. })| {
+                let first = *leaders.entry(term).or_insert(server);
+                (first != server)
+                    .then(|| format!("S{first} and S{server} are both leader of term {term}."))
+            });
+        let two_commands = self.events(Kind::Applied).find_map(|(_, event)| {
+            let (first, Event { server, number: index, .. }) =
+                (*log.entry(event.number).or_insert(event), event);
+            (first.text != event.text).then(|| {
+                format!(
+                    "at index {index}, S{server} applies another command than S{} has before.",
+                    first.server
+                )
+            })
+        });
+        // A Raft may keep entries of its own off applyCh. So a gap counts only if another server has a command there.
+        let gap = self.steps_on_apply_ch().into_iter().find_map(|(last, next)| {
+            let skipped = log
+                .keys()
+                .find(|it| last < **it && **it < next.number && next.kind == Kind::Applied)?;
+            Some(format!(
+                "S{} sends index {} on applyCh, and skips index {skipped}.",
+                next.server, next.number
+            ))
+        });
+        two_leaders.or(two_commands).or(gap)
+    }
+
+    /// Returns how Raft has gone backwards. Many services guard against that.
+    fn disorder(&self) -> Option<String> {
+        self.steps_on_apply_ch().into_iter().find_map(
+            |(last, Event { kind, server, number, .. })| match kind {
+                Kind::Applied if *number <= last => {
+                    Some(format!("S{server} sends index {number} on applyCh after index {last}."))
+                }
+                Kind::Snapshot if (1..last).contains(number) => Some(format!(
+                    "S{server} sends a snapshot up to index {number} on applyCh after index {last}."
+                )),
+                _ => None,
+            },
+        )
+    }
+
+    /// Returns each message on `applyCh` with the index that its server has reached before, if that is known.
+    fn steps_on_apply_ch(&self) -> Vec<(i64, &Event)> {
+        let (mut reached, mut steps) = (BTreeMap::new(), Vec::new());
+        for event in &self.run.events {
+            if matches!(event.kind, Kind::Applied | Kind::Snapshot) {
+                steps.extend(reached.get(&event.server).map(|last| (*last, event)));
+            }
+            match event.kind {
+                Kind::Boot if event.number == 0 => _ = reached.insert(event.server, 0),
+                // CondInstallSnapshot may refuse a snapshot.
+                Kind::Boot | Kind::Snapshot => _ = reached.remove(&event.server),
+                Kind::Applied => _ = reached.insert(event.server, event.number),
+                _ => {}
+            }
+        }
+        steps
+    }
+
+    /// Returns the place of the request for which `Start` was called: the newest one that its server has open.
+    fn request_of(&self, place: usize, started: &Event) -> Option<usize> {
+        let is_open = |request: &Event| {
+            !self.events(Kind::Reply).any(|it| it.0 < place && it.1.number == request.number)
+        };
+        let mut before = self.events(Kind::Request).rev().filter(|it| it.0 < place);
+        before.find(|(_, it)| it.server == started.server && is_open(it)).map(|it| it.0)
+    }
+
+    /// Returns what `Start` has returned for the requests of a call, each with the place of its request.
+    fn starts(&self, call: &Call) -> Vec<(usize, &Event)> {
+        let is_own = |place: &usize| {
+            (call.invoked..call.end()).contains(place)
+                && self.run.events[*place].clerk == call.clerk
+        };
+        let during =
+            self.events(Kind::Started).filter(|it| (call.invoked..call.end()).contains(&it.0));
+        during
+            .filter_map(|(place, it)| Some((self.request_of(place, it).filter(is_own)?, it)))
+            .collect()
+    }
+
+    /// Returns the indexes at which a call is applied, each with the place at which that first happens.
+    fn applications(&self, call: &Call) -> BTreeMap<i64, usize> {
+        let applied = |(_, started): (usize, &Event)| {
+            let (place, _) = self
+                .events(Kind::Applied)
+                .find(|(_, it)| it.number == started.number && it.text == started.text)?;
+            Some((started.number, place))
+        };
+        self.starts(call).into_iter().filter_map(applied).collect()
+    }
+
+    /// Returns the place of the request whose reply has ended a call, and the server.
+    fn last_request(&self, call: &Call) -> Option<(usize, u8)> {
+        let is_own = |it: &(usize, &Event)| {
+            it.1.clerk == call.clerk && (call.invoked..call.end()).contains(&it.0)
+        };
+        let (_, received) =
+            self.events(Kind::Received).rfind(is_own).filter(|_| call.returned.is_some())?;
+        self.events(Kind::Request)
+            .find(|it| it.1.number == received.number)
+            .map(|it| (it.0, it.1.server))
+    }
+
+    fn wrong_answer(&self) -> Option<Mistake> {
+        let last = self.run.conflict.last()?;
+        let calls =
+            || self.run.calls.iter().filter(|it| it.key == last.key && it.invoked < last.end());
+        let suspects = || self.run.conflict.iter().rev();
+        let with_starts = || {
+            suspects()
+                .find_map(|it| self.by_index(it, self.last_request(it)?.0))
+                .or_else(|| calls().find_map(|it| self.repeated(it, last)))
+                .or_else(|| suspects().find_map(|it| self.without_log(it)))
+        };
+        self.run
+            .has(Kind::Started)
+            .then(with_starts)
+            .flatten()
+            .or_else(|| self.incomplete_snapshot(last))
+    }
+
+    /// Finds that the index of a request has got another command, while the request was waiting.
+    fn by_index(&self, call: &Call, request: usize) -> Option<Mistake> {
+        let (_, started) = self.starts(call).into_iter().find(|it| it.0 == request)?;
+        let (server, index) = (started.server, started.number);
+        let reply =
+            self.events(Kind::Reply).find(|it| it.1.number == self.run.events[request].number);
+        let waiting = request..reply.map_or(usize::MAX, |it| it.0);
+        self.events(Kind::Applied)
+            .find(|(at, it)| waiting.contains(at) && (it.server, it.number) == (server, index))?;
+        (!self.applications(call).contains_key(&index)).then(|| Mistake {
+            text: format!(
+                "It looks like an answer that is matched by its index alone. Start on S{server} has given {call} the \
+                 index {index}, and S{server} then applies another command there. A handler has to check that the \
+                 command at its index is its own."
+            ),
+            places: self.code.places(&[".Start("]),
+        })
+    }
+
+    /// Finds such a request among those that wait when the run ends.
+    fn overwritten_request(&self) -> Option<Mistake> {
+        let is_open =
+            |request: &Event| !self.events(Kind::Reply).any(|it| it.1.number == request.number);
+        self.run.calls.iter().filter(|it| it.returned.is_none()).find_map(|call| {
+            let open = self
+                .starts(call)
+                .into_iter()
+                .map(|it| it.0)
+                .filter(|it| is_open(&self.run.events[*it]));
+            open.into_iter().find_map(|request| self.by_index(call, request))
+        })
+    }
+
+    /// Finds that a write is in the log twice, and that the last answer shows it.
+    fn repeated(&self, call: &Call, last: &Call) -> Option<Mistake> {
+        let (value, applications) = (call.written()?, self.applications(call));
+        let ((first, since), (second, _)) =
+            (applications.first_key_value()?, applications.last_key_value()?);
+        let read = last.answer()?.read.as_ref().map_or("", |it| &it.value);
+        let shows = match call.operation {
+            Operation::Append(_) => read.matches(value).count() > 1,
+            Operation::Put(_) => read.starts_with(value),
+            _ => call.has_returned("ErrVersion") || read == value,
+        };
+        let (is_refused, is_twice) = (call.has_returned("ErrVersion"), first != second);
+        let requests = self
+            .events(Kind::Request)
+            .filter(|it| it.1.clerk == call.clerk && (*since..call.end()).contains(&it.0));
+        if !shows || !(is_twice || (is_refused && requests.count() > 0)) {
+            return None;
+        }
+        let twice = format!("{call} is in the log at index {first}, and again at index {second}.");
+        let (text, places) = if let Some(server) = self.restorer(*since, last.end()) {
+            let text = format!(
+                "It looks like a table of duplicates that is not in the snapshot. {twice} In between, S{server} gets \
+                 its state from a snapshot, and then does not know the retry. A snapshot needs all that tells a retry \
+                 from a new call, and it has to be read back."
+            );
+            (text, self.snapshot_places())
+        } else if is_refused {
+            let text = format!(
+                "It looks like a retry that is taken for a new call. {call} takes effect at index {first}, and its \
+                 retry is refused. The clerk has to return ErrMaybe then: after a call that has failed, and also after \
+                 ErrWrongLeader from a server that has put the command into its log."
+            );
+            (text, self.code.places(&["Clerk) Put("]))
+        } else {
+            let text = format!(
+                "It looks like a retry that runs twice. {twice} Each server has to recognise the second one when it \
+                 applies it, so a retry needs the same id as the first request."
+            );
+            (text, [self.applier_places(), self.code.places(&["Clerk) Put"])].concat())
+        };
+        Some(Mistake { text, places })
+    }
+
+    /// Finds that a call was answered before any of its requests was applied.
+    fn without_log(&self, call: &Call) -> Option<Mistake> {
+        let (_, server) = self.last_request(call)?;
+        if self.applications(call).values().any(|place| *place < call.end()) {
+            return None;
+        }
+        let answers = format!("S{server} answers {call}, although no server has applied it.");
+        let (text, handler) = if call.operation == Operation::Get {
+            let text = format!(
+                "It looks like a read that bypasses the log. {answers} A leader may be cut off, or may not have applied \
+                 all that is committed. Send a Get through Raft as well."
+            );
+            (text, "Server) Get(")
+        } else {
+            let text = format!(
+                "It looks like an answer that does not wait for the log, or a new call that is taken for a retry. \
+                 {answers}"
+            );
+            (text, "Server) Put")
+        };
+        Some(Mistake { text, places: self.code.places(&[handler]) })
+    }
+
+    fn incomplete_snapshot(&self, last: &Call) -> Option<Mistake> {
+        let server = self.restorer(0, last.end())?;
+        let text = format!(
+            "It looks like a snapshot that is not the state at its index, or is not read back. S{server} gets its \
+             state from a snapshot, and the run does not fail without snapshots."
+        );
+        Some(Mistake { text, places: self.snapshot_places() })
+    }
+
+    /// Returns the last server that gets its state from a snapshot between two places. A run that is shortened has
+    /// snapshots only if it needs them.
+    fn restorer(&self, from: usize, to: usize) -> Option<u8> {
+        let restores =
+            |it: &&Event| it.kind == Kind::Snapshot || (it.kind == Kind::Boot && it.number > 0);
+        let between =
+            self.run.events.get(from..to).filter(|_| self.script.maxraftstate != NO_SNAPSHOTS)?;
+        between.iter().rfind(restores).map(|it| it.server)
+    }
+
+    fn snapshot_places(&self) -> Vec<String> {
+        [self.code.places(&["NewEncoder("]), self.code.places(&["NewDecoder("])].concat()
+    }
+
+    fn applier_places(&self) -> Vec<String> {
+        [self.code.places(&["<-", "applyCh"]), self.code.places(&["range ", "applyCh"])].concat()
+    }
+
+    /// Explains a call that does not end.
+    fn standstill(&self) -> Vec<String> {
+        let waiting = self.events(Kind::Waiting).map(|it| it.1.text.as_str()).join("");
+        let stuck =
+            self.run.calls.iter().find(|it| it.returned.is_none()).map_or(0, |it| it.invoked);
+        let healed = self.events(Kind::Fault).next_back().map_or(0, |it| it.0).max(stuck);
+        let side = if waiting.contains("waits for a lock") {
+            "It looks like a deadlock. Raft must not hold its lock while it sends on applyCh. The service must not hold \
+             its lock while it waits for a channel, or for a command to be applied."
+                .to_owned()
+        } else if waiting.contains("waits to send") && !self.others_get_through(healed) {
+            "It looks like a goroutine that sends on a channel which nobody reads any more. If it is the reader of \
+             applyCh, the service is at fault: the handler that it answers may have given up."
+                .to_owned()
+        } else if self.others_get_through(healed) {
+            "The service is at fault: other calls get through meanwhile. A handler has to give up if its server loses \
+             the lead, or if a snapshot covers its index. A clerk has to try all servers, and a retry needs an answer."
+                .to_owned()
+        } else if self.is_tapped && self.events(Kind::Applied).any(|it| it.0 > healed) {
+            format!("{} It goes on doing so, but no call is answered.", self.side())
+        } else {
+            format!("Raft is probably at fault: no command is applied any more. {CHECK_RAFT}")
+        };
+        let places = (!waiting.is_empty())
+            .then(|| format!("\nLook at where goroutines wait at the end:{waiting}"));
+        vec![side + &places.unwrap_or_default()]
+    }
+
+    /// Returns whether several calls that begin after a place are answered.
+    fn others_get_through(&self, place: usize) -> bool {
+        const SEVERAL: usize = 10;
+        self.run.calls.iter().filter(|it| it.invoked > place && it.returned.is_some()).count()
+            >= SEVERAL
+    }
+}

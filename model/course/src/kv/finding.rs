@@ -1,0 +1,245 @@
+//! From a run that breaks a property to a violation: it is shortened, explained, and tried as a Go test.
+
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use raft_cli::text::printable_line;
+use raft_support::shrink::delta_debug;
+
+use super::diagnosis::Evidence;
+use super::history::Call;
+use super::runner::{Detail, Property, Run, Runner, exit_of};
+use super::script::{Action, NO_SNAPSHOTS, Script};
+use super::service::{Code, IN_TESTS, RENAMED};
+use super::time_line;
+use crate::build_folder::BuildFolder;
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::part::{Block, GoTest, Violation};
+use crate::test_file::merged;
+use crate::verdict::Verdict;
+
+const TIME_TO_SHRINK: Duration = Duration::from_secs(4);
+const TIME_TO_RECORD: Duration = Duration::from_secs(5);
+
+/// A test that has to go on in real time takes as long as its run.
+const LONGEST_TEST: Duration = Duration::from_secs(50);
+
+/// How often a test has to fail, unless it takes so long that once has to do.
+const FAILURES: usize = 3;
+const TIME_TO_REPEAT: Duration = Duration::from_secs(2);
+
+/// How often a run is taken to record it. Go chooses at random in a `select`.
+const ATTEMPTS: u64 = 30;
+
+/// The number of seeds with which a shorter run is tried.
+const SEEDS: u64 = 3;
+
+const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchanged code too. --write-log FILE writes \
+    its requests, replies and commands.";
+
+const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way each time. It may need \
+    goroutines to run in a certain order.";
+
+/// What has come of a run that has failed once.
+pub(super) enum Finding {
+    /// `VIOLATED` or `SUSPECTED`.
+    Shown(Verdict, Violation),
+    /// The reason why it says nothing about the solution.
+    Doubt(String),
+}
+
+/// A solution that has been built.
+pub(super) struct Examiner<'e> {
+    pub(super) folder: &'e BuildFolder<'e>,
+    /// The line for a shell that starts the harness.
+    pub(super) command: &'e str,
+    pub(super) code: &'e Code<'e>,
+    /// Only its interrupt counts: explaining comes on top of the time limit.
+    pub(super) deadline: Deadline<'e>,
+}
+
+impl Examiner<'_> {
+    pub(super) fn examine(
+        &self,
+        script: Script,
+        (property, text): (Property, String),
+    ) -> Result<Finding, Error> {
+        if property == Property::Harness {
+            return Ok(Finding::Doubt(text));
+        }
+        let script = self.shrink(script, property)?;
+        let Some((script, run, is_tapped)) = self.record(&script, property)? else {
+            let name = property.name();
+            return Ok(Finding::Doubt(format!(
+                "A run broke {name}, but not when it was taken again."
+            )));
+        };
+        let text = match run.failure.clone().unwrap_or((property, text)) {
+            // Only a run that is recorded has the solution's last words.
+            (Property::Harness, text) => return Ok(Finding::Doubt(text)),
+            (Property::Linearizable, _) => impossible(&run.conflict),
+            (_, text) => text.replace(RENAMED, ""),
+        };
+        let (layout, name) = (&self.folder.sources.layout, self.folder.solution.name());
+        let command = printable_line(&layout.test_command());
+        let file = |import: &str| self.test_file(&script, &text, &command, import);
+        let (verdict, confirmation) = self.confirm(&file(&format!("course/{name}")), property)?;
+        let evidence = Evidence { run: &run, script: &script, code: self.code, is_tapped };
+        let mut explanation =
+            vec![Block::Text(format!("{} {}: {text}", verdict.word(), property.name()))];
+        let drawing = time_line::draw(&run);
+        explanation.extend((!drawing.is_empty()).then_some(Block::Drawing(drawing)));
+        explanation
+            .extend(evidence.diagnosis().iter().map(|it| Block::Text(it.replace(RENAMED, ""))));
+        explanation.push(Block::Text(confirmation));
+        let test = GoTest {
+            text: file(&format!("{}{name}", layout.prefix)),
+            beside: format!("{name}/server.go"),
+            command,
+        };
+        let (property, log) = (property.name().to_owned(), Some(time_line::log(&run)));
+        Ok(Finding::Shown(verdict, Violation { property, explanation, test: Some(test), log }))
+    }
+
+    /// Leaves out all that the failure does not need. A shorter run has to fail twice, so that it fails reliably.
+    fn shrink(&self, mut best: Script, property: Property) -> Result<Script, Error> {
+        let (mut runner, deadline) =
+            (Runner::new(self.command, Detail::Calls), self.deadline.renewed(TIME_TO_SHRINK));
+        let mut adopt = |best: &mut Script, shorter: Script| -> Result<bool, Error> {
+            for seed in shorter.seed..shorter.seed + SEEDS {
+                let script = Script { seed, ..shorter.clone() };
+                let mut fails = || {
+                    Ok(runner.take(&script, deadline)?.and_then(|it| it.broken()) == Some(property))
+                };
+                if script != *best && fails()? && fails()? {
+                    *best = script;
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        };
+        if best.servers > 3 {
+            let fewer = Script { servers: 3, ..best.clone() };
+            adopt(&mut best, fewer)?;
+        }
+        if best.maxraftstate != NO_SNAPSHOTS {
+            let mut without = Script { maxraftstate: NO_SNAPSHOTS, ..best.clone() };
+            without.steps.retain(|it| it.action != Action::Snapshot);
+            adopt(&mut best, without)?;
+        }
+        while let Some(place) =
+            best.steps.iter().position(|it| it.action == Action::Grow && it.n > 1)
+        {
+            let mut fewer = best.clone();
+            fewer.steps[place].n /= 2;
+            if !adopt(&mut best, fewer)? {
+                break;
+            }
+        }
+        delta_debug(best.steps.len(), |range| {
+            let mut shorter = best.clone();
+            shorter.steps.drain(range);
+            Ok::<_, Error>(adopt(&mut best, shorter)?.then_some(best.steps.len()))
+        })?;
+        Ok(best)
+    }
+
+    /// Takes a run in a new process until it fails again, if possible with the tap. Returns whether that was.
+    fn record(
+        &self,
+        script: &Script,
+        property: Property,
+    ) -> Result<Option<(Script, Run, bool)>, Error> {
+        for detail in [Detail::Commands, Detail::Requests] {
+            let deadline = self.deadline.renewed(TIME_TO_RECORD);
+            for attempt in 0..ATTEMPTS {
+                let script = Script { seed: script.seed + attempt / SEEDS, ..script.clone() };
+                let Some(run) = Runner::new(self.command, detail).take(&script, deadline)? else {
+                    break;
+                };
+                let is_ours =
+                    property == Property::NoPanic && run.broken() == Some(Property::Harness);
+                if run.broken() == Some(property) || is_ours {
+                    return Ok(Some((script, run, detail == Detail::Commands)));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Runs a test on the unchanged solution. Returns the verdict, and the paragraph that gives the reason.
+    fn confirm(&self, test: &str, property: Property) -> Result<(Verdict, String), Error> {
+        let suspected = |text: &str| Ok((Verdict::Suspected, text.to_owned()));
+        let obstacle = |cause: &str| {
+            suspected(&format!(
+                "Not confirmed: a Go test cannot take this run on your unchanged code:\n{cause}"
+            ))
+        };
+        let program = match self.folder.build_test(test, self.deadline) {
+            Err(Error::Build(errors)) => return obstacle(&errors),
+            Err(Error::Interrupted) => {
+                return suspected("Not confirmed: the check was interrupted.");
+            }
+            built => built?,
+        };
+        let repeating = self.deadline.renewed(TIME_TO_REPEAT);
+        for _ in (0..FAILURES).take_while(|number| *number == 0 || !repeating.left().is_zero()) {
+            let Some(errors) =
+                self.folder.run_test(&program, self.deadline.renewed(LONGEST_TEST))?
+            else {
+                return suspected(NOT_CONFIRMED);
+            };
+            // Only `replay.go` ends a test in an orderly way.
+            let is_same = match exit_of(&errors) {
+                _ if errors.contains("the run breaks ") => {
+                    errors.contains(&format!("breaks {}:", property.name()))
+                }
+                (Property::Harness, cause) => return obstacle(&cause),
+                (broken, _) => broken == property,
+            };
+            if !is_same {
+                return suspected(NOT_CONFIRMED);
+            }
+        }
+        Ok((Verdict::Violated, CONFIRMED.to_owned()))
+    }
+
+    /// Returns the test for a service with this import path. It has a package of its own, so no name can clash.
+    fn test_file(&self, script: &Script, failure: &str, command: &str, import: &str) -> String {
+        let (imports, bodies) = merged(IN_TESTS.into_iter().flatten().map(|(_, text)| *text));
+        let (package, script) = (&self.folder.sources.package, script.literal());
+        let failure = printable_line(failure.lines().next().unwrap_or_default());
+        format!(
+            "//go:build go1.25
+
+// Written by raftcheck lab. Put it beside the server.go of the key/value service, and run: {command}
+
+package {package}_test
+
+import (
+{imports}
+
+\tunderTest \"{import}\"
+)
+
+// When the test was written: {failure}
+func TestRaftcheck(t *testing.T) {{
+\tReplay(t, Service{{underTest.StartKVServer, underTest.MakeClerk}}, {script})
+}}
+
+// The rest of the file is the same for every run.
+{bodies}"
+        )
+    }
+}
+
+/// Says which answer cannot be.
+fn impossible(conflict: &[Call]) -> String {
+    let Some((last, others)) = conflict.split_last() else { return String::new() };
+    let answer = last.answer().iter().join("");
+    let given = if others.is_empty() { "" } else { " together with those at !" };
+    format!(
+        "{last} returns {answer}. In no order of the calls does one server give the answer at X{given}."
+    )
+}

@@ -1,0 +1,311 @@
+//! What has happened in a run, and whether one server could have given its answers.
+
+use std::fmt;
+
+use raft_linearizability::{self as checker, Effect, History, Limit, Model, Outcome};
+use raft_support::text_width::cut;
+use serde::Deserialize;
+
+/// The most letters of a value that are shown.
+const LONGEST_VALUE: usize = 30;
+
+/// A line of the harness. Its kind says which of the other fields it has.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Event {
+    pub(super) kind: Kind,
+    pub(super) micros: u64,
+    pub(super) clerk: u8,
+    pub(super) server: u8,
+    pub(super) number: i64,
+    pub(super) op: String,
+    pub(super) key: String,
+    pub(super) value: String,
+    pub(super) version: u64,
+    pub(super) text: String,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Kind {
+    Call,
+    /// The text is the error, or `OK`.
+    Return,
+    /// A request of a clerk reaches a server. Its reply has the same number.
+    Request,
+    Reply,
+    /// A reply reaches its clerk.
+    Received,
+    Fault,
+    /// A server starts, with a snapshot of so many bytes.
+    Boot,
+    /// A server leads in the term with this number.
+    Leads,
+    /// `Start` has given a command this index.
+    Started,
+    /// A command with this index is on `applyCh`.
+    Applied,
+    /// A snapshot is on `applyCh`. Its index is 0 if it is not known.
+    Snapshot,
+    /// A step has not had its effect.
+    Missed,
+    /// The solution has the feature that the text names.
+    Can,
+    /// The text says where goroutines wait.
+    Waiting,
+    /// The property in `op` is broken.
+    Broken,
+    #[default]
+    End,
+}
+
+/// The arguments of a call.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Operation {
+    Get,
+    Put(String),
+    Append(String),
+    /// The Put of 2025 and later.
+    PutIf(String, u64),
+}
+
+/// The results of a call. Without versions, the error is always `OK`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Answer {
+    pub(super) error: String,
+    /// What a Get has returned.
+    pub(super) read: Option<Register>,
+}
+
+/// The state of a key.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Register {
+    pub(super) value: String,
+    /// It stays 0 in a service without versions.
+    version: u64,
+}
+
+/// A call of a clerk. Its times are places among the events.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    pub(super) clerk: u8,
+    pub(super) key: String,
+    pub(super) operation: Operation,
+    pub(super) invoked: usize,
+    pub(super) returned: Option<(usize, Answer)>,
+}
+
+impl Call {
+    pub(super) fn end(&self) -> usize {
+        self.returned.as_ref().map_or(usize::MAX, |it| it.0)
+    }
+
+    pub(super) fn answer(&self) -> Option<&Answer> {
+        self.returned.as_ref().map(|it| &it.1)
+    }
+
+    pub(super) fn has_returned(&self, error: &str) -> bool {
+        self.answer().is_some_and(|it| it.error == error)
+    }
+
+    /// Returns the value that it writes. No other call to its key has the same.
+    pub(super) fn written(&self) -> Option<&str> {
+        match &self.operation {
+            Operation::Get => None,
+            Operation::Put(value) | Operation::Append(value) | Operation::PutIf(value, _) => {
+                Some(value)
+            }
+        }
+    }
+}
+
+pub(super) fn can(events: &[Event], feature: &str) -> bool {
+    events.iter().any(|it| it.kind == Kind::Can && it.text == feature)
+}
+
+/// Returns the calls of a run, in the order of their beginnings.
+pub(super) fn calls(events: &[Event]) -> Vec<Call> {
+    let (mut calls, has_versions) = (Vec::<Call>::new(), can(events, "versions"));
+    for (place, event) in events.iter().enumerate() {
+        let (value, version) = (event.value.clone(), event.version);
+        if event.kind == Kind::Call {
+            let operation = match event.op.as_str() {
+                "Get" => Operation::Get,
+                "Append" => Operation::Append(value),
+                _ if has_versions => Operation::PutIf(value, version),
+                _ => Operation::Put(value),
+            };
+            let key = event.key.clone();
+            calls.push(Call { clerk: event.clerk, key, operation, invoked: place, returned: None });
+        } else if event.kind == Kind::Return
+            && let Some(call) = calls.iter_mut().rfind(|it| it.clerk == event.clerk)
+        {
+            let read = (call.operation == Operation::Get).then_some(Register { value, version });
+            call.returned = Some((place, Answer { error: event.text.clone(), read }));
+        }
+    }
+    calls
+}
+
+/// What the checker of linearizability says.
+pub(super) enum Judgement {
+    Linearizable,
+    /// Calls whose answers cannot all be right, in the order of their returns.
+    Conflict(Vec<Call>),
+    GaveUp,
+}
+
+pub(super) fn judge(calls: &[Call]) -> Judgement {
+    let for_checker = |call: &Call| checker::Call {
+        client: call.clerk.into(),
+        key: call.key.as_str().into(),
+        operation: call.operation.clone(),
+        invoked: call.invoked as u64,
+        outcome: match call.returned.clone() {
+            Some((_, answer)) if answer.error == "ErrMaybe" && answer.read.is_none() => {
+                Outcome::Unknown
+            }
+            Some((place, answer)) => Outcome::Ok { returned: place as u64, answer },
+            None => Outcome::Unknown,
+        },
+    };
+    let history =
+        History::new(calls.iter().map(for_checker).collect()).expect("a return follows its call");
+    let report = checker::check::<Lab>(&history, Limit::default());
+    match checker::conflict::<Lab>(&history, &report) {
+        Some(conflict) => {
+            let is_in =
+                |call: &&Call| conflict.calls.iter().any(|it| it.invoked == call.invoked as u64);
+            let mut calls: Vec<_> = calls.iter().filter(is_in).cloned().collect();
+            calls.sort_by_key(Call::end);
+            Judgement::Conflict(calls)
+        }
+        None if report.is_linearizable() => Judgement::Linearizable,
+        None => Judgement::GaveUp,
+    }
+}
+
+/// The lab's specification of a key, of all years.
+struct Lab;
+
+impl Model for Lab {
+    type Operation = Operation;
+    type Answer = Answer;
+    type State = Register;
+
+    fn new(_: &[checker::Call<Operation, Answer>]) -> Lab {
+        Lab
+    }
+
+    fn initial(&self) -> Register {
+        Register::default()
+    }
+
+    fn step(
+        &self,
+        state: &Register,
+        operation: &Operation,
+        answer: Option<&Answer>,
+    ) -> Option<Register> {
+        let written = |value: String, version| Some(Register { value, version });
+        let same_if = |holds: bool| holds.then(|| state.clone());
+        match (operation, answer.map_or("OK", |it| &it.error)) {
+            (Operation::Get, "OK") => {
+                same_if(answer.is_none_or(|it| it.read.as_ref() == Some(state)))
+            }
+            (Operation::Get, "ErrNoKey") => same_if(state.version == 0),
+            (Operation::Put(value), _) => written(value.clone(), 0),
+            (Operation::Append(value), _) => written(state.value.clone() + value, 0),
+            (Operation::PutIf(value, version), "OK") if *version == state.version => {
+                written(value.clone(), version.wrapping_add(1))
+            }
+            (Operation::PutIf(_, version), "ErrVersion") => same_if(*version != state.version),
+            (Operation::PutIf(_, version), "ErrNoKey") => {
+                same_if(*version != 0 && state.version == 0)
+            }
+            _ => None,
+        }
+    }
+
+    fn effect(&self, operation: &Operation, _: Option<&Answer>) -> Effect {
+        if *operation == Operation::Get { Effect::Reads } else { Effect::Builds }
+    }
+
+    fn describe(&self, state: &Register) -> String {
+        state.to_string()
+    }
+}
+
+fn quoted(value: &str) -> String {
+    // The harness fills the log with dots.
+    format!("{:?}", cut(value.trim_end_matches('.'), LONGEST_VALUE))
+}
+
+impl fmt::Display for Register {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.version {
+            0 => write!(f, "{}", quoted(&self.value)),
+            version => write!(f, "{}, version {version}", quoted(&self.value)),
+        }
+    }
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Operation::Get => write!(f, "Get"),
+            Operation::Put(value) => write!(f, "Put({})", quoted(value)),
+            Operation::Append(value) => write!(f, "Append({})", quoted(value)),
+            Operation::PutIf(value, version) => {
+                write!(f, "Put({}, version {version})", quoted(value))
+            }
+        }
+    }
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.read, self.error.as_str()) {
+            (Some(read), "OK") => read.fmt(f),
+            (_, "") => write!(f, "an empty Err"),
+            (_, error) => write!(f, "{}", cut(error, LONGEST_VALUE)),
+        }
+    }
+}
+
+impl fmt::Display for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "C{}'s {}", self.clerk, self.operation)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Answer, Call, Judgement, Operation, Register, judge};
+
+    /// Judges a Put with version 0 that has this error, and a later Get that sees it or not.
+    fn is_possible(error: &str, is_seen: bool) -> bool {
+        let call = |operation, invoked, error: &str, read| Call {
+            clerk: 0,
+            key: "k".to_owned(),
+            operation,
+            invoked,
+            returned: Some((invoked + 1, Answer { error: error.to_owned(), read })),
+        };
+        let read = Some(Register { value: "a".to_owned(), version: 1 });
+        let calls = [
+            call(Operation::PutIf("a".to_owned(), 0), 0, error, None),
+            call(Operation::Get, 2, if is_seen { "OK" } else { "ErrNoKey" }, read),
+        ];
+        matches!(judge(&calls), Judgement::Linearizable)
+    }
+
+    #[test]
+    fn only_err_maybe_leaves_open_whether_a_put_has_taken_effect() {
+        let of = |error| [true, false].map(|is_seen| is_possible(error, is_seen));
+        assert_eq!(of("OK"), [true, false]);
+        assert_eq!(of("ErrMaybe"), [true, true]);
+        assert_eq!(of("ErrVersion"), [false, false]);
+        assert_eq!(of("ErrWrongLeader"), [false, false]);
+    }
+}

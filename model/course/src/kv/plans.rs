@@ -1,0 +1,285 @@
+//! The runs that are taken: all of a bounded family, and random ones.
+//!
+//! A run of the family has one call in trouble. It is given by the call's operation, its [`Fate`], and a sequence of
+//! [`Incident`]s that happen while it is in trouble. At the end each server in turn is elected, and asked for the value.
+
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+
+use super::script::Action::{
+    Begin, Break, Call, Crash, Cut, Deafen, DelayReply, DelayRequest, Elect, Finish, Grow, Heal,
+    LoseReply, Lossy, Pause, Rejoin, Release, Send, Snapshot,
+};
+use super::script::Op::{self, Append, Get, Put, StalePut};
+use super::script::Role::{All, Apart, Follower, Leader};
+use super::script::{MAX_RAFT_STATE, NO_SNAPSHOTS, Script, Step};
+
+/// The clerk whose call is in trouble, one that gets through meanwhile, and one that shares the trouble of the first.
+const TROUBLED: u8 = 0;
+const OTHER: u8 = 1;
+const SECOND: u8 = 2;
+
+/// More milliseconds than most servers and clerks wait for anything.
+const LONG: u32 = 2500;
+
+/// Enough milliseconds for a few heartbeats.
+const SHORT: u32 = 400;
+
+/// The number of calls after which a log without snapshots is far longer than the course's tester allows.
+pub(super) const MANY_CALLS: u32 = 400;
+
+/// What a solution has.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Features {
+    /// The interface of 2025 and later.
+    pub(super) versions: bool,
+    pub(super) restarts: bool,
+    pub(super) snapshots: bool,
+}
+
+/// What happens to the first request of a call.
+#[derive(Clone, Copy, PartialEq)]
+enum Fate {
+    ReplyLost,
+    /// It is in the log twice before it is committed.
+    RetriedAtOnce,
+    /// It reaches a leader that is cut off, and has missed a write.
+    AtOldLeader,
+    /// It reaches that leader just before the entries that replace its own.
+    Overwritten,
+    /// Its reply is lost, and a follower learns of it only later, perhaps by a snapshot.
+    FollowerMissesIt,
+    /// The followers get its entry, and the next leader commits that.
+    CommittedByNextLeader,
+    /// Its entry stays with a leader that is cut off.
+    Stranded,
+    /// Its entry is removed, and the same server later gives the index to another call.
+    IndexUsedAgain,
+    /// It reaches a new leader that has applied nothing yet.
+    AtNewLeader,
+    ReplyLate,
+    Answered,
+}
+
+#[derive(Clone, Copy)]
+enum Incident {
+    SnapshotAndRestart,
+    Snapshot,
+    OtherCalls,
+    AllRestart,
+    LeaderChanges,
+    LeaderRestarts,
+    TimePasses,
+}
+
+impl Features {
+    fn ops(self) -> [Op; 3] {
+        if self.versions { [Put, Get, StalePut] } else { [Append, Get, Put] }
+    }
+
+    /// Returns the write that shows most: an Append leaves the earlier values in sight.
+    fn write(self, clerk: u8) -> Step {
+        Call.by(clerk, self.ops()[0])
+    }
+
+    fn fates(self) -> Vec<Fate> {
+        let all = [
+            Fate::ReplyLost,
+            Fate::RetriedAtOnce,
+            Fate::AtOldLeader,
+            Fate::Overwritten,
+            Fate::FollowerMissesIt,
+            Fate::CommittedByNextLeader,
+            Fate::Stranded,
+            Fate::IndexUsedAgain,
+            Fate::AtNewLeader,
+            Fate::ReplyLate,
+            Fate::Answered,
+        ];
+        all.into_iter().filter(|it| self.restarts || *it != Fate::AtNewLeader).collect()
+    }
+
+    fn incidents(self) -> Vec<Incident> {
+        let all = [
+            (Incident::SnapshotAndRestart, self.snapshots && self.restarts),
+            (Incident::Snapshot, self.snapshots),
+            (Incident::OtherCalls, true),
+            (Incident::AllRestart, self.restarts),
+            (Incident::LeaderChanges, true),
+            (Incident::LeaderRestarts, self.restarts),
+            (Incident::TimePasses, true),
+        ];
+        all.into_iter().filter(|it| it.1).map(|it| it.0).collect()
+    }
+
+    fn incident(self, incident: Incident) -> Vec<Step> {
+        match incident {
+            Incident::SnapshotAndRestart => vec![Snapshot.step(), Crash.at(All)],
+            Incident::Snapshot => vec![Snapshot.step()],
+            Incident::OtherCalls => {
+                vec![Call.by(OTHER, Get), self.write(OTHER), Call.by(OTHER, Get)]
+            }
+            Incident::AllRestart => vec![Crash.at(All)],
+            Incident::LeaderChanges => vec![Elect.at(Follower)],
+            Incident::LeaderRestarts => vec![Crash.at(Leader)],
+            Incident::TimePasses => vec![Pause.of(LONG)],
+        }
+    }
+
+    /// Returns the steps of a call in trouble, with incidents in their middle.
+    fn trouble(self, fate: Fate, op: Op, incidents: &[Incident]) -> Vec<Step> {
+        let (write, cut) = (self.write(OTHER), Cut.at(Leader));
+        let (lose, send) = (LoseReply.by(TROUBLED, op).at(Leader), Send.by(TROUBLED, op).at(Apart));
+        // There are two, because a new leader may begin with an entry of its own.
+        let [first, second] = [TROUBLED, SECOND].map(|it| DelayRequest.by(it, op).at(Apart));
+        let (before, after) = match fate {
+            Fate::ReplyLost => (vec![lose], vec![]),
+            Fate::RetriedAtOnce => {
+                let broken = Break.by(TROUBLED, op).at(Apart);
+                (vec![Deafen.at(Leader), broken, Pause.of(SHORT), Heal.step()], vec![])
+            }
+            Fate::AtOldLeader => (vec![cut, write], vec![send, Pause.of(LONG)]),
+            Fate::Overwritten => (
+                vec![cut, write, write, write],
+                vec![first, second, Rejoin.at(Leader), Pause.of(SHORT)],
+            ),
+            Fate::FollowerMissesIt => {
+                (vec![Cut.at(Follower), lose], vec![Heal.step(), Pause.of(SHORT)])
+            }
+            Fate::CommittedByNextLeader => (
+                vec![Deafen.at(Leader), send, Pause.of(SHORT / 2), Cut.at(Apart)],
+                vec![Call.by(OTHER, Get)],
+            ),
+            Fate::Stranded => (vec![cut, send, write], vec![]),
+            Fate::IndexUsedAgain => {
+                (vec![cut, write], vec![first, second, Rejoin.at(Leader), Elect.at(Apart), write])
+            }
+            Fate::AtNewLeader => (vec![write], vec![Crash.at(All), cut, send, Pause.of(SHORT)]),
+            Fate::ReplyLate => (vec![DelayReply.by(TROUBLED, op).at(Leader)], vec![]),
+            Fate::Answered => (vec![Call.by(TROUBLED, op)], vec![]),
+        };
+        let incidents = incidents.iter().flat_map(|it| self.incident(*it));
+        before.into_iter().chain(incidents).chain(after).collect()
+    }
+
+    /// Returns a run with these steps in its middle. Before them, the clerks learn who leads.
+    fn around(self, middle: &[Step], servers: usize) -> Vec<Step> {
+        let read = Call.by(OTHER, Get);
+        let mut steps = vec![self.write(TROUBLED), Call.by(SECOND, Get)];
+        steps.extend(middle);
+        steps.extend([Finish.step(), read, self.write(TROUBLED)]);
+        steps.extend([Elect.at(Follower), read].repeat(servers - 1));
+        steps
+    }
+
+    /// Returns the numbers of operations, fates and incidents.
+    pub(super) fn choices(self) -> [usize; 3] {
+        [self.ops().len(), self.fates().len(), self.incidents().len()]
+    }
+
+    /// Returns the number of runs of the family with so many incidents.
+    pub(super) fn family_size(self, incidents: u32) -> usize {
+        let [ops, fates, kinds] = self.choices();
+        ops * fates * kinds.pow(incidents)
+    }
+
+    /// Returns one of the runs with so many incidents. The digits of its number are its choices.
+    pub(super) fn of_family(self, incidents: u32, number: usize) -> Script {
+        let mut rest = number;
+        let mut digit = |base: usize| {
+            let digit = rest % base;
+            rest /= base;
+            digit
+        };
+        let (fate, op) = (pick(&self.fates(), &mut digit), pick(&self.ops(), &mut digit));
+        let incidents: Vec<_> =
+            (0..incidents).map(|_| pick(&self.incidents(), &mut digit)).collect();
+        Script::new(number as u64, self.around(&self.trouble(fate, op, &incidents), 3))
+    }
+
+    /// Returns a run in which the log would grow beyond its limit, with all servers or without a follower.
+    pub(super) fn long_run(self, number: usize) -> Script {
+        let steps = [Cut.at(Follower), Grow.of(MANY_CALLS)];
+        Script::new(1, self.around(&steps[usize::from(number == 0)..], 3))
+    }
+
+    /// Returns a random run: several calls in trouble, calls side by side, and a network that loses anything.
+    pub(super) fn random_run(self, seed: usize) -> Script {
+        let (hasher, mut drawn) = (BuildHasherDefault::<DefaultHasher>::default(), 0);
+        let mut below = |bound: usize| {
+            drawn += 1;
+            usize::from(hasher.hash_one((seed, drawn)).to_le_bytes()[0]) % bound
+        };
+        let servers = pick(&[3, 3, 3, 5], &mut below);
+        let moves = 3 + below(14);
+        let middle: Vec<_> = (0..moves).flat_map(|_| self.random_move(&mut below)).collect();
+        let script = Script::new(seed as u64, self.around(&middle, servers));
+        let trims = self.snapshots && (script.maxraftstate != NO_SNAPSHOTS || below(2) == 0);
+        Script {
+            servers,
+            maxraftstate: if trims { MAX_RAFT_STATE } else { NO_SNAPSHOTS },
+            ..script
+        }
+    }
+
+    fn random_move(self, below: &mut impl FnMut(usize) -> usize) -> Vec<Step> {
+        let (clerk, op) = (pick(&[TROUBLED, OTHER, SECOND], below), pick(&self.ops(), below));
+        let (role, incident) =
+            (pick(&[Leader, Leader, Follower, Apart], below), pick(&self.incidents(), below));
+        let pause = Pause.of(pick(&[1, 2, 10, 50, SHORT], below));
+        match below(12) {
+            0 | 1 => {
+                let trouble = self.trouble(pick(&self.fates(), below), op, &[incident][..below(2)]);
+                [trouble, vec![Heal.step(), Release.step()]].concat()
+            }
+            2 | 3 => self.incident(incident),
+            4..=6 => {
+                let calls =
+                    [TROUBLED, OTHER, SECOND].map(|it| Begin.by(it, pick(&self.ops(), below)));
+                [&calls[..], &[pause]].concat()
+            }
+            7 => vec![
+                pick(&[Send, Break, LoseReply, DelayReply, DelayRequest], below)
+                    .by(clerk, op)
+                    .at(role),
+            ],
+            8 => vec![Heal.step(), pick(&[Cut, Cut, Deafen], below).at(role), pause],
+            9 if self.restarts => vec![Crash.at(role)],
+            10 => vec![pick(&[Lossy, Lossy, Heal, Release], below).step()],
+            _ => vec![Call.by(clerk, op)],
+        }
+    }
+}
+
+/// Returns the run that shows whether a service is written.
+pub(super) fn first_run() -> Script {
+    Script::new(1, vec![Call.by(TROUBLED, Put), Call.by(OTHER, Get)])
+}
+
+fn pick<T: Copy>(all: &[T], below: &mut impl FnMut(usize) -> usize) -> T {
+    all[below(all.len())]
+}
+
+#[cfg(test)]
+mod tests {
+    use itertools::Itertools as _;
+
+    use super::{Crash, Features, NO_SNAPSHOTS};
+
+    #[test]
+    fn the_numbers_of_the_family_give_different_runs() {
+        let all = Features { versions: false, restarts: true, snapshots: true };
+        let runs =
+            (0..all.family_size(1)).map(|number| format!("{:?}", all.of_family(1, number).steps));
+        assert_eq!(runs.unique().count(), 3 * 11 * 7);
+    }
+
+    #[test]
+    fn no_run_needs_what_a_solution_does_not_have() {
+        let none = Features::default();
+        let family = (0..none.family_size(2)).map(|number| none.of_family(2, number));
+        for script in family.chain((0..500).map(|seed| none.random_run(seed))) {
+            assert_eq!(script.maxraftstate, NO_SNAPSHOTS);
+            assert!(script.steps.iter().all(|it| it.action != Crash), "{script:?}");
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! The process that takes runs; see `go/kv/main.go`. It is started again whenever a solution ends it.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::process::Stdio;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
+use std::thread;
+
+use raft_support::process::shell;
+use serde_json::json;
+
+use super::history::{Call, Event, Judgement, Kind, calls, judge};
+use super::script::Script;
+use crate::damage::Damage;
+use crate::deadline::{Deadline, POLL_INTERVAL};
+use crate::error::Error;
+use crate::exit_cause::cause_of_exit;
+use crate::go::Running;
+
+/// The servers of old runs stay in memory, so a process is replaced after so many.
+const MOST_RUNS: usize = 60;
+
+const LONGEST_LINE: u64 = 1 << 20;
+
+/// The most events that are kept of a run, and the most that wait to be read.
+const MOST_EVENTS: usize = 100_000;
+const MOST_WAITING: usize = 256;
+
+const NO_ANSWER: &str =
+    "The process was killed, perhaps for lack of memory, or it has written to descriptor 3.";
+
+/// What a run can break.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Property {
+    Linearizable,
+    CallsEnd,
+    LogIsTrimmed,
+    NoPanic,
+    /// No property, and no verdict: the harness or its virtual time has failed.
+    Harness,
+}
+
+impl Property {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Property::Linearizable => "linearizable",
+            Property::CallsEnd => "calls-end",
+            Property::LogIsTrimmed => "log-is-trimmed",
+            Property::NoPanic => "no-panic",
+            Property::Harness => "harness",
+        }
+    }
+}
+
+/// How much the harness reports of a run.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+pub(super) enum Detail {
+    Calls,
+    /// Also the requests of the clerks, and the solution's own output.
+    Requests,
+    /// Also what passes between the service and Raft.
+    Commands,
+}
+
+/// A run that has ended.
+pub(super) struct Run {
+    pub(super) events: Vec<Event>,
+    pub(super) calls: Vec<Call>,
+    /// What is broken, with a text unless the conflict says it.
+    pub(super) failure: Option<(Property, String)>,
+    /// Calls whose answers cannot all be right, in the order of their returns.
+    pub(super) conflict: Vec<Call>,
+}
+
+impl Run {
+    /// Judges a run. `exit` is why its process has ended, if it has.
+    fn of(events: Vec<Event>, exit: Option<(Property, String)>) -> Run {
+        let broken = events.iter().find(|it| it.kind == Kind::Broken).map(|event| {
+            let known = [Property::CallsEnd, Property::LogIsTrimmed]
+                .into_iter()
+                .find(|it| it.name() == event.op);
+            (known.unwrap_or(Property::Harness), event.text.clone())
+        });
+        let calls = calls(&events);
+        let (failure, conflict) = match judge(&calls) {
+            _ if exit.is_some() => (exit, Vec::new()),
+            Judgement::Linearizable => (broken, Vec::new()),
+            Judgement::Conflict(calls) => (Some((Property::Linearizable, String::new())), calls),
+            Judgement::GaveUp => (
+                Some((Property::Harness, "A history is too tangled to judge.".to_owned())),
+                Vec::new(),
+            ),
+        };
+        Run { events, calls, failure, conflict }
+    }
+
+    pub(super) fn broken(&self) -> Option<Property> {
+        self.failure.as_ref().map(|it| it.0)
+    }
+
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.events.iter().any(|it| it.kind == kind)
+    }
+}
+
+/// A solution that has been built.
+pub(super) struct Runner<'c> {
+    command: &'c str,
+    detail: Detail,
+    process: Option<Process>,
+}
+
+struct Process {
+    running: Running,
+    events: Receiver<Event>,
+    runs: usize,
+}
+
+impl<'c> Runner<'c> {
+    pub(super) fn new(command: &'c str, detail: Detail) -> Runner<'c> {
+        Runner { command, detail, process: None }
+    }
+
+    /// Takes a run. Returns none at the deadline.
+    pub(super) fn take(
+        &mut self,
+        script: &Script,
+        deadline: Deadline<'_>,
+    ) -> Result<Option<Run>, Error> {
+        if deadline.is_over() {
+            return Ok(None);
+        }
+        let usable = self.process.take().filter(|it| it.runs < MOST_RUNS);
+        let mut process = usable.map_or_else(|| Process::start(self.command), Ok)?;
+        let mut job = json!(script);
+        job["detailed"] = json!(self.detail >= Detail::Requests);
+        job["tapped"] = json!(self.detail == Detail::Commands);
+        process.runs += 1;
+        if let Some(input) = &mut process.running.group.child.stdin {
+            // The end of its output shows that a process has ended.
+            let _ = input.write_all(format!("{job}\n").as_bytes());
+        }
+        let mut events = Vec::new();
+        while !deadline.is_over() {
+            let exit = match process.events.recv_timeout(POLL_INTERVAL) {
+                Ok(event) if event.kind == Kind::End => {
+                    let has_ended =
+                        events.last().is_some_and(|it: &Event| it.op == Property::Harness.name());
+                    self.process = (!has_ended).then_some(process);
+                    return Ok(Some(Run::of(events, None)));
+                }
+                Ok(_) if events.len() == MOST_EVENTS => {
+                    (Property::Harness, format!("A run has more than {MOST_EVENTS} events."))
+                }
+                Ok(event) => {
+                    events.push(event);
+                    continue;
+                }
+                Err(RecvTimeoutError::Timeout) => continue,
+                Err(RecvTimeoutError::Disconnected) => match process.running.errors_at_exit() {
+                    Some(errors) => exit_of(&errors),
+                    None => (Property::Harness, NO_ANSWER.to_owned()),
+                },
+            };
+            return Ok(Some(Run::of(events, Some(exit))));
+        }
+        Ok(None)
+    }
+}
+
+/// Returns why a process has ended by itself, from the end of its standard error.
+pub(super) fn exit_of(errors: &str) -> (Property, String) {
+    let cause = cause_of_exit(errors);
+    (if cause.damage == Damage::Panic { Property::NoPanic } else { Property::Harness }, cause.text)
+}
+
+impl Process {
+    fn start(command: &str) -> Result<Process, Error> {
+        let mut running =
+            Running::start(shell(command).stdin(Stdio::piped()).stdout(Stdio::piped()))?;
+        let mut output = BufReader::new(running.group.child.stdout.take().expect("it is piped"));
+        let (sender, events) = mpsc::sync_channel(MOST_WAITING);
+        let read = move || {
+            let mut line = Vec::new();
+            output.by_ref().take(LONGEST_LINE).read_until(b'\n', &mut line).ok()?;
+            serde_json::from_slice(&line).ok()
+        };
+        thread::spawn(move || std::iter::from_fn(read).all(|event| sender.send(event).is_ok()));
+        Ok(Process { running, events, runs: 0 })
+    }
+}

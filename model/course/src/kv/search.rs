@@ -1,0 +1,330 @@
+//! Takes the runs of a check, from small to large, and keeps count of them.
+
+use std::sync::Mutex;
+use std::thread;
+use std::time::Duration;
+
+use raft_cli::quantity::count;
+
+use super::finding::{Examiner, Finding};
+use super::history::{Kind, can};
+use super::plans::{Features, MANY_CALLS, first_run};
+use super::runner::{Detail, Property, Run, Runner};
+use super::script::{MAX_RAFT_STATE, Script};
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::options::Options;
+use crate::part::Violation;
+use crate::verdict::Verdict;
+
+const TIME_FOR_FIRST_RUN: Duration = Duration::from_secs(20);
+
+/// The most runs that fail without giving a confirmed violation.
+const MOST_SETBACKS: usize = 3;
+
+const LIMITS: &str =
+    "These runs have 3 servers. Each has one order of the goroutines and of Raft's messages.";
+
+#[derive(Clone, Copy, PartialEq)]
+enum Task {
+    /// All runs with one call in trouble, and so many incidents.
+    Family(u32),
+    LongRuns,
+    /// Random runs, with seeds from the first number up to the second.
+    Random(usize, usize),
+}
+
+/// What a check does, each with the most that it takes of the time that is left, in percent.
+const TASKS: [(Task, u32); 8] = [
+    (Task::Family(0), 100),
+    (Task::LongRuns, 100),
+    (Task::Family(1), 100),
+    (Task::Random(0, 1000), 30),
+    (Task::Family(2), 80),
+    (Task::Random(1000, 4000), 50),
+    (Task::Family(3), 90),
+    (Task::Random(4000, 20_000), 100),
+];
+
+/// The tasks that have to end for `HOLDS` are the first ones.
+const NEEDED: usize = 3;
+
+/// How far a task has come.
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    begun: usize,
+    ended: usize,
+    /// The runs in which a step has not had its effect.
+    missed: usize,
+    has_snapshots: bool,
+}
+
+/// The result of a check.
+pub(super) struct Outcome {
+    pub(super) verdict: Verdict,
+    pub(super) lines: Vec<String>,
+    pub(super) violation: Option<Violation>,
+}
+
+impl Outcome {
+    pub(super) fn of(verdict: Verdict, line: &str) -> Outcome {
+        Outcome { verdict, lines: vec![line.to_owned()], violation: None }
+    }
+
+    pub(super) fn cannot_check(cause: &str) -> Outcome {
+        Outcome::of(Verdict::Incomplete, &cannot_check(cause))
+    }
+}
+
+fn cannot_check(cause: &str) -> String {
+    format!("This is no verdict about the service. raftcheck cannot check it wholly:\n{cause}")
+}
+
+struct Search<'s> {
+    examiner: &'s Examiner<'s>,
+    options: &'s Options<'s>,
+    features: Features,
+    tallies: [Tally; TASKS.len()],
+    setbacks: usize,
+    doubt: Option<String>,
+    found: Option<(Verdict, Violation)>,
+}
+
+type Failed = (Script, (Property, String));
+
+/// Checks a service until the first violation that its test confirms.
+pub(super) fn search(
+    examiner: &Examiner<'_>,
+    options: &Options<'_>,
+    time: Duration,
+) -> Result<Outcome, Error> {
+    let deadline = examiner.deadline.renewed(time);
+    let first = Runner::new(examiner.command, Detail::Commands)
+        .take(&first_run(), deadline.renewed(TIME_FOR_FIRST_RUN))?;
+    let Some(first) = first else {
+        return Ok(Outcome::cannot_check("A run without faults has not ended."));
+    };
+    if let Some(missing) = missing(&first) {
+        return Ok(Outcome::of(Verdict::NotYet, missing));
+    }
+    let features = Features {
+        versions: can(&first.events, "versions"),
+        restarts: can(&first.events, "restart"),
+        snapshots: false,
+    };
+    let mut search = Search {
+        examiner,
+        options,
+        features,
+        tallies: Default::default(),
+        setbacks: 0,
+        doubt: None,
+        found: None,
+    };
+    if let Some(failure) = first.failure {
+        search.examine((first_run(), failure))?;
+        search.setbacks = MOST_SETBACKS; // all other runs begin like this one
+    }
+    let mut per_run = Duration::ZERO;
+    for (number, (task, percent)) in TASKS.into_iter().enumerate() {
+        let share = deadline.renewed(deadline.left() / 100 * percent);
+        let (size, before) = (u32::try_from(search.size(task)).unwrap_or(u32::MAX), share.left());
+        // A part of a large family is worth less than random runs.
+        if number >= NEEDED && matches!(task, Task::Family(_)) && per_run * size > before {
+            continue;
+        }
+        while !search.is_over()
+            && let Some(failed) = search.work(number, share)?
+        {
+            search.examine(failed)?;
+        }
+        search.features.snapshots |= search.tallies[number].has_snapshots;
+        if matches!(task, Task::Family(_)) {
+            per_run = before.saturating_sub(share.left()) / size;
+        }
+    }
+    Ok(search.outcome(deadline.is_interrupted()))
+}
+
+/// Returns what shows that a service is not written, if a run without faults does.
+fn missing(first: &Run) -> Option<&'static str> {
+    let (property, text) = first.failure.as_ref()?;
+    match property {
+        Property::NoPanic => {
+            let text = text.to_lowercase();
+            ["implement", "todo"]
+                .iter()
+                .any(|it| text.contains(it))
+                .then_some("It panics at a part that is not written.")
+        }
+        Property::Harness => None,
+        _ if !first.has(Kind::Call) => None,
+        _ if !first.has(Kind::Leads) => Some("Its Raft elects no leader."),
+        _ if !first.has(Kind::Applied) => Some("No call of a clerk leads to a command on applyCh."),
+        _ => None,
+    }
+}
+
+impl Search<'_> {
+    fn size(&self, task: Task) -> usize {
+        match task {
+            Task::Family(incidents) => self.features.family_size(incidents),
+            Task::LongRuns => 2,
+            Task::Random(from, to) => to - from,
+        }
+    }
+
+    fn is_over(&self) -> bool {
+        self.setbacks >= MOST_SETBACKS || matches!(self.found, Some((Verdict::Violated, _)))
+    }
+
+    /// Goes on with a task until it ends, or a run fails.
+    fn work(&mut self, number: usize, deadline: Deadline<'_>) -> Result<Option<Failed>, Error> {
+        let (task, features, command) = (TASKS[number].0, self.features, self.examiner.command);
+        (self.options.progress)(&format!("key/value: {}", title(task)));
+        let (size, shared) = (self.size(task), Mutex::new((self.tallies[number], None)));
+        let lock = || shared.lock().expect("nothing panics while it is held");
+        let next = || {
+            let (tally, failed) = &mut *lock();
+            let place = Some(tally.begun).filter(|it| *it < size && failed.is_none())?;
+            tally.begun += 1;
+            Some(match task {
+                Task::Family(incidents) => features.of_family(incidents, place),
+                Task::LongRuns => features.long_run(place),
+                Task::Random(from, _) => features.random_run(from + place),
+            })
+        };
+        let worker = || {
+            let mut runner = Runner::new(command, Detail::Calls);
+            while let Some(script) = next()
+                && let Some(run) = runner.take(&script, deadline)?
+            {
+                let (tally, failed) = &mut *lock();
+                tally.missed += usize::from(run.has(Kind::Missed));
+                tally.has_snapshots |= can(&run.events, "snapshot");
+                match run.failure {
+                    Some(failure) => _ = failed.get_or_insert((script, failure)),
+                    None => tally.ended += 1,
+                }
+            }
+            Ok(())
+        };
+        thread::scope(|scope| {
+            let workers: Vec<_> =
+                (0..self.options.threads.max(1)).map(|_| scope.spawn(worker)).collect();
+            workers.into_iter().try_for_each(|it| it.join().expect("a worker does not panic"))
+        })?;
+        let failed;
+        (self.tallies[number], failed) =
+            shared.into_inner().expect("nothing panics while it is held");
+        Ok(failed)
+    }
+
+    fn examine(&mut self, (script, failure): Failed) -> Result<(), Error> {
+        (self.options.progress)("key/value: shortening and testing a run");
+        self.setbacks += 1;
+        match self.examiner.examine(script, failure)? {
+            Finding::Shown(Verdict::Violated, violation) => {
+                self.found = Some((Verdict::Violated, violation))
+            }
+            Finding::Shown(verdict, violation) => {
+                _ = self.found.get_or_insert((verdict, violation))
+            }
+            Finding::Doubt(text) => _ = self.doubt.get_or_insert(text),
+        }
+        Ok(())
+    }
+
+    /// Returns whether all runs of a task have ended, and most of them were what they are meant to be.
+    fn is_complete(&self, number: usize) -> bool {
+        let Tally { ended, missed, .. } = self.tallies[number];
+        let task = TASKS[number].0;
+        ended == self.size(task) && (missed * 2 <= ended || task == Task::LongRuns)
+    }
+
+    fn outcome(mut self, is_interrupted: bool) -> Outcome {
+        if let Some((verdict, violation)) = self.found.take() {
+            return Outcome { verdict, lines: Vec::new(), violation: Some(violation) };
+        }
+        let holds =
+            (0..NEEDED).all(|it| self.is_complete(it)) && self.doubt.is_none() && !is_interrupted;
+        let mut lines = self.bounds();
+        if holds {
+            lines.push(LIMITS.to_owned());
+        } else if self.doubt.is_none() && !is_interrupted {
+            let is_late = (0..NEEDED).any(|it| self.tallies[it].ended < self.size(TASKS[it].0));
+            lines.push(if is_late {
+                "HOLDS needs all runs with up to 1 incident. A longer --time-limit lets them end.".to_owned()
+            } else {
+                cannot_check("In most runs, a call, an election or a snapshot has not come about within 5 s.")
+            });
+        }
+        lines.extend(self.doubt.as_deref().map(cannot_check));
+        Outcome {
+            verdict: if holds { Verdict::Holds } else { Verdict::Incomplete },
+            lines,
+            violation: None,
+        }
+    }
+
+    /// Returns a line for each kind of runs that was taken.
+    fn bounds(&self) -> Vec<String> {
+        let (mut lines, mut random) = (Vec::new(), 0);
+        let [ops, fates, kinds] = self.features.choices();
+        for (number, (task, _)) in
+            TASKS.into_iter().enumerate().filter(|it| self.tallies[it.0].ended > 0)
+        {
+            let (Tally { ended, missed, .. }, size) = (self.tallies[number], self.size(task));
+            let extent = if ended == size { "all" } else { "not ended after" };
+            match task {
+                Task::Family(incidents) => {
+                    let choices = match incidents {
+                        0 => format!(" ({ops} operations, {fates} fates)"),
+                        _ => format!(" ({kinds} kinds)"),
+                    };
+                    let missed = if missed > 0 {
+                        format!("; in {missed} a step had no effect")
+                    } else {
+                        String::new()
+                    };
+                    lines.push(format!(
+                        "{}{choices}: {extent} {} runs{missed}",
+                        title(task),
+                        count(ended as u64)
+                    ));
+                }
+                Task::LongRuns => {}
+                Task::Random(..) => random += ended,
+            }
+        }
+        if lines.is_empty() {
+            return lines;
+        }
+        lines.push(format!("{} random runs", count(random as u64)));
+        if self.features.snapshots {
+            lines.push(format!("after {MANY_CALLS} calls, the Raft state is within 8 times maxraftstate ({MAX_RAFT_STATE})"));
+        } else if TASKS
+            .iter()
+            .position(|it| it.0 == Task::LongRuns)
+            .is_some_and(|it| self.is_complete(it))
+        {
+            lines.push(format!(
+                "Snapshots are not yet written: no server has one after {MANY_CALLS} calls."
+            ));
+        }
+        if !self.features.restarts {
+            lines.push("Restarts are not yet written: Raft saves nothing.".to_owned());
+        }
+        lines
+    }
+}
+
+fn title(task: Task) -> String {
+    match task {
+        Task::Family(0) => "one call in trouble".to_owned(),
+        Task::Family(1) => "one call in trouble, with 1 incident".to_owned(),
+        Task::Family(incidents) => format!("one call in trouble, with {incidents} incidents"),
+        Task::LongRuns => "a long log".to_owned(),
+        Task::Random(..) => "random runs".to_owned(),
+    }
+}

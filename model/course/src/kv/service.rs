@@ -1,0 +1,174 @@
+//! The package of a key/value service: where it is, how its copy differs from it, and where it does what.
+
+use itertools::Itertools as _;
+
+use crate::embedded::embedded;
+use crate::go_imports::GoHeader;
+use crate::solution::{MAKE, Solution, go_files};
+use crate::sources::Files;
+
+/// The files of the harness that a generated test contains: its own, and those of the Raft lab's.
+pub(super) const IN_TESTS: [&[(&str, &str)]; 2] = [
+    embedded!("../../go/kv/"; "replay.go" "steps.go" "world.go" "clerk.go" "server.go" "network.go"),
+    embedded!("../../go/"; "clock.go" "labrpc.go" "fields.go"),
+];
+
+pub(super) const REST_OF_HARNESS: [&[(&str, &str)]; 2] = [
+    embedded!("../../go/kv/"; "main.go" "tap.go"),
+    embedded!("../../go/"; "message.go" "stacks.go"),
+];
+
+/// What the tap puts before the names of Raft's own `Make` and `Start`.
+pub(super) const RENAMED: &str = "raftcheckOwn";
+
+/// The most places that are named for one thing.
+const MOST_PLACES: usize = 2;
+
+/// Returns the service beside a Raft.
+pub(super) fn beside(raft: &Solution) -> Option<Solution> {
+    let mut names = ["kvraft", "kvraft1"];
+    if raft.name().ends_with('1') {
+        names.reverse();
+    }
+    let has_server = |package: &_| {
+        let files = go_files(std::path::PathBuf::as_path(package));
+        files.is_ok_and(|files| files.iter().any(|it| it.1.contains("\nfunc StartKVServer(")))
+    };
+    let package = names.into_iter().map(|name| raft.root.join(name)).find(has_server)?;
+    Some(Solution { package, ..raft.clone() })
+}
+
+/// Replaces what the copy has of the tester of 2025 and later, which would need porcupine.
+pub(super) fn without_tester(files: &mut Files, service: &str) {
+    if !files.contains_key("tester1/persister.go") {
+        return;
+    }
+    files.insert(
+        "tester1/stand_in.go".to_owned(),
+        include_str!("../../go/kv/tester.go.txt").to_owned(),
+    );
+    files
+        .retain(|path, text| !path.starts_with("kvtest1/") && !text.contains("type rsmSrv struct"));
+    files.retain(|path, _| !path.ends_with("/rsm/proxy.go"));
+    files.insert(
+        "kvtest1/stand_in.go".to_owned(),
+        include_str!("../../go/kv/kvtest.go.txt").to_owned(),
+    );
+    for (path, text) in files.iter_mut().filter(|it| it.0.ends_with("/test.go")) {
+        let has_group = *path == format!("{service}/test.go") && text.contains("Gid =");
+        let group = if has_group { "const Gid = 0\n" } else { "" };
+        *text = format!("package {}\n{group}", GoHeader::of(text).package);
+    }
+}
+
+/// Returns the files with a tap on Raft's `Make` and `Start`; see `go/kv/tap.go`. Every line keeps its number.
+pub(super) fn tapped(files: &Files) -> Files {
+    let mut tapped = files.clone();
+    let makers = files.iter().filter(|(_, text)| text.contains(MAKE) && text.contains("ClientEnd"));
+    for (folder, makers) in makers.into_group_map_by(|(path, _)| folder_of(path)) {
+        let package = GoHeader::of(makers[0].1).package;
+        let mut tap = format!(
+            "package {package}\nimport raftcheckTap \"harness/kv\"\nvar Make = raftcheckTap.Tapped({RENAMED}Make)\n"
+        );
+        let mut wrapper = None;
+        for (_, text) in tapped.iter_mut().filter(|it| folder_of(it.0) == folder) {
+            *text = text.replace(MAKE, &format!("\nfunc {RENAMED}Make("));
+            if let Some(line) = text.lines().find(|it| is_start(it)) {
+                *text =
+                    text.replace(line, &line.replace(") Start(", &format!(") {RENAMED}Start(")));
+                wrapper = Some(format!(
+                    "func (rf *Raft) Start(command interface{{}}) (int, int, bool) {{\n\
+                     index, term, leads := rf.{RENAMED}Start(command)\n\
+                     raftcheckTap.Started(rf, command, index, leads)\nreturn index, term, leads\n}}\n"
+                ));
+            }
+        }
+        tap.extend(wrapper);
+        tapped.insert(format!("{folder}/raftcheck_tap.go"), tap);
+    }
+    tapped
+}
+
+fn folder_of(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |it| it.0)
+}
+
+/// Returns whether a line begins the course's `Start`, with or without names for the results.
+fn is_start(line: &str) -> bool {
+    let Some((_, rest)) = line.split_once(" *Raft) Start(").filter(|_| line.starts_with("func ("))
+    else {
+        return false;
+    };
+    let Some((parameter, results)) = rest.split_once(") (") else { return false };
+    let results = results.split(')').next().unwrap_or_default().split(',');
+    let types = results.filter_map(|it| it.split_whitespace().last()).collect_vec();
+    [" interface{}", " any"].iter().any(|it| parameter.ends_with(it))
+        && !parameter.contains(',')
+        && matches!(types[..], [first, "int", "bool"] if !first.contains("int") || first == "int")
+}
+
+/// The student's own code in the service's package, and in those below it.
+pub(super) struct Code<'f> {
+    pub(super) files: &'f Files,
+    pub(super) package: String,
+}
+
+impl Code<'_> {
+    /// Returns the lines in functions, without comments: each with its function, file and number.
+    fn lines(&self) -> impl Iterator<Item = (&str, &str, &str, usize)> {
+        let own = self.files.iter().filter_map(|(path, text)| {
+            let name = path.strip_prefix(&self.package)?.strip_prefix('/')?;
+            (name != "config.go").then_some((name, text))
+        });
+        own.flat_map(|(name, text)| {
+            let mut function = "";
+            text.lines().zip(1..).filter_map(move |(line, number)| {
+                if let Some(rest) = line.strip_prefix("func ") {
+                    let rest = rest
+                        .strip_prefix('(')
+                        .and_then(|it| it.split_once(')'))
+                        .map_or(rest, |it| it.1);
+                    function = rest.split(['(', '[']).next().unwrap_or_default().trim();
+                } else if line.starts_with("type ") {
+                    function = "";
+                }
+                let code = line.split("//").next().unwrap_or_default();
+                (!function.is_empty()).then_some((code, function, name, number))
+            })
+        })
+    }
+
+    /// Returns the first places at which a line has all of some words, in any case.
+    pub(super) fn places(&self, words: &[&str]) -> Vec<String> {
+        let has_words =
+            |code: &str| words.iter().all(|it| code.to_lowercase().contains(&it.to_lowercase()));
+        let found = self.lines().filter(|it| has_words(it.0)).unique_by(|it| (it.1, it.2));
+        found
+            .take(MOST_PLACES)
+            .map(|(_, function, file, line)| format!("{function} ({file}:{line})"))
+            .collect()
+    }
+
+    /// Returns whether a text names a line of these files before any other.
+    pub(super) fn is_first_in(&self, text: &str) -> bool {
+        let before =
+            text.split_once("\n  in ").and_then(|it| it.1.split_once(':')).map_or("", |it| it.0);
+        let file = before.rsplit('(').next().unwrap_or_default();
+        self.lines().any(|it| it.2.rsplit('/').next() == Some(file) && before.contains(it.1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_start;
+
+    #[test]
+    fn only_a_start_with_the_types_of_the_course_gets_a_tap() {
+        let is_tapped = |rest| is_start(&format!("func (rf *Raft) Start({rest} {{"));
+        assert!(is_tapped("command interface{}) (int, int, bool)"));
+        assert!(is_tapped("c any) (index, term int , isLeader bool)"));
+        assert!(!is_tapped("c any) (int64, int, bool)"));
+        assert!(!is_tapped("c any, wait any) (int, int, bool)"));
+        assert!(!is_tapped("c Op) (int, int, bool)"));
+    }
+}
