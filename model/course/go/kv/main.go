@@ -1,7 +1,7 @@
 // Package harness runs a solution of the key/value lab of MIT's 6.5840, with its Raft and its clerks, in virtual time.
 //
-// It knows the solution only by reflection. A generated test contains all files but main.go, tap.go, message.go and
-// stacks.go. The links in this folder are the files that it shares with the harness of the Raft lab.
+// It knows the solution only by reflection. A generated test contains all files but main.go, tap.go, spin.go,
+// message.go and stacks.go. The links in this folder are the files that it shares with the harness of the Raft lab.
 package harness
 
 import (

@@ -90,7 +90,8 @@ func (w *world) networkOfServer(s *server) network {
 func (w *world) betweenServers(s *server, to int, method string, args reflect.Value) reflect.Value {
 	w.sent[s.me][to]++
 	arrives := w.travel(false) && w.links[s.me] != cutOff && w.links[to] == connected
-	if arrives && (w.favoured == nil || w.favoured == s) && !w.servers[to].hasCrashed() {
+	isUp := w.servers[to] != nil && !w.servers[to].hasCrashed()
+	if arrives && isUp && (w.favoured == nil || w.favoured == s) {
 		reply := w.deliver(w.servers[to], method, args, nil)
 		if reply.IsValid() && w.travel(true) && w.links[s.me] == connected && w.links[to] != cutOff {
 			return reply
@@ -163,6 +164,7 @@ func (w *world) fromClerk(c *clerk, to int, method string, args reflect.Value) r
 	case "delay-request":
 		w.note("the request of C%d to S%d is delayed", c.number, to)
 		wait()
+		w.sleep(w.between(0, 200*time.Microsecond))
 	case "break":
 		giveUp = time.After(30 * time.Millisecond)
 	}

@@ -28,7 +28,7 @@ const (
 // Replay takes the steps of a run, and fails if a property is broken.
 func Replay(t *testing.T, service Service, script Script) {
 	t.Setenv("GODEBUG", os.Getenv("GODEBUG")+goSettings)
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // goroutines take turns in the same order every time
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	attempt := func(number int, patience time.Duration) *world {
 		w := &world{Service: service, Script: script, listener: func(event) {}, patience: patience}
 		w.Seed += int64(number % 10)
@@ -69,11 +69,13 @@ func endsInVirtualTime(t *testing.T, w *world) bool {
 
 // inRealTime takes some attempts side by side, because they mostly sleep.
 func inRealTime(t *testing.T, attempt func(number int) *world) {
-	const together = 10
+	const together, threads = 5, 64 // a loop without a pause keeps a thread to itself
+	runtime.GOMAXPROCS(threads)
 	ended := make(chan *world, together)
 	for number := range together {
 		go func() {
 			w := attempt(number)
+			w.threads = threads
 			w.run()
 			ended <- w
 		}()

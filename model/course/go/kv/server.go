@@ -53,7 +53,7 @@ func (w *world) boot(me int) {
 	in = append(in, reflect.ValueOf(w.MaxRaftState).Convert(parameter(count-1)))
 	go func() {
 		made := start.Call(in)[0]
-		runtime.GOMAXPROCS(1) // some solutions ask for more
+		runtime.GOMAXPROCS(max(1, w.threads)) // some solutions ask for more
 		w.locked(func() { s.register(made) })
 		close(s.made)
 		w.follow(s)

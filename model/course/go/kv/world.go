@@ -47,6 +47,7 @@ type world struct {
 	listener func(event)
 	detailed bool          // whether the listener learns of each request of a clerk
 	patience time.Duration // for the calls to end, when the network has healed
+	threads  int           // in virtual time there is one, so that goroutines take turns in the same order every time
 
 	mu      sync.Mutex
 	changed chan struct{} // wakes until

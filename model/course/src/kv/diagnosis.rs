@@ -17,6 +17,9 @@ const NOT_WATCHED: &str = "It is not known whether Raft or the service is at fau
 
 const CHECK_RAFT: &str = "Check Raft alone first: run raftcheck lab on its package.";
 
+const CLERK_GIVES_UP: &str = "The clerk is at fault. It has to cope with any reply, and to keep trying however long \
+    the network fails.";
+
 /// A kind of mistake in a service.
 struct Mistake {
     text: String,
@@ -50,6 +53,7 @@ impl Evidence<'_> {
             Property::NoPanic if !text.contains("\n  in ") => {
                 ("The run does not show whether Raft or the service ends the process.".to_owned(), None)
             }
+            Property::NoPanic if text.contains("Clerk).") => (CLERK_GIVES_UP.to_owned(), None),
             Property::NoPanic => (self.side(), self.overwritten_request()),
             Property::CallsEnd => return self.standstill(),
             Property::LogIsTrimmed => (
@@ -169,13 +173,21 @@ impl Evidence<'_> {
 
     /// Returns the indexes at which a call is applied, each with the place at which that first happens.
     fn applications(&self, call: &Call) -> BTreeMap<i64, usize> {
-        let applied = |(_, started): (usize, &Event)| {
+        let applied = |started: &Event| {
             let (place, _) = self
                 .events(Kind::Applied)
                 .find(|(_, it)| it.number == started.number && it.text == started.text)?;
             Some((started.number, place))
         };
-        self.starts(call).into_iter().filter_map(applied).collect()
+        // A server may pass a request on to the leader.
+        let is_passed_on = |(place, started): &(usize, &Event)| {
+            (call.invoked..call.end()).contains(place)
+                && self.request_of(*place, started).is_none()
+                && started.text.contains(call.written().unwrap_or(&call.key))
+        };
+        let starts =
+            self.starts(call).into_iter().chain(self.events(Kind::Started).filter(is_passed_on));
+        starts.filter_map(|it| applied(it.1)).collect()
     }
 
     /// Returns the place of the request whose reply has ended a call, and the server.

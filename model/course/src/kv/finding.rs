@@ -239,7 +239,5 @@ fn impossible(conflict: &[Call]) -> String {
     let Some((last, others)) = conflict.split_last() else { return String::new() };
     let answer = last.answer().iter().join("");
     let given = if others.is_empty() { "" } else { " together with those at !" };
-    format!(
-        "{last} returns {answer}. In no order of the calls does one server give the answer at X{given}."
-    )
+    format!("{last} returns {answer}. No order of the calls explains the answer at X{given}.")
 }

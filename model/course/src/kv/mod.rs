@@ -82,7 +82,7 @@ fn check_service(
         folder.write(&format!("harness/kv/{file}"), text)?;
     }
     let files = &folder.sources.files;
-    match folder.explorer_of(&service::tapped(files), deadline)? {
+    match folder.explorer_of(&service::with_turns(&service::tapped(files)), deadline)? {
         Built::Program(command, _) => {
             let code = Code { files, package: name };
             search(

@@ -4,7 +4,7 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
-use raft_cli::quantity::count;
+use raft_support::quantity::counted;
 
 use super::finding::{Examiner, Finding};
 use super::history::{Kind, can};
@@ -288,9 +288,9 @@ impl Search<'_> {
                         String::new()
                     };
                     lines.push(format!(
-                        "{}{choices}: {extent} {} runs{missed}",
+                        "{}{choices}: {extent} {}{missed}",
                         title(task),
-                        count(ended as u64)
+                        counted(ended as u64, "run")
                     ));
                 }
                 Task::LongRuns => {}
@@ -300,7 +300,7 @@ impl Search<'_> {
         if lines.is_empty() {
             return lines;
         }
-        lines.push(format!("{} random runs", count(random as u64)));
+        lines.push(counted(random as u64, "random run"));
         if self.features.snapshots {
             lines.push(format!("after {MANY_CALLS} calls, the Raft state is within 8 times maxraftstate ({MAX_RAFT_STATE})"));
         } else if TASKS

@@ -14,7 +14,7 @@ pub(super) const IN_TESTS: [&[(&str, &str)]; 2] = [
 ];
 
 pub(super) const REST_OF_HARNESS: [&[(&str, &str)]; 2] = [
-    embedded!("../../go/kv/"; "main.go" "tap.go"),
+    embedded!("../../go/kv/"; "main.go" "tap.go" "spin.go"),
     embedded!("../../go/"; "message.go" "stacks.go"),
 ];
 
@@ -87,6 +87,36 @@ pub(super) fn tapped(files: &Files) -> Files {
         tapped.insert(format!("{folder}/raftcheck_tap.go"), tap);
     }
     tapped
+}
+
+/// Returns the files with a call in each loop that may wait without a pause; see `go/kv/spin.go`.
+pub(super) fn with_turns(files: &Files) -> Files {
+    let (mut changed, mut loops) = (Files::new(), 0);
+    for (path, text) in files {
+        let before = loops;
+        let lines = text.split_inclusive('\n').map(|line| {
+            let code = line.split("//").next().unwrap_or_default().trim_end();
+            let is_loop = code.trim_start().starts_with("for ") && code.ends_with('{');
+            if !is_loop || code.contains(';') || code.contains("range ") {
+                return line.to_owned();
+            }
+            loops += 1;
+            format!("{code} raftcheckTurn({loops});{}", &line[code.len()..])
+        });
+        changed.insert(path.clone(), lines.collect());
+        // A file that is left out of the build may have another package.
+        if loops > before && !text.contains("build ignore") {
+            let import = format!(
+                "package {}\nimport raftcheckSpin \"harness/kv\"",
+                GoHeader::of(text).package
+            );
+            let turn = format!(
+                "{import}\nfunc raftcheckTurn(number int) {{ raftcheckSpin.Turn(number) }}\n"
+            );
+            changed.insert(format!("{}/raftcheck_turn.go", folder_of(path)), turn);
+        }
+    }
+    changed
 }
 
 fn folder_of(path: &str) -> &str {

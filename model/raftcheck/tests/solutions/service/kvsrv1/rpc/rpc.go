@@ -1,0 +1,7 @@
+// Package rpc has the types of the course's package that the tester needs.
+package rpc
+
+type (
+	Err      string
+	Tversion uint64
+)
