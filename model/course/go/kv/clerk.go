@@ -97,12 +97,14 @@ func (it *call) make(clerk reflect.Value, isVersioned bool) event {
 
 // begin lets a clerk make a call, unless it has one under way. No two calls write the same value.
 func (w *world) begin(c *clerk, op, key string, padding int) bool {
+	w.sleep(w.between(10*time.Microsecond, 100*time.Microsecond))
 	if c.pending != nil {
 		return false
 	}
 	c.release()
 	w.moments++
-	it := &call{event: event{Kind: "call", Clerk: c.number, Op: op, Key: key}, invoked: w.moments, returned: math.MaxInt}
+	it := &call{invoked: w.moments, returned: math.MaxInt}
+	it.event = event{Kind: "call", Clerk: c.number, Op: op, Key: key}
 	writes, version := w.known(key)
 	if op != "Get" {
 		it.Value = fmt.Sprintf("[%d]%s", writes+1, strings.Repeat(".", padding))

@@ -120,10 +120,11 @@ func waiting() string {
 	all := stacks()
 	bubble := bubblePattern.FindString(all[0])
 	all = slices.DeleteFunc(all, func(stack string) bool { return !strings.Contains(stack, bubble) })
-	handlers := slices.DeleteFunc(slices.Clone(all), func(it string) bool { return strings.Contains(it, "(*lock).wait(") })
+	const atLock = "(*lock).wait("
+	handlers := slices.DeleteFunc(slices.Clone(all), func(it string) bool { return strings.Contains(it, atLock) })
 	return whereabouts(handlers, ".(*server).handle(", "has not answered a request") +
 		whereabouts(all, "[chan send", "waits to send on a channel") +
-		whereabouts(all, "(*lock).wait(", "waits for a lock")
+		whereabouts(all, atLock, "waits for a lock")
 }
 
 // watch ends the process if virtual time stands still. It counts its own turns, so that a busy machine is no reason.

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	crand "crypto/rand"
 	"fmt"
 	"math"
 	"os"
@@ -29,6 +30,8 @@ const (
 func Replay(t *testing.T, service Service, script Script) {
 	t.Setenv("GODEBUG", os.Getenv("GODEBUG")+goSettings)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	reader := crand.Reader
+	defer func() { crand.Reader = reader }()
 	attempt := func(number int, patience time.Duration) *world {
 		w := &world{Service: service, Script: script, listener: func(event) {}, patience: patience}
 		w.Seed += int64(number % 10)
@@ -37,7 +40,7 @@ func Replay(t *testing.T, service Service, script Script) {
 	for number := range attempts {
 		w := attempt(number, virtualPatience)
 		if !endsInVirtualTime(t, w) {
-			t.Log("Virtual time stands still, as it does while a goroutine waits for a lock. The test goes on in real time.")
+			t.Log("Virtual time stands still, as while a goroutine waits for a lock. The test goes on in real time.")
 			inRealTime(t, func(number int) *world { return attempt(number, realPatience) })
 			return
 		}
@@ -79,7 +82,6 @@ func inRealTime(t *testing.T, attempt func(number int) *world) {
 			w.run()
 			ended <- w
 		}()
-		time.Sleep(100 * time.Millisecond) // each seeds the random numbers, from which its clerks then draw their ids
 	}
 	for range together {
 		(<-ended).judge(t)

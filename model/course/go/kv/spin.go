@@ -7,9 +7,9 @@ import "time"
 
 // loop is a loop of the solution without a counter or a range.
 type loop struct {
-	instant time.Time
-	turns   int // at that instant
-	spins   bool
+	last  time.Time // when its last turn has begun
+	turns int       // since its last pause
+	spins bool
 }
 
 var loopAt = memoized(func(int) *loop { return new(loop) })
@@ -18,9 +18,12 @@ var loopAt = memoized(func(int) *loop { return new(loop) })
 func Turn(number int) {
 	const mostTurns, mostIfItSpins = 20_000, 3
 	l, now := loopAt(number), time.Now()
-	if !now.Equal(l.instant) {
-		l.instant, l.turns = now, 0
+	if pause := now.Sub(l.last); pause < 0 || pause > 20*time.Microsecond {
+		l.turns = 0
+	} else if pause > 0 {
+		l.turns += mostTurns / 100 // only a loop that waits has a sleep that is so short
 	}
+	l.last = now
 	if l.turns++; l.turns > mostTurns || (l.spins && l.turns > mostIfItSpins) {
 		l.spins = true
 		time.Sleep(2 * time.Millisecond)

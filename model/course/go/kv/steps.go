@@ -229,9 +229,10 @@ func (w *world) snapshot() bool {
 // grow makes many small calls, and then compares the state of Raft with maxraftstate, as the course's tester does.
 func (w *world) grow(calls int) {
 	w.note("%d calls to another key", calls)
-	for i := range calls {
-		if !w.call(w.clerks[filler], []string{"Put", "Get"}[i%2], otherKey, 0) {
-			return
+	for i := 0; i < calls && w.failure == nil; i++ {
+		if op := []string{"Put", "Get"}[i%2]; !w.call(w.clerks[filler], op, otherKey, 0) {
+			w.begin(w.clerks[filler], op, otherKey, 0) // unless it is under way
+			w.finish()
 		}
 	}
 	isTooLarge := func(s *server) bool { return s.disk.RaftStateSize() > slack*w.MaxRaftState }

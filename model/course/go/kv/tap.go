@@ -34,7 +34,9 @@ func (w *world) tap(s *server, raft, service reflect.Value) {
 			} else {
 				e.Number, _ = snapshotIndexField.number(inner)
 			}
-			w.locked(func() { w.tell(e) })
+			if e.Kind == "snapshot" || e.Number > 0 { // some send the empty entry with which their log begins
+				w.locked(func() { w.tell(e) })
+			}
 		}
 		service.Send(message)
 	}

@@ -62,15 +62,23 @@ type world struct {
 	ended   bool
 }
 
-// seededBytes takes the place of crypto/rand.Reader, from which clerks draw their ids.
-type seededBytes struct{}
+// seededBytes takes the place of crypto/rand.Reader, from which clerks draw their ids. It has a generator of its own,
+// because a solution may seed that of math/rand again and again.
+type seededBytes struct {
+	mu     sync.Mutex
+	random *rand.Rand
+}
 
-func (seededBytes) Read(into []byte) (int, error) { return rand.Read(into) }
+func (s *seededBytes) Read(into []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.random.Read(into)
+}
 
 // run takes the steps of the script, heals the network, and waits for the calls.
 func (w *world) run() {
 	rand.Seed(w.Seed) // deprecated, but the only way to repeat the solution's timeouts
-	crand.Reader = seededBytes{}
+	crand.Reader = &seededBytes{random: rand.New(rand.NewSource(^w.Seed))}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.changed, w.began, w.random = make(chan struct{}, 1), time.Now(), rand.New(rand.NewSource(w.Seed))

@@ -10,7 +10,7 @@ use super::script::{NO_SNAPSHOTS, Script};
 use super::service::Code;
 
 const RAFT_IS_RIGHT: &str =
-    "The service is at fault: Raft has sent the same commands, in order, on each applyCh.";
+    "The service is at fault: Raft has sent the same commands on each applyCh.";
 
 const NOT_WATCHED: &str = "It is not known whether Raft or the service is at fault: the run does not fail while \
     applyCh is watched.";
@@ -54,7 +54,9 @@ impl Evidence<'_> {
                 ("The run does not show whether Raft or the service ends the process.".to_owned(), None)
             }
             Property::NoPanic if text.contains("Clerk).") => (CLERK_GIVES_UP.to_owned(), None),
-            Property::NoPanic => (self.side(), self.overwritten_request()),
+            Property::NoPanic => {
+ let snapshot = || self.incomplete_snapshot(self.run.events.len());
+ (self.side(), self.overwritten_request().or_else(snapshot)) }
             Property::CallsEnd => return self.standstill(),
             Property::LogIsTrimmed => (
                 "The service has to take a snapshot whenever the state of Raft nears maxraftstate, on followers too. \
@@ -62,7 +64,10 @@ impl Evidence<'_> {
                     .to_owned(),
                 Some(Mistake { text: String::new(), places: self.code.places(&["maxraftstate", ">"]) }),
             ),
-            Property::Linearizable | Property::Harness => (self.side(), self.wrong_answer()),
+            Property::Linearizable | Property::Harness => match self.mistake_of_service() {
+                Some(mistake) => (RAFT_IS_RIGHT.to_owned(), Some(mistake)),
+                None => (self.side(), self.run.conflict.last().and_then(|it| self.incomplete_snapshot(it.end()))),
+            },
         };
         let Some(Mistake { text, places }) = mistake else { return vec![side] };
         let look = (!places.is_empty())
@@ -202,22 +207,16 @@ impl Evidence<'_> {
             .map(|it| (it.0, it.1.server))
     }
 
-    fn wrong_answer(&self) -> Option<Mistake> {
-        let last = self.run.conflict.last()?;
-        let calls =
-            || self.run.calls.iter().filter(|it| it.key == last.key && it.invoked < last.end());
+    /// Finds a cause of a wrong answer that lies between `Start` and the reply.
+    fn mistake_of_service(&self) -> Option<Mistake> {
+        let last = self.run.conflict.last().filter(|_| self.run.has(Kind::Started))?;
+        let mut calls =
+            self.run.calls.iter().filter(|it| it.key == last.key && it.invoked < last.end());
         let suspects = || self.run.conflict.iter().rev();
-        let with_starts = || {
-            suspects()
-                .find_map(|it| self.by_index(it, self.last_request(it)?.0))
-                .or_else(|| calls().find_map(|it| self.repeated(it, last)))
-                .or_else(|| suspects().find_map(|it| self.without_log(it)))
-        };
-        self.run
-            .has(Kind::Started)
-            .then(with_starts)
-            .flatten()
-            .or_else(|| self.incomplete_snapshot(last))
+        suspects()
+            .find_map(|it| self.by_index(it, self.last_request(it)?.0))
+            .or_else(|| calls.find_map(|it| self.repeated(it, last)))
+            .or_else(|| suspects().find_map(|it| self.without_log(it)))
     }
 
     /// Finds that the index of a request has got another command, while the request was waiting.
@@ -258,11 +257,15 @@ impl Evidence<'_> {
         let (value, applications) = (call.written()?, self.applications(call));
         let ((first, since), (second, _)) =
             (applications.first_key_value()?, applications.last_key_value()?);
-        let read = last.answer()?.read.as_ref().map_or("", |it| &it.value);
+        let read = last.answer()?.read.clone().unwrap_or_default();
         let shows = match call.operation {
-            Operation::Append(_) => read.matches(value).count() > 1,
-            Operation::Put(_) => read.starts_with(value),
-            _ => call.has_returned("ErrVersion") || read == value,
+            Operation::Append(_) => read.value.matches(value).count() > 1,
+            Operation::Put(_) => read.value.starts_with(value),
+            Operation::PutIf(_, version) => {
+                call.has_returned("ErrVersion")
+                    || (read.value == value && read.version > version + 1)
+            }
+            Operation::Get => false,
         };
         let (is_refused, is_twice) = (call.has_returned("ErrVersion"), first != second);
         let requests = self
@@ -305,8 +308,8 @@ impl Evidence<'_> {
         let answers = format!("S{server} answers {call}, although no server has applied it.");
         let (text, handler) = if call.operation == Operation::Get {
             let text = format!(
-                "It looks like a read that bypasses the log. {answers} A leader may be cut off, or may not have applied \
-                 all that is committed. Send a Get through Raft as well."
+                "It looks like a read that bypasses the log. {answers} A leader may be cut off, or may not have \
+                 applied all that is committed. Send a Get through Raft as well."
             );
             (text, "Server) Get(")
         } else {
@@ -319,11 +322,11 @@ impl Evidence<'_> {
         Some(Mistake { text, places: self.code.places(&[handler]) })
     }
 
-    fn incomplete_snapshot(&self, last: &Call) -> Option<Mistake> {
-        let server = self.restorer(0, last.end())?;
+    fn incomplete_snapshot(&self, end: usize) -> Option<Mistake> {
+        let server = self.restorer(0, end)?;
         let text = format!(
-            "It looks like a snapshot that is not the state at its index, or is not read back. S{server} gets its \
-             state from a snapshot, and the run does not fail without snapshots."
+            "It looks like a snapshot that lacks a part of the state at its index, or is not read back. \
+             S{server} gets its state from a snapshot, and the run does not fail without snapshots."
         );
         Some(Mistake { text, places: self.snapshot_places() })
     }
@@ -353,8 +356,8 @@ impl Evidence<'_> {
             self.run.calls.iter().find(|it| it.returned.is_none()).map_or(0, |it| it.invoked);
         let healed = self.events(Kind::Fault).next_back().map_or(0, |it| it.0).max(stuck);
         let side = if waiting.contains("waits for a lock") {
-            "It looks like a deadlock. Raft must not hold its lock while it sends on applyCh. The service must not hold \
-             its lock while it waits for a channel, or for a command to be applied."
+            "It looks like a deadlock. Raft must not hold its lock while it sends on applyCh. The service must not \
+             hold its lock while it waits for a channel, or for a command to be applied."
                 .to_owned()
         } else if waiting.contains("waits to send") && !self.others_get_through(healed) {
             "It looks like a goroutine that sends on a channel which nobody reads any more. If it is the reader of \

@@ -93,13 +93,13 @@ impl Examiner<'_> {
         explanation
             .extend(evidence.diagnosis().iter().map(|it| Block::Text(it.replace(RENAMED, ""))));
         explanation.push(Block::Text(confirmation));
-        let test = GoTest {
+        let go_test = GoTest {
             text: file(&format!("{}{name}", layout.prefix)),
             beside: format!("{name}/server.go"),
             command,
         };
         let (property, log) = (property.name().to_owned(), Some(time_line::log(&run)));
-        Ok(Finding::Shown(verdict, Violation { property, explanation, test: Some(test), log }))
+        Ok(Finding::Shown(verdict, Violation { property, explanation, test: Some(go_test), log }))
     }
 
     /// Leaves out all that the failure does not need. A shorter run has to fail twice, so that it fails reliably.

@@ -82,7 +82,7 @@ pub(super) struct Answer {
 pub(super) struct Register {
     pub(super) value: String,
     /// It stays 0 in a service without versions.
-    version: u64,
+    pub(super) version: u64,
 }
 
 /// A call of a clerk. Its times are places among the events.

@@ -1,7 +1,7 @@
 //! The runs that are taken: all of a bounded family, and random ones.
 //!
 //! A run of the family has one call in trouble. It is given by the call's operation, its [`Fate`], and a sequence of
-//! [`Incident`]s that happen while it is in trouble. At the end each server in turn is elected, and asked for the value.
+//! [`Incident`]s that happen while it is in trouble. At the end each server in turn is elected and read.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
@@ -196,10 +196,9 @@ impl Features {
         Script::new(number as u64, self.around(&self.trouble(fate, op, &incidents), 3))
     }
 
-    /// Returns a run in which the log would grow beyond its limit, with all servers or without a follower.
-    pub(super) fn long_run(self, number: usize) -> Script {
-        let steps = [Cut.at(Follower), Grow.of(MANY_CALLS)];
-        Script::new(1, self.around(&steps[usize::from(number == 0)..], 3))
+    /// Returns a run in which the log would grow beyond its limit while a follower is cut off.
+    pub(super) fn long_absence(self) -> Script {
+        Script::new(1, self.around(&[Cut.at(Follower), Grow.of(MANY_CALLS)], 3))
     }
 
     /// Returns a random run: several calls in trouble, calls side by side, and a network that loses anything.
@@ -253,6 +252,11 @@ impl Features {
 /// Returns the run that shows whether a service is written.
 pub(super) fn first_run() -> Script {
     Script::new(1, vec![Call.by(TROUBLED, Put), Call.by(OTHER, Get)])
+}
+
+/// Returns the run that shows whether a service takes snapshots. It needs none to be read back.
+pub(super) fn long_run() -> Script {
+    Script::new(1, vec![Grow.of(MANY_CALLS)])
 }
 
 fn pick<T: Copy>(all: &[T], below: &mut impl FnMut(usize) -> usize) -> T {

@@ -113,7 +113,7 @@ impl Step {
         Step { at: Some(role), ..self }
     }
 
-    fn literal(&self) -> String {
+    fn literal(self) -> String {
         let mut text = format!("Do: {:?}", name(self.action));
         if let Some(op) = self.op {
             let _ = write!(text, ", Clerk: {}, Op: {:?}", self.clerk, name(op));
@@ -139,7 +139,7 @@ impl Script {
     /// Returns the script as an expression of Go, in the body of a function.
     pub(super) fn literal(&self) -> String {
         let Script { servers, seed, maxraftstate, steps } = self;
-        let steps: String = steps.iter().map(Step::literal).collect();
+        let steps: String = steps.iter().map(|it| it.literal()).collect();
         format!(
             "Script{{Servers: {servers}, Seed: {seed}, MaxRaftState: {maxraftstate}, Steps: []Step{{\n{steps}\t}}}}"
         )

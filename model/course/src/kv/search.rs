@@ -8,7 +8,7 @@ use raft_support::quantity::counted;
 
 use super::finding::{Examiner, Finding};
 use super::history::{Kind, can};
-use super::plans::{Features, MANY_CALLS, first_run};
+use super::plans::{Features, MANY_CALLS, first_run, long_run};
 use super::runner::{Detail, Property, Run, Runner};
 use super::script::{MAX_RAFT_STATE, Script};
 use crate::deadline::Deadline;
@@ -29,15 +29,17 @@ const LIMITS: &str =
 enum Task {
     /// All runs with one call in trouble, and so many incidents.
     Family(u32),
-    LongRuns,
+    LongRun,
+    LongAbsence,
     /// Random runs, with seeds from the first number up to the second.
     Random(usize, usize),
 }
 
 /// What a check does, each with the most that it takes of the time that is left, in percent.
-const TASKS: [(Task, u32); 8] = [
+const TASKS: [(Task, u32); 9] = [
     (Task::Family(0), 100),
-    (Task::LongRuns, 100),
+    (Task::LongRun, 100),
+    (Task::LongAbsence, 100),
     (Task::Family(1), 100),
     (Task::Random(0, 1000), 30),
     (Task::Family(2), 80),
@@ -47,7 +49,7 @@ const TASKS: [(Task, u32); 8] = [
 ];
 
 /// The tasks that have to end for `HOLDS` are the first ones.
-const NEEDED: usize = 3;
+const NEEDED: usize = 4;
 
 /// How far a task has come.
 #[derive(Clone, Copy, Default)]
@@ -169,7 +171,8 @@ impl Search<'_> {
     fn size(&self, task: Task) -> usize {
         match task {
             Task::Family(incidents) => self.features.family_size(incidents),
-            Task::LongRuns => 2,
+            Task::LongRun => 1,
+            Task::LongAbsence => usize::from(self.features.snapshots),
             Task::Random(from, to) => to - from,
         }
     }
@@ -190,7 +193,8 @@ impl Search<'_> {
             tally.begun += 1;
             Some(match task {
                 Task::Family(incidents) => features.of_family(incidents, place),
-                Task::LongRuns => features.long_run(place),
+                Task::LongRun => long_run(),
+                Task::LongAbsence => features.long_absence(),
                 Task::Random(from, _) => features.random_run(from + place),
             })
         };
@@ -225,11 +229,12 @@ impl Search<'_> {
         self.setbacks += 1;
         match self.examiner.examine(script, failure)? {
             Finding::Shown(Verdict::Violated, violation) => {
-                self.found = Some((Verdict::Violated, violation))
+                self.found = Some((Verdict::Violated, violation));
             }
             Finding::Shown(verdict, violation) => {
-                _ = self.found.get_or_insert((verdict, violation))
+                _ = self.found.get_or_insert((verdict, violation));
             }
+            Finding::Doubt(_) if self.examiner.deadline.is_interrupted() => {}
             Finding::Doubt(text) => _ = self.doubt.get_or_insert(text),
         }
         Ok(())
@@ -239,7 +244,7 @@ impl Search<'_> {
     fn is_complete(&self, number: usize) -> bool {
         let Tally { ended, missed, .. } = self.tallies[number];
         let task = TASKS[number].0;
-        ended == self.size(task) && (missed * 2 <= ended || task == Task::LongRuns)
+        ended == self.size(task) && (missed * 2 <= ended || !matches!(task, Task::Family(_)))
     }
 
     fn outcome(mut self, is_interrupted: bool) -> Outcome {
@@ -293,7 +298,7 @@ impl Search<'_> {
                         counted(ended as u64, "run")
                     ));
                 }
-                Task::LongRuns => {}
+                Task::LongRun | Task::LongAbsence => {}
                 Task::Random(..) => random += ended,
             }
         }
@@ -302,10 +307,11 @@ impl Search<'_> {
         }
         lines.push(counted(random as u64, "random run"));
         if self.features.snapshots {
-            lines.push(format!("after {MANY_CALLS} calls, the Raft state is within 8 times maxraftstate ({MAX_RAFT_STATE})"));
+            let limit = format!("8 times maxraftstate ({MAX_RAFT_STATE})");
+            lines.push(format!("after {MANY_CALLS} calls, the Raft state is within {limit}"));
         } else if TASKS
             .iter()
-            .position(|it| it.0 == Task::LongRuns)
+            .position(|it| it.0 == Task::LongRun)
             .is_some_and(|it| self.is_complete(it))
         {
             lines.push(format!(
@@ -324,7 +330,7 @@ fn title(task: Task) -> String {
         Task::Family(0) => "one call in trouble".to_owned(),
         Task::Family(1) => "one call in trouble, with 1 incident".to_owned(),
         Task::Family(incidents) => format!("one call in trouble, with {incidents} incidents"),
-        Task::LongRuns => "a long log".to_owned(),
+        Task::LongRun | Task::LongAbsence => "a long log".to_owned(),
         Task::Random(..) => "random runs".to_owned(),
     }
 }

@@ -5,7 +5,7 @@ use raft_cli::text::printable_line;
 use raft_support::text_width::cut;
 
 use super::history::{Call, Event, Kind};
-use super::runner::Run;
+use super::runner::{Property, Run};
 
 /// The widths of the two parts of a row.
 const LABEL: usize = 58;
@@ -71,6 +71,7 @@ fn mark(run: &Run, call: &Call) -> char {
     match run.conflict.iter().rev().position(|it| it.invoked == call.invoked) {
         Some(0) => 'X',
         Some(_) => '!',
+        None if call.returned.is_none() && run.broken() == Some(Property::CallsEnd) => 'X',
         None => ' ',
     }
 }

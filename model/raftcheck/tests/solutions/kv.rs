@@ -185,7 +185,7 @@ fn a_deadlock_is_confirmed_in_real_time() {
 #[test]
 #[ignore = "its test waits in real time"]
 fn a_loop_without_a_pause_does_not_hide_a_mistake() {
-    let spins = "for end := time.Now().Add(time.Second); ; {\nfor len(results) == 0 && time.Now().Before(end) {\n}\nbreak }\nselect {";
+    let spins = "end := time.Now().Add(time.Second)\nfor len(results) == 0 && time.Now().Before(end) {\n}\nselect {";
     let course = with_append().edit(SERVER, "select {", spins).edit(SERVER, IS_NEW, "true");
     is_found(&course, &["a retry that runs twice"]);
 }
