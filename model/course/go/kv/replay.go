@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,9 +16,9 @@ import (
 const (
 	// goSettings let virtual time and seeds work in modules for any version of Go.
 	goSettings = ",asynctimerchan=0,randseednop=0"
-	// attempts is how often a test takes its run, with ten seeds for the random timeouts. Go also chooses at random in
-	// a select, and in a loop over a map.
-	attempts = 60
+	// A test takes its run so often, unless that takes too many messages. The first attempts have one seed, because Go
+	// chooses at random in a select and in a loop over a map. Each later one has another seed for the timeouts.
+	attempts, withFirstSeed, messagesOfATest = 200, 5, 100_000
 	// longestStall is the real time after which virtual time counts as standing still.
 	longestStall = time.Second
 
@@ -34,17 +35,18 @@ func Replay(t *testing.T, service Service, script Script) {
 	defer func() { crand.Reader = reader }()
 	attempt := func(number int, patience time.Duration) *world {
 		w := &world{Service: service, Script: script, listener: func(event) {}, patience: patience}
-		w.Seed += int64(number % 10)
+		w.Seed += int64(max(0, number+1-withFirstSeed))
 		return w
 	}
-	for number := range attempts {
+	for number, messages := 0, 0; number < attempts && messages < messagesOfATest; number++ {
 		w := attempt(number, virtualPatience)
 		if !endsInVirtualTime(t, w) {
 			t.Log("Virtual time stands still, as while a goroutine waits for a lock. The test goes on in real time.")
-			inRealTime(t, func(number int) *world { return attempt(number, realPatience) })
+			inRealTime(t, func(later int) *world { return attempt(number+later, realPatience) })
 			return
 		}
 		w.judge(t)
+		messages += w.messages
 	}
 }
 
@@ -72,7 +74,11 @@ func endsInVirtualTime(t *testing.T, w *world) bool {
 
 // inRealTime takes some attempts side by side, because they mostly sleep.
 func inRealTime(t *testing.T, attempt func(number int) *world) {
-	const together, threads = 5, 64 // a loop without a pause keeps a thread to itself
+	const threads = 64 // a loop without a pause keeps one to itself
+	together, stacks := 24, make([]byte, 16<<20)
+	if regexp.MustCompile(`\[runnable.*synctest`).Match(stacks[:runtime.Stack(stacks, true)]) {
+		together = 3 // there is such a loop
+	}
 	runtime.GOMAXPROCS(threads)
 	ended := make(chan *world, together)
 	for number := range together {

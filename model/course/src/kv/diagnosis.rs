@@ -349,38 +349,41 @@ impl Evidence<'_> {
         [self.code.places(&["<-", "applyCh"]), self.code.places(&["range ", "applyCh"])].concat()
     }
 
-    /// Explains a call that does not end.
+    /// Explains a call that does not end, by what still happens in the second half of the wait for it.
     fn standstill(&self) -> Vec<String> {
+        const LATE_MICROS: u64 = 10_000_000;
+        let end = self.run.events.iter().map(|it| it.micros).max().unwrap_or_default();
+        let late =
+            |kind| self.events(kind).map(|it| it.1).filter(move |it| it.micros + LATE_MICROS > end);
         let waiting = self.events(Kind::Waiting).map(|it| it.1.text.as_str()).join("");
-        let stuck =
-            self.run.calls.iter().find(|it| it.returned.is_none()).map_or(0, |it| it.invoked);
-        let healed = self.events(Kind::Fault).next_back().map_or(0, |it| it.0).max(stuck);
+        let leader = self.events(Kind::Leads).next_back().map(|it| it.1.server);
         let side = if waiting.contains("waits for a lock") {
-            "It looks like a deadlock. Raft must not hold its lock while it sends on applyCh. The service must not \
-             hold its lock while it waits for a channel, or for a command to be applied."
+            "It looks like a deadlock. Every path has to give its lock back. Raft must not hold its lock while it \
+             sends on applyCh, nor the service while it waits for a channel."
                 .to_owned()
-        } else if waiting.contains("waits to send") && !self.others_get_through(healed) {
-            "It looks like a goroutine that sends on a channel which nobody reads any more. If it is the reader of \
-             applyCh, the service is at fault: the handler that it answers may have given up."
-                .to_owned()
-        } else if self.others_get_through(healed) {
+        } else if late(Kind::Return).next().is_some() {
             "The service is at fault: other calls get through meanwhile. A handler has to give up if its server loses \
              the lead, or if a snapshot covers its index. A clerk has to try all servers, and a retry needs an answer."
                 .to_owned()
-        } else if self.is_tapped && self.events(Kind::Applied).any(|it| it.0 > healed) {
+        } else if waiting.contains("waits to send") {
+            "It looks like a goroutine that sends on a channel which nobody reads any more. If it is the reader of \
+             applyCh, the service is at fault: the handler that it answers may have given up."
+                .to_owned()
+        } else if !self.is_tapped {
+            NOT_WATCHED.to_owned()
+        } else if late(Kind::Applied).any(|it| Some(it.server) == leader) {
             format!("{} It goes on doing so, but no call is answered.", self.side())
+        } else if late(Kind::Started).next().is_some() {
+            format!(
+                "Raft is at fault: Start accepts commands, but none comes back on applyCh. {CHECK_RAFT}"
+            )
         } else {
-            format!("Raft is probably at fault: no command is applied any more. {CHECK_RAFT}")
+            format!(
+                "No command gets into the log any more: no server leads, or no clerk finds it. {CHECK_RAFT}"
+            )
         };
-        let places = (!waiting.is_empty())
-            .then(|| format!("\nLook at where goroutines wait at the end:{waiting}"));
+        let places =
+            (!waiting.is_empty()).then(|| format!("\nAt the end, goroutines wait here:{waiting}"));
         vec![side + &places.unwrap_or_default()]
-    }
-
-    /// Returns whether several calls that begin after a place are answered.
-    fn others_get_through(&self, place: usize) -> bool {
-        const SEVERAL: usize = 10;
-        self.run.calls.iter().filter(|it| it.invoked > place && it.returned.is_some()).count()
-            >= SEVERAL
     }
 }

@@ -23,7 +23,7 @@ const TIME_TO_SHRINK: Duration = Duration::from_secs(4);
 const TIME_TO_RECORD: Duration = Duration::from_secs(5);
 
 /// A test that has to go on in real time takes as long as its run.
-const LONGEST_TEST: Duration = Duration::from_secs(50);
+const LONGEST_TEST: Duration = Duration::from_secs(30);
 
 /// How often a test has to fail, unless it takes so long that once has to do.
 const FAILURES: usize = 3;
@@ -33,13 +33,13 @@ const TIME_TO_REPEAT: Duration = Duration::from_secs(2);
 const ATTEMPTS: u64 = 30;
 
 /// The number of seeds with which a shorter run is tried.
-const SEEDS: u64 = 3;
+const SEEDS: u64 = 4;
 
 const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchanged code too. --write-log FILE writes \
     its requests, replies and commands.";
 
 const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way each time. It may need \
-    goroutines to run in a certain order.";
+    goroutines to run in a certain order, or be too long for a test that has to go on in real time.";
 
 /// What has come of a run that has failed once.
 pub(super) enum Finding {
@@ -128,12 +128,14 @@ impl Examiner<'_> {
             without.steps.retain(|it| it.action != Action::Snapshot);
             adopt(&mut best, without)?;
         }
+        // A long log mostly matters only for the snapshots that it causes.
         while let Some(place) =
             best.steps.iter().position(|it| it.action == Action::Grow && it.n > 1)
         {
-            let mut fewer = best.clone();
+            let (mut filled, mut fewer) = (best.clone(), best.clone());
+            filled.steps.splice(place..=place, [Action::Snapshot.step(); 3]);
             fewer.steps[place].n /= 2;
-            if !adopt(&mut best, fewer)? {
+            if !adopt(&mut best, filled)? && !adopt(&mut best, fewer)? {
                 break;
             }
         }

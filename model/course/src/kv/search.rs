@@ -39,8 +39,8 @@ enum Task {
 const TASKS: [(Task, u32); 9] = [
     (Task::Family(0), 100),
     (Task::LongRun, 100),
-    (Task::LongAbsence, 100),
     (Task::Family(1), 100),
+    (Task::LongAbsence, 100),
     (Task::Random(0, 1000), 30),
     (Task::Family(2), 80),
     (Task::Random(1000, 4000), 50),
