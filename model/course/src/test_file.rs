@@ -70,7 +70,8 @@ pub(crate) fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, Strin
         imports.extend(lines.by_ref().take_while(|line| *line != ")"));
         bodies.extend(lines.flat_map(|line| [line, "\n"]));
     }
-    (imports.iter().join("\n"), bodies)
+    // gofmt sorts by path, also where an import has a name.
+    (imports.iter().sorted_by_key(|line| line.split('"').nth(1)).join("\n"), bodies)
 }
 
 fn literal(ScriptStep { n, server, what, peer, method, sent_at, nth }: &ScriptStep) -> String {
