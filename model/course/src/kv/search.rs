@@ -4,7 +4,7 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
-use raft_support::quantity::counted;
+use raft_cli::quantity::count;
 
 use super::finding::{Examiner, Finding};
 use super::history::{Kind, can};
@@ -295,7 +295,7 @@ impl Search<'_> {
                     lines.push(format!(
                         "{}{choices}: {extent} {}{missed}",
                         title(task),
-                        counted(ended as u64, "run")
+                        runs(ended, "run")
                     ));
                 }
                 Task::LongRun | Task::LongAbsence => {}
@@ -305,7 +305,7 @@ impl Search<'_> {
         if lines.is_empty() {
             return lines;
         }
-        lines.push(counted(random as u64, "random run"));
+        lines.push(runs(random, "random run"));
         if self.features.snapshots {
             let limit = format!("8 times maxraftstate ({MAX_RAFT_STATE})");
             lines.push(format!("after {MANY_CALLS} calls, the Raft state is within {limit}"));
@@ -323,6 +323,10 @@ impl Search<'_> {
         }
         lines
     }
+}
+
+fn runs(number: usize, noun: &str) -> String {
+    format!("{} {noun}{}", count(number as u64), if number == 1 { "" } else { "s" })
 }
 
 fn title(task: Task) -> String {
