@@ -368,7 +368,7 @@ impl Evidence<'_> {
         } else if waiting.contains("waits to send") {
             "It looks like a goroutine that sends on a channel which nobody reads any more. If it is the reader of \
              applyCh, the service is at fault: the handler that it answers may have given up."
-                .to_owned()
+                .to_owned() + &self.disorder().map(|it| format!(" Raft may be the cause: {it}")).unwrap_or_default()
         } else if !self.is_tapped {
             NOT_WATCHED.to_owned()
         } else if late(Kind::Applied).any(|it| Some(it.server) == leader) {
