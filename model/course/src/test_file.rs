@@ -63,14 +63,15 @@ func TestRaftcheck(t *testing.T) {{
 }
 
 /// Returns the imports of some files, each once, and the rest of their lines. A clone may have them with CRLF.
-fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
+pub(crate) fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
     let (mut imports, mut bodies) = (BTreeSet::new(), String::new());
     for file in files {
         let mut lines = file.lines().skip_while(|line| *line != "import (").skip(1);
         imports.extend(lines.by_ref().take_while(|line| *line != ")"));
         bodies.extend(lines.flat_map(|line| [line, "\n"]));
     }
-    (imports.iter().join("\n"), bodies)
+    // gofmt sorts by path, also where an import has a name.
+    (imports.iter().sorted_by_key(|line| line.split('"').nth(1)).join("\n"), bodies)
 }
 
 fn literal(ScriptStep { n, server, what, peer, method, sent_at, nth }: &ScriptStep) -> String {
