@@ -1,0 +1,187 @@
+//! Hunts and searches with the driver, and decides which findings count against a solution.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use raft_driver::{
+    Control, DriverError, Input, Obstacle, Pipe, Property, PropertySet, RunStep, StopReason, Trace,
+};
+use raft_hunt::{Check, Finding, Harm, Method, Script, hunt_with};
+use raft_support::watchdog::watched;
+
+use super::plan::Plan;
+use crate::deadline::{Deadline, POLL_INTERVAL};
+
+/// The most time in which a run is shortened.
+const TIME_TO_SHORTEN: Duration = Duration::from_secs(6);
+
+/// The steps in which each thread then looks for a better run.
+const STEPS_FOR_RIVALS: u64 = 6000;
+
+/// Rules that many safe solutions break. A search goes on from there to the damage, if there is any.
+const HARMLESS: [Property; 4] = [
+    Property::Monotonic,
+    Property::VoteOnce,
+    Property::OwnTermCommit,
+    Property::CommittedOnMajority,
+];
+
+/// What a finding says about a solution. The worst comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Weight {
+    /// Damage, a panic or a stall that raftstore can bring about.
+    Violation,
+    /// The same, but it needs a repeated message, or two changes of the members at once.
+    Suspicion,
+    /// A broken obligation without damage.
+    Remark,
+}
+
+/// Returns the weight of a finding; none if it is a slip, or not the doing of the package.
+pub(super) fn weight(finding: &Finding) -> Option<Weight> {
+    let last = finding.effect.as_ref().unwrap_or(&finding.cause);
+    // The scheduler asks again for a transfer or a change, and raftstore refuses some by itself.
+    let is_request =
+        matches!(last.check, Check::MembersCanChange | Check::Property(Property::TransferEnds));
+    match finding.harm() {
+        Harm::Stall if is_request || needs_destroyed_peer(finding) => None,
+        Harm::Danger => Some(Weight::Remark),
+        Harm::Slip => None,
+        _ if finding.disorder.repeats || has_two_changes(finding) => Some(Weight::Suspicion),
+        _ => Some(Weight::Violation),
+    }
+}
+
+/// A peer that has applied its removal is gone, although others may still need its vote. No Raft can mend that.
+fn needs_destroyed_peer(finding: &Finding) -> bool {
+    let is_gone = |step: &RunStep| step.after.more.contains_key("destroyed");
+    finding.run.stuck.as_ref().is_some_and(|stuck| {
+        let mut steps = finding.run.steps.iter().chain(&stuck.steps);
+        steps.any(|step| is_gone(step) && stuck.up.contains(&step.action.server))
+    })
+}
+
+/// Returns whether a leader takes a change of the members while it has not applied the one before.
+pub(super) fn has_two_changes(finding: &Finding) -> bool {
+    finding.run.steps.iter().any(|RunStep { action, after, .. }| {
+        let entries = (after.snapshot.index + 1..).zip(&after.log);
+        let pending = entries.filter(|(index, it)| *index > after.applied && it.voters.is_some());
+        matches!(action.input, Input::ChangeMembers { .. }) && pending.count() > 1
+    })
+}
+
+/// What random runs have come to.
+#[derive(Default)]
+pub(super) struct Hunted {
+    pub(super) runs: u64,
+    /// The finding that weighs most, in its shortest run.
+    pub(super) finding: Option<(Weight, Finding)>,
+    /// The reason why they have ended early.
+    pub(super) failure: Option<String>,
+}
+
+/// Takes random runs until the first violation or the deadline. They begin with a script, if there is one.
+pub(super) fn hunt(driver: &Pipe, options: &raft_hunt::Options, deadline: Deadline<'_>) -> Hunted {
+    let mut options = options.clone();
+    options.method = Method::LongRuns;
+    options.known = ["monotonic", "next-above-match"].map(str::to_owned).into();
+    let first = hunt_until(driver, &options, deadline, Some(Weight::Violation));
+    let Some((Weight::Violation, finding)) = &first.finding else { return first };
+    (options.stored, options.most_steps) = (vec![finding.script.clone()], Some(STEPS_FOR_RIVALS));
+    let second = hunt_until(driver, &options, deadline.renewed(TIME_TO_SHORTEN), None);
+    let finding = first.finding.into_iter().chain(second.finding).min_by_key(rank);
+    Hunted { runs: first.runs + second.runs, finding, failure: None }
+}
+
+/// Of two findings, the lesser is shown.
+fn rank((weight, finding): &(Weight, Finding)) -> (Weight, bool, Harm, usize) {
+    (*weight, finding.disorder.is_needed(), finding.harm(), finding.script.steps())
+}
+
+fn hunt_until(
+    driver: &Pipe,
+    options: &raft_hunt::Options,
+    deadline: Deadline<'_>,
+    enough: Option<Weight>,
+) -> Hunted {
+    let (control, best, mut options) = (Control::default(), Mutex::new(None), options.clone());
+    options.time = deadline.left();
+    let listen = |finding: &Finding| {
+        let Some(weight) = weight(finding) else { return };
+        let mut best = best.lock().unwrap_or_else(PoisonError::into_inner);
+        *best = best.take().into_iter().chain([(weight, finding.clone())]).min_by_key(rank);
+        if Some(weight) == enough {
+            control.stop(StopReason::TimeLimit);
+        }
+    };
+    let look = || {
+        if deadline.is_interrupted() {
+            control.stop(StopReason::TimeLimit);
+        }
+    };
+    let report = watched(POLL_INTERVAL, look, || hunt_with(driver, &options, &control, &listen));
+    let (runs, failure) = match report {
+        Ok(report) => (report.reach.runs, report.error.as_ref().map(in_words)),
+        Err(raft_hunt::Error::Driver(error)) => (0, Some(in_words(&error))),
+        Err(error) => (0, Some(error.to_string())),
+    };
+    Hunted { runs, finding: best.into_inner().unwrap_or_else(PoisonError::into_inner), failure }
+}
+
+fn in_words(error: &DriverError) -> String {
+    if ["deterministic", "do not repeat"].iter().any(|it| error.problem.contains(it)) {
+        return "a server does different things after the same inputs, perhaps by the order of a map or by the clock"
+            .to_owned();
+    }
+    error.problem.lines().next().unwrap_or_default().to_owned()
+}
+
+/// How a search has ended.
+pub(super) enum End {
+    Complete,
+    Unfinished,
+    /// This run breaks this property.
+    Run(Script, Property),
+    /// This field gets new values without end.
+    Grows(String),
+    /// More time would not help, for this reason.
+    GivenUp(String),
+}
+
+/// Explores until the end, a violation, or the deadline. Returns the number of states too.
+pub(super) fn search(
+    driver: &Pipe,
+    plan: Plan,
+    threads: usize,
+    deadline: Deadline<'_>,
+) -> (End, u64) {
+    let except: PropertySet = HARMLESS.into_iter().collect();
+    let options = raft_driver::Options { threads, except, ..raft_driver::Options::default() };
+    let control = Control::default();
+    let look = || {
+        if deadline.is_over() {
+            control.stop(StopReason::TimeLimit);
+        }
+    };
+    let report = watched(POLL_INTERVAL, look, || driver.check(&plan.bounds(), &options, &control));
+    let report = report.expect("the bounds are valid, and there are no checkpoints");
+    let run = Trace::of(&report, except).zip(report.summary.property);
+    let end = match (&report.obstacle, run) {
+        (Some(Obstacle::Grows(growth)), _) => End::Grows(growth.field.clone()),
+        (Some(Obstacle::Forgotten(it)), _) => {
+            let fields = itertools::join(it.differences.iter().map(|it| &it.field), ", ");
+            End::GivenUp(format!(
+                "at `{}`, a timer, a global variable or the order of a map decides {fields}",
+                it.input
+            ))
+        }
+        (Some(Obstacle::Driver(error)), _) => End::GivenUp(in_words(error)),
+        (None, Some((trace, property))) => End::Run(Script::of_trace(&trace), property),
+        _ if report.holds() => End::Complete,
+        _ if report.summary.verdict == raft_driver::Verdict::Vacuous => {
+            End::GivenUp("something that the bounds allow never has an effect".to_owned())
+        }
+        _ => End::Unfinished,
+    };
+    (end, report.summary.distinct_states)
+}
