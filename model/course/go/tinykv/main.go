@@ -31,6 +31,8 @@ var setup struct {
 	Founders uint64
 	// Lagging is as in a region.
 	Lagging bool
+	// Eager compacts the log at each heartbeat, as raftstore does if its limit is low.
+	Eager bool
 	// Hasty leaves it to Raft to refuse a change of the members while another one is pending.
 	Hasty bool
 	// Search makes views complete, but for the Ignored fields. Heartbeats take no time then, so that views repeat.
@@ -131,6 +133,9 @@ func (s *server) take(in rd.Input) {
 		s.handleReady()
 	case in.Kind == rd.Heartbeat && s.leads(), in.Kind == rd.ElectionTimeout && !s.leads():
 		s.timeOut()
+		if setup.Eager && in.Kind == rd.Heartbeat {
+			s.proposeCompaction()
+		}
 	case in.Kind == rd.Propose:
 		s.propose(in.Command)
 	case in.Kind == rd.Snapshot && setup.Snapshots:

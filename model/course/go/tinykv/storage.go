@@ -141,7 +141,8 @@ func (s *storage) save(ready *raft.Ready) {
 	}
 	for _, entry := range ready.Entries {
 		if entry.Index > s.last()+1 {
-			fail("log-has-no-gap", "Entries of Ready has index %d, but the stored log ends at %d", entry.Index, s.last())
+			fail("log-has-no-gap", "Entries of Ready has index %d, but the stored log ends at %d",
+				entry.Index, s.last())
 		}
 		if entry.Index > s.truncated {
 			s.entries = append(s.entries[:entry.Index-s.truncated-1], entry)

@@ -154,7 +154,8 @@ func stack() (frames []frame) {
 		if name, ok := strings.CutPrefix(f.Function, prefix); ok {
 			name, _, _ = strings.Cut(strings.TrimSuffix(name, "-fm"), ".func")
 			dot := strings.LastIndex(name, ".")
-			frames = append(frames, frame{strings.Trim(name[:max(dot, 0)], "(*)"), name[dot+1:], path.Base(f.File), f.Line})
+			receiver := strings.Trim(name[:max(dot, 0)], "(*)")
+			frames = append(frames, frame{receiver, name[dot+1:], path.Base(f.File), f.Line})
 		}
 	}
 	return frames

@@ -139,7 +139,7 @@ func text(m *pb.Message) string {
 	v := reflect.ValueOf(m).Elem()
 	for i, name := range messageFields {
 		switch value := v.Field(i); {
-		case name == "" || value.IsZero():
+		case name == "" || value.IsZero() || value.Kind() == reflect.Slice && value.Len() == 0:
 		case name == "Entries":
 			var entries []pb.Entry
 			for _, entry := range m.Entries {
@@ -165,7 +165,8 @@ var messageFields = func() []string {
 	names := make([]string, t.NumField())
 	for i := range names {
 		f := t.Field(i)
-		if f.IsExported() && !strings.HasPrefix(f.Name, "XXX_") && !slices.Contains([]string{"MsgType", "To", "From"}, f.Name) {
+		isInAction := slices.Contains([]string{"MsgType", "To", "From"}, f.Name)
+		if f.IsExported() && !strings.HasPrefix(f.Name, "XXX_") && !isInAction {
 			names[i] = f.Name
 		}
 	}

@@ -12,8 +12,6 @@ const MOST_CALLERS: usize = 3;
 /// The most statements of a helper: a method of `Raft`, or of another type.
 const HELPER_LINES: [usize; 2] = [3, 8];
 
-const RESTART: &str = "Look at newRaft and newLog, which read the storage.";
-
 /// Where to begin.
 pub(super) struct Blame {
     /// The place of the first wrong step, if the run has one.
@@ -70,7 +68,8 @@ impl Blamer<'_> {
             let code = body.map(|it| it.trim()).filter(|it| it.len() > 1 && !it.starts_with("//"));
             let name = frame.function.to_lowercase();
             let is_short = code.count() <= HELPER_LINES[usize::from(frame.receiver != "Raft")];
-            ["send", "becomeleader"].contains(&&*name) || is_short && !name.contains("handle")
+            ["send", "sendmsg", "sendmessage", "becomeleader"].contains(&&*name)
+                || is_short && !name.contains("handle")
         };
         let decides = stack.iter().find(|it| !helps(it)).filter(|it| it.receiver != "RawNode");
         decides.or(stack.first()).map(Frame::to_string).unwrap_or_default()
@@ -80,8 +79,25 @@ impl Blamer<'_> {
         if stack.is_empty() {
             return format!("Look at what sets {field}.");
         }
-        let (culprit, chain) = (self.culprit(stack), chain(stack));
-        format!("Look at {culprit}. {field} is set by `{statement}` in {chain}.")
+        format!(
+            "Look at {}. {field} is set by `{statement}`{}.",
+            self.culprit(stack),
+            self.way(stack)
+        )
+    }
+
+    /// Returns the end of a sentence about a place, without naming its culprit again.
+    fn way(&self, stack: &[Frame]) -> String {
+        match stack {
+            [first, callers @ ..] if first.to_string() == self.culprit(stack) => callers
+                .first()
+                .map_or(" there".to_owned(), |_| format!(" there, called from {}", chain(callers))),
+            _ => format!(" in {}", chain(stack)),
+        }
+    }
+
+    fn restart(&self) -> String {
+        format!("{}, and at newLog. They read the storage.", self.function("newRaft"))
     }
 
     /// Finds a change that was not saved, and that a crash has then undone.
@@ -118,17 +134,15 @@ impl Blamer<'_> {
         own.find_map(|(place, (step, after))| {
             let before = self.story.before(place, server);
             let (vote, now) = (before.field("Vote")?, after.field("Vote")?);
-            let (wrong, look) = if before.field("Term") != after.field("Term") {
-                let state = after.change("State").or(after.change("Term"));
-                let state = state
-                    .filter(|_| step.after.role == Role::Candidate && now != server.to_string())?;
-                (format!("n{server} campaigns, but its Vote is {now}."), self.look_at(state))
-            } else {
-                let has_voted = vote != "0" && now != vote;
-                let change =
-                    has_voted.then(|| after.changes.iter().find(|it| it.field == "Vote"))?;
-                let look = change.map_or_else(|| RESTART.to_owned(), |it| self.look_at(it));
+            let (wrong, look) = if before.field("Term") == after.field("Term") {
+                let forgets = vote != "0" && now != vote;
+                let change = forgets.then(|| after.changes.iter().find(|it| it.field == "Vote"))?;
+                let look = change.map_or_else(|| self.restart(), |it| self.look_at(it));
                 (format!("n{server} forgets that it has voted for n{vote} in term {term}."), look)
+            } else {
+                let omits = step.after.role == Role::Candidate && now != server.to_string();
+                let state = after.change("State").or(after.change("Term")).filter(|_| omits)?;
+                (format!("n{server} campaigns, but its Vote is {now}."), self.look_at(state))
             };
             Some(Blame { step: Some(place), wrong: Some(wrong), look })
         })
@@ -154,11 +168,7 @@ impl Blamer<'_> {
                         format!("{} The panic is in {}.", self.look_at(change), chain(stack))
                     }
                     None => {
-                        format!(
-                            "Look at {}. The panic is in {}.",
-                            self.culprit(stack),
-                            chain(stack)
-                        )
+                        format!("Look at {}. The panic is{}.", self.culprit(stack), self.way(stack))
                     }
                 }
             }
@@ -211,10 +221,19 @@ impl Blamer<'_> {
                 self.culprit(&sent.stack),
                 chain(&change.stack)
             ),
+            (Some(change), Some((sent, _)))
+                if text.starts_with("MsgHeartbeat ") && field == "committed" =>
+            {
+                format!(
+                    "Look at {}, and at {}, which takes its Commit. A heartbeat does not show that the logs agree.",
+                    self.culprit(&sent.stack),
+                    self.culprit(&change.stack)
+                )
+            }
             (Some(change), origin) => {
                 self.look_at(change) + &origin.map(|it| it.1).unwrap_or_default()
             }
-            _ if matches!(step.action.input, Input::Restart { .. }) => RESTART.to_owned(),
+            _ if matches!(step.action.input, Input::Restart { .. }) => self.restart(),
             _ => self.handler(record),
         }
     }
@@ -262,7 +281,7 @@ impl Blamer<'_> {
         let round = last_round(self.story);
         let places = round.iter().rev().filter_map(|place| {
             let record = &steps[*place].1;
-            record.handler.first().or(record.changes.first()?.stack.first())
+            record.handler.first().or_else(|| record.changes.first()?.stack.first())
         });
         let places = places.unique_by(|it| &it.function).take(MOST_CALLERS + 1).collect_vec();
         let look = match &places[..] {

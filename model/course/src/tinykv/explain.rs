@@ -30,6 +30,28 @@ fn effect(finding: &Finding) -> &Breach {
     finding.effect.as_ref().unwrap_or(&finding.cause)
 }
 
+/// Writes the entries in a sentence of the hunt as the table does: `7@6:a` for `a6 at index 7`.
+fn in_our_notation(sentence: &str) -> String {
+    let mut parts = sentence.split(" at index ");
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let entry = text.rsplit(' ').next().unwrap_or_default().to_owned();
+        let content = entry.trim_end_matches(|it: char| it.is_ascii_digit());
+        let (term, rest) =
+            (&entry[content.len()..], part.trim_start_matches(|it: char| it.is_ascii_digit()));
+        // `n` begins the name of a server, and is no command.
+        if term.is_empty() || content == "n" || content.len() != 1 && !content.ends_with('}') {
+            text = format!("{text} at index {part}");
+            continue;
+        }
+        let command =
+            if content.starts_with(['-', '{']) { String::new() } else { format!(":{content}") };
+        let (head, index) = (&text[..text.len() - entry.len()], &part[..part.len() - rest.len()]);
+        text = format!("{head}{index}@{term}{command}{rest}");
+    }
+    text
+}
+
 /// Returns what goes wrong in the end, in a sentence or two.
 pub(super) fn damage(finding: &Finding, story: &Story<'_>) -> String {
     let server = story.steps.last().map_or(1, |it| it.0.action.server);
@@ -47,7 +69,7 @@ pub(super) fn damage(finding: &Finding, story: &Story<'_>) -> String {
             stuck.up.iter().map(|id| format!("n{id}")).join(", "),
             stuck.reason
         ),
-        _ => effect(finding).detail.clone(),
+        _ => in_our_notation(&effect(finding).detail),
     }
 }
 
@@ -59,7 +81,12 @@ fn cause(
 ) -> (String, Option<usize>) {
     let (blame, cause) = (blame(finding, story, files), &finding.cause);
     let obligation = (cause.check.harm() == Harm::Danger).then(|| {
-        format!("That breaks {}: {} {}", cause.check.name(), cause.detail, cause.check.sentence())
+        format!(
+            "That breaks {}: {} {}",
+            cause.check.name(),
+            in_our_notation(&cause.detail),
+            cause.check.sentence()
+        )
     });
     (blame.wrong.or(obligation).into_iter().chain([blame.look]).join("\n"), blame.step)
 }
@@ -68,7 +95,12 @@ fn cause(
 pub(super) fn remark(finding: &Finding, story: &Story<'_>, files: &[(String, String)]) -> String {
     let (cause, step) = cause(finding, story, files);
     let step = step.map(|it| action(story, it)).unwrap_or_default();
-    format!("Note: no damage was found after this step of a random run: {step}\n{cause}")
+    let advice = if has_two_changes(finding) {
+        " Raft or your raftstore has to refuse that change."
+    } else {
+        ""
+    };
+    format!("Note: no damage was found after this step of a random run: {step}\n{cause}{advice}")
 }
 
 /// Returns the explanation. `verdict` is its first word, and `remarks` say how sure that is.
@@ -96,17 +128,7 @@ pub(super) fn explanation(
         let rows = (0..story.length).map(|it| Row { mark: mark(it), ..row(story, it) });
         blocks.push(table(rows.collect()));
     }
-    let starts = (1..).zip(&story.starts).filter_map(|(id, it): (u64, _)| {
-        Some(format!(
-            "n{id} with committed={} and Prs={}",
-            it.field("committed")?,
-            it.field("Prs")?
-        ))
-    });
-    let differ = !story.starts.iter().map(|it| &it.fields).all_equal();
-    let start =
-        if differ { format!(" The run begins: {}.", starts.format(", ")) } else { String::new() };
-    blocks.push(Block::Text(format!("{LEGEND}{start}")));
+    blocks.push(Block::Text(legend(story)));
     if let Some(stuck) = &finding.run.stuck {
         let state = |id: &u64| {
             let record = story.before(story.steps.len(), *id);
@@ -119,6 +141,17 @@ pub(super) fn explanation(
         blocks.extend((!round.is_empty()).then(|| Block::Text(format!("This repeats:\n{round}"))));
     }
     blocks
+}
+
+fn legend(story: &Story<'_>) -> String {
+    let start = |(id, record): (u64, &Record)| match record.field("committed") {
+        Some("5") => None,
+        Some(committed) => {
+            Some(format!(" n{id} begins with committed={committed} and a compacted log."))
+        }
+        None => record.panic.is_none().then(|| format!(" n{id} is no member at first.")),
+    };
+    LEGEND.to_owned() + &(1..).zip(&story.starts).filter_map(start).join("")
 }
 
 /// Returns what a run needs beyond lost and late messages, and crashes.
@@ -184,4 +217,19 @@ fn changes(before: &Record, after: &Record) -> Vec<String> {
                 != value
     };
     after.fields.iter().filter(is_news).map(|(name, value)| format!("{name}={value}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::in_our_notation;
+
+    #[test]
+    fn only_entries_get_the_notation_of_the_table() {
+        let sentence =
+            "n3 takes c13 at index 9, after -14 at index 9. n1 and n3 differ at index 7.";
+        assert_eq!(
+            in_our_notation(sentence),
+            "n3 takes 9@13:c, after 9@14. n1 and n3 differ at index 7."
+        );
+    }
 }

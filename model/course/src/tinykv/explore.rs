@@ -12,11 +12,12 @@ use raft_support::watchdog::watched;
 use super::plan::Plan;
 use crate::deadline::{Deadline, POLL_INTERVAL};
 
-/// The most time in which a run is shortened.
-const TIME_TO_SHORTEN: Duration = Duration::from_secs(6);
+/// The most time in which a run is shortened. Only a long run to a stall needs it.
+const TIME_TO_SHORTEN: Duration = Duration::from_secs(12);
 
-/// The steps in which each thread then looks for a better run.
-const STEPS_FOR_RIVALS: u64 = 6000;
+/// The time in which other runs are looked for, if the first has more steps than are read at a glance.
+const TIME_FOR_RIVALS: Duration = Duration::from_secs(3);
+const FEW_STEPS: usize = 12;
 
 /// Rules that many safe solutions break. A search goes on from there to the damage, if there is any.
 const HARMLESS: [Property; 4] = [
@@ -86,16 +87,30 @@ pub(super) fn hunt(driver: &Pipe, options: &raft_hunt::Options, deadline: Deadli
     options.method = Method::LongRuns;
     options.known = ["monotonic", "next-above-match"].map(str::to_owned).into();
     let first = hunt_until(driver, &options, deadline, Some(Weight::Violation));
-    let Some((Weight::Violation, finding)) = &first.finding else { return first };
-    (options.stored, options.most_steps) = (vec![finding.script.clone()], Some(STEPS_FOR_RIVALS));
-    let second = hunt_until(driver, &options, deadline.renewed(TIME_TO_SHORTEN), None);
-    let finding = first.finding.into_iter().chain(second.finding).min_by_key(rank);
-    Hunted { runs: first.runs + second.runs, finding, failure: None }
+    // A shorter run may do without its repeated message.
+    let Some((Weight::Violation | Weight::Suspicion, finding)) = &first.finding else {
+        return first;
+    };
+    (options.stored, options.until_first) = (vec![finding.script.clone()], true);
+    let shorter = hunt_until(driver, &options, deadline.renewed(TIME_TO_SHORTEN), None).finding;
+    let mut best = first.finding.into_iter().chain(shorter).min_by_key(rank);
+    let rivalry = deadline.renewed(TIME_FOR_RIVALS);
+    options.stored.clear();
+    let is_long =
+        |it: &(Weight, Finding)| it.0 == Weight::Violation && it.1.script.steps() > FEW_STEPS;
+    while !rivalry.is_over() && best.as_ref().is_some_and(is_long) {
+        options.seed = options.seed.wrapping_add(1 << 32);
+        best = best
+            .into_iter()
+            .chain(hunt_until(driver, &options, rivalry, None).finding)
+            .min_by_key(rank);
+    }
+    Hunted { finding: best, ..first }
 }
 
 /// Of two findings, the lesser is shown.
-fn rank((weight, finding): &(Weight, Finding)) -> (Weight, bool, Harm, usize) {
-    (*weight, finding.disorder.is_needed(), finding.harm(), finding.script.steps())
+fn rank((weight, finding): &(Weight, Finding)) -> (Weight, bool, bool, usize) {
+    (*weight, finding.disorder.is_needed(), finding.harm() == Harm::Stall, finding.script.steps())
 }
 
 fn hunt_until(

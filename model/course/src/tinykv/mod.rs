@@ -38,7 +38,7 @@ use record::Story;
 /// The most fields that searches learn to ignore.
 const MOST_IGNORED: usize = 8;
 
-const LEFT_OUT: &str = "raftcheck stands in for it (2B, 3B), and saves each Ready at once, before it sends and applies.";
+const LEFT_OUT: &str = "raftstore (2B, 3B) is left out, and raftcheck stands in for it.";
 
 const LIMITS: &str = "HOLDS: no run within the bounds of a line that says \"all\" does damage or panics, and no \
     random run did. Only random runs have checked that a cluster recovers. One change of the members is proposed \
@@ -53,7 +53,7 @@ const NOT_CONFIRMED: &str = "As a Go test, this run does not fail on your unchan
     math/rand always draws the same number.";
 
 const NO_TEST: &str =
-    "New servers have taken this run, and have had 100 rounds and more to recover.";
+    "New servers have taken this run, and have had at least 80 rounds to recover.";
 
 /// Checks the projects that are written, until the first violation.
 pub(crate) fn check(go: &Go, package: &Path, options: &Options<'_>) -> Result<Vec<Part>, Error> {
@@ -140,7 +140,18 @@ impl Check<'_> {
             match task {
                 Task::Hunt(theme, servers, steps) => {
                     (self.options.progress)(&format!("{name}: random runs"));
+                    let leads = self.leads.len();
                     self.hunt(theme, &setup, servers, steps, deadline)?;
+                    // A first hunt may end just after it has seen a wrong step.
+                    if steps.is_some() && self.leads.len() > leads && !self.has(Verdict::Violated) {
+                        self.hunt(
+                            theme,
+                            &setup,
+                            servers,
+                            steps,
+                            deadline.renewed(time.min(self.deadline.left())),
+                        )?;
+                    }
                 }
                 Task::Search(plan) => {
                     (self.options.progress)(&format!("{name}: {plan}"));
@@ -242,6 +253,12 @@ impl Check<'_> {
             self.projects[project].doubt.get_or_insert(doubt);
             return Ok(());
         };
+        if let Some(panic) = story.panic().filter(|it| !it.is_of_the_solution()) {
+            let text =
+                "This may be the doing of raftcheck, which runs a solution in an empty folder:";
+            self.projects[project].doubt.get_or_insert(format!("{text} {}", panic.value));
+            return Ok(());
+        }
         let files = &self.program.files;
         if weight == Weight::Remark {
             self.projects[project].remark = Some(explain::remark(finding, &story, files));
@@ -311,13 +328,16 @@ impl Check<'_> {
 /// Returns the last project that a run needs.
 fn project_of(finding: &Finding, setup: &Setup) -> Project {
     let healing = finding.run.stuck.iter().flat_map(|it| &it.steps);
+    // A panic or a stall may be about a snapshot that is never sent.
+    let may_be_compaction =
+        setup.lagging && matches!(finding.cause.check.harm(), Harm::Halt | Harm::Stall);
     let has_snapshot =
         |step: &RunStep| step.message.as_ref().is_some_and(|it| it.text.contains("Snapshot:"));
     let project = |step: &RunStep| match step.action.input {
         Input::Transfer { .. } if setup.transfers => Project::Members,
         Input::ChangeMembers { .. } if setup.members => Project::Members,
         Input::Snapshot if setup.snapshots => Project::Snapshots,
-        _ if setup.lagging || has_snapshot(step) => Project::Snapshots,
+        _ if has_snapshot(step) || may_be_compaction => Project::Snapshots,
         _ => Project::Replication,
     };
     let projects = finding.run.steps.iter().chain(healing).map(project);

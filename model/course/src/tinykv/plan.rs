@@ -54,6 +54,8 @@ pub(super) enum Theme {
     Compactions,
     /// The last server lacks entries that the others have compacted.
     Lagging,
+    /// The same, and each heartbeat compacts the log if it can.
+    ShortLogs,
     Transfers,
     Removals,
     Additions,
@@ -67,7 +69,7 @@ impl Theme {
     pub(super) fn project(self) -> Project {
         match self {
             Theme::Plain => Project::Replication,
-            Theme::Compactions | Theme::Lagging => Project::Snapshots,
+            Theme::Compactions | Theme::Lagging | Theme::ShortLogs => Project::Snapshots,
             _ => Project::Members,
         }
     }
@@ -82,6 +84,9 @@ impl Theme {
             Theme::Plain => (node, plain),
             Theme::Compactions => (snapshots, Setup { snapshots, ..plain }),
             Theme::Lagging => (snapshots, Setup { snapshots, lagging: true, ..plain }),
+            Theme::ShortLogs => {
+                (snapshots, Setup { snapshots, lagging: true, eager: true, ..plain })
+            }
             Theme::Transfers => (transfers, Setup { transfers, ..plain }),
             Theme::Removals => (members, Setup { members, ..plain }),
             Theme::Additions => (members && snapshots, Setup { members, ..plain }),
@@ -188,18 +193,18 @@ const fn with_crashes(theme: Theme, servers: u64, terms: u64, commands: u8) -> T
 /// random runs. Then come small searches, which HOLDS needs. Larger ones do not end for every solution.
 pub(super) const TASKS: [(Task, u32); 23] = [
     (first_hunt(Theme::Plain, &[3]), 6),
-    (first_hunt(Theme::Lagging, &[3]), 5),
+    (with_crashes(Theme::Plain, 3, 1, 0), 10),
+    (first_hunt(Theme::ShortLogs, &[3]), 6),
     (first_hunt(Theme::Plain, &[5, 3]), 6),
     (first_hunt(Theme::Transfers, &[3]), 2),
     (first_hunt(Theme::Mixed, &[3, 4, 5]), 6),
     (with_crashes(Theme::Plain, 2, 1, 1), 10),
-    (with_crashes(Theme::Plain, 3, 1, 0), 10),
     (search(Theme::Lagging, 3, 1, 0), 35),
     (search(Theme::Removals, 2, 1, 0), 10),
     (search(Theme::Additions, 2, 1, 0), 10),
     (search(Theme::Transfers, 2, 2, 0), 10),
     (hunt(Theme::Plain, &[2, 3, 4, 5]), 8),
-    (hunt(Theme::Compactions, &[3, 5]), 8),
+    (hunt(Theme::ShortLogs, &[3, 5]), 10),
     (hunt(Theme::Mixed, &[3, 4, 5]), 8),
     (hunt(Theme::HastyChanges, &[3, 4]), 4),
     (search(Theme::Plain, 3, 1, 1), 6),
@@ -208,6 +213,6 @@ pub(super) const TASKS: [(Task, u32); 23] = [
     (search(Theme::Removals, 3, 1, 0), 6),
     (search(Theme::Transfers, 3, 2, 0), 8),
     (search(Theme::Compactions, 3, 1, 1), 10),
-    (hunt(Theme::Lagging, &[3, 5]), 8),
+    (hunt(Theme::Compactions, &[3, 5]), 8),
     (hunt(Theme::Plain, &[3, 5]), 100),
 ];

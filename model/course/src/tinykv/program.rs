@@ -55,6 +55,7 @@ pub(super) struct Setup {
     pub(super) members: bool,
     pub(super) founders: u64,
     pub(super) lagging: bool,
+    pub(super) eager: bool,
     pub(super) hasty: bool,
     pub(super) search: bool,
     pub(super) ignored: Vec<String>,

@@ -48,6 +48,15 @@ impl fmt::Display for Frame {
     }
 }
 
+impl Change {
+    /// Returns whether the solution is to blame for a panic. Its field is a property if the Ready was wrong.
+    pub(super) fn is_of_the_solution(&self) -> bool {
+        let is_about_files =
+            ["no such file", "permission denied"].iter().any(|it| self.value.contains(it));
+        !self.field.is_empty() || !self.stack.is_empty() && !is_about_files
+    }
+}
+
 impl Record {
     pub(super) fn field(&self, name: &str) -> Option<&str> {
         self.fields.iter().find(|it| it.0 == name).map(|it| it.1.as_str())

@@ -68,6 +68,7 @@ func TestRaftcheck(t *testing.T) {{
 fn call(story: &Story<'_>, place: usize, setup: &Setup) -> String {
     match &story.steps[place].0.action.input {
         Input::Receive { .. } => delivery(story, place).unwrap_or_default(),
+        Input::Heartbeat if setup.eager => "p.timeOut(); p.proposeCompaction()".to_owned(),
         Input::ElectionTimeout | Input::Heartbeat => "p.timeOut()".to_owned(),
         Input::Propose { command } => format!("p.propose({command:?})"),
         Input::Restart { .. } => "p.start()".to_owned(),

@@ -49,7 +49,7 @@ fn a_skeleton_is_not_yet_written() {
 #[test]
 fn a_solution_that_does_not_build_gets_the_errors_of_its_own_lines() {
     let broken = subject().edit(RAFT, "r.electionElapsed++", "r.elapsed++");
-    broken.check(&[]).expect(2, &["does not build", "raft/raft.go:48:"]);
+    broken.check(&[]).expect(2, &["does not build", "raft/raft.go:47:"]);
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn a_forgotten_vote_is_traced_to_its_statement_and_nothing_is_written() {
     let folder = forgets_its_vote().folder();
     let says = [
         "2A replication VIOLATED",
-        "Look at becomeFollower (raft.go:62)",
+        "Look at becomeFollower (raft.go:61)",
         "`r.Vote = 0`",
         "Confirmed",
     ];
@@ -90,7 +90,7 @@ fn a_panic_at_the_start_is_shown_with_its_line() {
         "r.setMembers(members.Nodes)",
         "r.setMembers(members.Nodes); _ = entries[last]",
     );
-    is_violated(&course, &["no-panic: NewRawNode panics", "Look at NewRawNode (rawnode.go:68)"]);
+    is_violated(&course, &["no-panic: NewRawNode panics", "Look at NewRawNode (rawnode.go:70)"]);
 }
 
 #[test]
@@ -121,20 +121,19 @@ fn projects_that_are_not_written_do_not_keep_2a_from_holding() {
 #[ignore = "takes minutes"]
 fn every_mistake_is_found_in_its_function() {
     let mistakes = [
-        (RAFT, "case m.Term < r.Term:", "case m.Term < r.Term && m.Index > 0:", "2A", "countVote"),
-        (RAFT, "isUpToDate && ", "(isUpToDate || m.Index >= last) && ", "2A", "handleRequestVote"),
-        (RAFT, " && l.term(index) == r.Term", "", "2A", "maybeCommit"),
-        (NODE, "Vote: n.Raft.Vote, ", "", "2A", "Ready"),
+        (RAFT, "case m.Term < r.Term:", "case m.Term < r.Term && m.Index > 0:", "countVote"),
+        (RAFT, "isUpToDate && ", "(isUpToDate || m.Index >= last) && ", "handleRequestVote"),
+        (RAFT, "2*holders > len", "2*holders >= len", "maybeCommit"),
+        (NODE, "Vote: n.Raft.Vote, ", "", "Ready"),
         (
             RAFT,
             "meta.Index > l.committed && !l.has(meta.Index, meta.Term)",
             "true",
-            "2C",
             "handleSnapshot",
         ),
-        (RAFT, "r.leadTransferee = 0", "", "3A", "tick"),
+        (RAFT, "r.leadTransferee = 0", "", "tick"),
     ];
-    for (file, old, new, _project, function) in mistakes {
+    for (file, old, new, function) in mistakes {
         is_violated(&subject().edit(file, old, new), &[&format!("Look at {function} (")]);
     }
 }

@@ -76,7 +76,8 @@ func (r *Raft) campaign() {
 	last := r.RaftLog.LastIndex()
 	for id := range r.Prs {
 		if id != r.id {
-			r.send(pb.Message{MsgType: pb.MessageType_MsgRequestVote, To: id, Index: last, LogTerm: r.RaftLog.term(last)})
+			r.send(pb.Message{MsgType: pb.MessageType_MsgRequestVote, To: id, Index: last,
+				LogTerm: r.RaftLog.term(last)})
 		}
 	}
 	r.countVote(r.id)
@@ -163,7 +164,8 @@ func (r *Raft) sendAppend(to uint64) {
 		}
 		return
 	}
-	m := pb.Message{MsgType: pb.MessageType_MsgAppend, To: to, Index: before, LogTerm: l.term(before), Commit: l.committed}
+	m := pb.Message{MsgType: pb.MessageType_MsgAppend, To: to, Index: before, LogTerm: l.term(before),
+		Commit: l.committed}
 	entries := l.between(before, l.LastIndex())
 	for i := range entries {
 		m.Entries = append(m.Entries, &entries[i])
