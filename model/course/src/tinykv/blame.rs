@@ -4,7 +4,7 @@ use itertools::Itertools as _;
 use raft_driver::{Input, Role, RunStep};
 use raft_hunt::{Finding, Harm};
 
-use super::record::{Change, Frame, Record, Story};
+use super::record::{Change, Frame, MOST_HEALING, Record, Story};
 
 /// The most callers that are named.
 const MOST_CALLERS: usize = 3;
@@ -305,8 +305,8 @@ pub(super) fn last_round(story: &Story<'_>) -> Vec<usize> {
         all.clone().filter(|it| matches!(input(*it), Input::Heartbeat | Input::ElectionTimeout));
     let timers = timers.collect_vec();
     let (first, end) = match timers[..] {
-        [.., first, end] => (first, end),
-        [first] => (first, all.end),
+        [.., first, end] if all.len() == MOST_HEALING => (first, end),
+        [.., first] => (first, all.end),
         [] => return Vec::new(),
     };
     let server = |place: usize| story.steps[place].0.action.server;

@@ -132,7 +132,8 @@ pub(super) fn explanation(
     if let Some(stuck) = &finding.run.stuck {
         let state = |id: &u64| {
             let record = story.before(story.steps.len(), *id);
-            format!("  n{id}: {}", changes(&Record::default(), record).join(", "))
+            let fields = changes(&Record::default(), record).join(", ");
+            format!("  n{id}: {}", if fields.is_empty() { "has no peer" } else { &fields })
         };
         let states = stuck.up.iter().map(state).join("\n");
         blocks.push(Block::Text(format!("The servers are stuck like this:\n{states}")));

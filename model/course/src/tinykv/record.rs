@@ -7,7 +7,7 @@ use raft_driver::{Answer, Driver as _, Input, Pipe, Request, Run, RunStep, Start
 use serde::Deserialize;
 
 /// The most steps of an attempt to recover that are recorded.
-const MOST_HEALING: usize = 400;
+pub(super) const MOST_HEALING: usize = 400;
 
 /// What one input has done.
 #[derive(Clone, Debug, Default, Deserialize)]
