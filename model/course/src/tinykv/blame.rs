@@ -68,7 +68,7 @@ impl Blamer<'_> {
             let code = body.map(|it| it.trim()).filter(|it| it.len() > 1 && !it.starts_with("//"));
             let name = frame.function.to_lowercase();
             let is_short = code.count() <= HELPER_LINES[usize::from(frame.receiver != "Raft")];
-            ["send", "sendmsg", "sendmessage", "becomeleader"].contains(&&*name)
+            ["send", "sendmsg", "sendmessage"].contains(&&*name)
                 || is_short && !name.contains("handle")
         };
         let decides = stack.iter().find(|it| !helps(it)).filter(|it| it.receiver != "RawNode");
@@ -79,11 +79,20 @@ impl Blamer<'_> {
         if stack.is_empty() {
             return format!("Look at what sets {field}.");
         }
-        format!(
-            "Look at {}. {field} is set by `{statement}`{}.",
-            self.culprit(stack),
-            self.way(stack)
-        )
+        // Whoever calls becomeLeader has counted the votes.
+        let wins = stack.iter().position(|it| field == "State" && it.function == "becomeLeader");
+        match wins.map(|place| &stack[place + 1..]).filter(|it| !it.is_empty()) {
+            Some(callers) => format!(
+                "Look at {}. becomeLeader is called{}.",
+                self.culprit(callers),
+                self.way(callers).replace(", called", ",")
+            ),
+            None => format!(
+                "Look at {}. {field} is set by `{statement}`{}.",
+                self.culprit(stack),
+                self.way(stack)
+            ),
+        }
     }
 
     /// Returns the end of a sentence about a place, without naming its culprit again.
@@ -160,10 +169,16 @@ impl Blamer<'_> {
                 None => format!("{}.", self.function("Ready")),
             },
             (_, stack) => {
-                // A panic in Ready is the effect of what the input has done before.
-                let is_later = stack.iter().any(|it| it.function.contains("Ready"));
-                let earlier = record.and_then(|it| it.change("committed").or(it.change("entries")));
-                match earlier.filter(|_| is_later) {
+                // A panic in Ready, or at a retry after a refusal, is the effect of an earlier change.
+                let message = step.and_then(|it| self.story.steps[it].0.message.as_ref());
+                let fields: &[&str] = if stack.iter().any(|it| it.function.contains("Ready")) {
+                    &["committed", "entries"]
+                } else if message.is_some_and(|it| it.text.contains("Reject")) {
+                    &["Next"]
+                } else {
+                    &[]
+                };
+                match fields.iter().find_map(|it| record?.change(it)) {
                     Some(change) => {
                         format!("{} The panic is in {}.", self.look_at(change), chain(stack))
                     }
