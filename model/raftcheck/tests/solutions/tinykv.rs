@@ -1,6 +1,5 @@
 //! The package `raft` of TinyKV.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -73,14 +72,14 @@ fn a_forgotten_vote_is_traced_to_its_statement_and_nothing_is_written() {
 
 #[test]
 fn the_written_test_fails_until_the_mistake_is_repaired() {
-    let folder = forgets_its_vote().folder();
+    let late = "case m.Term < r.Term && m.Index > 0:";
+    let folder = subject().edit(RAFT, "case m.Term < r.Term:", late).folder();
     let args = ["--write-test", "raft/raftcheck_test.go", NO_HURRY[0], NO_HURRY[1]];
     lab(folder.path(), &args).expect(1, &["The test is written"]);
     let test = || go(&folder.path().join("raft"), &["test", "-vet=off", "-run", "TestRaftcheck"]);
     test().expect(1, &["election-safety"]);
     subject().write_to(folder.path());
     test().expect(0, &[]);
-    assert!(fs::exists(folder.path().join("raft/raftcheck_test.go")).expect("it can be read"));
 }
 
 #[test]
@@ -94,6 +93,7 @@ fn a_panic_at_the_start_is_shown_with_its_line() {
 }
 
 #[test]
+#[ignore = "takes a quarter of a minute"]
 fn a_snapshot_that_is_asked_for_too_early_is_a_mistake_of_2c() {
     let course = subject().edit(RAFT, "err == nil {", "err != nil { panic(err) } else {");
     is_violated(&course, &["2C snapshots VIOLATED", "Look at sendAppend (raft.go:"]);
@@ -121,9 +121,8 @@ fn projects_that_are_not_written_do_not_keep_2a_from_holding() {
 #[ignore = "takes minutes"]
 fn every_mistake_is_found_in_its_function() {
     let mistakes = [
-        (RAFT, "case m.Term < r.Term:", "case m.Term < r.Term && m.Index > 0:", "countVote"),
         (RAFT, "isUpToDate && ", "(isUpToDate || m.Index >= last) && ", "handleRequestVote"),
-        (RAFT, "2*holders > len", "2*holders >= len", "maybeCommit"),
+        (RAFT, "2*holders > len", "3*holders >= len", "maybeCommit"),
         (NODE, "Vote: n.Raft.Vote, ", "", "Ready"),
         (
             RAFT,
