@@ -237,7 +237,7 @@ impl Blamer<'_> {
                 chain(&change.stack)
             ),
             (Some(change), Some((sent, _)))
-                if text.starts_with("MsgHeartbeat ") && field == "committed" =>
+                if text.starts_with("MsgHeartbeat ") && change.field == "committed" =>
             {
                 format!(
                     "Look at {}, and at {}, which takes its Commit. A heartbeat does not show that the logs agree.",

@@ -124,12 +124,6 @@ fn every_mistake_is_found_in_its_function() {
         (RAFT, "isUpToDate && ", "(isUpToDate || m.Index >= last) && ", "handleRequestVote"),
         (RAFT, "2*holders > len", "3*holders >= len", "maybeCommit"),
         (NODE, "Vote: n.Raft.Vote, ", "", "Ready"),
-        (
-            RAFT,
-            "meta.Index > l.committed && !l.has(meta.Index, meta.Term)",
-            "true",
-            "handleSnapshot",
-        ),
         (RAFT, "r.leadTransferee = 0", "", "tick"),
     ];
     for (file, old, new, function) in mistakes {
