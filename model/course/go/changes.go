@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // change is a statement that has changed a field, or sent on a channel.
@@ -18,7 +19,8 @@ type change struct {
 type changes map[*server][]change
 
 var (
-	changeable = map[string]meaning{"term": termField, "vote": voteField, "role": roleField, "leads": named(`is_?leader`),
+	changesLock sync.Mutex
+	changeable  = map[string]meaning{"term": termField, "vote": voteField, "role": roleField, "leads": named(`is_?leader`),
 		"log": entriesField, "commit": commitField, "match": matchField, "next": nextField, "applied": appliedField}
 	targetPattern = regexp.MustCompile(`^[^=]*`)
 	wordPattern   = regexp.MustCompile(`\w+`)
@@ -38,6 +40,8 @@ func values(s *server) map[string]string {
 }
 
 func (all changes) note(s *server, statement string, frames stack) {
+	changesLock.Lock()
+	defer changesLock.Unlock()
 	if len(all[s]) < mostRecorded {
 		all[s] = append(all[s], change{statement, placeOf(frames), values(s)})
 	}
@@ -45,6 +49,8 @@ func (all changes) note(s *server, statement string, frames stack) {
 
 // take returns the statements of a server by what they have changed. "saved vote" is a write after that of the vote.
 func (all changes) take(s *server) map[string][]change {
+	changesLock.Lock()
+	defer changesLock.Unlock()
 	sorted, own := map[string][]change{}, slices.Concat(all[nil], all[s])
 	for name, m := range changeable {
 		field, after, saved := shortName(m(reflect.TypeOf(s.raft)).name), values(s)[name], ""

@@ -14,6 +14,7 @@ use crate::embedded::{IN_TESTS, RAFTDRIVER, REST_OF_HARNESS};
 use crate::error::Error;
 use crate::go::{Go, build, confined, finish, version};
 use crate::instrument::instrumented;
+use crate::notes::with_notes;
 use crate::solution::Solution;
 use crate::sources::{Files, Sources, language};
 
@@ -153,7 +154,12 @@ impl<'w> BuildFolder<'w> {
         deadline: Deadline<'_>,
     ) -> Result<Built, Error> {
         let mut errors = String::new();
-        for note in [None, Some(OWN_LOCKS)] {
+        let is_given = |path: &str| path.starts_with("labrpc/") || path.starts_with("labgob/");
+        let note = |(path, text): (&String, &String)| {
+            (path.clone(), if is_given(path) { text.clone() } else { with_notes(text) })
+        };
+        let noted = files.iter().map(note).collect();
+        for (files, note) in [(&noted, None), (files, None), (files, Some(OWN_LOCKS))] {
             self.write_copy("instrumented", &instrumented(files, note.is_none()))?;
             match self.build("instrumented", &["build"], "explorer", deadline) {
                 Err(Error::Build(text)) => errors = text,

@@ -224,7 +224,8 @@ impl Judged<'_> {
         let (vote, shown) = (self.seen.after.view.voted_for?, self.record.voted_for?);
         let is_new = self.seen.before.view.voted_for != Some(vote)
             || self.seen.before.view.term != self.seen.after.view.term;
-        let is_lost = if is_new { natural(Some(shown + 1)) != vote.0 } else { shown < 0 };
+        let is_lost =
+            if is_new { natural(Some(shown.saturating_add(1))) != vote.0 } else { shown < 0 };
         let clause = format!(
             "it has voted for S{} in term {}, but votedFor is {shown}",
             vote.0 - 1,

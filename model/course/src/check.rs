@@ -32,7 +32,8 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
     let (began, deadline) = (Instant::now(), Deadline::new(options.time_limit, options.interrupt));
     (options.progress)("building");
     let alone = |parts| {
-        let report = SolutionReport::of_parts(&solution.package, parts);
+        let service = kv::package(solution).filter(|_| solution.lab == Lab::KeyValue);
+        let report = SolutionReport::of_parts(service.as_ref().unwrap_or(&solution.package), parts);
         Ok(report.conclude(began.elapsed(), deadline.is_interrupted()))
     };
     match solution.lab {
@@ -75,6 +76,9 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
                 .report
                 .doubt(script.stage(), "A run broke a property, but not when it was taken again."),
         }
+    }
+    if tasks.report.parts.is_empty() && options.stages == Stage::ALL {
+        tasks.report.parts.extend(kv::stopped(solution));
     }
     Ok(tasks.report.conclude(began.elapsed(), deadline.is_interrupted()))
 }

@@ -1,6 +1,6 @@
 //! The hunt of `raft-hunt`, under labrpc's rules. It sees a broken obligation long before the damage, and pursues it.
 
-use raft_driver::{Control, Run, StopReason};
+use raft_driver::{Control, StopReason};
 use raft_hunt::{Finding, Harm, Method, Options, hunt_with};
 use raft_support::watchdog::watched;
 
@@ -12,14 +12,14 @@ use crate::stage::Features;
 /// What says nothing about a solution. A hunt knows no time, so only random runs can tell that a cluster is stuck.
 const IGNORED: [&str; 3] = ["can-recover", "monotonic", "next-above-match"];
 
-/// Hunts until `does_damage` accepts a run. Returns the number of runs; 0 if the solution cannot be hunted.
+/// Hunts until `does_damage` accepts a finding. Returns the number of runs, or why the solution cannot be hunted.
 pub(crate) fn hunt(
     harness: &Harness,
     features: Features,
     threads: usize,
     deadline: Deadline<'_>,
-    does_damage: &(dyn Fn(&Run) -> bool + Sync),
-) -> u64 {
+    does_damage: &(dyn Fn(&Finding) -> bool + Sync),
+) -> Result<u64, String> {
     let mut profile = harness.profile.clone();
     profile.shows_snapshot &= features.snapshots;
     let config = serde_json::json!({"profile": profile, "late_replies": true, "hunts": true});
@@ -31,7 +31,7 @@ pub(crate) fn hunt(
     let listener = |finding: &Finding| {
         let is_wanted =
             !finding.is_known && finding.harm() <= Harm::Danger && control.stopped().is_none();
-        if is_wanted && does_damage(&finding.run) {
+        if is_wanted && does_damage(finding) {
             control.stop(StopReason::Interrupted);
         }
     };
@@ -41,5 +41,12 @@ pub(crate) fn hunt(
         }
     };
     let report = watched(POLL_INTERVAL, look, || hunt_with(&driver, &options, &control, &listener));
-    report.map_or(0, |it| it.reach.runs)
+    let first_line = |text: String| {
+        text.lines().next().unwrap_or_default().replace("the driver", "the solution")
+    };
+    match report.map(|it| (it.reach.runs, it.error)) {
+        Err(error) if !deadline.is_over() => Err(first_line(error.to_string())),
+        Ok((_, Some(error))) if !deadline.is_over() => Err(first_line(error.problem)),
+        ended => Ok(ended.map_or(0, |it| it.0)),
+    }
 }

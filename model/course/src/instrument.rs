@@ -1,7 +1,6 @@
 //! The changes to the copy of a solution that is explored. Every line keeps its number.
 
 use crate::go_imports::GoHeader;
-use crate::notes::with_notes;
 use crate::sources::{DEADLOCK, Files};
 
 /// Libraries that do not work in virtual time: a part of their path, and the package that takes their place.
@@ -23,7 +22,7 @@ pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
         } else if !with_locks || path.starts_with("labgob/") {
             text.clone()
         } else {
-            GoHeader::of(&without_ties(&with_notes(text))).with_imports(|path| {
+            GoHeader::of(&without_ties(text)).with_imports(|path| {
                 let stand_in = STAND_INS.iter().find(|it| path.contains(it.0));
                 let stand_in = stand_in.map(|it| format!("course/{}", it.0));
                 stand_in.or_else(|| (path == "sync").then(|| "harness/locks".to_owned()))

@@ -4,36 +4,57 @@ use itertools::Itertools as _;
 
 /// Returns a file of Go in which each such statement is preceded by a note, on the same line.
 pub(crate) fn with_notes(text: &str) -> String {
-    let (mut is_imported, mut may_begin) = (false, false);
+    let (mut is_imported, mut may_begin, mut open) = (false, false, None);
     let noted = |line: &str| {
-        let code = line.split("//").next().unwrap_or_default().trim();
+        let (was_open, end) = (open.is_some(), end_of_code(line, &mut open));
+        let code = line[..end].trim();
+        let is_plain = !was_open && open.is_none() && !code.contains("*/");
         let statement = code
             .trim_start_matches("case ")
             .trim_start_matches("go func() { ")
             .trim_end_matches(" }()");
         let note =
             format!("raftcheck.Note({:?})", statement.replace(|it| !matches!(it, ' '..='~'), " "));
-        let is_noted = may_begin && !code.starts_with("case ") && is_change(statement);
-        if !code.is_empty() {
-            may_begin = code.ends_with("++") || !code.ends_with([',', '(', '&', '|', '+', '.']);
+        let is_noted = is_plain && is_imported && may_begin && is_change(statement);
+        if is_plain && !code.is_empty() {
+            may_begin = code.ends_with("++")
+                || code.ends_with("--")
+                || !code.ends_with(|it| ",(&|+-*/.=<>".contains(it));
         }
-        if !is_imported && code.starts_with("package ") && code.split(' ').count() == 2 {
-            is_imported = true;
-            format!("{code}; import raftcheck \"harness/locks\"")
-        } else if is_imported
-            && code.starts_with("case ")
-            && code.contains(" <- ")
-            && code.ends_with(':')
-        {
-            format!("{code} {note}")
-        } else if is_noted && is_imported {
-            format!("{note}; {line}")
-        } else {
-            line.to_owned()
+        match code.split_once(' ') {
+            Some(("package", _)) if is_plain && !std::mem::replace(&mut is_imported, true) => {
+                format!("{code}; import raftcheck \"harness/locks\"")
+            }
+            Some(("case", _)) if is_noted && code.ends_with(':') && !code.contains('=') => {
+                format!("{code} {note}")
+            }
+            Some(("case", _)) => line.to_owned(),
+            _ if is_noted => format!("{note}; {line}"),
+            _ => line.to_owned(),
         }
     };
     let noted = text.lines().map(noted).join("\n");
     if is_imported { noted + "\nvar _ = raftcheck.Note\n" } else { text.to_owned() }
+}
+
+/// Returns where the comment of a line begins. `open` is the end of a string or comment that goes on from line to line.
+fn end_of_code(line: &str, open: &mut Option<&str>) -> usize {
+    let mut rest = line;
+    while let Some(first) = rest.chars().next() {
+        let mut taken = first.len_utf8();
+        match *open {
+            Some(end) if rest.starts_with(end) => (*open, taken) = (None, end.len()),
+            Some("\"" | "'") if first == '\\' => {
+                taken += rest[1..].chars().next().map_or(0, char::len_utf8)
+            }
+            Some(_) => {}
+            None if rest.starts_with("//") => break,
+            None if rest.starts_with("/*") => (*open, taken) = (Some("*/"), 2),
+            None => *open = ["\"", "'", "`"].into_iter().find(|it| rest.starts_with(it)),
+        }
+        rest = &rest[taken..];
+    }
+    line.len() - rest.len()
 }
 
 fn is_change(code: &str) -> bool {
@@ -45,8 +66,9 @@ fn is_change(code: &str) -> bool {
         !name.is_empty() && name.chars().all(|it| it.is_alphanumeric() || "._".contains(it))
     };
     // A call may be an element of a list.
-    let is_statement =
-        !rest.starts_with("==") && (rest.starts_with(['=', '<']) || !code.ends_with(','));
+    let is_statement = !rest.starts_with("==")
+        && !rest.starts_with("<-chan")
+        && (rest.starts_with(['=', '<']) || !code.ends_with(','));
     is_statement
         && (target.contains('.') || rest.starts_with('<'))
         && target.split(',').all(is_path)
@@ -73,6 +95,13 @@ mod tests {
         let others =
             ["case rf.a = <-ch:", "if rf.a = 1; b {", "A = iota", "A: rf.b.Add(1),", "// rf.a = 1"];
         assert_eq!(others.map(|it| is_noted("{", it)), [false; 5]);
-        assert!(!is_noted("f(1,", "rf.time.Add(1))"));
+        assert!(!is_noted("f(1,", "rf.time.Add(1))") && !is_noted("ok :=", "rf.send(&args)"));
+        assert!(!is_noted("type T struct {", "done <-chan bool"));
+    }
+
+    #[test]
+    fn comments_and_raw_strings_are_left_alone() {
+        assert!(!is_noted("/* {\n", "rf.a = 1") && !is_noted("f(`{\n", "rf.a = 1"));
+        assert!(is_noted("f(\"`/*\", '\"') // `", "rf.a = 1"));
     }
 }

@@ -54,6 +54,7 @@ impl Outcome {
             Verdict::Incomplete,
             Verdict::Holds,
             Verdict::NotYet,
+            Verdict::Stopped,
         ];
         let has = |verdict: &Verdict| {
             self.report.iter().flat_map(|it| &it.parts).any(|it| it.verdict == *verdict)

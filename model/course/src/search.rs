@@ -152,17 +152,13 @@ pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
         Obstacle::Driver(error) if error.request.as_ref()?.ends_with("[]}") => {
             error.problem.split_once("`rf.")?.1.split('`').next()
         }
-        // A timer under a name of its own.
+        // A timer under a name that `inspect.go` does not know.
         Obstacle::Forgotten(it) => {
             let [only] = &it.differences[..] else { return None };
-            let (field, papers) = (
-                only.field.strip_prefix("rf.")?,
-                [
-                    "ind", "idx", "term", "vote", "log", "stat", "role", "lead", "appl", "commit",
-                    "snap",
-                ],
-            );
-            (!papers.iter().any(|word| field.to_lowercase().contains(word))).then_some(field)
+            let is_timer = |field: &&str| {
+                ["elect", "beat", "tick"].iter().any(|it| field.to_lowercase().contains(it))
+            };
+            only.field.strip_prefix("rf.").filter(is_timer)
         }
         _ => None,
     }

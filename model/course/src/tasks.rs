@@ -1,5 +1,6 @@
 //! Looks for a run that does damage: random runs, a hunt and searches take turns.
 
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -28,9 +29,6 @@ const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
 
 /// The time in which further runs with the same damage are looked for. The shortest one is shown.
 const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
-
-/// The most findings of the hunt from which random runs go on for long.
-const MOST_PURSUED: usize = 8;
 
 /// The heartbeats of a search in which the fields do not show the timers.
 const FEW_HEARTBEATS: u64 = 2;
@@ -86,8 +84,8 @@ pub(crate) struct Tasks<'c> {
     deadline: Deadline<'c>,
     pub(crate) report: SolutionReport,
     left_out: LeftOut,
-    /// The runs of the hunt that have not yet led to damage.
-    suspects: Vec<(Stage, Script)>,
+    /// The runs of the hunt that have not yet led to damage: the first and the last of each cause.
+    suspects: BTreeMap<(String, bool), (Stage, Script)>,
     /// The first seed that no random run has had.
     seed: u64,
     /// The number of tasks that have ended without a run.
@@ -113,7 +111,7 @@ impl<'c> Tasks<'c> {
             deadline,
             report,
             left_out,
-            suspects: Vec::new(),
+            suspects: BTreeMap::new(),
             seed: 1,
             done: 0,
         }
@@ -208,14 +206,19 @@ impl<'c> Tasks<'c> {
         let (harness, threads, deadline) =
             (self.harness.fresh(), self.options.threads, self.deadline.renewed(time));
         let state = Mutex::new((self, Ok(None)));
-        let runs = hunt(&harness, harness.profile.up_to(stage), threads, deadline, &|run| {
+        let hunted = hunt(&harness, harness.profile.up_to(stage), threads, deadline, &|finding| {
             let (tasks, found) = &mut *state.lock().expect("nothing panics while it is held");
-            tasks.suspects.push((stage, script_of_run::script(run)));
-            *found = tasks.walk(stage, &script_of_run::script(run), TIME_TO_REPRODUCE);
+            let (name, script) = (finding.cause.name(), script_of_run::script(&finding.run));
+            *found = tasks.walk(stage, &script, TIME_TO_REPRODUCE);
+            let is_later = tasks.suspects.contains_key(&(name.clone(), false));
+            tasks.suspects.insert((name, is_later), (stage, script));
             !matches!(found, Ok(None))
         });
         let (tasks, found) = state.into_inner().expect("nothing panics while it is held");
-        tasks.report.stage(stage).random_runs += runs;
+        match hunted {
+            Ok(runs) => tasks.report.stage(stage).random_runs += runs,
+            Err(cause) => tasks.report.notes.push(format!("The hunt has ended early: {cause}")),
+        }
         found
     }
 
@@ -224,7 +227,7 @@ impl<'c> Tasks<'c> {
     fn pursue(&mut self, time: Duration) -> Result<Found, Error> {
         let suspects = std::mem::take(&mut self.suspects);
         let (mut causes, deadline) = (Vec::new(), self.deadline.renewed(time + TIME_TO_RECORD));
-        for (stage, script) in suspects.iter().take(MOST_PURSUED) {
+        for (stage, script) in suspects.values() {
             let played = self.harness.play(script, None, Detail::Records, deadline)?;
             causes.extend(
                 played
@@ -238,7 +241,7 @@ impl<'c> Tasks<'c> {
                 return Ok(Some(found));
             }
         }
-        if let Some((stage, script, cause)) = causes.last() {
+        for (stage, script, cause) in &causes {
             let own = Some(script.stage()).filter(|it| self.report.is_checked(*it));
             self.report.doubt(own.unwrap_or(*stage), &cause.without_damage());
         }
@@ -262,7 +265,7 @@ impl<'c> Tasks<'c> {
                 self.report.is_checked(stage) && self.dismiss(stage, run)
             } else if let Some(field) = report.obstacle.as_ref().and_then(restless_field) {
                 self.report.notes.push(format!(
-                    "The field {field} gets new values without end. The searches ignore it."
+                    "The field {field} is a counter, a timer or random. The searches ignore it."
                 ));
                 self.left_out.fields.push(field.to_owned());
                 true

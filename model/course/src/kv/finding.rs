@@ -94,7 +94,7 @@ impl Examiner<'_> {
             .extend(evidence.diagnosis().iter().map(|it| Block::Text(it.replace(RENAMED, ""))));
         explanation.push(Block::Text(confirmation));
         let go_test = GoTest {
-            text: file(&format!("{}{name}", layout.prefix)),
+            text: self.folder.sources.with_glue(&file(&format!("{}{name}", layout.prefix))),
             beside: format!("{name}/server.go"),
             command,
         };

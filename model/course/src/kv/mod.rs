@@ -20,6 +20,7 @@ mod search;
 mod service;
 mod time_line;
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use self::finding::Examiner;
@@ -34,6 +35,8 @@ use crate::part::Part;
 use crate::solution::{Lab, Solution};
 use crate::sources::Sources;
 use crate::verdict::Verdict;
+
+const NAME: &str = "key/value";
 
 /// Checks the key/value service beside a Raft for some time. Returns none if there is no such package.
 pub(crate) fn check(
@@ -54,7 +57,19 @@ pub(crate) fn check(
         None => return Ok(None),
     };
     let Outcome { verdict, lines, violation } = outcome;
-    Ok(Some(Part { name: "key/value".to_owned(), verdict, lines, violation }))
+    Ok(Some(Part { name: NAME.to_owned(), verdict, lines, violation }))
+}
+
+/// Returns the folder of the service beside a Raft.
+pub(crate) fn package(solution: &Solution) -> Option<PathBuf> {
+    service::beside(solution).map(|it| it.package)
+}
+
+/// Returns the part of a service whose Raft is broken.
+pub(crate) fn stopped(solution: &Solution) -> Option<Part> {
+    let name = service::beside(solution)?.name();
+    let lines = vec![format!("To check it on this Raft all the same, name its folder: {name}")];
+    Some(Part { name: NAME.to_owned(), verdict: Verdict::Stopped, lines, violation: None })
 }
 
 fn check_service(

@@ -262,6 +262,12 @@ impl Check<'_> {
         let files = &self.program.files;
         if weight == Weight::Remark {
             self.projects[project].remark = Some(explain::remark(finding, &story, files));
+            // The solution's raftstore may refuse a second change.
+            if !explore::has_two_changes(finding) {
+                self.projects[project]
+                    .doubt
+                    .get_or_insert("A run breaks an obligation.".to_owned());
+            }
             return Ok(());
         }
         let test = (finding.harm() != Harm::Stall).then(|| {
