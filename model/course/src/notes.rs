@@ -45,7 +45,7 @@ fn end_of_code(line: &str, open: &mut Option<&str>) -> usize {
         match *open {
             Some(end) if rest.starts_with(end) => (*open, taken) = (None, end.len()),
             Some("\"" | "'") if first == '\\' => {
-                taken += rest[1..].chars().next().map_or(0, char::len_utf8)
+                taken += rest[1..].chars().next().map_or(0, char::len_utf8);
             }
             Some(_) => {}
             None if rest.starts_with("//") => break,

@@ -148,22 +148,20 @@ impl Observer {
             after.view.role = if record.leads { Role::Leader } else { Role::Follower };
         }
         let replaced = up_to(&self.committed, Index(record.snapshot.index));
-        match record.log.as_ref().filter(|_| replaced.len() as u64 == record.snapshot.index) {
-            Some(log) => {
-                let mut replaced = replaced.to_vec();
-                if let Some(last) = replaced.last_mut().filter(|_| record.snapshot.term > 0) {
-                    last.term = Term(record.snapshot.term);
-                }
-                replaced.extend(entries(log));
-                after.view.log = LogView::whole(replaced);
+        if let Some(log) =
+            record.log.as_ref().filter(|_| replaced.len() as u64 == record.snapshot.index)
+        {
+            let mut replaced = replaced.to_vec();
+            if let Some(last) = replaced.last_mut().filter(|_| record.snapshot.term > 0) {
+                last.term = Term(record.snapshot.term);
             }
-            None => {
-                let adds_blank = record.leads
-                    && step.what == StepKind::Reply
-                    && record.changes.contains_key("log");
-                self.is_blind |= record.commit.is_none() || adds_blank;
-                after.view.log = LogView::whole(self.lawful_log(before, step, record));
-            }
+            replaced.extend(entries(log));
+            after.view.log = LogView::whole(replaced);
+        } else {
+            let adds_blank =
+                record.leads && step.what == StepKind::Reply && record.changes.contains_key("log");
+            self.is_blind |= record.commit.is_none() || adds_blank;
+            after.view.log = LogView::whole(self.lawful_log(before, step, record));
         }
         after.view.commit = Index(natural(record.commit).max(record.snapshot.index));
         after

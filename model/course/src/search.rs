@@ -160,7 +160,7 @@ pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
             };
             only.field.strip_prefix("rf.").filter(is_timer)
         }
-        _ => None,
+        Obstacle::Driver(_) => None,
     }
 }
 

@@ -205,16 +205,16 @@ impl<'c> Tasks<'c> {
         (self.options.progress)(&format!("{stage}: a hunt"));
         let (harness, threads, deadline) =
             (self.harness.fresh(), self.options.threads, self.deadline.renewed(time));
-        let state = Mutex::new((self, Ok(None)));
+        let shared = Mutex::new((self, Ok(None)));
         let hunted = hunt(&harness, harness.profile.up_to(stage), threads, deadline, &|finding| {
-            let (tasks, found) = &mut *state.lock().expect("nothing panics while it is held");
+            let (tasks, found) = &mut *shared.lock().expect("nothing panics while it is held");
             let (name, script) = (finding.cause.name(), script_of_run::script(&finding.run));
             *found = tasks.walk(stage, &script, TIME_TO_REPRODUCE);
             let is_later = tasks.suspects.contains_key(&(name.clone(), false));
             tasks.suspects.insert((name, is_later), (stage, script));
             !matches!(found, Ok(None))
         });
-        let (tasks, found) = state.into_inner().expect("nothing panics while it is held");
+        let (tasks, found) = shared.into_inner().expect("nothing panics while it is held");
         match hunted {
             Ok(runs) => tasks.report.stage(stage).random_runs += runs,
             Err(cause) => tasks.report.notes.push(format!("The hunt has ended early: {cause}")),
