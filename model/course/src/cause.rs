@@ -147,7 +147,9 @@ impl Judged<'_> {
             let places = Change::at(place).into_iter().chain(next.cloned()).collect();
             Some(Cause { places, place: place.clone(), ..cause })
         };
-        (self.forgotten_vote())
+        (self.stays_behind())
+            .or_else(|| self.forgotten_vote())
+            .or_else(|| self.vote_before_crash(past))
             .or_else(|| self.broken(vote.as_slice()))
             .or_else(|| self.false_acknowledgement(past))
             .or_else(|| self.late_reply())
@@ -161,11 +163,12 @@ impl Judged<'_> {
         let disk = [before.stored()];
         let mut step = ServerStep::new(self.founders, &before, &after);
         (step.cause, step.disk, step.sends) = (self.seen.cause.clone(), &disk, sends);
-        let judged = if self.sees_logs { &JUDGED[..] } else { &JUDGED[..4] };
-        judged.iter().find_map(|&(obligation, rule, things)| {
+        JUDGED.iter().enumerate().find_map(|(place, &(obligation, rule, things))| {
             // A second vote makes no cluster stall.
             let is_apart = obligation == O::OneVotePerTerm && self.damage == Damage::NoRecovery;
-            let clause = step.keeps(obligation).err().filter(|_| !is_apart)?;
+            let clause = step.keeps(obligation).err().filter(|it| {
+                !is_apart && (self.sees_logs || place < 4 || it.contains("does not lead"))
+            })?;
             let (rule, things) = if clause.contains("match index") {
                 ("match-index", &["match", "role", "leads"][..])
             } else {
@@ -217,6 +220,29 @@ impl Judged<'_> {
             }
         }
         (before, after)
+    }
+
+    fn stays_behind(&self) -> Option<Cause> {
+        let (of, term) = (self.record.request.as_ref()?.term?, self.record.term);
+        let clause = format!("it accepts a request of term {of}, and stays in term {term}");
+        (self.seen.answer.is_some() && of > term)
+            .then(|| self.at(O::TermNeverFalls, "higher-term", &clause, self.places(&[])))
+    }
+
+    /// Where `votedFor` is not found, only a second vote shows that a crash has undone the first.
+    fn vote_before_crash(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        let vote = |it: &Server| (it.view.term, it.view.voted_for);
+        let (before, after) = (vote(&self.seen.before), vote(&self.seen.after));
+        let own = || past.iter().filter(|it| it.step.server == self.step.server);
+        let voter = own().rfind(|it| vote(&it.seen.before) != vote(&it.seen.after))?;
+        let crash =
+            own().rfind(|it| it.step.what == StepKind::Crash && it.number > voter.number)?.number;
+        let clause = format!(
+            "it casts a vote that is not saved, or not read back after the crash at step {crash}"
+        );
+        let is_second = before.0 == after.0 && before.1.is_some() && before.1 != after.1;
+        (is_second && self.record.voted_for.is_none())
+            .then(|| voter.at(O::StateIsWritten, "persist-vote", &clause, voter.places(&["term"])))
     }
 
     /// A vote that `votedFor` does not hold does no other damage than a second leader.
@@ -339,6 +365,18 @@ impl Judged<'_> {
                     && shown < natural(former?.last_applied) =>
             {
                 format!("its lastApplied falls to {shown}")
+            }
+            None if is_disorder
+                && self.step.what != StepKind::Crash
+                && self.record.commit < former?.commit =>
+            {
+                let clause = "its commit index falls";
+                return Some(self.at(
+                    O::FollowerLearnsCommit,
+                    "follower-commit",
+                    clause,
+                    self.places(&["commit"]),
+                ));
             }
             _ if self.sees_logs
                 && has > committed.0

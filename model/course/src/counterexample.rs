@@ -14,7 +14,7 @@ use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::exit_cause::cause_of_exit;
 use crate::harness::{Detail, Harness};
-use crate::record::{Change, RunRecord};
+use crate::record::{Change, Message, RunRecord, StepRecord};
 use crate::run_table;
 use crate::script::{Script, StepKind};
 use crate::stage::Stage;
@@ -206,11 +206,28 @@ fn places_of(played: &RunRecord, failure: &Failure) -> Vec<Change> {
                 .iter()
                 .rev()
                 .filter(|it| Some(it.0.server) == last.map(|it| it.server));
+            let is_snapshot =
+                |it: &&StepRecord| it.request.as_ref().is_some_and(Message::is_snapshot);
+            let handler = own
+                .clone()
+                .filter(|it| it.0.what == StepKind::Request)
+                .flat_map(|it| &it.1)
+                .find(is_snapshot);
             let sends = own
                 .flat_map(|it| &it.1)
                 .filter_map(|it| it.changes.get("applyCh"))
                 .flat_map(|it| it.iter().rev());
-            sends.unique_by(|it| it.place.split(", from").next()).take(2).cloned().collect()
+            let mut places = sends
+                .unique_by(|it| it.place.split(", from").next())
+                .take(2)
+                .cloned()
+                .collect_vec();
+            let is_named = |it: &&StepRecord| {
+                it.request.iter().any(|of| places.iter().any(|it| it.place.contains(&of.method)))
+            };
+            let handler = handler.filter(|it| !is_named(it));
+            places.extend(handler.iter().flat_map(|it| Change::at(&it.place)));
+            places
         }
         Damage::WrongResultOfStart => Change::at("Start"),
         Damage::Panic => {

@@ -74,6 +74,11 @@ impl Observer {
     pub(crate) fn observe(&mut self, step: &ScriptStep, record: &StepRecord) -> Observed {
         let (before, me, peer) =
             (self.servers[step.server].clone(), id(step.server), id(step.peer));
+        // Entries without an index before them cannot be placed.
+        self.is_blind |= record
+            .sent
+            .iter()
+            .any(|it| it.index.is_none() && it.entries.as_ref().is_some_and(|it| !it.is_empty()));
         let mut after = self.shown(&before, step, record);
         let (term, caller) =
             (after.view.term, if step.what == StepKind::Request { peer } else { me });
