@@ -111,6 +111,21 @@ jobs:
           persist-credentials: false
       - run: NIGHTLY=1 cargo test --locked --profile gate -p raft-checker --test library no_gap -- --include-ignored
 
+  # Every mistake that is planted in the subjects of `raftcheck lab`.
+  solutions:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    if: ${{ github.event_name == 'schedule' }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - run: cargo test --locked --profile gate --test solutions -- --ignored
+
   # The hunt on published bugs, in shards.
   benchmark:
     runs-on: ubuntu-latest

@@ -6,14 +6,14 @@ use std::fmt;
 
 use itertools::Itertools as _;
 use raft_core::{Entry, Index, Membership, Payload};
-use raft_view::Progress;
 use raft_view::obligations::whole_log::up_to;
 use raft_view::obligations::{Body, Obligation as O, Outgoing, ServerStep};
+use raft_view::{Progress, Role};
 use serde::Serialize;
 
 use crate::damage::Damage;
 use crate::observer::{Observed, Observer, Server, id, natural};
-use crate::record::{Change, RunRecord, StepRecord};
+use crate::record::{Change, Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// The most steps of a healing that are judged.
@@ -205,6 +205,10 @@ impl Judged<'_> {
             && !matches!(self.step.what, StepKind::Request | StepKind::Snapshot | StepKind::Start);
         if campaigns || installs {
             (before.view.log, before.view.commit) = (after.view.log.clone(), after.view.commit);
+        }
+        if campaigns && self.record.leads && self.record.sent.iter().any(Message::is_vote) {
+            (before.view.term, before.view.voted_for) = (after.view.term, after.view.voted_for);
+            (before.view.role, before.votes) = (Role::Candidate, Vec::new());
         }
         if !self.sees_logs {
             (before.view.log, after.view.log) = Default::default();

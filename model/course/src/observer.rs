@@ -121,13 +121,12 @@ impl Observer {
         self.servers[step.server] = after.clone();
         let sent =
             record.sent.iter().filter_map(|it| Some((self.request(me, it)?, it.place.clone())));
-        Observed {
-            before,
-            after,
-            cause,
-            answer,
-            requests: sent.filter(|it| it.0.term == term).collect(),
-        }
+        // A candidate that has won or lost may still repeat a call that has failed.
+        let is_over = after.view.role != Role::Candidate && after.view.voted_for == Some(me);
+        let counts = |it: &(Outgoing<'_>, String)| {
+            it.0.term == term && !(is_over && matches!(it.0.body, Body::RequestVote(_)))
+        };
+        Observed { before, after, cause, answer, requests: sent.filter(counts).collect() }
     }
 
     /// Returns a server after a step, but for the message that it has got.
