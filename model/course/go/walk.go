@@ -51,6 +51,7 @@ func walk(c *cluster, with features) {
 	add(true, -2, 2, func() { w.catchUp(w.anybody(), "request") })
 	add(true, -1, 3, func() { w.catchUp(w.leader(), "reply") })
 	add(with.Commands, -2, 3, w.comeback)
+	add(with.Commands, -6, 2, w.figure8)
 	add(with.Commands, -2, 4, w.commit)
 	add(with.Commands, 1, 5, func() { w.do(w.leader(), "start") })
 	add(with.Commands, -8, 1, func() { w.do(w.anybody(), "start") })
@@ -138,8 +139,25 @@ func (w walker) exchange(from, to, after int) bool {
 	return false
 }
 
-// comeback lets a leader lose its office while only a minority has its last entries, and win it again.
-// That is the shape of the paper's Figure 8.
+// figure8 takes the paper's Figure 8. Two rivals append an entry each, and then win the same voters in turn.
+func (w walker) figure8() {
+	first := w.leader()
+	others := w.others(first)
+	second, voters := others[len(others)-1], others[:len(w.servers)/2]
+	w.heldBack = 0
+	w.do(first, "start")
+	w.elect(second, voters, 3)
+	w.do(second, "start")
+	for _, rival := range []int{first, second} {
+		w.elect(rival, voters, 3)
+		for _, voter := range slices.Repeat(voters, 2) {
+			w.replicate(rival, voter)
+		}
+	}
+}
+
+// comeback lets a leader lose its office while only a minority has its last entries, and win it again. Replies to its
+// earlier leadership arrive then.
 func (w walker) comeback() {
 	leader, half := w.leader(), len(w.servers)/2
 	others, forgetful := w.others(leader), w
@@ -162,17 +180,21 @@ func (w walker) others(than int) []int {
 	return slices.DeleteFunc(w.Perm(len(w.servers)), func(server int) bool { return server == than })
 }
 
-// campaign lets a server ask the first of some voters, as many as a majority needs.
-func (w walker) campaign(candidate int, voters []int) {
-	voters = voters[:len(w.servers)/2]
+// elect lets a server ask some voters, until it leads or has had so many tries.
+func (w walker) elect(candidate int, voters []int, tries int) {
 	w.replicate(candidate, voters[0]) // a leader of the past learns of the present
-	for tries := 1 + w.IntN(3); tries > 0 && !w.servers[candidate].leads; tries-- {
+	for ; tries > 0 && !w.servers[candidate].leads; tries-- {
 		before := w.now
 		w.do(candidate, "timeout")
 		for _, voter := range voters {
 			w.exchange(candidate, voter, before)
 		}
 	}
+}
+
+// campaign lets a server ask the first of some voters, as many as a majority needs, and begin its work.
+func (w walker) campaign(candidate int, voters []int) {
+	w.elect(candidate, voters[:len(w.servers)/2], 1+w.IntN(3))
 	for w.Commands && w.servers[candidate].leads && w.IntN(2) == 0 {
 		w.do(candidate, "start")
 	}

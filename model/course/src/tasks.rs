@@ -288,13 +288,12 @@ impl<'c> Tasks<'c> {
              that begins like it did damage.",
             property.name()
         );
-        match property {
-            Property::OwnTermCommit | Property::CommittedOnMajority => self.report.notes.push(text),
-            _ => {
-                self.report.doubt(stage, &text);
-                return false;
-            }
+        // This one looks at the disks, which only a crash could show.
+        if property != Property::CommittedOnMajority {
+            self.report.doubt(stage, &text);
+            return false;
         }
+        self.report.notes.push(text);
         self.left_out.properties.insert(property);
         true
     }
