@@ -15,6 +15,8 @@ const (
 	clerks
 
 	key, otherKey = "k", "other"
+	// missingKey is never created: its only Put has version 1.
+	missingKey = "missing"
 )
 
 // clerk is a Clerk of the solution. It makes one call at a time.
@@ -103,6 +105,10 @@ func (w *world) begin(c *clerk, op, key string, padding int) bool {
 	}
 	c.release()
 	w.moments++
+	op, isMissing := strings.CutSuffix(op, "Missing")
+	if isMissing {
+		key = missingKey
+	}
 	it := &call{invoked: w.moments, returned: math.MaxInt}
 	it.event = event{Kind: "call", Clerk: c.number, Op: op, Key: key}
 	writes, version := w.known(key)
@@ -112,6 +118,8 @@ func (w *world) begin(c *clerk, op, key string, padding int) bool {
 	if op != "Get" && w.isVersioned() {
 		if it.Op, it.Version = "Put", version; op == "StalePut" {
 			it.Version = max(version, 1) - 1
+		} else if isMissing {
+			it.Version = 1
 		}
 	}
 	c.pending, c.requests, w.history = it, 0, append(w.history, it)

@@ -97,7 +97,7 @@ func inRealTime(t *testing.T, attempt func(number int) *world) {
 func (w *world) judge(t *testing.T) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, key := range []string{key, otherKey} {
+	for _, key := range []string{key, otherKey, missingKey} {
 		calls := slices.DeleteFunc(slices.Clone(w.history), func(it *call) bool { return it.Key != key })
 		if !(&orders{calls, w.isVersioned(), map[string]bool{}}).exist(make([]byte, len(calls)), register{}) {
 			t.Fatalf("the run breaks linearizable: no order of these calls explains their answers:%s", w.list(calls))
@@ -111,8 +111,8 @@ func (w *world) judge(t *testing.T) {
 func (w *world) list(calls []*call) string {
 	var text strings.Builder
 	for _, it := range calls[max(0, len(calls)-20):] {
-		fmt.Fprintf(&text, "\nC%d %s %.20s", it.Clerk, it.Op, it.Value)
-		if fmt.Fprintf(&text, " -> %s %.60s", it.answer.Text, it.answer.Value); w.isVersioned() {
+		fmt.Fprintf(&text, "\nC%d %s %q %.20q", it.Clerk, it.Op, it.Key, it.Value)
+		if fmt.Fprintf(&text, " -> %.30q %.60q", it.answer.Text, it.answer.Value); w.isVersioned() {
 			fmt.Fprintf(&text, " (version %d)", max(it.Version, it.answer.Version))
 		}
 	}
@@ -133,20 +133,13 @@ type orders struct {
 	tried       map[string]bool
 }
 
-// end returns the moment by which a call has taken effect. One without a definite answer may do so later, or never.
-func (it *call) end() int {
-	if it.answer.Text == "ErrMaybe" && it.Op != "Get" {
-		return math.MaxInt
-	}
-	return it.returned
-}
-
-// exist reports whether the calls that are not placed yet can follow in some order.
+// exist reports whether the calls that are not placed yet can follow in some order. One that has not returned may
+// be left out.
 func (o *orders) exist(placed []byte, state register) bool {
 	firstEnd := math.MaxInt
 	for i, it := range o.calls {
 		if placed[i] == 0 {
-			firstEnd = min(firstEnd, it.end())
+			firstEnd = min(firstEnd, it.returned)
 		}
 	}
 	name := fmt.Sprint(string(placed), state)
@@ -165,20 +158,22 @@ func (o *orders) exist(placed []byte, state register) bool {
 	return false
 }
 
-// step returns the state after a call, and whether the call can have its answer.
+// step returns the state after a call, and whether the call can have its answer. As in the course's model, ErrMaybe
+// hides only whether the version has matched.
 func (o *orders) step(state register, it *call) (register, bool) {
 	switch err, isMissing := it.answer.Text, state.version == 0; {
 	case it.Op == "Get" && err == "ErrNoKey":
 		return state, isMissing
 	case it.Op == "Get":
-		return state, err == "OK" && state == register{it.answer.Value, it.answer.Version}
+		exists := !o.isVersioned || !isMissing
+		return state, err == "OK" && exists && state == register{it.answer.Value, it.answer.Version}
 	case it.Op == "Append":
 		return register{value: state.value + it.Value}, true
 	case !o.isVersioned:
 		return register{value: it.Value}, true
 	case it.Version == state.version:
-		return register{it.Value, it.Version + 1}, err == "OK" || it.end() == math.MaxInt
+		return register{it.Value, it.Version + 1}, err == "OK" || err == "ErrMaybe" || it.returned == math.MaxInt
 	default:
-		return state, err == "ErrVersion" || (err == "ErrNoKey" && isMissing)
+		return state, err == "ErrVersion" || err == "ErrMaybe" || (err == "ErrNoKey" && isMissing)
 	}
 }

@@ -12,7 +12,7 @@ type Step struct {
 	Do    string `json:"do"`
 	At    string `json:"at"` // "leader", "follower", "apart" (the last one that was cut off) or "all"
 	Clerk int    `json:"clerk"`
-	Op    string `json:"op"` // "Get", "Put", "Append" or "StalePut"
+	Op    string `json:"op"` // "Get", "Put", "Append", "StalePut", "GetMissing" or "PutMissing"
 	N     int    `json:"n"`  // milliseconds, or calls
 }
 

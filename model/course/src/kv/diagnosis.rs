@@ -6,7 +6,7 @@ use itertools::Itertools as _;
 
 use super::history::{Call, Event, Kind, Operation};
 use super::runner::{Property, Run};
-use super::script::{NO_SNAPSHOTS, Script};
+use super::script::MISSING_KEY;
 use super::service::Code;
 
 const RAFT_IS_RIGHT: &str =
@@ -20,6 +20,9 @@ const CHECK_RAFT: &str = "Check Raft alone first: run raftcheck lab on its packa
 const CLERK_GIVES_UP: &str = "The clerk is at fault. It has to cope with any reply, and to keep trying however long \
     the network fails.";
 
+const NO_SUCH_KEY: &str = "The calls go to a key that does not exist. Up to 2024, a Get of it returns \"\". Since \
+    2025, a Get returns ErrNoKey, and a Put with a version above 0 is refused.";
+
 /// A kind of mistake in a service.
 struct Mistake {
     text: String,
@@ -30,10 +33,11 @@ struct Mistake {
 /// A run, as the evidence against a solution.
 pub(super) struct Evidence<'e> {
     pub(super) run: &'e Run,
-    pub(super) script: &'e Script,
     pub(super) code: &'e Code<'e>,
     /// Whether the run has what passes between the service and Raft.
     pub(super) is_tapped: bool,
+    /// Whether the run is known not to fail without snapshots.
+    pub(super) needs_snapshots: bool,
 }
 
 impl Evidence<'_> {
@@ -43,7 +47,9 @@ impl Evidence<'_> {
         if let Some(fault) = self.fault_of_raft() {
             return vec![format!("Raft is at fault: {fault} {CHECK_RAFT}")];
         }
+        let is_missing = self.run.calls.iter().any(|it| it.key == MISSING_KEY);
         let (side, mistake) = match property {
+            Property::Linearizable | Property::CallsEnd if is_missing => (NO_SUCH_KEY.to_owned(), None),
             Property::NoPanic if text.contains("\n  in ") && !self.code.is_first_in(text) => {
                 return vec![format!(
                     "The panic is outside of the service. Raft is at fault, unless the service has given it a wrong \
@@ -55,8 +61,9 @@ impl Evidence<'_> {
             }
             Property::NoPanic if text.contains("Clerk).") => (CLERK_GIVES_UP.to_owned(), None),
             Property::NoPanic => {
- let snapshot = || self.incomplete_snapshot(self.run.events.len());
- (self.side(), self.overwritten_request().or_else(snapshot)) }
+                let snapshot = || self.incomplete_snapshot(self.run.events.len());
+                (self.side(), self.overwritten_request().or_else(snapshot))
+            }
             Property::CallsEnd => return self.standstill(),
             Property::LogIsTrimmed => (
                 "The service has to take a snapshot whenever the state of Raft nears maxraftstate, on followers too. \
@@ -214,9 +221,30 @@ impl Evidence<'_> {
             self.run.calls.iter().filter(|it| it.key == last.key && it.invoked < last.end());
         let suspects = || self.run.conflict.iter().rev();
         suspects()
-            .find_map(|it| self.by_index(it, self.last_request(it)?.0))
+            .find_map(|it| self.given_up(it))
+            .or_else(|| suspects().find_map(|it| self.by_index(it, self.last_request(it)?.0)))
             .or_else(|| calls.find_map(|it| self.repeated(it, last)))
             .or_else(|| suspects().find_map(|it| self.without_log(it)))
+    }
+
+    /// Finds that a Put has returned `ErrMaybe`, although it was neither applied nor refused.
+    fn given_up(&self, call: &Call) -> Option<Mistake> {
+        let is_refused = self.events(Kind::Received).any(|(place, it)| {
+            it.clerk == call.clerk
+                && (call.invoked..call.end()).contains(&place)
+                && it.text.contains("ErrVersion")
+        });
+        (call.has_returned("ErrMaybe") && !is_refused && !self.is_applied_in_time(call)).then(|| Mistake {
+            text: format!(
+                "It looks like a clerk that gives up. {call} returns ErrMaybe, although no server has applied it. \
+                 ErrMaybe is for a retry that gets ErrVersion. After any other failure, the clerk has to try again."
+            ),
+            places: self.code.places(&["Clerk) Put("]),
+        })
+    }
+
+    fn is_applied_in_time(&self, call: &Call) -> bool {
+        self.applications(call).values().any(|place| *place < call.end())
     }
 
     /// Finds that the index of a request has got another command, while the request was waiting.
@@ -274,7 +302,11 @@ impl Evidence<'_> {
         if !shows || !(is_twice || (is_refused && requests.count() > 0)) {
             return None;
         }
-        let twice = format!("{call} is in the log at index {first}, and again at index {second}.");
+        let twice = if is_twice {
+            format!("{call} is in the log at index {first}, and again at index {second}.")
+        } else {
+            format!("{call} is in the log at index {first}, and its retry is refused.")
+        };
         let (text, places) = if let Some(server) = self.restorer(*since, last.end()) {
             let text = format!(
                 "It looks like a table of duplicates that is not in the snapshot. {twice} In between, S{server} gets \
@@ -302,7 +334,7 @@ impl Evidence<'_> {
     /// Finds that a call was answered before any of its requests was applied.
     fn without_log(&self, call: &Call) -> Option<Mistake> {
         let (_, server) = self.last_request(call)?;
-        if self.applications(call).values().any(|place| *place < call.end()) {
+        if self.is_applied_in_time(call) {
             return None;
         }
         let answers = format!("S{server} answers {call}, although no server has applied it.");
@@ -331,13 +363,11 @@ impl Evidence<'_> {
         Some(Mistake { text, places: self.snapshot_places() })
     }
 
-    /// Returns the last server that gets its state from a snapshot between two places. A run that is shortened has
-    /// snapshots only if it needs them.
+    /// Returns the last server that gets its state from a snapshot between two places, if snapshots matter.
     fn restorer(&self, from: usize, to: usize) -> Option<u8> {
         let restores =
             |it: &&Event| it.kind == Kind::Snapshot || (it.kind == Kind::Boot && it.number > 0);
-        let between =
-            self.run.events.get(from..to).filter(|_| self.script.maxraftstate != NO_SNAPSHOTS)?;
+        let between = self.run.events.get(from..to).filter(|_| self.needs_snapshots)?;
         between.iter().rfind(restores).map(|it| it.server)
     }
 

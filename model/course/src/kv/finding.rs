@@ -19,6 +19,7 @@ use crate::part::{Block, GoTest, Violation};
 use crate::test_file::merged;
 use crate::verdict::Verdict;
 
+/// Shortening gets a tenth of the time limit, and at least this.
 const TIME_TO_SHRINK: Duration = Duration::from_secs(4);
 const TIME_TO_RECORD: Duration = Duration::from_secs(5);
 
@@ -57,6 +58,8 @@ pub(super) struct Examiner<'e> {
     pub(super) code: &'e Code<'e>,
     /// Only its interrupt counts: explaining comes on top of the time limit.
     pub(super) deadline: Deadline<'e>,
+    /// The time for the runs of the service.
+    pub(super) time_limit: Duration,
 }
 
 impl Examiner<'_> {
@@ -68,7 +71,7 @@ impl Examiner<'_> {
         if property == Property::Harness {
             return Ok(Finding::Doubt(text));
         }
-        let script = self.shrink(script, property)?;
+        let (script, needs_snapshots) = self.shrink(script, property)?;
         let Some((script, run, is_tapped)) = self.record(&script, property)? else {
             let name = property.name();
             return Ok(Finding::Doubt(format!(
@@ -85,7 +88,7 @@ impl Examiner<'_> {
         let command = printable_line(&layout.test_command());
         let file = |import: &str| self.test_file(&script, &text, &command, import);
         let (verdict, confirmation) = self.confirm(&file(&format!("course/{name}")), property)?;
-        let evidence = Evidence { run: &run, script: &script, code: self.code, is_tapped };
+        let evidence = Evidence { run: &run, code: self.code, is_tapped, needs_snapshots };
         let mut explanation =
             vec![Block::Text(format!("{} {}: {text}", verdict.word(), property.name()))];
         let drawing = time_line::draw(&run);
@@ -103,9 +106,10 @@ impl Examiner<'_> {
     }
 
     /// Leaves out all that the failure does not need. A shorter run has to fail twice, so that it fails reliably.
-    fn shrink(&self, mut best: Script, property: Property) -> Result<Script, Error> {
-        let (mut runner, deadline) =
-            (Runner::new(self.command, Detail::Calls), self.deadline.renewed(TIME_TO_SHRINK));
+    /// Also returns whether the run has been taken without its snapshots, and has not failed.
+    fn shrink(&self, mut best: Script, property: Property) -> Result<(Script, bool), Error> {
+        let mut runner = Runner::new(self.command, Detail::Calls);
+        let deadline = self.deadline.renewed(TIME_TO_SHRINK.max(self.time_limit / 10));
         let mut adopt = |best: &mut Script, shorter: Script| -> Result<bool, Error> {
             for seed in shorter.seed..shorter.seed + SEEDS {
                 let script = Script { seed, ..shorter.clone() };
@@ -123,10 +127,11 @@ impl Examiner<'_> {
             let fewer = Script { servers: 3, ..best.clone() };
             adopt(&mut best, fewer)?;
         }
+        let mut needs_snapshots = false;
         if best.maxraftstate != NO_SNAPSHOTS {
             let mut without = Script { maxraftstate: NO_SNAPSHOTS, ..best.clone() };
             without.steps.retain(|it| it.action != Action::Snapshot);
-            adopt(&mut best, without)?;
+            needs_snapshots = !adopt(&mut best, without)? && !deadline.is_over();
         }
         // A long log mostly matters only for the snapshots that it causes.
         while let Some(place) =
@@ -144,7 +149,7 @@ impl Examiner<'_> {
             shorter.steps.drain(range);
             Ok::<_, Error>(adopt(&mut best, shorter)?.then_some(best.steps.len()))
         })?;
-        Ok(best)
+        Ok((best, needs_snapshots))
     }
 
     /// Takes a run in a new process until it fails again, if possible with the tap. Returns whether that was.

@@ -25,6 +25,13 @@ pub(super) struct Event {
     pub(super) text: String,
 }
 
+impl Event {
+    /// Returns the length of its texts.
+    pub(super) fn bytes(&self) -> usize {
+        self.op.len() + self.key.len() + self.value.len() + self.text.len()
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Kind {
@@ -75,6 +82,7 @@ pub(super) struct Answer {
     pub(super) error: String,
     /// What a Get has returned.
     pub(super) read: Option<Register>,
+    has_versions: bool,
 }
 
 /// The state of a key.
@@ -141,7 +149,7 @@ pub(super) fn calls(events: &[Event]) -> Vec<Call> {
             && let Some(call) = calls.iter_mut().rfind(|it| it.clerk == event.clerk)
         {
             let read = (call.operation == Operation::Get).then_some(Register { value, version });
-            call.returned = Some((place, Answer { error: event.text.clone(), read }));
+            call.returned = Some((place, Answer { error: event.text.clone(), read, has_versions }));
         }
     }
     calls
@@ -162,9 +170,6 @@ pub(super) fn judge(calls: &[Call]) -> Judgement {
         operation: call.operation.clone(),
         invoked: call.invoked as u64,
         outcome: match call.returned.clone() {
-            Some((_, answer)) if answer.error == "ErrMaybe" && answer.read.is_none() => {
-                Outcome::Unknown
-            }
             Some((place, answer)) => Outcome::Ok { returned: place as u64, answer },
             None => Outcome::Unknown,
         },
@@ -185,7 +190,8 @@ pub(super) fn judge(calls: &[Call]) -> Judgement {
     }
 }
 
-/// The lab's specification of a key, of all years.
+/// The lab's specification of a key, of all years. As in the course's `models1/kv.go`, `ErrMaybe` hides only whether
+/// the version has matched. That model refuses a Put to a missing key with `ErrVersion`, and the handout with `ErrNoKey`.
 struct Lab;
 
 impl Model for Lab {
@@ -210,16 +216,18 @@ impl Model for Lab {
         let written = |value: String, version| Some(Register { value, version });
         let same_if = |holds: bool| holds.then(|| state.clone());
         match (operation, answer.map_or("OK", |it| &it.error)) {
-            (Operation::Get, "OK") => {
-                same_if(answer.is_none_or(|it| it.read.as_ref() == Some(state)))
-            }
+            (Operation::Get, "OK") => same_if(answer.is_none_or(|it| {
+                it.read.as_ref() == Some(state) && (state.version > 0 || !it.has_versions)
+            })),
             (Operation::Get, "ErrNoKey") => same_if(state.version == 0),
             (Operation::Put(value), _) => written(value.clone(), 0),
             (Operation::Append(value), _) => written(state.value.clone() + value, 0),
-            (Operation::PutIf(value, version), "OK") if *version == state.version => {
+            (Operation::PutIf(value, version), "OK" | "ErrMaybe") if *version == state.version => {
                 written(value.clone(), version.wrapping_add(1))
             }
-            (Operation::PutIf(_, version), "ErrVersion") => same_if(*version != state.version),
+            (Operation::PutIf(_, version), "ErrVersion" | "ErrMaybe") => {
+                same_if(*version != state.version)
+            }
             (Operation::PutIf(_, version), "ErrNoKey") => {
                 same_if(*version != 0 && state.version == 0)
             }
@@ -283,29 +291,56 @@ impl fmt::Display for Call {
 mod tests {
     use super::{Answer, Call, Judgement, Operation, Register, judge};
 
-    /// Judges a Put with version 0 that has this error, and a later Get that sees it or not.
-    fn is_possible(error: &str, is_seen: bool) -> bool {
-        let call = |operation, invoked, error: &str, read| Call {
+    /// Judges calls that follow each other, each with its error and with what it has read.
+    fn is_possible(calls: &[(Operation, &str, Option<Register>)]) -> bool {
+        let call = |((operation, error, read), invoked): ((_, &str, _), usize)| Call {
             clerk: 0,
             key: "k".to_owned(),
             operation,
             invoked,
-            returned: Some((invoked + 1, Answer { error: error.to_owned(), read })),
+            returned: Some((
+                invoked + 1,
+                Answer { error: error.to_owned(), read, has_versions: true },
+            )),
         };
-        let read = Some(Register { value: "a".to_owned(), version: 1 });
-        let calls = [
-            call(Operation::PutIf("a".to_owned(), 0), 0, error, None),
-            call(Operation::Get, 2, if is_seen { "OK" } else { "ErrNoKey" }, read),
-        ];
+        let calls: Vec<_> = calls.iter().cloned().zip((0..).step_by(2)).map(call).collect();
         matches!(judge(&calls), Judgement::Linearizable)
     }
 
+    fn put(version: u64, error: &str) -> (Operation, &str, Option<Register>) {
+        (Operation::PutIf("a".to_owned(), version), error, None)
+    }
+
+    fn get(value: &str, version: u64) -> (Operation, &str, Option<Register>) {
+        (Operation::Get, "OK", Some(Register { value: value.to_owned(), version }))
+    }
+
+    const MISSING: (Operation, &str, Option<Register>) = (Operation::Get, "ErrNoKey", None);
+
     #[test]
-    fn only_err_maybe_leaves_open_whether_a_put_has_taken_effect() {
-        let of = |error| [true, false].map(|is_seen| is_possible(error, is_seen));
-        assert_eq!(of("OK"), [true, false]);
-        assert_eq!(of("ErrMaybe"), [true, true]);
-        assert_eq!(of("ErrVersion"), [false, false]);
-        assert_eq!(of("ErrWrongLeader"), [false, false]);
+    fn a_put_with_the_present_version_writes_before_it_returns() {
+        for error in ["OK", "ErrMaybe"] {
+            assert!(is_possible(&[put(0, error), get("a", 1)]));
+            assert!(!is_possible(&[put(0, error), MISSING]));
+        }
+        assert!(!is_possible(&[put(0, "ErrVersion")]));
+        assert!(!is_possible(&[put(0, "ErrWrongLeader")]));
+    }
+
+    #[test]
+    fn a_put_with_an_old_version_writes_nothing() {
+        for error in ["ErrVersion", "ErrMaybe"] {
+            assert!(is_possible(&[put(0, "OK"), put(0, error), get("a", 1)]));
+            assert!(!is_possible(&[put(0, "OK"), put(0, error), get("a", 2)]));
+        }
+    }
+
+    #[test]
+    fn a_missing_key_gives_no_ok() {
+        for error in ["ErrNoKey", "ErrVersion", "ErrMaybe"] {
+            assert!(is_possible(&[put(1, error), MISSING]));
+        }
+        assert!(!is_possible(&[put(1, "OK")]));
+        assert!(!is_possible(&[get("", 0)]));
     }
 }

@@ -101,9 +101,14 @@ fn check_service(
         Built::Program(command, _) => {
             let code = Code { files, package: name };
             search(
-                &Examiner { folder: &folder, command: &command, code: &code, deadline },
+                &Examiner {
+                    folder: &folder,
+                    command: &command,
+                    code: &code,
+                    deadline,
+                    time_limit: time,
+                },
                 options,
-                time,
             )
         }
         Built::Nothing(cause) => Ok(Outcome::cannot_check(&cause)),

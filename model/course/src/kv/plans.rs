@@ -9,7 +9,7 @@ use super::script::Action::{
     Begin, Break, Call, Crash, Cut, Deafen, DelayReply, DelayRequest, Elect, Finish, Grow, Heal,
     LoseReply, Lossy, Pause, Rejoin, Release, Send, Snapshot,
 };
-use super::script::Op::{self, Append, Get, Put, StalePut};
+use super::script::Op::{self, Append, Get, GetMissing, Put, PutMissing, StalePut};
 use super::script::Role::{All, Apart, Follower, Leader};
 use super::script::{MAX_RAFT_STATE, NO_SNAPSHOTS, Script, Step};
 
@@ -194,6 +194,13 @@ impl Features {
         let incidents: Vec<_> =
             (0..incidents).map(|_| pick(&self.incidents(), &mut digit)).collect();
         Script::new(number as u64, self.around(&self.trouble(fate, op, &incidents), 3))
+    }
+
+    /// Returns a run with calls to a key that does not exist.
+    pub(super) fn missing_key(self) -> Script {
+        let ops: &[Op] =
+            if self.versions { &[GetMissing, PutMissing, GetMissing] } else { &[GetMissing] };
+        Script::new(1, ops.iter().map(|op| Call.by(TROUBLED, *op)).collect())
     }
 
     /// Returns a run in which the log would grow beyond its limit while a follower is cut off.

@@ -23,7 +23,10 @@ const LONGEST_LINE: u64 = 1 << 20;
 
 /// The most events that are kept of a run, and the most that wait to be read.
 const MOST_EVENTS: usize = 100_000;
-const MOST_WAITING: usize = 256;
+const MOST_WAITING: usize = 64;
+
+/// The most that the texts of a run's events may have, in MiB.
+const MOST_TEXT: usize = 32;
 
 const NO_ANSWER: &str =
     "The process was killed, perhaps for lack of memory, or it has written to descriptor 3.";
@@ -139,7 +142,7 @@ impl<'c> Runner<'c> {
             // The end of its output shows that a process has ended.
             let _ = input.write_all(format!("{job}\n").as_bytes());
         }
-        let mut events = Vec::new();
+        let (mut events, mut bytes) = (Vec::new(), 0);
         while !deadline.is_over() {
             let exit = match process.events.recv_timeout(POLL_INTERVAL) {
                 Ok(event) if event.kind == Kind::End => {
@@ -151,7 +154,12 @@ impl<'c> Runner<'c> {
                 Ok(_) if events.len() == MOST_EVENTS => {
                     (Property::Harness, format!("A run has more than {MOST_EVENTS} events."))
                 }
+                Ok(_) if bytes > MOST_TEXT << 20 => (
+                    Property::Harness,
+                    format!("The events of a run have more than {MOST_TEXT} MiB."),
+                ),
                 Ok(event) => {
+                    bytes += event.bytes();
                     events.push(event);
                     continue;
                 }

@@ -1,4 +1,6 @@
-//! A run as a list of steps; `go/kv/steps.go` takes them. Every list is a run that the course's network allows.
+//! A run as a list of steps; `go/kv/steps.go` takes them.
+//!
+//! Its network loses and delays messages as labrpc does, but it can delay the request of a clerk for longer.
 
 use std::fmt::Write as _;
 
@@ -11,6 +13,9 @@ pub(super) const MAX_RAFT_STATE: i32 = 1000;
 
 /// The value of `maxraftstate` that asks for no snapshots.
 pub(super) const NO_SNAPSHOTS: i32 = -1;
+
+/// A key that no run creates. So a late copy of a request cannot find its version there.
+pub(super) const MISSING_KEY: &str = "missing";
 
 /// A run. After its last step the network heals, and all calls have to end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -88,6 +93,10 @@ pub(super) enum Op {
     Append,
     /// A Put with a version that is outdated.
     StalePut,
+    /// A Get of [`MISSING_KEY`].
+    GetMissing,
+    /// A Put with version 1 to that key.
+    PutMissing,
 }
 
 impl Action {

@@ -11,6 +11,7 @@ use super::history::{Kind, can};
 use super::plans::{Features, MANY_CALLS, first_run, long_run};
 use super::runner::{Detail, Property, Run, Runner};
 use super::script::{MAX_RAFT_STATE, Script};
+use super::service::has_tapped_start;
 use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::options::Options;
@@ -29,6 +30,7 @@ const LIMITS: &str =
 enum Task {
     /// All runs with one call in trouble, and so many incidents.
     Family(u32),
+    MissingKey,
     LongRun,
     LongAbsence,
     /// Random runs, with seeds from the first number up to the second.
@@ -36,8 +38,9 @@ enum Task {
 }
 
 /// What a check does, each with the most that it takes of the time that is left, in percent.
-const TASKS: [(Task, u32); 9] = [
+const TASKS: [(Task, u32); 10] = [
     (Task::Family(0), 100),
+    (Task::MissingKey, 100),
     (Task::LongRun, 100),
     (Task::Family(1), 100),
     (Task::LongAbsence, 100),
@@ -49,7 +52,7 @@ const TASKS: [(Task, u32); 9] = [
 ];
 
 /// The tasks that have to end for `HOLDS` are the first ones.
-const NEEDED: usize = 4;
+const NEEDED: usize = 5;
 
 /// How far a task has come.
 #[derive(Clone, Copy, Default)]
@@ -95,19 +98,15 @@ struct Search<'s> {
 type Failed = (Script, (Property, String));
 
 /// Checks a service until the first violation that its test confirms.
-pub(super) fn search(
-    examiner: &Examiner<'_>,
-    options: &Options<'_>,
-    time: Duration,
-) -> Result<Outcome, Error> {
-    let deadline = examiner.deadline.renewed(time);
+pub(super) fn search(examiner: &Examiner<'_>, options: &Options<'_>) -> Result<Outcome, Error> {
+    let deadline = examiner.deadline.renewed(examiner.time_limit);
     let first = Runner::new(examiner.command, Detail::Commands)
         .take(&first_run(), deadline.renewed(TIME_FOR_FIRST_RUN))?;
     let Some(first) = first else {
         return Ok(Outcome::cannot_check("A run without faults has not ended."));
     };
-    if let Some(missing) = missing(&first) {
-        return Ok(Outcome::of(Verdict::NotYet, missing));
+    if let Some(outcome) = unwritten(&first, has_tapped_start(examiner.code.files)) {
+        return Ok(outcome);
     }
     let features = Features {
         versions: can(&first.events, "versions"),
@@ -148,22 +147,26 @@ pub(super) fn search(
     Ok(search.outcome(deadline.is_interrupted()))
 }
 
-/// Returns what shows that a service is not written, if a run without faults does.
-fn missing(first: &Run) -> Option<&'static str> {
+/// Returns the outcome of a service that is not written, or may not be, if a run without faults shows that.
+fn unwritten(first: &Run, is_start_tapped: bool) -> Option<Outcome> {
     let (property, text) = first.failure.as_ref()?;
+    let not_yet = |line| Some(Outcome::of(Verdict::NotYet, line));
+    // The Start that the course hands out claims to lead, and returns the index -1.
+    let is_accepted = first.events.iter().any(|it| it.kind == Kind::Started && it.number > 0);
     match property {
         Property::NoPanic => {
-            let text = text.to_lowercase();
-            ["implement", "todo"]
-                .iter()
-                .any(|it| text.contains(it))
-                .then_some("It panics at a part that is not written.")
+            let message = text.lines().next()?.to_lowercase();
+            not_yet("It panics at a part that is not written.")
+                .filter(|_| message.contains("implement") || message.contains("todo"))
         }
         Property::Harness => None,
         _ if !first.has(Kind::Call) => None,
-        _ if !first.has(Kind::Leads) => Some("Its Raft elects no leader."),
-        _ if !first.has(Kind::Applied) => Some("No call of a clerk leads to a command on applyCh."),
-        _ => None,
+        _ if !first.has(Kind::Leads) => not_yet("Its Raft elects no leader."),
+        _ if is_accepted || first.has(Kind::Applied) => None,
+        _ if is_start_tapped => not_yet("No call of a clerk leads to a command in the log."),
+        _ => Some(Outcome::cannot_check(
+            "No command is applied, and a Start with other types than the course's cannot be watched.",
+        )),
     }
 }
 
@@ -171,7 +174,7 @@ impl Search<'_> {
     fn size(&self, task: Task) -> usize {
         match task {
             Task::Family(incidents) => self.features.family_size(incidents),
-            Task::LongRun => 1,
+            Task::MissingKey | Task::LongRun => 1,
             Task::LongAbsence => usize::from(self.features.snapshots),
             Task::Random(from, to) => to - from,
         }
@@ -193,6 +196,7 @@ impl Search<'_> {
             tally.begun += 1;
             Some(match task {
                 Task::Family(incidents) => features.of_family(incidents, place),
+                Task::MissingKey => features.missing_key(),
                 Task::LongRun => long_run(),
                 Task::LongAbsence => features.long_absence(),
                 Task::Random(from, _) => features.random_run(from + place),
@@ -280,7 +284,11 @@ impl Search<'_> {
             TASKS.into_iter().enumerate().filter(|it| self.tallies[it.0].ended > 0)
         {
             let (Tally { ended, missed, .. }, size) = (self.tallies[number], self.size(task));
-            let extent = if ended == size { "all" } else { "not ended after" };
+            let extent = match self.is_complete(number) {
+                true => "all",
+                false if ended == size => "does not count after",
+                false => "not ended after",
+            };
             match task {
                 Task::Family(incidents) => {
                     let choices = match incidents {
@@ -298,6 +306,7 @@ impl Search<'_> {
                         runs(ended, "run")
                     ));
                 }
+                Task::MissingKey => lines.push(format!("{}: {}", title(task), runs(ended, "run"))),
                 Task::LongRun | Task::LongAbsence => {}
                 Task::Random(..) => random += ended,
             }
@@ -306,14 +315,12 @@ impl Search<'_> {
             return lines;
         }
         lines.push(runs(random, "random run"));
-        if self.features.snapshots {
+        let has_ended = |task| (0..NEEDED).any(|it| TASKS[it].0 == task && self.is_complete(it));
+        let has_long_runs = has_ended(Task::LongRun) && has_ended(Task::LongAbsence);
+        if has_long_runs && self.features.snapshots {
             let limit = format!("8 times maxraftstate ({MAX_RAFT_STATE})");
             lines.push(format!("after {MANY_CALLS} calls, the Raft state is within {limit}"));
-        } else if TASKS
-            .iter()
-            .position(|it| it.0 == Task::LongRun)
-            .is_some_and(|it| self.is_complete(it))
-        {
+        } else if has_long_runs {
             lines.push(format!(
                 "Snapshots are not yet written: no server has one after {MANY_CALLS} calls."
             ));
@@ -334,7 +341,41 @@ fn title(task: Task) -> String {
         Task::Family(0) => "one call in trouble".to_owned(),
         Task::Family(1) => "one call in trouble, with 1 incident".to_owned(),
         Task::Family(incidents) => format!("one call in trouble, with {incidents} incidents"),
+        Task::MissingKey => "a key that does not exist".to_owned(),
         Task::LongRun | Task::LongAbsence => "a long log".to_owned(),
         Task::Random(..) => "random runs".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Kind, Property, Run, Verdict, unwritten};
+    use crate::kv::history::Event;
+
+    /// Returns the verdict on a first run with a call and a leader, in which `Start` returns this index.
+    fn verdict(failure: (Property, &str), index: i64, is_start_tapped: bool) -> Option<Verdict> {
+        let event = |kind| Event { kind, number: index, ..Event::default() };
+        let run = Run {
+            events: [Kind::Leads, Kind::Call, Kind::Started].map(event).into(),
+            calls: Vec::new(),
+            failure: Some((failure.0, failure.1.to_owned())),
+            conflict: Vec::new(),
+        };
+        unwritten(&run, is_start_tapped).map(|it| it.verdict)
+    }
+
+    #[test]
+    fn a_service_is_unwritten_only_if_raft_is_known_to_have_no_command() {
+        let failure = (Property::CallsEnd, "");
+        assert_eq!(verdict(failure, 1, true), None);
+        assert_eq!(verdict(failure, -1, true), Some(Verdict::NotYet));
+        assert_eq!(verdict(failure, -1, false), Some(Verdict::Incomplete));
+    }
+
+    #[test]
+    fn only_the_message_of_a_panic_says_that_a_part_is_not_written() {
+        let of = |text| verdict((Property::NoPanic, text), 1, true);
+        assert_eq!(of("panic: TODO\n  in Get (server.go:1)"), Some(Verdict::NotYet));
+        assert_eq!(of("panic: nil map\n  in waitToDo (server.go:1)"), None);
     }
 }

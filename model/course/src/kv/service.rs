@@ -89,7 +89,7 @@ pub(super) fn tapped(files: &Files) -> Files {
     tapped
 }
 
-/// Returns the files with a call in each loop that may wait without a pause; see `go/kv/spin.go`.
+/// Returns the files with a call in each loop that has no counter and no range; see `go/kv/spin.go`.
 pub(super) fn with_turns(files: &Files) -> Files {
     let (mut changed, mut loops) = (Files::new(), 0);
     for (path, text) in files {
@@ -121,6 +121,11 @@ pub(super) fn with_turns(files: &Files) -> Files {
 
 fn folder_of(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |it| it.0)
+}
+
+/// Returns whether the tap sees what `Start` returns.
+pub(super) fn has_tapped_start(files: &Files) -> bool {
+    files.values().any(|text| text.lines().any(is_start))
 }
 
 /// Returns whether a line begins the course's `Start`, with or without names for the results.

@@ -12,7 +12,7 @@ const SERVER_1: &str = "src/kvraft1/server.go";
 const CLERK_1: &str = "src/kvraft1/client.go";
 const RSM: &str = "src/kvraft1/rsm/rsm.go";
 
-/// A check ends at its first violation, so this costs nothing.
+/// A check ends at its first violation, so this costs nothing. It also leaves the time to shorten a run wholly.
 const NO_HURRY: [&str; 2] = ["--time-limit", "10m"];
 
 const IS_NEW: &str = "op.Sequence > kv.Done[op.Clerk]";
@@ -110,6 +110,34 @@ fn a_table_of_duplicates_that_is_not_in_the_snapshot_is_found() {
 fn a_retry_that_is_refused_needs_err_maybe() {
     let course = without_err_maybe().edit(SERVER_1, "op == kv.Last[op.Clerk]", "false");
     is_found(&course, &["-> ErrVersion", "has to return ErrMaybe", "Look at Put (client.go:"]);
+}
+
+#[test]
+fn a_clerk_that_gives_up_with_err_maybe_is_found() {
+    let gives_up = "if op.Writes { return Reply{Err: \"ErrMaybe\"}, true }\nck.leader = ";
+    is_found(
+        &with_versions().edit(CLERK_1, "ck.leader = ", gives_up),
+        &["-> ErrMaybe", "a clerk that gives up"],
+    );
+}
+
+#[test]
+fn a_get_of_a_missing_key_needs_err_no_key() {
+    let course = with_versions().edit(
+        SERVER_1,
+        "\tcase !exists && (",
+        "\tcase !exists && !op.Writes:\nreturn Reply{Err: \"OK\"}\ncase !exists && (",
+    );
+    is_found(&course, &["X C0 Get -> \"\"", "a key that does not exist"]);
+}
+
+#[test]
+#[ignore = "left to the night for its time"]
+fn a_put_with_a_version_must_not_create_a_key() {
+    let course = with_versions()
+        .edit(SERVER_1, "(!op.Writes || op.Version > 0)", "!op.Writes")
+        .edit(SERVER_1, "case op.Version !=", "case exists && op.Version !=");
+    is_found(&course, &["version 1) -> OK", "a key that does not exist"]);
 }
 
 #[test]
@@ -220,12 +248,16 @@ fn the_written_test_fails_until_the_service_is_repaired() {
 #[test]
 fn correct_services_get_no_alarm() {
     for course in [with_append(), with_versions()] {
-        // How far the runs come depends on the machine.
-        let text = check(&course, &["--time-limit", "1s"]).text;
-        assert!(
-            text.contains("key/value HOLDS") || text.contains("A longer --time-limit"),
-            "{text}"
-        );
+        // How far the runs come depends on the machine, so a slow one gets more time.
+        let has_ended = |limit: &&str| {
+            let text = check(&course, &["--time-limit", limit]).text;
+            assert!(
+                text.contains("key/value HOLDS") || text.contains("A longer --time-limit"),
+                "{text}"
+            );
+            text.contains("11 fates): all 33 runs") && text.contains("does not exist: 1 run")
+        };
+        assert!(["1s", "4s", "30s", "10m"].iter().any(has_ended));
     }
 }
 
