@@ -191,7 +191,8 @@ pub(super) fn judge(calls: &[Call]) -> Judgement {
 }
 
 /// The lab's specification of a key, of all years. As in the course's `models1/kv.go`, `ErrMaybe` hides only whether
-/// the version has matched. That model refuses a Put to a missing key with `ErrVersion`, and the handout with `ErrNoKey`.
+/// the version has matched. That model refuses a Put to a missing key with `ErrVersion`, and the handout with
+/// `ErrNoKey`, so both are right.
 struct Lab;
 
 impl Model for Lab {
