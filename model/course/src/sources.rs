@@ -54,7 +54,8 @@ impl Sources {
         deadline: Deadline<'_>,
     ) -> Result<Sources, Error> {
         let own = go_files(&solution.package)?;
-        let is_of_cmu = !own.iter().any(|(_, text)| text.contains(MAKE));
+        let has = |function| own.iter().any(|(_, text)| text.contains(function));
+        let is_of_cmu = has(NEW_PEER) && !has(MAKE);
         let (make, rpc) = if is_of_cmu { (NEW_PEER, "rpc") } else { (MAKE, "labrpc") };
         // A file that is left out of the build may have another package.
         let own = own.iter().sorted_by_key(|(_, text)| !text.contains(make));
