@@ -2,7 +2,7 @@
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use raft_driver::{Control, Input, Property};
+use raft_driver::{Control, Input, Property, Server as _};
 use raft_hunt::{Check, End, Feature, Harm, Method, hunt_with, replay};
 use raft_testing::size;
 
