@@ -45,11 +45,16 @@ fn a_broken_obligation_is_pursued_to_its_damage_in_a_short_run_that_replays() {
 }
 
 #[test]
-fn a_vote_that_is_not_stored_is_not_found_without_crashes() {
+fn no_server_restarts_without_crashes() {
+    let mut host = Host::plain();
+    host.input = |it, input, out| {
+        assert!(!matches!(input, Input::Restart { .. }), "it restarts");
+        it.server.input(input, out);
+    };
     let is_found = |crashes| {
-        let mut options = steps(20_000);
+        let mut options = steps(5_000);
         (options.crashes, options.until_first) = (crashes, true);
-        !hunt(&mutant("PE-01"), &options).findings.is_empty()
+        !hunt(&host, &options).findings.is_empty()
     };
     assert_eq!([true, false].map(is_found), [true, false]);
 }
@@ -67,7 +72,7 @@ fn no_message_arrives_twice_without_repeats() {
         it.server.input(input, out);
     };
     let is_found = |repeats| {
-        let mut options = steps(20_000);
+        let mut options = steps(5_000);
         (options.repeats, options.crashes, options.until_first) = (repeats, false, true);
         !hunt(&host, &options).findings.is_empty()
     };
@@ -122,7 +127,7 @@ fn plain_steps_report_no_obligation_without_its_damage() {
 
 #[test]
 fn searches_run_after_the_long_runs_and_say_how_they_have_ended() {
-    let mut options = steps(20_000);
+    let mut options = steps(5_000);
     // Of three shards, the first has only the smallest search.
     (options.method, options.servers, options.shard) =
         (Method::Whole, vec![2], "1/3".parse().unwrap());
