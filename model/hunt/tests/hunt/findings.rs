@@ -127,7 +127,7 @@ fn plain_steps_report_no_obligation_without_its_damage() {
 
 #[test]
 fn searches_run_after_the_long_runs_and_say_how_they_have_ended() {
-    let mut options = steps(5_000);
+    let mut options = steps(20_000);
     // Of three shards, the first has only the smallest search.
     (options.method, options.servers, options.shard) =
         (Method::Whole, vec![2], "1/3".parse().unwrap());
