@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_core::{NodeId, ReadId};
+use raft_core::{Membership, NodeId, ReadId};
 use raft_driver::{Action, DriverError, Input, Output, PropertySet, Role, RunStep, View};
 use raft_view::history::Fact;
 use raft_view::properties::Property;
 
 use crate::check::{Breach, Check, Harm};
 use crate::hosts::{Hosts, Path, Reaction, place};
-use crate::judge::ledger::Ledger;
+use crate::judge::ledger::{Ledger, log};
 use crate::judge::{self, Shown};
 use crate::network::{Fate, Network, Packet};
 use crate::script::{Event, Mention, Script, Trigger};
@@ -109,6 +109,11 @@ impl Cluster {
 
     pub(crate) fn leads(&self, server: u64) -> bool {
         self.view(server).role == Role::Leader
+    }
+
+    /// Returns the latest configuration in the log of a server.
+    pub(crate) fn members(&self, server: u64) -> &Membership {
+        self.ledger.latest(log(&self.ledger.servers[place(server)]))
     }
 
     pub(crate) fn script(&self) -> Script {

@@ -16,7 +16,7 @@ use crate::network::Packet;
 pub(crate) const MOST_SERVERS: usize = 5;
 
 /// The most answers in the cache. Then it begins anew.
-const MOST_ANSWERS: usize = 10_000;
+const MOST_ANSWERS: usize = 2_000;
 
 /// Returns the place of a server, from 0 on.
 pub(crate) fn place(server: u64) -> usize {

@@ -9,10 +9,11 @@
 //! | real servers and their network | `hosts`, `network` |
 //! | what a step breaks | `check`, `judge` |
 //! | one run | `script`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
-//! | long runs | `mix`, `shapes`, `situations`, `relations`, `walk`, `moves`, `reach`, `long_runs` |
+//! | long runs | `mix`, `shapes`, `situations`, `relations`, `walk`, `moves`, `absence`, `reach`, `long_runs` |
 //! | findings | `incident`, `finding`, `board` |
 //! | the hunt | `options`, `hunter`, `searches`, `hunt`, `report`, `show` |
 
+mod absence;
 mod board;
 mod capabilities;
 mod check;

@@ -24,7 +24,10 @@ use crate::walk::{Goal, Group, Stop, Walk};
 const RECOVERY_SHARE: u64 = 30;
 
 /// The share of the steps that plain runs have, in percent. They reach what no move aims at.
-const PLAIN_SHARE: u64 = 15;
+const PLAIN_SHARE: u64 = 10;
+
+/// The share of the steps that absences have, in percent.
+const ABSENCE_SHARE: u64 = 40;
 
 /// The most clusters that runs for damage keep, for one number of servers and one theme.
 const ROOM_FOR_DAMAGE: usize = 300;
@@ -46,7 +49,18 @@ struct Ground {
     weight: u64,
     steps: u64,
     steps_in_recovery: u64,
-    plain_steps: u64,
+    /// The steps of the runs of each [`Kind`].
+    steps_by_kind: [u64; 3],
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// Single steps from the first cluster on.
+    Plain,
+    /// The absence of a server, and what follows from it.
+    Absence,
+    /// Some moves after a rare shape or a rare step.
+    Moves,
 }
 
 pub(crate) struct LongRuns {
@@ -144,14 +158,23 @@ impl LongRuns {
             return Ok(Vec::new());
         };
         let Means { hosts, capabilities, reach } = means;
-        let (shapes, situations) = (&mut ground.shapes, &mut ground.situations);
-        let is_due = *goal == Goal::Cause && ground.plain_steps * 100 < ground.steps * PLAIN_SHARE;
-        let rare = (!*is_plain && !is_due && rng.bool()).then(|| situations.choose(rng)).flatten();
-        let (mut cluster, mix) = match &rare {
-            _ if *is_plain => (shapes.first().clone(), Mix::plain(capabilities)),
-            _ if is_due => (shapes.first().clone(), Mix::plain(capabilities).within(ground.theme)),
-            Some((cluster, ..)) => (cluster.clone(), Mix::draw(rng, capabilities, ground.theme)),
-            None => (shapes.choose(rng), Mix::draw(rng, capabilities, ground.theme)),
+        let kind = if *is_plain { Kind::Plain } else { ground.due(*goal) };
+        let (shapes, situations, theme) =
+            (&mut ground.shapes, &mut ground.situations, ground.theme);
+        let rare = (kind == Kind::Moves && rng.bool()).then(|| situations.choose(rng)).flatten();
+        let mut cluster = match &rare {
+            Some((cluster, ..)) => cluster.clone(),
+            None if kind == Kind::Plain => shapes.first().clone(),
+            None if kind == Kind::Absence && *goal == Goal::Cause && rng.u8(..4) > 0 => {
+                shapes.first().clone()
+            }
+            None => shapes.choose(rng),
+        };
+        let mix = match kind {
+            Kind::Plain if *is_plain => Mix::plain(capabilities),
+            Kind::Plain => Mix::plain(capabilities).within(theme),
+            Kind::Absence => Mix::draw(rng, capabilities, theme).mild(),
+            Kind::Moves => Mix::draw(rng, capabilities, theme),
         };
         let (began, longest, goal) = (hosts.steps, shapes.longest(), *goal);
         let walk = Walk {
@@ -171,20 +194,22 @@ impl LongRuns {
             recoveries,
             walk,
             shapes,
-            may_recover: allowance.is_some() || is_due,
+            may_recover: allowance.is_some() || (kind == Kind::Plain && !*is_plain),
             in_recovery: 0,
             incidents: Vec::new(),
         };
         let walked = match rare {
-            _ if *is_plain || is_due => run.plain(),
+            _ if kind == Kind::Plain => run.plain(),
+            _ if kind == Kind::Absence => run.absence(theme),
             Some((_, server, chosen)) => run.after_rare_step(server, chosen),
             None => run.moves(2..=4),
         };
         let (mut incidents, in_recovery) = (run.incidents, run.in_recovery);
         let steps = hosts.steps - began;
         ground.steps += steps + 1;
-        ground.steps_in_recovery += in_recovery;
-        ground.plain_steps += if is_due { steps + 1 } else { 0 };
+        ground.steps_in_recovery +=
+            if kind == Kind::Absence { in_recovery / 2 } else { in_recovery };
+        ground.steps_by_kind[kind as usize] += steps + 1;
         reach.steps += steps;
         reach.count(&cluster);
         if let Err(Stop::Driver(error)) = walked {
@@ -207,7 +232,18 @@ impl Ground {
             weight,
             steps: 0,
             steps_in_recovery: 0,
-            plain_steps: 0,
+            steps_by_kind: [0; 3],
+        }
+    }
+
+    /// Returns the kind of run that has had less than its share.
+    fn due(&self, goal: Goal) -> Kind {
+        let lacks = |kind, share| self.steps_by_kind[kind as usize] * 100 < self.steps * share;
+        match goal {
+            Goal::Cause if lacks(Kind::Plain, PLAIN_SHARE) => Kind::Plain,
+            Goal::Cause if lacks(Kind::Absence, ABSENCE_SHARE) => Kind::Absence,
+            Goal::Damage if lacks(Kind::Absence, ABSENCE_SHARE / 3) => Kind::Absence,
+            _ => Kind::Moves,
         }
     }
 }
@@ -226,7 +262,7 @@ struct LongRun<'r, 'd> {
 impl LongRun<'_, '_> {
     fn plain(&mut self) -> Result<(), Stop> {
         (0..PLAIN_STEPS).try_for_each(|_| self.walk.single_step())?;
-        self.recover(true)
+        self.recover(Some(self.last()))
     }
 
     /// Goes on from the step of a server, for which a run has done so some times before.
@@ -235,7 +271,10 @@ impl LongRun<'_, '_> {
             probe(&mut self.walk, &mut self.incidents)?;
         }
         let is_fresh = self.walk.rng.u32(..=before) == 0;
-        self.recover(is_fresh)?;
+        self.recover(is_fresh.then_some(server))?;
+        if is_fresh && self.walk.cluster.events.last().is_some_and(|it| it.crash_after.is_some()) {
+            aside(&mut self.walk, &mut self.incidents, |walk| walk.rival_of(server))?;
+        }
         self.walk.move_after(server)?;
         self.look_around(if is_fresh { 50 } else { 10 })?;
         self.moves(0..=2)
@@ -244,26 +283,29 @@ impl LongRun<'_, '_> {
     /// Makes some moves, and looks at the shapes that they lead to.
     fn moves(&mut self, number: RangeInclusive<u8>) -> Result<(), Stop> {
         for _ in 0..self.walk.rng.u8(number) {
-            if self.walk.chance(self.walk.mix.absence) {
-                self.absence()?;
-            } else {
-                self.walk.any_move()?;
-                self.look_around(5)?;
-            }
+            self.walk.any_move()?;
+            self.look_around(5)?;
         }
         Ok(())
     }
 
-    /// Lets a server be absent, come back, and show what it has made of that.
-    fn absence(&mut self) -> Result<(), Stop> {
-        let server = self.walk.absence()?;
-        self.look_around(5)?;
-        if self.walk.chance(80) {
-            self.walk.return_of(server)?;
-            self.look_around(10)?;
+    /// Lets a server be absent, come back, and show in several ways what it has made of that.
+    fn absence(&mut self, theme: Theme) -> Result<(), Stop> {
+        let Some(absence) = self.walk.absence(theme)? else { return Ok(()) };
+        self.look_around(0)?;
+        for _ in 0..if absence.has_stale_members() { 2 } else { 0 } {
+            self.try_recovery(Some(absence.server))?;
         }
-        self.walk.move_after(server)?;
-        self.look_around(30)
+        if self.walk.chance(90) {
+            self.walk.return_of(absence)?;
+            self.look_around(0)?;
+        }
+        if self.walk.chance(if absence.has_stale_members() { 15 } else { 60 }) {
+            self.try_recovery(Some(absence.server))?;
+        }
+        aside(&mut self.walk, &mut self.incidents, |walk| walk.aftermath(absence))?;
+        self.walk.takeover(absence)?;
+        self.look_around(10)
     }
 
     /// Keeps the cluster after a move if it is rare in some way, and tries what may follow from it. A recovery is
@@ -279,15 +321,23 @@ impl LongRun<'_, '_> {
             probe(walk, &mut self.incidents)?;
         }
         let is_due = self.walk.chance(percent);
-        self.recover(is_due)
+        self.recover(is_due.then(|| self.last()))
     }
 
-    /// Lets a copy of the cluster recover, with the servers that have the rarest relation. Unless it `is_due`, a
-    /// relation that was tried often is seldom tried again. Recoveries have only their share of the steps.
-    fn recover(&mut self, is_due: bool) -> Result<(), Stop> {
-        if !self.may_recover {
-            return Ok(());
-        }
+    /// Returns the server of the last step.
+    fn last(&self) -> u64 {
+        self.walk.cluster.events.last().map_or(0, |event| event.server)
+    }
+
+    /// Tries a recovery, unless those have had their share of the steps.
+    fn recover(&mut self, due: Option<u64>) -> Result<(), Stop> {
+        if self.may_recover { self.try_recovery(due) } else { Ok(()) }
+    }
+
+    /// Lets a copy of the cluster recover, with the servers that have the rarest relation. Unless one is `due` with
+    /// some server, a relation that was tried often is seldom tried again.
+    fn try_recovery(&mut self, due: Option<u64>) -> Result<(), Stop> {
+        let (is_due, last) = (due.is_some(), due.unwrap_or_else(|| self.last()));
         let (walk, tried) = (&mut self.walk, &mut *self.recoveries);
         let mut trials = recovery::trials(walk.cluster);
         // The fewer servers are up, the more each is needed. With all of them, each has to catch up.
@@ -302,10 +352,13 @@ impl LongRun<'_, '_> {
         let rarest = |keys: &[u64]| {
             keys.iter().map(|key| tried.get(key).copied().unwrap_or(0)).min().unwrap_or(20)
         };
-        let last = walk.cluster.events.last().map_or(0, |event| event.server);
         let trials = trials.into_iter().map(|trial| (keys(&trial), trial));
-        let rating =
-            |(keys, trial): &(Vec<u64>, Trial)| (is_due && !trial.up.contains(&last), rarest(keys));
+        // A leader repairs what the others get wrong, so half of the recoveries that are due go without it.
+        let down = walk.newest_leader(Group::ALL).filter(|_| is_due && walk.rng.bool());
+        let rating = |(keys, trial): &(Vec<u64>, Trial)| {
+            let has_leader = down.is_some_and(|it| trial.up.contains(&it));
+            (is_due && !trial.up.contains(&last), has_leader, rarest(keys))
+        };
         let Some((keys, mut trial)) = trials.min_by_key(rating) else { return Ok(()) };
         if !is_due && walk.rng.u32(..=rarest(&keys).saturating_pow(2)) > 0 {
             return Ok(());
@@ -327,19 +380,27 @@ impl LongRun<'_, '_> {
     }
 }
 
+/// Makes some moves in a copy of the cluster, and notes what they find.
+fn aside<'w, 'd>(
+    walk: &mut Walk<'w, 'd>,
+    incidents: &mut Vec<Incident>,
+    moves: impl FnOnce(&mut Walk<'w, 'd>) -> Result<(), Stop>,
+) -> Result<(), Stop> {
+    let cluster = walk.cluster.clone();
+    let ended = moves(walk);
+    if let Err(Stop::Driver(_)) = ended {
+        return ended;
+    }
+    incidents.push(Incident::new(std::mem::replace(walk.cluster, cluster), None));
+    Ok(())
+}
+
 /// Tries to elect each server that lacks a decided entry, in a copy of the cluster without faults.
 fn probe(walk: &mut Walk<'_, '_>, incidents: &mut Vec<Incident>) -> Result<(), Stop> {
-    let (cluster, mix) = (walk.cluster.clone(), std::mem::take(&mut walk.mix));
-    let ledger = &cluster.ledger;
-    for lacking in ledger.servers.iter().filter(|it| ledger.decided_in(log(it)) < ledger.decided())
-    {
-        let ended = walk.campaign(lacking.id.0, Group::ALL, 3);
-        let copy = std::mem::replace(walk.cluster, cluster.clone());
-        match ended {
-            Ok(()) => {}
-            Err(Stop::Found) => incidents.push(Incident::new(copy, None)),
-            Err(error) => return Err(error),
-        }
+    let (ledger, mix) = (&walk.cluster.ledger, std::mem::take(&mut walk.mix));
+    let lacking = ledger.servers.iter().filter(|it| ledger.decided_in(log(it)) < ledger.decided());
+    for server in lacking.map(|it| it.id.0).collect_vec() {
+        aside(walk, incidents, |walk| walk.campaign(server, Group::ALL, 3))?;
     }
     walk.mix = mix;
     Ok(())

@@ -35,8 +35,6 @@ pub(crate) struct Mix {
     pub(crate) delay: u8,
     /// A leader sends heartbeats before it has the answers to earlier ones.
     pub(crate) haste: u8,
-    /// A move is the absence of a minority.
-    pub(crate) absence: u8,
     /// In a spell of replication, a follower is not heard.
     pub(crate) mute: u8,
     pub(crate) crash: u8,
@@ -71,7 +69,6 @@ impl Mix {
             late: rate(!is_orderly, &[0, 5, 20, 40]),
             delay: rate(true, &[0, 0, 50, 100]),
             haste: rate(true, &[0, 0, 0, 0, 20]),
-            absence: rate(true, &[0, 0, 50]),
             mute: rate(true, &[0, 0, 0, 70]),
             crash: rate(true, &[0, 0, 0, 8]),
             torn: rate(true, &[0, 0, 0, 0, 5, 20]),
@@ -105,6 +102,11 @@ impl Mix {
             timer: rate(Feature::CheckQuorum, 5).max(rate(Feature::LeaderSilent, 20)),
             ..Mix::default()
         }
+    }
+
+    /// Returns the mix without the faults that would cut an absence short. That has faults of its own.
+    pub(crate) fn mild(self) -> Mix {
+        Mix { order: self.order, delay: self.delay, ..Mix::default() }
     }
 
     /// Returns the mix without the features that a theme lacks.

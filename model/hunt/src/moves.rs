@@ -7,12 +7,10 @@ use raft_core::NodeId;
 use raft_driver::{Input, Role};
 
 use crate::capabilities::Feature;
-use crate::hosts::place;
-use crate::judge::ledger::log;
 use crate::walk::{Group, Stop, Walk};
 
 /// The most messages of one exchange.
-const MOST_MESSAGES: usize = 40;
+pub(crate) const MOST_MESSAGES: usize = 40;
 
 impl Walk<'_, '_> {
     pub(crate) fn any_move(&mut self) -> Result<(), Stop> {
@@ -36,7 +34,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Makes a move that shows what a rare step, or an absence, has done to a server.
+    /// Makes a move that shows what a rare step has done to a server.
     pub(crate) fn move_after(&mut self, server: u64) -> Result<(), Stop> {
         match self.rng.u8(..13) {
             0..3 => {
@@ -44,10 +42,10 @@ impl Walk<'_, '_> {
                 self.talk(group, MOST_MESSAGES, None)
             }
             3..7 if self.cluster.leads(server) => self.spell(server),
-            3..7 => self.election_of(server),
+            3..7 => self.election_of(server).map(drop),
             7 | 8 => {
                 self.give(server, Input::Restart { writes: None })?;
-                self.election_of(server)
+                self.election_of(server).map(drop)
             }
             9 if !self.cluster.network.is_ordered => {
                 (0..8).try_for_each(|_| self.deliver_late(Some(server)))
@@ -58,7 +56,7 @@ impl Walk<'_, '_> {
     }
 
     /// Lets another server ask this one for its vote, in the term that it has now.
-    fn rival_of(&mut self, server: u64) -> Result<(), Stop> {
+    pub(crate) fn rival_of(&mut self, server: u64) -> Result<(), Stop> {
         let (term, vote) = (self.cluster.view(server).term, self.cluster.view(server).voted_for);
         let rival = vote.filter(|_| self.rng.bool()).unwrap_or_else(|| self.any_server());
         let behind = term.saturating_sub(self.cluster.view(rival).term);
@@ -69,62 +67,13 @@ impl Walk<'_, '_> {
         self.talk(Group::of([server, rival]), MOST_MESSAGES, None)
     }
 
-    /// Cuts a minority off, and lets the others go on without it. Returns the first server of that minority.
-    pub(crate) fn absence(&mut self) -> Result<u64, Stop> {
-        let leader = self.newest_leader(Group::ALL).filter(|_| self.rng.bool());
-        let absent = leader.unwrap_or_else(|| self.any_server());
-        let companion =
-            if self.cluster.size() == 5 && self.chance(80) { self.any_server() } else { absent };
-        if self.cluster.leads(absent) && self.chance(75) {
-            self.work(absent)?;
-            self.talk(Group::of([absent, companion]), MOST_MESSAGES, None)?;
-        }
-        let others =
-            self.cluster.ids().filter(|id| ![absent, companion].contains(id)).collect_vec();
-        let is_mute = self.chance(10 + self.mix.mute);
-        let group =
-            if is_mute { Group::ALL.with_mute(absent) } else { Group::of(others.iter().copied()) };
-        for _ in 0..if others.is_empty() { 0 } else { self.pick(&[1, 1, 2, 3]) } {
-            if self.newest_leader(group).is_none_or(|leader| leader == absent) || self.chance(10) {
-                let candidate = self.pick(&others);
-                self.campaign(candidate, group, 3)?;
-                self.exchange(candidate, group, MOST_MESSAGES)?;
-            }
-            let Some(leader) = self.newest_leader(group) else { continue };
-            self.work(leader)?;
-            (0..self.pick(&[1, 2]))
-                .try_for_each(|_| self.exchange(leader, group, MOST_MESSAGES))?;
-            if self.mix.snapshot > 0 && self.chance(70) {
-                self.give(leader, Input::Snapshot)?;
-            }
-        }
-        if self.mix.snapshot > 0 && self.rng.bool() {
-            self.give(absent, Input::Snapshot)?;
-        }
-        if self.capabilities.has(Feature::Reads) && self.chance(80) {
-            self.stale_read(absent)?;
-        }
-        Ok(absent)
-    }
-
-    /// Lets the leader bring a server up to date, or a part of the way.
-    pub(crate) fn return_of(&mut self, server: u64) -> Result<(), Stop> {
-        let Some(leader) = self.newest_leader(Group::ALL) else { return Ok(()) };
-        let pair = Group::of([leader, server]);
-        if !self.chance(self.mix.delay / 2) {
-            self.within(pair).into_iter().try_for_each(|letter| self.lose(letter))?;
-        }
-        let most = self.pick(&[1, 3, MOST_MESSAGES, MOST_MESSAGES]);
-        (0..self.pick(&[1, 2, 3])).try_for_each(|_| self.exchange(leader, pair, most))
-    }
-
-    fn newest_leader(&self, group: Group) -> Option<u64> {
+    pub(crate) fn newest_leader(&self, group: Group) -> Option<u64> {
         let leaders = self.cluster.ids().filter(|id| group.has(*id) && self.cluster.leads(*id));
         leaders.max_by_key(|id| self.cluster.view(*id).term)
     }
 
     /// Lets a deposed leader read, and hear from those who still follow it.
-    fn stale_read(&mut self, leader: u64) -> Result<(), Stop> {
+    pub(crate) fn stale_read(&mut self, leader: u64) -> Result<(), Stop> {
         if !self.cluster.leads(leader) {
             return Ok(());
         }
@@ -142,8 +91,7 @@ impl Walk<'_, '_> {
 
     /// Returns a server with so many others: mostly voters of its own configuration.
     fn group(&mut self, server: u64, size: impl FnOnce(&mut Self, usize) -> usize) -> Group {
-        let ledger = &self.cluster.ledger;
-        let members = ledger.latest(log(&ledger.servers[place(server)]));
+        let members = self.cluster.members(server);
         let mut others = self.cluster.ids().filter(|id| *id != server).collect_vec();
         // At first, all servers are alike.
         if !self.cluster.events.is_empty() {
@@ -161,7 +109,12 @@ impl Walk<'_, '_> {
     }
 
     /// Lets messages within a group arrive, until none is left or a server leads.
-    fn talk(&mut self, group: Group, most: usize, until_leader: Option<u64>) -> Result<(), Stop> {
+    pub(crate) fn talk(
+        &mut self,
+        group: Group,
+        most: usize,
+        until_leader: Option<u64>,
+    ) -> Result<(), Stop> {
         for _ in 0..most {
             if until_leader.is_some_and(|id| self.cluster.leads(id)) || !self.deliver(group)? {
                 break;
@@ -176,18 +129,34 @@ impl Walk<'_, '_> {
         if Some(candidate) == leader {
             candidate = self.any_server();
         }
-        self.election_of(candidate)
+        self.election_of(candidate).map(drop)
     }
 
-    fn election_of(&mut self, candidate: u64) -> Result<(), Stop> {
+    /// Lets a server campaign. Returns the group in which it has done so.
+    pub(crate) fn election_of(&mut self, candidate: u64) -> Result<Group, Stop> {
+        // A server that counts by stale members wins with those who have no vote any more.
+        let members = self.cluster.members(candidate);
+        let is_outsider = |id: &u64| *id != candidate && !members.is_voter(NodeId(*id));
+        let outsiders = self.cluster.ids().filter(is_outsider).collect_vec();
+        if !outsiders.is_empty() && self.chance(60) {
+            let group = Group::of(outsiders.into_iter().chain([candidate]));
+            self.campaign(candidate, group, 1)?;
+            if self.cluster.leads(candidate) {
+                return Ok(group);
+            }
+        }
         let group = self
             .group(candidate, |walk, most| walk.pick(&[most, most, most, most, most, 5, most - 1]));
-        let timeouts = self.pick(&[1, 3, 4]);
+        // A server that lacks a decided entry must not win, however often it tries.
+        let ledger = &self.cluster.ledger;
+        let lacks = ledger.decided_in(&ledger.servers[crate::hosts::place(candidate)].log.entries)
+            < ledger.decided();
+        let timeouts = self.pick(if lacks { &[1, 1, 2, 3] } else { &[1, 3, 3, 4] });
         self.campaign(candidate, group, timeouts)?;
         if self.cluster.leads(candidate) && self.chance(self.mix.late) {
             (0..4).try_for_each(|_| self.deliver_late(Some(candidate)))?;
         }
-        Ok(())
+        Ok(group)
     }
 
     /// Lets a server campaign in a group, until it leads or has had so many timeouts.
@@ -198,7 +167,7 @@ impl Walk<'_, '_> {
         timeouts: u8,
     ) -> Result<(), Stop> {
         if !self.chance(self.mix.delay) {
-            self.within(group).into_iter().try_for_each(|letter| self.lose(letter))?;
+            self.lose_within(group)?;
         }
         self.depose(candidate, group)?;
         for _ in 0..timeouts {
@@ -262,7 +231,7 @@ impl Walk<'_, '_> {
             self.group(leader, |walk, most| walk.pick(&[1, 2, 2, most, most, most, 5]))
         };
         if !self.chance(self.mix.delay) && self.chance(25) {
-            self.within(group).into_iter().try_for_each(|letter| self.lose(letter))?;
+            self.lose_within(group)?;
         }
         for _ in 0..self.pick(&[1, 1, 2, 3]) {
             let most = self.pick(&[1, 2, 4, 8, MOST_MESSAGES, MOST_MESSAGES]);
@@ -275,11 +244,11 @@ impl Walk<'_, '_> {
     fn work(&mut self, leader: u64) -> Result<(), Stop> {
         let changes_first = self.rng.bool();
         if changes_first && self.chance(self.mix.change) {
-            self.change(leader)?;
+            self.change(leader, None)?;
         }
         (0..self.pick(&[0, 0, 0, 1, 1, 2])).try_for_each(|_| self.propose(leader))?;
         if !changes_first && self.chance(self.mix.change) {
-            self.change(leader)?;
+            self.change(leader, None)?;
         }
         if self.chance(self.mix.read) {
             self.read(leader)?;
@@ -288,7 +257,7 @@ impl Walk<'_, '_> {
     }
 
     /// Lets at most so many messages arrive within a group. If there are none, the leader's timers run out first.
-    fn exchange(&mut self, leader: u64, group: Group, most: usize) -> Result<(), Stop> {
+    pub(crate) fn exchange(&mut self, leader: u64, group: Group, most: usize) -> Result<(), Stop> {
         let is_quiet = self.within(group).is_empty();
         if self.chance(if is_quiet { 90 } else { 20 }) {
             self.fail_calls(leader, group)?;

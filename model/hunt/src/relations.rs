@@ -26,7 +26,16 @@ pub(crate) fn relations(cluster: &Cluster, servers: &[u64]) -> Vec<(u64, Situati
     let outline = |id: u64| {
         let (server, members) = (whole(id), ledger.latest(log(whole(id))));
         let seat = (members.is_voter(NodeId(id)), members.learners.contains(&NodeId(id)));
-        (server.role, seat, members.is_joint(), pending(id), members == ledger.latest(&decided))
+        let is_compacted =
+            members.is_joint() && cluster.view(id).log.iter().all(|it| it.voters.is_none());
+        (
+            server.role,
+            seat,
+            members.is_joint(),
+            is_compacted,
+            pending(id),
+            members == ledger.latest(&decided),
+        )
     };
     let snapshot = |id: u64| Index(cluster.view(id).snapshot.index);
     let relation = |other: u64| {

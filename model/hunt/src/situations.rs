@@ -120,7 +120,7 @@ impl Step<'_> {
 
 /// Returns whether a candidate asks other servers for votes than those that its log names. It may use stale members.
 fn asks_others(cluster: &Cluster, server: u64, sent: &[Arc<Packet>]) -> bool {
-    let members = cluster.ledger.latest(log(&cluster.ledger.servers[place(server)]));
+    let members = cluster.members(server);
     let is_asked = |id: u64| sent.iter().any(|packet| packet.to == id);
     !sent.is_empty()
         && cluster.ids().any(|id| id != server && is_asked(id) != members.is_voter(NodeId(id)))

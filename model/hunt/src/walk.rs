@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use fastrand::Rng;
 use itertools::Itertools as _;
+use raft_core::{Membership, NodeId};
 use raft_driver::{DriverError, Input, Role, View};
 
 use crate::capabilities::{Capabilities, Feature, Optional};
 use crate::cluster::{Cluster, Stimulus};
-use crate::hosts::{Hosts, Reaction, hash, place};
-use crate::judge::ledger::log;
+use crate::hosts::{Hosts, Reaction, hash};
 use crate::mix::{Mix, Order};
 use crate::network::{Fate, Packet};
 use crate::reach::Reach;
@@ -185,6 +185,10 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
+    pub(crate) fn lose_within(&mut self, group: Group) -> Result<(), Stop> {
+        self.within(group).into_iter().try_for_each(|letter| self.lose(letter))
+    }
+
     /// Lets an earlier message arrive: at this server, or at any. Of a few, it is the one whose like has arrived least.
     pub(crate) fn deliver_late(&mut self, at: Option<u64>) -> Result<(), Stop> {
         let (cluster, network) = (&*self.cluster, &self.cluster.network);
@@ -270,15 +274,16 @@ impl Walk<'_, '_> {
         if id <= MOST_READS { self.give(leader, Input::Read { id }) } else { Ok(()) }
     }
 
-    /// Asks a leader for other members: mostly for one server more or less.
-    pub(crate) fn change(&mut self, leader: u64) -> Result<(), Stop> {
-        let ledger = &self.cluster.ledger;
-        let mut members = ledger.latest(log(&ledger.servers[place(leader)])).clone();
-        for _ in 0..self.pick(&[1, 1, 1, 1, 1, 2, 2, 3]) {
+    /// Asks a leader for other members: mostly for one server more or less, which may be a given one.
+    pub(crate) fn change(&mut self, leader: u64, mut about: Option<u64>) -> Result<(), Stop> {
+        let mut members = self.cluster.members(leader).clone();
+        for _ in 0..if about.is_some() { 1 } else { self.pick(&[1, 1, 1, 1, 1, 2, 2, 3]) } {
             // A server that is gone comes back more often than by chance.
-            let ids = [self.any_server(), self.any_server()].map(raft_core::NodeId);
+            let ids = [self.any_server(), self.any_server()].map(NodeId);
             let id = ids.into_iter().find(|id| !members.voters.contains(id)).unwrap_or(ids[0]);
-            let learns = self.capabilities.has(Feature::Learners) && self.chance(25);
+            let id = about.take().map_or(id, NodeId);
+            let learns = self.capabilities.has(Feature::Learners)
+                && self.chance(if members.voters.contains(&id) { 40 } else { 20 });
             let (votes, learned) = (members.voters.remove(&id), members.learners.remove(&id));
             if learns && !learned {
                 members.learners.insert(id);
@@ -286,12 +291,16 @@ impl Walk<'_, '_> {
                 members.voters.insert(id);
             }
         }
+        self.change_to(leader, &members)
+    }
+
+    pub(crate) fn change_to(&mut self, leader: u64, members: &Membership) -> Result<(), Stop> {
         let asked = self.cluster.count(|it| matches!(it, Input::ChangeMembers { .. }));
         if members.voters.is_empty() || asked >= MOST_CHANGES {
             return Ok(());
         }
         let [voters, learners] =
-            [members.voters, members.learners].map(|ids| ids.iter().map(|id| id.0).collect());
+            [&members.voters, &members.learners].map(|ids| ids.iter().map(|id| id.0).collect());
         self.give(leader, Input::ChangeMembers { voters, learners })
     }
 
@@ -300,8 +309,7 @@ impl Walk<'_, '_> {
         let to = self.any_server();
         self.give(leader, Input::Transfer { to })?;
         if to == leader || self.rng.bool() {
-            let letters = self.within(Group::of([leader, to]));
-            letters.into_iter().try_for_each(|letter| self.lose(letter))?;
+            self.lose_within(Group::of([leader, to]))?;
             self.give(leader, Input::EndTransfer)?;
         }
         Ok(())
@@ -329,7 +337,7 @@ impl Walk<'_, '_> {
                 self.give(server, Input::ElectionTimeout)?;
             }
         } else if self.chance(self.mix.change) {
-            self.change(server)?;
+            self.change(server, None)?;
         } else if self.chance(self.mix.transfer) {
             self.transfer(server)?;
         } else if self.chance(40) {
