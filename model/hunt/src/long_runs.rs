@@ -108,6 +108,8 @@ impl LongRuns {
                 weight * (2 + u64::from(snapshots)) * (2 + u64::from(members)),
             )
         });
+        // The first thread also has to search, so it gets the grounds with the fewest features.
+        let themes = themes.sorted_by_key(|(_, theme, _)| (theme.members, theme.snapshots));
         // The grounds lie on a line, each as long as its weight. Each thread gets an equal part of the line.
         let all: u64 = themes.clone().map(|(.., weight)| weight).sum();
         let (own, mut end) = (thread as u64 * all..(thread as u64 + 1) * all, 0);

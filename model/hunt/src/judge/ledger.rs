@@ -45,6 +45,8 @@ impl Step<'_> {
 pub(crate) struct Reign {
     pub(crate) term: Term,
     pub(crate) leader: NodeId,
+    /// Whether the leader crashed in the step in which it won. If it was the only voter, its term may still be free.
+    pub(crate) is_torn: bool,
     /// The longest log that the leader has had.
     pub(crate) log: Arc<[Entry]>,
     /// The highest index that the leader has committed with good reason, even if it crashed in that step.
@@ -165,7 +167,7 @@ impl Ledger {
     }
 
     /// Notes all that others may rightly rely on after a step, even if the server crashes in the middle of it.
-    pub(crate) fn note(&mut self, step: &Step<'_>) {
+    pub(crate) fn note(&mut self, step: &Step<'_>, is_torn: bool) {
         let (after, own) = (step.after, place(step.after.id.0));
         let (term, entries) = (after.term, log(after));
         if let Some(candidate) = after.voted_for {
@@ -183,7 +185,15 @@ impl Ledger {
                 had[place(server.id.0)] = agreement(log(server), entries);
             }
             let (leader, log, commit) = (after.id, entries.into(), Index::ZERO);
-            self.reigns.push(Reign { term, leader, log, commit, acknowledged: had, kept: had });
+            self.reigns.push(Reign {
+                term,
+                leader,
+                is_torn,
+                log,
+                commit,
+                acknowledged: had,
+                kept: had,
+            });
         }
         // A server that takes entries and campaigns in one step has had them in the term that it leaves.
         let campaigns =

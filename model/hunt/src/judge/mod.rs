@@ -63,7 +63,10 @@ pub(crate) fn open(views: &[Arc<View>]) -> Ledger {
     };
     let mut ledger = Ledger::new((1..).zip(views).map(whole).collect(), history);
     for (server, shown) in ledger.servers.clone().iter().zip(views) {
-        ledger.note(&Step { before: server, after: server, shown, restarts: false, vote: None });
+        ledger.note(
+            &Step { before: server, after: server, shown, restarts: false, vote: None },
+            false,
+        );
     }
     ledger
 }
@@ -103,11 +106,13 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
     };
     let after = Arc::new(unfold(&replaced, folded));
     let step = Step { before: &before, after: &after, shown: view, restarts, vote };
-    let wins = elections::wins(ledger, &step) && !shown.is_torn;
+    let wins = elections::wins(ledger, &step);
+    ledger.reigns.retain(|reign| !(wins && reign.is_torn && reign.term == after.term));
+    let wins = wins && !shown.is_torn;
     let cast = elections::cast(ledger, &step, wins);
     let voted = cast.map_or(Ok(()), |vote| elections::vote(ledger, &step, vote));
     ledger.cast_votes.extend(cast);
-    ledger.note(&step);
+    ledger.note(&step, shown.is_torn);
     let commit = commits::commit(ledger, &step);
     let new = commit.as_ref().ok().copied().flatten();
     if let Some(Commit { term, index }) = new {

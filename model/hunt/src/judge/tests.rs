@@ -107,6 +107,18 @@ fn a_removed_leader_may_commit_and_step_down_in_one_step() {
 }
 
 #[test]
+fn a_term_is_still_free_if_its_only_voter_crashed_before_it_stored_its_vote() {
+    let log = "-1 {1,2}1 {1}1";
+    let alone = format!(
+        "n1 L1 [-1 {{1,2}}1] c1; n2 F1 v1 [-1 {{1,2}}1]; n1 L1 [-1 {{1,2}}1] c2; n1 L1 [{log}] c3; n2 F1 v1 [{log}]"
+    );
+    let torn =
+        format!("restarts n1 F1 v1 [{log}]; torn n1 L2 [{log} -2] c4; restarts n1 F2 [{log}]");
+    let other = format!("n2 C2 [{log}]; grants n1 F2 v2 [{log}]; n2 L2 [{log} -2 -2]");
+    assert_breaks(COMMITS, &format!("{alone}; {torn}; {other}"), &[]);
+}
+
+#[test]
 fn a_follower_may_acknowledge_entries_and_campaign_in_one_step() {
     let elected = "n1 C1 []; grants n2 F1 v1 []; n1 L1 [-1]";
     assert_breaks(elected, "n2 C2 [-1]; n1 L1 [-1] c1 n2=1", &[]);
