@@ -8,8 +8,6 @@ package harness
 import (
 	"encoding/json"
 	"os"
-	"runtime"
-	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,26 +49,13 @@ func Main(makeRaft any) {
 		config.Profile.Make, os.Stdout = makeRaft, checker
 		raftdriver.ServeInBubble(raftdriver.Driver{Start: config.start, WholeSteps: true, MostStarts: mostStarts})
 	}
-	// Only a test gets virtual time.
-	test := testing.InternalTest{Name: "Lab", F: func(t *testing.T) { serve(t, makeRaft) }}
-	testing.Main(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{test}, nil, nil)
-}
-
-func serve(t *testing.T, makeRaft any) {
-	runtime.GOMAXPROCS(1)
-	debug.SetGCPercent(400)
-	locks.Turn = &turn
-	go watch()
-	for jobs := json.NewDecoder(os.Stdin); jobs.More(); {
-		var j job
-		must(jobs.Decode(&j))
+	serveJobs(watch, func(t *testing.T, j job) {
 		j.Profile.Make = makeRaft
 		working.Store(true)
 		result := j.run(t)
 		working.Store(false)
 		tell("end", result)
-	}
-	os.Exit(0)
+	})
 }
 
 func (j job) run(t *testing.T) *failure {

@@ -3,34 +3,18 @@
 #[cfg(test)]
 mod tests;
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::process::Stdio;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::thread;
-
-use raft_support::process::shell;
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::damage::{Damage, Failure};
-use crate::deadline::{Deadline, POLL_INTERVAL};
+use crate::deadline::Deadline;
 use crate::error::Error;
-use crate::exit_cause::cause_of_exit;
-use crate::go::Running;
+use crate::process::{Limits, Process};
 use crate::record::{RunRecord, StepRecord};
 use crate::script::{Script, ScriptStep};
 use crate::stage::{Features, Profile, Stage};
 
-/// The servers of old runs stay in memory, so a process is replaced after so many.
-const MOST_JOBS: usize = 200;
-
-const LONGEST_LINE: u64 = 16 << 20;
-
-/// The most lines that wait to be read.
-const MOST_WAITING: usize = 256;
-
-const NO_ANSWER: &str =
-    "The process was killed, perhaps for lack of memory, or it has written to descriptor 3.";
+const LIMITS: Limits = Limits { jobs: 200, bytes_of_a_line: 16 << 20, waiting: 256 };
 
 /// How much the harness reports of a run.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
@@ -54,13 +38,7 @@ enum Line {
 pub(crate) struct Harness {
     pub(crate) command: String,
     pub(crate) profile: Profile,
-    process: Option<Process>,
-}
-
-struct Process {
-    running: Running,
-    lines: Receiver<Line>,
-    jobs: usize,
+    process: Option<Process<Line>>,
 }
 
 impl Harness {
@@ -137,13 +115,11 @@ impl Harness {
         if deadline.is_over() {
             return Ok(None);
         }
-        let usable = self.process.take().filter(|it| it.jobs < MOST_JOBS);
-        let mut process = usable.map_or_else(|| Process::start(&self.command), Ok)?;
         job["profile"] = json!(self.profile);
-        process.give(&job);
+        let mut process = Process::with_job(self.process.take(), &self.command, LIMITS, &job)?;
         let mut played = RunRecord::default();
-        while !deadline.is_over() {
-            match process.lines.recv_timeout(POLL_INTERVAL) {
+        while let Some(line) = process.line(deadline) {
+            match line {
                 Ok(Line::Profile(profile)) => self.profile = profile,
                 Ok(Line::Step(step)) => played.steps.push((step, None)),
                 Ok(Line::Record(record)) => match played.steps.last_mut() {
@@ -157,40 +133,9 @@ impl Harness {
                     self.process = (!has_ended).then_some(process);
                     return Ok(Some(played));
                 }
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => {
-                    played.failure = Some(match process.running.errors_at_exit() {
-                        Some(errors) => cause_of_exit(&errors),
-                        None => Failure::of_harness(NO_ANSWER.to_owned()),
-                    });
-                    return Ok(Some(played));
-                }
+                Err(exit) => return Ok(Some(RunRecord { failure: Some(exit), ..played })),
             }
         }
         Ok(None)
-    }
-}
-
-impl Process {
-    fn start(command: &str) -> Result<Process, Error> {
-        let mut running =
-            Running::start(shell(command).stdin(Stdio::piped()).stdout(Stdio::piped()))?;
-        let mut output = BufReader::new(running.group.child.stdout.take().expect("it is piped"));
-        let (sender, lines) = mpsc::sync_channel(MOST_WAITING);
-        let read = move || {
-            let mut line = Vec::new();
-            output.by_ref().take(LONGEST_LINE).read_until(b'\n', &mut line).ok()?;
-            serde_json::from_slice(&line).ok()
-        };
-        thread::spawn(move || std::iter::from_fn(read).all(|line| sender.send(line).is_ok()));
-        Ok(Process { running, lines, jobs: 0 })
-    }
-
-    fn give(&mut self, job: &serde_json::Value) {
-        self.jobs += 1;
-        if let Some(input) = &mut self.running.group.child.stdin {
-            // The end of its output shows that a process has ended.
-            let _ = input.write_all(format!("{job}\n").as_bytes());
-        }
     }
 }

@@ -9,7 +9,7 @@
 //! | job | files |
 //! | --- | --- |
 //! | find and build a solution | `solution`, `sources`, `package_layout`, `go*`, `instrument`, `notes`, `embedded`, `build_folder` |
-//! | run it | `harness`, `script`, `record`, `damage`, `exit_cause` |
+//! | run it | `process`, `harness`, `script`, `record`, `damage`, `exit_cause` |
 //! | look for damage | `check`, `options`, `stage`, `tasks`, `random_runs`, `hunt`, `search`, `script_of_run` |
 //! | explain a run | `shrink_script`, `counterexample`, `observer`, `cause`, `stall`, `run_table`, `test_file` |
 //! | the other labs | `kv`, `tinykv`, `part` |
@@ -38,6 +38,7 @@ mod observer;
 mod options;
 mod package_layout;
 mod part;
+mod process;
 mod random_runs;
 mod record;
 mod report;

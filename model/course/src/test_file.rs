@@ -26,20 +26,48 @@ pub(crate) struct TestFile<'t> {
 impl TestFile<'_> {
     /// Returns the file for a solution with this import path. It has a package of its own, so no name can clash.
     pub(crate) fn text(&self, import: &str) -> String {
-        let TestFile {
-            package, command, polls_votes, script: Script { servers, seed, steps }, ..
-        } = self;
-        let (imports, bodies) = merged(IN_TESTS.iter().map(|(_, text)| *text));
-        let failure = printable_line(self.failure.lines().next().unwrap_or_default());
+        let TestFile { package, command, polls_votes, failure, .. } = *self;
+        let Script { servers, seed, steps } = self.script;
         let steps = steps
             .iter()
             .zip(&self.actions)
             .map(|(step, action)| format!("\t\t// {action}\n\t\t{},\n", literal(step)))
             .join("");
+        let body = format!(
+            "\tconst servers, seed = {servers}, {seed}
+\tReplay(t, Solution{{Make: underTest.Make, PollsVotes: {polls_votes}}}, servers, seed, []Step{{
+{steps}\t}})"
+        );
+        Frame { beside: "raft.go", command, package, import, failure }
+            .around(&body, IN_TESTS.iter())
+    }
+}
+
+/// What the tests of all labs with a harness in virtual time say around their run.
+pub(crate) struct Frame<'f> {
+    /// The file beside which the test belongs.
+    pub(crate) beside: &'f str,
+    pub(crate) command: &'f str,
+    pub(crate) package: &'f str,
+    /// The import path of the package.
+    pub(crate) import: &'f str,
+    pub(crate) failure: &'f str,
+}
+
+impl Frame<'_> {
+    /// Returns the test with this body, followed by the files of a harness.
+    pub(crate) fn around<'h>(
+        &self,
+        body: &str,
+        harness: impl Iterator<Item = &'h (&'h str, &'h str)>,
+    ) -> String {
+        let Frame { beside, command, package, import, failure } = self;
+        let (imports, bodies) = merged(harness.map(|(_, text)| *text));
+        let failure = printable_line(failure.lines().next().unwrap_or_default());
         format!(
             "//go:build go1.25
 
-// Written by raftcheck lab. Put it beside raft.go, and run: {command}
+// Written by raftcheck lab. Put it beside {beside}, and run: {command}
 
 package {package}_test
 
@@ -51,9 +79,7 @@ import (
 
 // When the test was written: {failure}
 func TestRaftcheck(t *testing.T) {{
-\tconst servers, seed = {servers}, {seed}
-\tReplay(t, Solution{{Make: underTest.Make, PollsVotes: {polls_votes}}}, servers, seed, []Step{{
-{steps}\t}})
+{body}
 }}
 
 // The rest of the file is the same for every run.
@@ -63,7 +89,7 @@ func TestRaftcheck(t *testing.T) {{
 }
 
 /// Returns the imports of some files, each once, and the rest of their lines. A clone may have them with CRLF.
-pub(crate) fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
+fn merged<'f>(files: impl Iterator<Item = &'f str>) -> (String, String) {
     let (mut imports, mut bodies) = (BTreeSet::new(), String::new());
     for file in files {
         let mut lines = file.lines().skip_while(|line| *line != "import (").skip(1);

@@ -1,7 +1,7 @@
 // Package harness runs a solution of the key/value lab of MIT's 6.5840, with its Raft and its clerks, in virtual time.
 //
-// It knows the solution only by reflection. A generated test contains all files but main.go, tap.go, spin.go,
-// message.go and stacks.go. The links in this folder are the files that it shares with the harness of the Raft lab.
+// It knows the solution only by reflection. A generated test contains all files but main.go, jobs.go, tap.go,
+// spin.go, message.go and stacks.go. The links in this folder are the files that it shares with the Raft lab.
 package harness
 
 import (
@@ -12,16 +12,12 @@ import (
 	"log"
 	"os"
 	"reflect"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	locks "harness/locks"
 )
 
 // job is a line of the checker.
@@ -54,26 +50,14 @@ func end(broken *failure) {
 // Main does the jobs on standard input.
 func Main(start, makeClerk any) {
 	must(os.Setenv("GODEBUG", os.Getenv("GODEBUG")+goSettings))
-	// Only a test gets virtual time.
-	test := testing.InternalTest{Name: "Lab", F: func(t *testing.T) { serve(t, Service{start, makeClerk}) }}
-	testing.Main(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{test}, nil, nil)
-}
-
-func serve(t *testing.T, service Service) {
-	runtime.GOMAXPROCS(1)
-	debug.SetGCPercent(400)
-	locks.Turn = &turn
-	go watch()
-	for jobs := json.NewDecoder(os.Stdin); jobs.More(); {
-		var j job
-		must(jobs.Decode(&j))
+	service := Service{start, makeClerk}
+	serveJobs(watch, func(t *testing.T, j job) {
 		if text := service.unknown(); text != "" {
 			end(&failure{"harness", text})
 		} else {
 			end(j.run(t, service))
 		}
-	}
-	os.Exit(0)
+	})
 }
 
 // unknown says why the service cannot be started; nothing if it can.

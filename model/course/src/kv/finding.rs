@@ -15,8 +15,9 @@ use super::time_line;
 use crate::build_folder::BuildFolder;
 use crate::deadline::Deadline;
 use crate::error::Error;
+use crate::exit_cause::cause_of_exit;
 use crate::part::{Block, GoTest, Violation};
-use crate::test_file::merged;
+use crate::test_file::Frame;
 use crate::verdict::Verdict;
 
 /// Shortening gets a tenth of the time limit, and at least this.
@@ -198,7 +199,7 @@ impl Examiner<'_> {
                 return suspected(NOT_CONFIRMED);
             };
             // Only `replay.go` ends a test in an orderly way.
-            let is_same = match exit_of(&errors) {
+            let is_same = match exit_of(cause_of_exit(&errors)) {
                 _ if errors.contains("the run breaks ") => {
                     errors.contains(&format!("breaks {}:", property.name()))
                 }
@@ -214,30 +215,13 @@ impl Examiner<'_> {
 
     /// Returns the test for a service with this import path. It has a package of its own, so no name can clash.
     fn test_file(&self, script: &Script, failure: &str, command: &str, import: &str) -> String {
-        let (imports, bodies) = merged(IN_TESTS.into_iter().flatten().map(|(_, text)| *text));
         let (package, script) = (&self.folder.sources.package, script.literal());
-        let failure = printable_line(failure.lines().next().unwrap_or_default());
-        format!(
-            "//go:build go1.25
-
-// Written by raftcheck lab. Put it beside the server.go of the key/value service, and run: {command}
-
-package {package}_test
-
-import (
-{imports}
-
-\tunderTest \"{import}\"
-)
-
-// When the test was written: {failure}
-func TestRaftcheck(t *testing.T) {{
-\tReplay(t, Service{{underTest.StartKVServer, underTest.MakeClerk}}, {script})
-}}
-
-// The rest of the file is the same for every run.
-{bodies}"
-        )
+        let beside = "the server.go of the key/value service";
+        let body = format!(
+            "\tReplay(t, Service{{underTest.StartKVServer, underTest.MakeClerk}}, {script})"
+        );
+        Frame { beside, command, package, import, failure }
+            .around(&body, IN_TESTS.into_iter().flatten())
     }
 }
 

@@ -1,35 +1,21 @@
 //! The process that takes runs; see `go/kv/main.go`. It is started again whenever a solution ends it.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::process::Stdio;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
-use std::thread;
-
-use raft_support::process::shell;
 use serde_json::json;
 
 use super::history::{Call, Event, Judgement, Kind, calls, judge};
 use super::script::Script;
-use crate::damage::Damage;
-use crate::deadline::{Deadline, POLL_INTERVAL};
+use crate::damage::{Damage, Failure};
+use crate::deadline::Deadline;
 use crate::error::Error;
-use crate::exit_cause::cause_of_exit;
-use crate::go::Running;
+use crate::process::{Limits, Process};
 
-/// The servers of old runs stay in memory, so a process is replaced after so many.
-const MOST_RUNS: usize = 60;
+const LIMITS: Limits = Limits { jobs: 60, bytes_of_a_line: 1 << 20, waiting: 64 };
 
-const LONGEST_LINE: u64 = 1 << 20;
-
-/// The most events that are kept of a run, and the most that wait to be read.
+/// The most events that are kept of a run.
 const MOST_EVENTS: usize = 100_000;
-const MOST_WAITING: usize = 64;
 
 /// The most that the texts of a run's events may have, in MiB.
 const MOST_TEXT: usize = 32;
-
-const NO_ANSWER: &str =
-    "The process was killed, perhaps for lack of memory, or it has written to descriptor 3.";
 
 /// What a run can break.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,13 +95,7 @@ impl Run {
 pub(super) struct Runner<'c> {
     command: &'c str,
     detail: Detail,
-    process: Option<Process>,
-}
-
-struct Process {
-    running: Running,
-    events: Receiver<Event>,
-    runs: usize,
+    process: Option<Process<Event>>,
 }
 
 impl<'c> Runner<'c> {
@@ -132,19 +112,13 @@ impl<'c> Runner<'c> {
         if deadline.is_over() {
             return Ok(None);
         }
-        let usable = self.process.take().filter(|it| it.runs < MOST_RUNS);
-        let mut process = usable.map_or_else(|| Process::start(self.command), Ok)?;
         let mut job = json!(script);
         job["detailed"] = json!(self.detail >= Detail::Requests);
         job["tapped"] = json!(self.detail == Detail::Commands);
-        process.runs += 1;
-        if let Some(input) = &mut process.running.group.child.stdin {
-            // The end of its output shows that a process has ended.
-            let _ = input.write_all(format!("{job}\n").as_bytes());
-        }
+        let mut process = Process::with_job(self.process.take(), self.command, LIMITS, &job)?;
         let (mut events, mut bytes) = (Vec::new(), 0);
-        while !deadline.is_over() {
-            let exit = match process.events.recv_timeout(POLL_INTERVAL) {
+        while let Some(event) = process.line(deadline) {
+            let exit = match event {
                 Ok(event) if event.kind == Kind::End => {
                     let has_ended =
                         events.last().is_some_and(|it: &Event| it.op == Property::Harness.name());
@@ -163,11 +137,7 @@ impl<'c> Runner<'c> {
                     events.push(event);
                     continue;
                 }
-                Err(RecvTimeoutError::Timeout) => continue,
-                Err(RecvTimeoutError::Disconnected) => match process.running.errors_at_exit() {
-                    Some(errors) => exit_of(&errors),
-                    None => (Property::Harness, NO_ANSWER.to_owned()),
-                },
+                Err(cause) => exit_of(cause),
             };
             return Ok(Some(Run::of(events, Some(exit))));
         }
@@ -175,24 +145,7 @@ impl<'c> Runner<'c> {
     }
 }
 
-/// Returns why a process has ended by itself, from the end of its standard error.
-pub(super) fn exit_of(errors: &str) -> (Property, String) {
-    let cause = cause_of_exit(errors);
+/// Returns what a process that has ended by itself breaks.
+pub(super) fn exit_of(cause: Failure) -> (Property, String) {
     (if cause.damage == Damage::Panic { Property::NoPanic } else { Property::Harness }, cause.text)
-}
-
-impl Process {
-    fn start(command: &str) -> Result<Process, Error> {
-        let mut running =
-            Running::start(shell(command).stdin(Stdio::piped()).stdout(Stdio::piped()))?;
-        let mut output = BufReader::new(running.group.child.stdout.take().expect("it is piped"));
-        let (sender, events) = mpsc::sync_channel(MOST_WAITING);
-        let read = move || {
-            let mut line = Vec::new();
-            output.by_ref().take(LONGEST_LINE).read_until(b'\n', &mut line).ok()?;
-            serde_json::from_slice(&line).ok()
-        };
-        thread::spawn(move || std::iter::from_fn(read).all(|event| sender.send(event).is_ok()));
-        Ok(Process { running, events, runs: 0 })
-    }
 }

@@ -15,7 +15,7 @@ pub(super) const IN_TESTS: [&[(&str, &str)]; 2] = [
 
 pub(super) const REST_OF_HARNESS: [&[(&str, &str)]; 2] = [
     embedded!("../../go/kv/"; "main.go" "tap.go" "spin.go"),
-    embedded!("../../go/"; "message.go" "stacks.go"),
+    embedded!("../../go/"; "jobs.go" "message.go" "stacks.go"),
 ];
 
 /// What the tap puts before the names of Raft's own `Make` and `Start`.
