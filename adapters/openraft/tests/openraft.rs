@@ -1,9 +1,11 @@
-//! What a search finds in openraft.
+//! What searches and hunts find in openraft.
 
 use openraft_driver::Openraft;
 use raft_driver::{
-    Answer, Bounds, Driver, Input, Pipe, Property, Request, Start, Trace, check, replay,
+    Answer, Bounds, Control, Driver, Input, Pipe, Property, Request, Start, StopReason, Trace,
+    check, replay,
 };
+use raft_hunt::{Method, Options, hunt_with};
 
 #[test]
 fn two_elections_hold_with_any_crashes() {
@@ -24,6 +26,17 @@ fn a_former_leader_sends_an_entry_of_its_successor() {
     let trace = Trace::parse(include_str!("../former-leader.jsonl")).unwrap();
     let run = replay(&Openraft::default(), &trace.bounds, trace.except, &trace.actions).unwrap();
     assert!(run.violation.is_some_and(|(_, all)| all.contains(Property::LogMatching)), "{run}");
+}
+
+#[test]
+fn a_hunt_finds_the_former_leader() {
+    let (mut options, control) = (Options::default(), Control::default());
+    (options.most_steps, options.threads, options.method) = (Some(60_000), 1, Method::LongRuns);
+    (options.servers, options.time) = (vec![5], std::time::Duration::from_hours(1));
+    let stop = |_: &_| control.stop(StopReason::Interrupted);
+    let report = hunt_with(&Openraft::default(), &options, &control, &stop).unwrap();
+    let name = report.findings.first().map(|finding| finding.cause.name());
+    assert_eq!(name.as_deref(), Some("follower-keeps-what-agrees: takes"), "{report}");
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use itertools::Itertools as _;
 use raft_core::NodeId;
-use raft_driver::{Input, View};
+use raft_driver::{Input, Role, View};
 
 use crate::capabilities::Feature;
 use crate::mix::Theme;
@@ -23,7 +23,7 @@ enum Plot {
     Undone,
     /// It comes back in the middle of a change.
     Midway,
-    /// It is cut off only from a message, which arrives when the members have changed.
+    /// It is cut off only from a message, which may arrive late, when the members have changed.
     Outdated,
 }
 
@@ -195,7 +195,7 @@ impl Walk<'_, '_> {
             }
             (0..4).try_for_each(|_| self.deliver_late(Some(server)))?;
         }
-        let campaigns = self.cluster.view(server).role == raft_driver::Role::Candidate;
+        let campaigns = self.cluster.view(server).role == Role::Candidate;
         self.talk(Group::ALL, if campaigns { MOST_MESSAGES } else { 6 }, Some(server))
     }
 

@@ -186,7 +186,8 @@ impl Cluster {
         let path = self.servers[place(server)].0.then(&input);
         let reaction = hosts.reaction(&path)?;
         let is_within = |done: &u64| matches!(&*reaction, Reaction::Done { output, .. } if *done < output.writes);
-        let crash_after = crash(&reaction).filter(|done| is_within(done) && !is_restart(&input));
+        let may_crash = !is_restart(&input) && !self.conventions.never_crashes;
+        let crash_after = crash(&reaction).filter(|done| may_crash && is_within(done));
         self.events.push(Event { server, trigger, crash_after });
         let taken =
             Taken { server, input: &input, packet: packet.as_deref(), path: &path, crash_after };

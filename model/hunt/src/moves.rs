@@ -7,6 +7,8 @@ use raft_core::NodeId;
 use raft_driver::{Input, Role};
 
 use crate::capabilities::Feature;
+use crate::hosts::place;
+use crate::judge::ledger::log;
 use crate::walk::{Group, Stop, Walk};
 
 /// The most messages of one exchange.
@@ -149,8 +151,7 @@ impl Walk<'_, '_> {
             .group(candidate, |walk, most| walk.pick(&[most, most, most, most, most, 5, most - 1]));
         // A server that lacks a decided entry must not win, however often it tries.
         let ledger = &self.cluster.ledger;
-        let lacks = ledger.decided_in(&ledger.servers[crate::hosts::place(candidate)].log.entries)
-            < ledger.decided();
+        let lacks = ledger.decided_in(log(&ledger.servers[place(candidate)])) < ledger.decided();
         let timeouts = self.pick(if lacks { &[1, 1, 2, 3] } else { &[1, 3, 3, 4] });
         self.campaign(candidate, group, timeouts)?;
         if self.cluster.leads(candidate) && self.chance(self.mix.late) {

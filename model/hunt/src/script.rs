@@ -155,6 +155,10 @@ impl Script {
 
     fn read(&mut self, step: &str) -> Result<(), String> {
         let (first, rest) = step.split_once(char::is_whitespace).unwrap_or((step, ""));
+        // A message is lost if no step lets it arrive.
+        if first == "lost" {
+            return Ok(());
+        }
         let Some(name) = first.strip_prefix('n') else {
             return Err("a step begins with its server, as in `n1 election timeout`".to_owned());
         };

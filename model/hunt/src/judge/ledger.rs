@@ -45,8 +45,8 @@ impl Step<'_> {
 pub(crate) struct Reign {
     pub(crate) term: Term,
     pub(crate) leader: NodeId,
-    /// Whether the leader crashed in the step in which it won. If it was the only voter, its term may still be free.
-    pub(crate) is_torn: bool,
+    /// Whether the leader won by its own vote alone, crashed in that step, and has not led since. Its term may be free.
+    pub(crate) may_be_undone: bool,
     /// The longest log that the leader has had.
     pub(crate) log: Arc<[Entry]>,
     /// The highest index that the leader has committed with good reason, even if it crashed in that step.
@@ -185,10 +185,13 @@ impl Ledger {
                 had[place(server.id.0)] = agreement(log(server), entries);
             }
             let (leader, log, commit) = (after.id, entries.into(), Index::ZERO);
+            let mut votes = self.shown_votes.iter().map(|(vote, _)| vote);
+            let may_be_undone = is_torn
+                && !votes.any(|it| (it.term, it.candidate) == (term, leader) && it.voter != leader);
             self.reigns.push(Reign {
                 term,
                 leader,
-                is_torn,
+                may_be_undone,
                 log,
                 commit,
                 acknowledged: had,
@@ -208,6 +211,7 @@ impl Ledger {
         for reign in self.reigns.iter_mut().filter(|it| it.term == term || it.term == highest) {
             let is_own =
                 (reign.leader, Some(reign.term)) == (after.id, step.leads().then_some(term));
+            reign.may_be_undone &= is_torn || !is_own;
             if is_own && !reign.log.starts_with(entries) {
                 reign.log = entries.into();
             }

@@ -107,7 +107,7 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
     let after = Arc::new(unfold(&replaced, folded));
     let step = Step { before: &before, after: &after, shown: view, restarts, vote };
     let wins = elections::wins(ledger, &step);
-    ledger.reigns.retain(|reign| !(wins && reign.is_torn && reign.term == after.term));
+    ledger.reigns.retain(|reign| !(wins && reign.may_be_undone && reign.term == after.term));
     let wins = wins && !shown.is_torn;
     let cast = elections::cast(ledger, &step, wins);
     let voted = cast.map_or(Ok(()), |vote| elections::vote(ledger, &step, vote));

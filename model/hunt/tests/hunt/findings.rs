@@ -50,6 +50,7 @@ fn no_server_restarts_without_crashes() {
     host.input = |it, input, out| {
         assert!(!matches!(input, Input::Restart { .. }), "it restarts");
         it.server.input(input, out);
+        out.writes = 2; // so that a step can be torn as well
     };
     let is_found = |crashes| {
         let mut options = steps(5_000);

@@ -33,6 +33,12 @@ fn every_kind_of_step_is_written_as_it_is_read() {
 }
 
 #[test]
+fn a_line_about_a_lost_message_adds_no_step() {
+    let script = Script::parse(&format!("{LEADS}lost n1->n3 vote? t1 log start\n")).unwrap();
+    assert_eq!(script.to_string(), Script::parse(LEADS).unwrap().to_string());
+}
+
+#[test]
 fn a_line_that_is_no_step_is_named() {
     for (text, reason) in [
         ("n1 heartbeat\nn1 dances", "line 2: \"dances\" is no action"),
