@@ -50,14 +50,14 @@ impl Summary {
         }
     }
 
-    /// Returns the floors that are not met. They leave room for the noise of one seed of plain steps.
+    /// Returns the floors that are not met.
     pub(crate) fn unmet(&self) -> Vec<&'static str> {
         let goals = [
             (100 * self.found >= 95 * self.bugs, "95 % are found in nine seeds of ten"),
             (4 * self.with_damage >= 3 * self.about_safety, "three quarters show their damage"),
             (
-                2.0 * self.means[0] <= self.means[1],
-                "the hunt takes at most half the time of plain steps",
+                5.0 * self.means[0] <= self.means[1],
+                "the hunt takes at most a fifth of the time of plain steps",
             ),
         ];
         goals.into_iter().filter(|(is_met, _)| !is_met).map(|(_, goal)| goal).collect()
