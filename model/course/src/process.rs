@@ -27,7 +27,8 @@ pub(crate) struct Limits {
 }
 
 pub(crate) struct Process<Line> {
-    running: Running,
+    /// None once it has ended.
+    running: Option<Running>,
     lines: Receiver<Line>,
     jobs: usize,
 }
@@ -43,7 +44,7 @@ impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
         let usable = last.filter(|it| it.jobs < limits.jobs);
         let mut process = usable.map_or_else(|| Self::start(command, limits), Ok)?;
         process.jobs += 1;
-        if let Some(input) = &mut process.running.group.child.stdin {
+        if let Some(input) = process.running.as_mut().and_then(|it| it.group.child.stdin.as_mut()) {
             // The end of its output shows that a process has ended.
             let _ = input.write_all(format!("{job}\n").as_bytes());
         }
@@ -57,10 +58,12 @@ impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
                 Ok(line) => return Some(Ok(line)),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
-                    return Some(Err(match self.running.errors_at_exit() {
-                        Some(errors) => cause_of_exit(&errors),
-                        None => Failure::of_harness(NO_ANSWER.to_owned()),
-                    }));
+                    return Some(Err(
+                        match self.running.take().and_then(Running::errors_at_exit) {
+                            Some(errors) => cause_of_exit(&errors),
+                            None => Failure::of_harness(NO_ANSWER.to_owned()),
+                        },
+                    ));
                 }
             }
         }
@@ -78,6 +81,6 @@ impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
             serde_json::from_slice(&line).ok()
         };
         thread::spawn(move || std::iter::from_fn(read).all(|line| sender.send(line).is_ok()));
-        Ok(Process { running, lines, jobs: 0 })
+        Ok(Process { running: Some(running), lines, jobs: 0 })
     }
 }
