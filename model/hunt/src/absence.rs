@@ -8,6 +8,7 @@ use raft_core::NodeId;
 use raft_driver::{Input, Role, View};
 
 use crate::capabilities::Feature;
+use crate::cluster::Stimulus;
 use crate::mix::Theme;
 use crate::moves::MOST_MESSAGES;
 use crate::walk::{Group, Stop, Walk};
@@ -25,12 +26,18 @@ enum Plot {
     Midway,
     /// It is cut off only from a message, which may arrive late, when the members have changed.
     Outdated,
+    /// Its answers are slow, so it is sent a snapshot that it does not need. That may arrive late.
+    Slow,
+    /// It alone follows a leader whose last entries are overwritten. They mostly change its own seat.
+    Misled,
+    /// It is cut off in the middle of its campaign, and another server wins.
+    Outrun,
 }
 
 #[derive(Clone, Copy)]
 pub(crate) struct Absence {
     pub(crate) server: u64,
-    /// A second server of a cluster of five, which only the first one can reach; or else the first one again.
+    /// A second server, which only the first one can reach; or else the first one again.
     companion: u64,
     plot: Plot,
     theme: Theme,
@@ -50,28 +57,45 @@ impl Absence {
 impl Walk<'_, '_> {
     /// Lets a cluster work, cuts a minority off, and lets the others go on without it. That needs a leader.
     pub(crate) fn absence(&mut self, theme: Theme) -> Result<Option<Absence>, Stop> {
-        use Plot::{Midway, Missed, Outdated, Overwritten, Undone};
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
-        let plots = [Overwritten, Missed, Overwritten, Undone, Undone, Midway, Outdated];
-        let plot = self.pick(if theme.members { &plots } else { &plots[..3] });
-        let server = if plot == Overwritten { leader } else { self.other_than(leader) };
-        let has_companion = all.len() == 5 && self.chance(75);
-        let companion = if has_companion { self.other_than(server) } else { server };
+        let plot = self.plot(theme);
+        let server = if plot == Plot::Overwritten { leader } else { self.other_than(leader) };
+        let companion = match plot {
+            Plot::Misled => leader,
+            _ if all.len() == 5 && self.chance(75) => self.other_than(server),
+            _ => server,
+        };
         let absence = Absence { server, companion, plot, theme };
         if self.chance(20) {
             self.request(leader, theme, 50)?;
             self.settle(leader, Group::ALL)?;
         }
         self.cut_off(leader, absence)?;
-        if plot != Outdated {
+        if !matches!(plot, Plot::Outdated | Plot::Slow) {
             self.go_on_without(absence)?;
         }
-        self.may_snapshot(server, theme, 30)?;
+        self.may_snapshot(server, theme, if plot == Plot::Slow { 0 } else { 30 })?;
         if self.capabilities.has(Feature::Reads) && self.chance(80) {
             self.stale_read(server)?;
         }
         Ok(Some(absence))
+    }
+
+    fn plot(&mut self, theme: Theme) -> Plot {
+        let size = self.cluster.size();
+        let weights = [
+            (Plot::Missed, 2, true),
+            (Plot::Overwritten, 5, true),
+            (Plot::Outrun, 1, true),
+            (Plot::Slow, 1, theme.snapshots && !self.cluster.network.is_ordered),
+            (Plot::Misled, 4, size == 5 || (size == 4 && theme.members)),
+            (Plot::Undone, 3, theme.members),
+            (Plot::Midway, 2, theme.members),
+            (Plot::Outdated, 2, theme.members),
+        ];
+        let possible = weights.into_iter().filter(|(.., is_possible)| *is_possible);
+        self.pick(&possible.flat_map(|(plot, weight, _)| vec![plot; weight]).collect_vec())
     }
 
     /// Takes the last steps before the absence.
@@ -79,9 +103,10 @@ impl Walk<'_, '_> {
         let Absence { server, companion, plot, theme } = absence;
         match plot {
             Plot::Undone => {
-                for _ in 0..self.pick(&[1, 1, 2]) {
-                    let about = self.other_than(leader);
-                    self.change(leader, Some(about))?;
+                let other = self.other_than(leader);
+                let learns = self.capabilities.has(Feature::Learners) && self.rng.bool();
+                for id in [other, server].into_iter().take(self.pick(&[1, 2])).unique() {
+                    self.demote(leader, id, learns)?;
                     self.settle(leader, Group::ALL)?;
                 }
                 Ok(())
@@ -92,14 +117,21 @@ impl Walk<'_, '_> {
                 self.change(leader, Some(server))?;
                 self.settle(leader, Group::ALL)
             }
+            Plot::Slow => self.answer_slowly(leader, absence),
+            Plot::Misled => self.mislead(leader, absence),
+            Plot::Outrun => self.outrun(absence),
             Plot::Overwritten => {
                 if companion != server && self.chance(60) {
                     self.request(leader, theme, 50)?;
                     self.exchange(leader, absence.minority(), MOST_MESSAGES)?;
                 }
                 self.leave_under_way(leader, server)?;
-                (0..self.pick(&[0, 0, 1])).try_for_each(|_| self.propose(leader))?;
-                self.request(leader, theme, 80)
+                (0..self.pick(&[0, 0, 1, 1, 2])).try_for_each(|_| self.propose(leader))?;
+                if theme.members && self.chance(30) {
+                    self.change(leader, Some(leader))
+                } else {
+                    self.request(leader, theme, 75)
+                }
             }
             Plot::Missed if self.rng.bool() => {
                 self.leave_under_way(leader, server)?;
@@ -109,6 +141,51 @@ impl Walk<'_, '_> {
             }
             Plot::Missed | Plot::Midway => Ok(()),
         }
+    }
+
+    /// Holds the answers of a server back until the leader has sent it a snapshot, which is lost.
+    fn answer_slowly(&mut self, leader: u64, absence: Absence) -> Result<(), Stop> {
+        let Absence { server, theme, .. } = absence;
+        self.request(leader, theme, 30)?;
+        self.settle(leader, Group::ALL.with_mute(server))?;
+        self.give(leader, Input::Snapshot)?;
+        let mut held = self.within(Group::of([leader, server]));
+        held.iter().for_each(|letter| self.cluster.network.lose(*letter));
+        self.give(leader, Input::Heartbeat)?;
+        self.lose_within(Group::ALL.only_to(server))?;
+        held.retain(|letter| self.cluster.network.packet(*letter).to == leader);
+        held.into_iter().try_for_each(|it| self.give(leader, Stimulus::Arrival(it)))?;
+        self.request(leader, theme, 80)?;
+        self.settle(leader, Group::ALL)
+    }
+
+    /// Lets a leader send entries to the server alone.
+    fn mislead(&mut self, leader: u64, absence: Absence) -> Result<(), Stop> {
+        let Absence { server, theme, .. } = absence;
+        if theme.members && (self.cluster.size() == 4 || self.rng.bool()) {
+            self.change(leader, Some(server))?;
+            self.settle(leader, Group::ALL)?;
+        }
+        (0..self.pick(&[0, 1])).try_for_each(|_| self.propose(leader))?;
+        if theme.members && self.chance(70) {
+            self.change(leader, Some(server))?;
+        } else {
+            self.request(leader, theme, 80)?;
+        }
+        self.settle(leader, absence.minority())
+    }
+
+    /// Lets the server begin a campaign, and a rival win without it.
+    fn outrun(&mut self, absence: Absence) -> Result<(), Stop> {
+        let server = absence.server;
+        let others = self.cluster.ids().filter(|id| !absence.minority().has(*id)).collect_vec();
+        let Some(&rival) = self.rng.choice(&others) else { return Ok(()) };
+        self.let_vote(rival)?;
+        self.give(server, Input::ElectionTimeout)?;
+        let most = self.pick(&[0, 1, 2, 2]);
+        self.lose_within(Group::ALL.with_mute(server))?;
+        self.talk(Group::of([server, rival]), most, None)?;
+        self.campaign(rival, Group::of(others), 2)
     }
 
     /// Lets a leader send some messages that carry no new entry.
@@ -136,7 +213,8 @@ impl Walk<'_, '_> {
         let group = if is_mute { Group::ALL.with_mute(server) } else { Group::of(others.clone()) };
         let rounds = match plot {
             Plot::Midway => 1,
-            Plot::Undone => 2,
+            Plot::Undone => self.pick(&[1, 2]),
+            Plot::Overwritten | Plot::Misled | Plot::Outrun => self.pick(&[1, 1, 1, 2]),
             _ => self.pick(&[1, 1, 2, 2, 3]),
         };
         for _ in 0..rounds {
@@ -146,12 +224,13 @@ impl Walk<'_, '_> {
             match (plot, &outsiders.sorted_by_key(|id| *id == server).collect_vec()[..]) {
                 (Plot::Undone, []) => break,
                 (Plot::Undone, [first, ..]) => self.promote(leader, *first)?,
+                (Plot::Misled, [.., last]) => self.promote(leader, *last)?,
                 (Plot::Midway, _) => {
                     let about = if self.rng.bool() { leader } else { self.other_than(server) };
                     self.change(leader, Some(about))?;
                 }
-                (Plot::Overwritten, _) => self.request(leader, theme, 40)?,
-                _ => self.request(leader, theme, 80)?,
+                (Plot::Overwritten, _) => self.request_within(leader, &others, theme, 50)?,
+                _ => self.request_within(leader, &others, theme, 80)?,
             }
             if plot == Plot::Midway {
                 self.exchange_until(leader, group, leader, |it| it.commit)?;
@@ -164,45 +243,81 @@ impl Walk<'_, '_> {
     }
 
     /// Lets the leader bring the absent server up to date, or a part of the way. That may be torn by a crash.
-    pub(crate) fn return_of(&mut self, absence: Absence) -> Result<(), Stop> {
+    /// Returns whether the server may be stuck: it has not got as far as it was meant to.
+    pub(crate) fn return_of(&mut self, absence: Absence) -> Result<bool, Stop> {
         let Absence { server, plot, theme, .. } = absence;
         let leader = self.newest_leader(Group::ALL).filter(|leader| *leader != server);
-        let hears = |it: &u64| self.cluster.members(*it).members().contains(&NodeId(server));
-        let Some(leader) = leader.filter(hears) else { return Ok(()) };
+        let Some(leader) = leader else { return Ok(false) };
+        if !self.cluster.members(leader).members().contains(&NodeId(server)) {
+            if self.rng.bool() {
+                return Ok(false);
+            }
+            self.promote(leader, server)?;
+        }
         let (pair, mix) = (Group::of([leader, server]), self.mix);
         if self.chance(80) {
             self.lose_within(pair)?;
         }
+        if self.chance(25) {
+            // A snapshot may come in several parts.
+            let messages = self.pick(&[1, 2, 3, 4, 6]);
+            self.exchange(leader, pair, messages)?;
+            self.give(server, Input::Restart { writes: None })?;
+        }
         self.mix.torn = self.pick(&[0, 0, 60]);
-        if self.chance(if plot == Plot::Midway { 80 } else { 25 }) {
+        self.mix.tears_rare_steps = true;
+        let is_stuck = if self.chance(if plot == Plot::Midway { 80 } else { 25 }) {
             let end = |it: &View| (it.snapshot, it.log.len(), it.log.last().cloned());
-            self.exchange_until(leader, pair, server, end)?;
+            !self.exchange_until(leader, pair, server, end)?
         } else {
             let commit = self.cluster.view(leader).commit;
-            self.exchange_until(leader, pair, server, |it| it.commit >= commit)?;
-        }
+            self.cluster.view(server).commit < commit
+                && !self.exchange_until(leader, pair, server, |it| it.commit >= commit)?
+        };
         self.mix = mix;
-        self.may_snapshot(server, theme, 25)
+        self.may_snapshot(server, theme, 25)?;
+        Ok(is_stuck)
     }
 
-    /// Lets the messages arrive that the absence has held up.
+    /// Lets the messages arrive that the absence has held up, between restarts and snapshots of the server.
     pub(crate) fn aftermath(&mut self, absence: Absence) -> Result<(), Stop> {
         let server = absence.server;
         self.talk(absence.minority(), MOST_MESSAGES, None)?;
-        if !self.cluster.network.is_ordered {
-            if self.chance(20) {
-                self.give(server, Input::Restart { writes: None })?;
-            }
-            (0..4).try_for_each(|_| self.deliver_late(Some(server)))?;
-        }
+        self.barrage(server)?;
         let campaigns = self.cluster.view(server).role == Role::Candidate;
         self.talk(Group::ALL, if campaigns { MOST_MESSAGES } else { 6 }, Some(server))
     }
 
-    /// Lets the server take over, perhaps after a restart, and use what it believes.
-    pub(crate) fn takeover(&mut self, absence: Absence) -> Result<(), Stop> {
-        let server = absence.server;
+    /// Lets the whole cluster work on. Then the server meets its past again: in old messages, or on its disk.
+    pub(crate) fn sequel(&mut self, absence: Absence) -> Result<(), Stop> {
+        let Absence { server, theme, .. } = absence;
+        for _ in 0..self.pick(&[1, 1, 2]) {
+            let Some(leader) = self.newest_leader(Group::ALL) else { break };
+            let members = self.cluster.members(leader).members();
+            let gone = self.cluster.ids().find(|id| !members.contains(&NodeId(*id)));
+            match gone.filter(|_| self.chance(60)) {
+                Some(gone) => self.promote(leader, gone)?,
+                None => self.request(leader, theme, 50)?,
+            }
+            self.settle(leader, Group::ALL)?;
+        }
+        if self.cluster.network.is_ordered || self.chance(35) {
+            self.may_snapshot(server, theme, 80)?;
+            return self.give(server, Input::Restart { writes: None });
+        }
         if self.chance(30) {
+            self.give(server, Input::Restart { writes: None })?;
+        }
+        (0..4).try_for_each(|_| self.deliver_late(Some(server)))
+    }
+
+    /// Lets the server take over, perhaps after a restart, and use what it believes. Returns whether it has failed
+    /// to, although it votes and has got the leader's latest entry.
+    pub(crate) fn takeover(&mut self, absence: Absence) -> Result<bool, Stop> {
+        let server = absence.server;
+        let leader = self.newest_leader(Group::ALL).filter(|it| *it != server && self.chance(60));
+        let is_heir = leader.map_or(Ok(false), |leader| self.make_heir(leader, server))?;
+        if self.chance(if is_heir { 15 } else { 50 }) {
             self.give(server, Input::Restart { writes: None })?;
         }
         let mut group = self.election_of(server)?;
@@ -210,12 +325,25 @@ impl Walk<'_, '_> {
             group = Group::ALL;
             self.talk(group, 8, Some(server))?;
         }
+        let has_failed = is_heir && !self.cluster.leads(server);
         if self.cluster.leads(server) {
             self.exchange(server, group, MOST_MESSAGES)?;
             self.request(server, absence.theme, 70)?;
             self.exchange(server, group, MOST_MESSAGES)?;
         }
-        Ok(())
+        Ok(has_failed)
+    }
+
+    /// Lets a leader send a new entry to one server alone. Returns whether that has got it, and votes.
+    fn make_heir(&mut self, leader: u64, server: u64) -> Result<bool, Stop> {
+        self.propose(leader)?;
+        let end = |it: &View| (it.last_index(), it.log.last().map(|entry| entry.term));
+        let last = end(self.cluster.view(leader));
+        let has_all = end(self.cluster.view(server)) == last
+            || self.exchange_until(leader, Group::of([leader, server]), server, |it| {
+                end(it) == last
+            })?;
+        Ok(has_all && self.cluster.members(server).is_voter(NodeId(server)))
     }
 
     /// Returns the leader of some servers. If they have none, they try to elect one.
@@ -248,6 +376,30 @@ impl Walk<'_, '_> {
         if changes { self.change(leader, None) } else { self.propose(leader) }
     }
 
+    /// Like [`Walk::request`], but a change is mostly one that some servers can commit alone.
+    fn request_within(
+        &mut self,
+        leader: u64,
+        servers: &[u64],
+        theme: Theme,
+        percent: u8,
+    ) -> Result<(), Stop> {
+        if !(theme.members && self.chance(percent)) {
+            return self.propose(leader);
+        }
+        let mut choices = [(); 3].map(|()| self.changed_members(leader, None));
+        choices.sort_by_key(|it| !it.has_majority(|id| servers.contains(&id.0)));
+        self.change_to(leader, &choices[0])
+    }
+
+    /// Asks that a server loses its vote. It becomes a learner, or is removed.
+    fn demote(&mut self, leader: u64, server: u64, learns: bool) -> Result<(), Stop> {
+        let mut members = self.cluster.members(leader).clone();
+        members.voters.remove(&NodeId(server));
+        members.learners.extend(learns.then_some(NodeId(server)));
+        self.change_to(leader, &members)
+    }
+
     fn promote(&mut self, leader: u64, server: u64) -> Result<(), Stop> {
         let mut members = self.cluster.members(leader).clone();
         members.learners.remove(&NodeId(server));
@@ -265,14 +417,14 @@ impl Walk<'_, '_> {
         (0..self.pick(&[1, 2, 2])).try_for_each(|_| self.exchange(leader, group, MOST_MESSAGES))
     }
 
-    /// Lets a leader talk to a group until something about one server has changed.
+    /// Lets a leader talk to a group until something about one server has changed. Returns whether it has.
     fn exchange_until<T: PartialEq>(
         &mut self,
         leader: u64,
         group: Group,
         server: u64,
         what: impl Fn(&View) -> T,
-    ) -> Result<(), Stop> {
+    ) -> Result<bool, Stop> {
         let (before, mut heartbeats) = (what(self.cluster.view(server)), 0);
         for _ in 0..MOST_MESSAGES {
             if what(self.cluster.view(server)) != before || heartbeats > 3 {
@@ -283,6 +435,6 @@ impl Walk<'_, '_> {
                 heartbeats += 1;
             }
         }
-        Ok(())
+        Ok(what(self.cluster.view(server)) != before)
     }
 }

@@ -9,7 +9,7 @@
 //! | real servers and their network | `hosts`, `network` |
 //! | what a step breaks | `check`, `judge` |
 //! | one run | `script`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
-//! | long runs | `mix`, `shapes`, `situations`, `relations`, `walk`, `moves`, `absence`, `reach`, `run`, `long_runs` |
+//! | long runs | `mix`, `shapes`, `situations`, `relations`, `walk`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
 //! | findings | `incident`, `finding`, `board` |
 //! | the hunt | `options`, `hunter`, `searches`, `hunt`, `report`, `show` |
 
@@ -25,6 +25,7 @@ mod hunt;
 mod hunter;
 mod incident;
 mod judge;
+mod long_run;
 mod long_runs;
 mod mix;
 mod moves;
@@ -34,7 +35,6 @@ mod reach;
 mod recovery;
 mod relations;
 mod report;
-mod run;
 mod script;
 mod searches;
 mod shapes;

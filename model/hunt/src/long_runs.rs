@@ -9,9 +9,9 @@ use crate::capabilities::{Capabilities, Feature};
 use crate::cluster::Cluster;
 use crate::hosts::{Hosts, place};
 use crate::incident::Incident;
+use crate::long_run::LongRun;
 use crate::mix::{Mix, Theme};
 use crate::reach::Reach;
-use crate::run::LongRun;
 use crate::shapes::Shapes;
 use crate::situations::Situations;
 use crate::walk::{Goal, Stop, Walk};
@@ -23,7 +23,7 @@ const RECOVERY_SHARE: u64 = 30;
 const PLAIN_SHARE: u64 = 10;
 
 /// The share of the steps that absences have, in percent. In runs for damage they have a third of it.
-const ABSENCE_SHARE: u64 = 40;
+const ABSENCE_SHARE: u64 = 45;
 
 /// The most clusters that runs for damage keep, for one number of servers and one theme.
 const ROOM_FOR_DAMAGE: usize = 300;
@@ -98,7 +98,7 @@ impl LongRuns {
             (
                 first,
                 Theme { snapshots, members },
-                weight * (2 + u64::from(snapshots)) * (2 + u64::from(members)),
+                weight * if snapshots { 3 } else { 2 } * if members { 2 } else { 1 },
             )
         });
         // The first thread also has to search, so it gets the grounds with the fewest features.

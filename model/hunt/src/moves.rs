@@ -38,7 +38,7 @@ impl Walk<'_, '_> {
 
     /// Makes a move that shows what a rare step has done to a server.
     pub(crate) fn move_after(&mut self, server: u64) -> Result<(), Stop> {
-        match self.rng.u8(..13) {
+        match self.rng.u8(..15) {
             0..3 => {
                 let group = self.group(server, |walk, most| walk.pick(&[2, most, 5]));
                 self.talk(group, MOST_MESSAGES, None)
@@ -49,10 +49,9 @@ impl Walk<'_, '_> {
                 self.give(server, Input::Restart { writes: None })?;
                 self.election_of(server).map(drop)
             }
-            9 if !self.cluster.network.is_ordered => {
-                (0..8).try_for_each(|_| self.deliver_late(Some(server)))
-            }
-            10 | 11 => self.rival_of(server),
+            9 | 10 => self.barrage(server),
+            13 => self.give(server, Input::Restart { writes: None }),
+            11 | 12 => self.rival_of(server),
             _ => Ok(()),
         }
     }
@@ -192,7 +191,7 @@ impl Walk<'_, '_> {
     }
 
     /// Ends the contact of a voter with its leader, which would keep it from voting.
-    fn let_vote(&mut self, voter: u64) -> Result<(), Stop> {
+    pub(crate) fn let_vote(&mut self, voter: u64) -> Result<(), Stop> {
         self.give(voter, Input::LeaderSilent)?;
         if self.capabilities.has(Feature::CheckQuorum) {
             (0..2).try_for_each(|_| self.give(voter, Input::CheckQuorum))?;

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use fastrand::Rng;
 use raft_core::NodeId;
 use raft_driver::{Entry, Input, Role, View};
-use raft_view::obligations::whole_log::up_to;
 use rustc_hash::FxHashMap;
 
 use crate::check::Check;
@@ -31,7 +30,6 @@ pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64
     let conflicts = newest.is_some_and(|reign| agreement(own, &reign.log) < end(own));
     let is_deposed = view.role == Role::Leader && ledger.decided_in(own) < ledger.decided();
     let members = ledger.latest(own);
-    let is_changing = members != ledger.latest(up_to(own, raft_core::Index(view.commit)));
     let input = match stimulus {
         Stimulus::Local(input) => hash(&std::mem::discriminant::<Input>(input)),
         Stimulus::Arrival(letter) | Stimulus::Failure(letter) => {
@@ -42,7 +40,13 @@ pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64
     let has_read =
         is_deposed && cluster.events.iter().any(|it| it.server == server && it.read().is_some());
     let state = (view.role, view.snapshot.index > 0, conflicts, is_deposed, has_read);
-    hash(&(state, is_changing, members.is_joint(), members.is_voter(id), input))
+    hash(&(state, open_changes(view), members.is_joint(), members.is_voter(id), input))
+}
+
+/// Returns the number of changes of the members that a server has, and does not know to be committed: 0, 1, or 2 for more.
+fn open_changes(view: &View) -> usize {
+    let entries = (view.snapshot.index + 1..).zip(&view.log);
+    entries.filter(|(index, entry)| *index > view.commit && entry.voters.is_some()).take(2).count()
 }
 
 /// Returns the outline of what a server does.
@@ -78,7 +82,10 @@ fn change(before: &View, after: &View) -> u64 {
         after.commit.cmp(&before.commit),
     ];
     let loss = lost(before, after).map(|entry| entry.voters.is_some()).max();
-    hash(&(after.role, numbers, loss, forgets_vote(before, after)))
+    let gains_change = after.last_index() > before.last_index()
+        && after.log.last().is_some_and(|entry| entry.voters.is_some());
+    let changes = (open_changes(after), gains_change);
+    hash(&(after.role, numbers, loss, changes, forgets_vote(before, after)))
 }
 
 /// A step that a cluster has taken.
@@ -102,15 +109,15 @@ impl Step<'_> {
         let inherits_vote = after.term > before.term
             && after.voted_for.is_some()
             && after.voted_for != meant.voted_for;
-        let asks_others = self.is_timeout && asks_others(cluster, self.server, sent);
+        let campaigns_oddly = self.is_timeout && campaigns_oddly(cluster, self.server, sent);
         let fault = cluster.last_fault.as_ref().map(Check::name);
-        let is_odd = inherits_vote || asks_others || fault.is_some();
+        let is_odd = inherits_vote || campaigns_oddly || fault.is_some();
         let torn = self.torn.map(|done| (done, change(before, after)));
         // Where a server has to undo or replace a part of its state, Rafts forget something.
         let installs = after.snapshot.index > before.snapshot.index.max(before.commit);
         let undoes =
             installs || lost(before, after).next().is_some() || forgets_vote(before, after);
-        let whole = || hash(&(outline, torn, inherits_vote, asks_others, fault));
+        let whole = || hash(&(outline, torn, inherits_vote, campaigns_oddly, fault));
         Situation {
             outline: if is_odd || torn.is_some() { whole() } else { outline },
             is_risky: is_odd || undoes,
@@ -118,12 +125,12 @@ impl Step<'_> {
     }
 }
 
-/// Returns whether a candidate asks other servers for votes than those that its log names. It may use stale members.
-fn asks_others(cluster: &Cluster, server: u64, sent: &[Arc<Packet>]) -> bool {
+/// Returns whether a server campaigns otherwise than the members in its log call for. It may use stale members.
+fn campaigns_oddly(cluster: &Cluster, server: u64, sent: &[Arc<Packet>]) -> bool {
     let members = cluster.members(server);
-    let is_asked = |id: u64| sent.iter().any(|packet| packet.to == id);
-    !sent.is_empty()
-        && cluster.ids().any(|id| id != server && is_asked(id) != members.is_voter(NodeId(id)))
+    let votes = |id: u64| members.is_voter(NodeId(id));
+    let is_asked = |id: u64| id == server || sent.iter().any(|packet| packet.to == id);
+    !sent.is_empty() && cluster.ids().any(|id| is_asked(id) != votes(id))
 }
 
 #[derive(Clone, Copy)]

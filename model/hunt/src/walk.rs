@@ -22,8 +22,8 @@ const MOST_COMMANDS: usize = 8;
 const MOST_READS: u64 = 6;
 const MOST_CHANGES: usize = 6;
 
-/// A step in a situation that has occurred less often is torn more often.
-const RARE: u32 = 10;
+/// A step is torn more often at a point at which its like was torn less often than this.
+const RARE: u32 = 3;
 
 /// The reason why a move ends early.
 pub(crate) enum Stop {
@@ -122,10 +122,14 @@ impl Walk<'_, '_> {
         let mut torn = None;
         let crash = |reaction: &Reaction| {
             outline = hash(&(outline, situations::reaction(&before, reaction)));
-            let is_rare = self.mix.tears_rare_steps && self.situations.occurrences(outline) < RARE;
-            let tears = self.rng.u8(..100) < if is_rare { 30 } else { self.mix.torn };
             let points = crash_points(reaction);
-            torn = (tears && !points.is_empty()).then(|| self.rng.u64(points));
+            let point = (!points.is_empty()).then(|| self.rng.u64(points))?;
+            let tear = hash(&(outline, point));
+            let is_rare = self.mix.tears_rare_steps && self.situations.occurrences(tear) < RARE;
+            if self.rng.u8(..100) < self.mix.torn.max(if is_rare { 30 } else { 0 }) {
+                self.situations.count(tear);
+                torn = Some(point);
+            }
             torn
         };
         let reaction =
@@ -223,6 +227,35 @@ impl Walk<'_, '_> {
         self.give(network.packet(letter).to, Stimulus::Arrival(letter))
     }
 
+    /// Gives one server several inputs that need nobody else: late messages, restarts and snapshots.
+    /// It stops when the server begins to campaign, so that the campaign can be seen to its end.
+    pub(crate) fn barrage(&mut self, server: u64) -> Result<(), Stop> {
+        let role = self.cluster.view(server).role;
+        for _ in 0..6 {
+            if role != Role::Candidate && self.cluster.view(server).role == Role::Candidate {
+                break;
+            }
+            let snapshot =
+                self.capabilities.has(Feature::Snapshots).then_some((Input::Snapshot, 5));
+            for (input, percent) in
+                snapshot.into_iter().chain([(Input::Restart { writes: None }, 15)])
+            {
+                let stimulus = Stimulus::from(input);
+                let outline = situations::before(self.cluster, server, &stimulus);
+                let is_rare = self.situations.occurrences(outline) < 10;
+                if self.chance(if is_rare { 60 } else { percent }) {
+                    self.give(server, stimulus)?;
+                }
+            }
+            if self.cluster.network.is_ordered {
+                self.deliver(Group::ALL.only_to(server))?;
+            } else {
+                self.deliver_late(Some(server))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Lets the faults of the mix happen, between two steps.
     pub(crate) fn disturb(&mut self) -> Result<(), Stop> {
         let mix = self.mix;
@@ -274,8 +307,14 @@ impl Walk<'_, '_> {
         if id <= MOST_READS { self.give(leader, Input::Read { id }) } else { Ok(()) }
     }
 
-    /// Asks a leader for other members: mostly for one server more or less, which may be a given one.
-    pub(crate) fn change(&mut self, leader: u64, mut about: Option<u64>) -> Result<(), Stop> {
+    /// Asks a leader for [other members](Walk::changed_members).
+    pub(crate) fn change(&mut self, leader: u64, about: Option<u64>) -> Result<(), Stop> {
+        let members = self.changed_members(leader, about);
+        self.change_to(leader, &members)
+    }
+
+    /// Returns a leader's members with a random change: mostly one server more or less, which may be a given one.
+    pub(crate) fn changed_members(&mut self, leader: u64, mut about: Option<u64>) -> Membership {
         let mut members = self.cluster.members(leader).clone();
         for _ in 0..if about.is_some() { 1 } else { self.pick(&[1, 1, 1, 1, 1, 2, 2, 3]) } {
             // A server that is gone comes back more often than by chance.
@@ -291,7 +330,7 @@ impl Walk<'_, '_> {
                 members.voters.insert(id);
             }
         }
-        self.change_to(leader, &members)
+        members
     }
 
     pub(crate) fn change_to(&mut self, leader: u64, members: &Membership) -> Result<(), Stop> {

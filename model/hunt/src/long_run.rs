@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use itertools::Itertools as _;
 use rustc_hash::FxHashMap;
 
+use crate::absence::Absence;
 use crate::hosts::hash;
 use crate::incident::Incident;
 use crate::judge::ledger::log;
@@ -37,12 +38,12 @@ impl LongRun<'_, '_> {
     /// Goes on from the step of a server, for which a run has done so some times before.
     pub(crate) fn after_rare_step(&mut self, server: u64, before: u32) -> Result<(), Stop> {
         if before == 0 && self.walk.goal == Goal::Damage {
-            probe(&mut self.walk, &mut self.incidents)?;
+            self.probe()?;
         }
         let is_fresh = self.walk.rng.u32(..=before) == 0;
         self.recover(is_fresh.then_some(server))?;
         if is_fresh && self.walk.cluster.events.last().is_some_and(|it| it.crash_after.is_some()) {
-            aside(&mut self.walk, &mut self.incidents, |walk| walk.rival_of(server))?;
+            self.aside(|run| run.walk.rival_of(server))?;
         }
         self.walk.move_after(server)?;
         self.look_around(if is_fresh { 50 } else { 10 })?;
@@ -63,17 +64,27 @@ impl LongRun<'_, '_> {
         let Some(absence) = self.walk.absence(theme)? else { return Ok(()) };
         self.look_around(0)?;
         for _ in 0..if absence.has_stale_members() { 2 } else { 0 } {
-            self.try_recovery(Some(absence.server))?;
+            self.try_recovery(Some(absence.server), 60)?;
         }
+        let mut is_stuck = false;
         if self.walk.chance(90) {
-            self.walk.return_of(absence)?;
+            is_stuck = self.walk.return_of(absence)?;
             self.look_around(0)?;
         }
-        if self.walk.chance(if absence.has_stale_members() { 15 } else { 60 }) {
-            self.try_recovery(Some(absence.server))?;
+        if is_stuck || self.walk.chance(if absence.has_stale_members() { 15 } else { 40 }) {
+            self.try_recovery(Some(absence.server), if is_stuck { 0 } else { 60 })?;
         }
-        aside(&mut self.walk, &mut self.incidents, |walk| walk.aftermath(absence))?;
-        self.walk.takeover(absence)?;
+        self.aside(|run| run.walk.aftermath(absence))?;
+        if (theme.snapshots || theme.members) && self.walk.chance(60) {
+            self.aside(|run| run.walk.sequel(absence).and_then(|()| run.takeover(absence)))?;
+        }
+        self.takeover(absence)
+    }
+
+    fn takeover(&mut self, absence: Absence) -> Result<(), Stop> {
+        if self.walk.takeover(absence)? {
+            self.try_recovery(Some(absence.server), 100)?;
+        }
         self.look_around(10)
     }
 
@@ -87,7 +98,7 @@ impl LongRun<'_, '_> {
             }
         }
         if self.shapes.keep(walk.cluster, walk.rng) && walk.goal == Goal::Damage {
-            probe(walk, &mut self.incidents)?;
+            self.probe()?;
         }
         let is_due = self.walk.chance(percent);
         self.recover(is_due.then(|| self.last()))
@@ -100,12 +111,13 @@ impl LongRun<'_, '_> {
 
     /// Tries a recovery, unless those have had their share of the steps.
     fn recover(&mut self, due: Option<u64>) -> Result<(), Stop> {
-        if self.may_recover { self.try_recovery(due) } else { Ok(()) }
+        if self.may_recover { self.try_recovery(due, 50) } else { Ok(()) }
     }
 
     /// Lets a copy of the cluster recover, with the servers that have the rarest relation. Unless one is `due` with
-    /// some server, a relation that was tried often is seldom tried again.
-    fn try_recovery(&mut self, due: Option<u64>) -> Result<(), Stop> {
+    /// some server, a relation that was tried often is seldom tried again. A leader repairs what the others get wrong,
+    /// so `without_leader` percent of the recoveries that are due go without it.
+    fn try_recovery(&mut self, due: Option<u64>, without_leader: u8) -> Result<(), Stop> {
         let (is_due, last) = (due.is_some(), due.unwrap_or_else(|| self.last()));
         let (walk, tried) = (&mut self.walk, &mut *self.recoveries);
         let mut trials = recovery::trials(walk.cluster);
@@ -114,6 +126,7 @@ impl LongRun<'_, '_> {
             (walk.cluster.ledger.servers.len(), trials.iter().map(|it| it.up.len()).min());
         trials.retain(|trial| trial.up.len() == size || Some(trial.up.len()) == fewest);
         walk.rng.shuffle(&mut trials);
+        let (leader, is_down) = (walk.newest_leader(Group::ALL), walk.chance(without_leader));
         let keys = |trial: &Trial| {
             let key = |(_, it): (_, Situation)| hash(&(it.outline, trial.up.len() == size));
             relations(walk.cluster, &trial.up).into_iter().map(key).collect_vec()
@@ -122,11 +135,9 @@ impl LongRun<'_, '_> {
             keys.iter().map(|key| tried.get(key).copied().unwrap_or(0)).min().unwrap_or(20)
         };
         let trials = trials.into_iter().map(|trial| (keys(&trial), trial));
-        // A leader repairs what the others get wrong, so half of the recoveries that are due go without it.
-        let down = walk.newest_leader(Group::ALL).filter(|_| is_due && walk.rng.bool());
         let rating = |(keys, trial): &(Vec<u64>, Trial)| {
-            let has_leader = down.is_some_and(|it| trial.up.contains(&it));
-            (is_due && !trial.up.contains(&last), has_leader, rarest(keys))
+            let is_unfit = leader.is_some_and(|it| trial.up.contains(&it) == is_down);
+            (is_due && !trial.up.contains(&last), is_due && is_unfit, rarest(keys))
         };
         let Some((keys, mut trial)) = trials.min_by_key(rating) else { return Ok(()) };
         if !is_due && walk.rng.u32(..=rarest(&keys).saturating_pow(2)) > 0 {
@@ -147,30 +158,27 @@ impl LongRun<'_, '_> {
         self.incidents.push(Incident::new(cluster, Some((walk.cluster.events.len(), trial))));
         Ok(())
     }
-}
 
-/// Makes some moves in a copy of the cluster, and notes what they find.
-fn aside<'w, 'd>(
-    walk: &mut Walk<'w, 'd>,
-    incidents: &mut Vec<Incident>,
-    moves: impl FnOnce(&mut Walk<'w, 'd>) -> Result<(), Stop>,
-) -> Result<(), Stop> {
-    let cluster = walk.cluster.clone();
-    let ended = moves(walk);
-    if let Err(Stop::Driver(_)) = ended {
-        return ended;
+    /// Makes some moves in a copy of the cluster, and notes what they find.
+    fn aside(&mut self, moves: impl FnOnce(&mut Self) -> Result<(), Stop>) -> Result<(), Stop> {
+        let cluster = self.walk.cluster.clone();
+        let ended = moves(self);
+        if let Err(Stop::Driver(_)) = ended {
+            return ended;
+        }
+        self.incidents.push(Incident::new(std::mem::replace(self.walk.cluster, cluster), None));
+        Ok(())
     }
-    incidents.push(Incident::new(std::mem::replace(walk.cluster, cluster), None));
-    Ok(())
-}
 
-/// Tries to elect each server that lacks a decided entry, in a copy of the cluster without faults.
-fn probe(walk: &mut Walk<'_, '_>, incidents: &mut Vec<Incident>) -> Result<(), Stop> {
-    let (ledger, mix) = (&walk.cluster.ledger, std::mem::take(&mut walk.mix));
-    let lacking = ledger.servers.iter().filter(|it| ledger.decided_in(log(it)) < ledger.decided());
-    for server in lacking.map(|it| it.id.0).collect_vec() {
-        aside(walk, incidents, |walk| walk.campaign(server, Group::ALL, 3))?;
+    /// Tries to elect each server that lacks a decided entry, in a copy of the cluster without faults.
+    fn probe(&mut self) -> Result<(), Stop> {
+        let (ledger, mix) = (&self.walk.cluster.ledger, std::mem::take(&mut self.walk.mix));
+        let lacking =
+            ledger.servers.iter().filter(|it| ledger.decided_in(log(it)) < ledger.decided());
+        for server in lacking.map(|it| it.id.0).collect_vec() {
+            self.aside(|run| run.walk.campaign(server, Group::ALL, 3))?;
+        }
+        self.walk.mix = mix;
+        Ok(())
     }
-    walk.mix = mix;
-    Ok(())
 }
