@@ -150,7 +150,9 @@ impl Walk<'_, '_> {
         self.settle(leader, Group::ALL.with_mute(server))?;
         self.give(leader, Input::Snapshot)?;
         let mut held = self.within(Group::of([leader, server]));
-        held.iter().for_each(|letter| self.cluster.network.lose(*letter));
+        for letter in &held {
+            self.cluster.network.lose(*letter);
+        }
         self.give(leader, Input::Heartbeat)?;
         self.lose_within(Group::ALL.only_to(server))?;
         held.retain(|letter| self.cluster.network.packet(*letter).to == leader);

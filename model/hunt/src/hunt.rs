@@ -234,6 +234,8 @@ pub struct Replay {
     pub run: Run,
     /// What it breaks, also in an attempt to recover from its end. The worst comes first.
     pub findings: Vec<Finding>,
+    /// Whether the last view of the run hides what its step has done. Then no later step or recovery was tried.
+    pub is_cut_short: bool,
 }
 
 /// Lets a driver's servers take a script, judges each step as a hunt does, and lets every majority recover.
@@ -251,6 +253,7 @@ pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
         ..Incident::new(cluster.clone(), None).run(&mut hosts, &capabilities)?
     };
     cluster.story = None;
+    let is_cut_short = cluster.is_over && cluster.cause().is_none();
     let mut findings: Vec<Finding> = Vec::new();
     for incident in incident::at_end(&mut hosts, &capabilities, cluster)? {
         for cause in incident.causes() {
@@ -267,5 +270,5 @@ pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
         }
     }
     findings.sort_by_key(Finding::harm);
-    Ok(Replay { run, findings })
+    Ok(Replay { run, findings, is_cut_short })
 }

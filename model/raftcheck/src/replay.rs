@@ -113,7 +113,13 @@ fn by_script(
     let Some(worst) = replay.findings.first() else {
         Drawing::of_run(&replay.run, "A script").write(files)?;
         out.print(&replay.run.show(style));
-        return Ok(Exit::Fine);
+        if !replay.is_cut_short {
+            return Ok(Exit::Fine);
+        }
+        let reason = "INCOMPLETE: the last view hides what its step has done, so no later step and no recovery was \
+            tried. A view has to show each entry before a snapshot replaces it, and the state in which a server stops.";
+        writeln!(out, "{}", wrap(reason, ""));
+        return Ok(Exit::Incomplete);
     };
     let title = worst.headline();
     Drawing::of_run(&worst.run, &title)

@@ -101,7 +101,7 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
         (folded.log, folded.commit) = (LogView::default(), Index::ZERO);
     }
     let Some(replaced) = replaced(ledger, folded.log.base) else {
-        let breaches = unknown_snapshot(&before, &folded).filter(|_| !shown.is_torn);
+        let breaches = unknown_snapshot(ledger, &before, &folded).filter(|_| !shown.is_torn);
         return Judgement { breaches: breaches.into_iter().collect(), is_blind: true };
     };
     let after = Arc::new(unfold(&replaced, folded));
@@ -158,9 +158,11 @@ fn obligations(ledger: &Ledger, step: &Step<'_>, wins: bool) -> Result<(), Breac
 
 /// Judges a snapshot whose last entry no log has had. A leader that decides alone can create, commit and replace an
 /// entry in one step.
-fn unknown_snapshot(before: &Whole, after: &Whole) -> Option<Breach> {
+fn unknown_snapshot(ledger: &Ledger, before: &Whole, after: &Whole) -> Option<Breach> {
     let LogPosition { index, term } = after.log.base;
-    let is_own = after.term == term && after.voted_for.is_none_or(|id| id == after.id);
+    let is_own = after.term == term
+        && after.voted_for.is_none_or(|id| id == after.id)
+        && ledger.reign(term).is_none_or(|it| it.leader == after.id || it.may_be_undone);
     let detail = format!(
         "The snapshot of {} ends at index {index} with term {term}, and no leader has had such an entry.",
         after.id

@@ -149,6 +149,12 @@ fn a_snapshot_stands_for_what_was_committed_and_does_not_agree_with_everything()
 }
 
 #[test]
+fn only_the_leader_of_a_term_may_have_a_snapshot_of_entries_that_no_view_has_shown() {
+    assert_breaks(COMMITS, "n1 L1 {2@1} [] c2", &[]);
+    assert_breaks(COMMITS, "n3 F1 {2@1} [] c2", &["snapshot-is-committed"]);
+}
+
+#[test]
 fn a_leader_may_commit_and_say_so_and_crash_within_one_step() {
     assert_breaks(LEADS, "torn n1 L1 [-1] c1; restarts n1 F1 v1 [-1]; n2 F1 v1 [-1] c1", &[]);
 }

@@ -1,8 +1,9 @@
 //! Runs by hand.
 
+use raft_driver::{Role, View};
 use raft_hunt::{Error, Script, replay};
 
-use crate::subjects::{hunt, mutant, names, raft_core, steps, until_first};
+use crate::subjects::{Host, hunt, mutant, names, raft_core, steps, until_first};
 
 const ALL_KINDS: &str = "\
 servers 4
@@ -36,6 +37,21 @@ fn every_kind_of_step_is_written_as_it_is_read() {
 fn a_line_about_a_lost_message_adds_no_step() {
     let script = Script::parse(&format!("{LEADS}lost n1->n3 vote? t1 log start\n")).unwrap();
     assert_eq!(script.to_string(), Script::parse(LEADS).unwrap().to_string());
+}
+
+#[test]
+fn a_replay_says_when_a_view_hides_what_a_step_has_done() {
+    let mut host = Host::plain();
+    host.view = |_, view| {
+        if view.term == 9 {
+            *view = View { role: Role::Stopped, ..View::default() };
+        }
+    };
+    let is_cut_short = |timeouts| {
+        let script = Script::parse(&"n1 election timeout\n".repeat(timeouts)).unwrap();
+        replay(&host, &script).unwrap().is_cut_short
+    };
+    assert_eq!([8, 10].map(is_cut_short), [false, true]);
 }
 
 #[test]
