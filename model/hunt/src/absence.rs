@@ -32,6 +32,8 @@ enum Plot {
     Misled,
     /// It is cut off in the middle of its campaign, and another server wins.
     Outrun,
+    /// It leads, and its last entry reaches all. It hears of that only after the others have deposed it.
+    Unheard,
 }
 
 #[derive(Clone, Copy)]
@@ -60,10 +62,16 @@ impl Walk<'_, '_> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
         let plot = self.plot(theme);
-        let server = if plot == Plot::Overwritten { leader } else { self.other_than(leader) };
+        let server = if matches!(plot, Plot::Overwritten | Plot::Unheard) {
+            leader
+        } else {
+            self.other_than(leader)
+        };
         let companion = match plot {
             Plot::Misled => leader,
-            _ if all.len() == 5 && self.chance(75) => self.other_than(server),
+            _ if all.len() == 5 && (plot == Plot::Unheard || self.chance(75)) => {
+                self.other_than(server)
+            }
             _ => server,
         };
         let absence = Absence { server, companion, plot, theme };
@@ -76,9 +84,6 @@ impl Walk<'_, '_> {
             self.go_on_without(absence)?;
         }
         self.may_snapshot(server, theme, if plot == Plot::Slow { 0 } else { 30 })?;
-        if self.capabilities.has(Feature::Reads) && self.chance(80) {
-            self.stale_read(server)?;
-        }
         Ok(Some(absence))
     }
 
@@ -88,6 +93,7 @@ impl Walk<'_, '_> {
             (Plot::Missed, 2, true),
             (Plot::Overwritten, 5, true),
             (Plot::Outrun, 1, true),
+            (Plot::Unheard, if size == 5 { 4 } else { 1 }, self.capabilities.has(Feature::Reads)),
             (Plot::Slow, 1, theme.snapshots && !self.cluster.network.is_ordered),
             (Plot::Misled, 4, size == 5 || (size == 4 && theme.members)),
             (Plot::Undone, 3, theme.members),
@@ -120,6 +126,7 @@ impl Walk<'_, '_> {
             Plot::Slow => self.answer_slowly(leader, absence),
             Plot::Misled => self.mislead(leader, absence),
             Plot::Outrun => self.outrun(absence),
+            Plot::Unheard => self.leave_unheard(absence),
             Plot::Overwritten => {
                 if companion != server && self.chance(60) {
                     self.request(leader, theme, 50)?;
@@ -190,6 +197,21 @@ impl Walk<'_, '_> {
         self.campaign(rival, Group::of(others), 2)
     }
 
+    /// Lets a leader send an entry to all, and leaves the answers under way. A change mostly removes its companion.
+    fn leave_unheard(&mut self, absence: Absence) -> Result<(), Stop> {
+        let Absence { server, companion, theme, .. } = absence;
+        if theme.members && companion != server {
+            let about = self.chance(70).then(|| self.other_than(server));
+            let mut members = self.cluster.members(server).clone();
+            members.voters.retain(|id| id.0 != companion && Some(id.0) != about);
+            self.change_to(server, &members)?;
+        } else {
+            self.request(server, theme, 70)?;
+        }
+        let mut others = self.cluster.ids().filter(|id| *id != server);
+        others.try_for_each(|id| self.talk(Group::ALL.only_to(id), MOST_MESSAGES, None))
+    }
+
     /// Lets a leader send some messages that carry no new entry.
     fn leave_under_way(&mut self, leader: u64, server: u64) -> Result<(), Stop> {
         if self.chance(40) {
@@ -216,7 +238,9 @@ impl Walk<'_, '_> {
         let rounds = match plot {
             Plot::Midway => 1,
             Plot::Undone => self.pick(&[1, 2]),
-            Plot::Overwritten | Plot::Misled | Plot::Outrun => self.pick(&[1, 1, 1, 2]),
+            Plot::Overwritten | Plot::Misled | Plot::Outrun | Plot::Unheard => {
+                self.pick(&[1, 1, 1, 2])
+            }
             _ => self.pick(&[1, 1, 2, 2, 3]),
         };
         for _ in 0..rounds {
@@ -231,7 +255,9 @@ impl Walk<'_, '_> {
                     let about = if self.rng.bool() { leader } else { self.other_than(server) };
                     self.change(leader, Some(about))?;
                 }
-                (Plot::Overwritten, _) => self.request_within(leader, &others, theme, 50)?,
+                (Plot::Overwritten | Plot::Unheard, _) => {
+                    self.request_within(leader, &others, theme, 50)?;
+                }
                 _ => self.request_within(leader, &others, theme, 80)?,
             }
             if plot == Plot::Midway {

@@ -6,6 +6,7 @@ use itertools::Itertools as _;
 use rustc_hash::FxHashMap;
 
 use crate::absence::Absence;
+use crate::capabilities::Feature;
 use crate::hosts::hash;
 use crate::incident::Incident;
 use crate::judge::ledger::log;
@@ -62,6 +63,9 @@ impl LongRun<'_, '_> {
     /// Lets a server be absent, come back, and show in several ways what it has made of that.
     pub(crate) fn absence(&mut self, theme: Theme) -> Result<(), Stop> {
         let Some(absence) = self.walk.absence(theme)? else { return Ok(()) };
+        if self.walk.capabilities.has(Feature::Reads) && self.walk.cluster.leads(absence.server) {
+            (0..3).try_for_each(|_| self.aside(|run| run.walk.stale_read(absence.server)))?;
+        }
         self.look_around(0)?;
         for _ in 0..if absence.has_stale_members() { 2 } else { 0 } {
             self.try_recovery(Some(absence.server), 60)?;
