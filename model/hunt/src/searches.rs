@@ -1,6 +1,7 @@
 //! The exhaustive searches of a hunt, from small to large. They prove what long runs cannot, and propose runs to the
 //! same judge.
 
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
@@ -111,7 +112,13 @@ pub(crate) fn run(
     let mut plan = board.options.shard.take(plan(capabilities)).peekable();
     while let Some(bounds) = plan.peek().filter(|_| board.is_open()).cloned() {
         let (control, began) = (Control::default(), Instant::now());
-        let look = || stop_at_limit(&control, board, began.elapsed());
+        let mut shown = 0;
+        let look = || {
+            let steps = control.progress.transitions.load(Ordering::Relaxed);
+            board.control.progress.add(0, steps.saturating_sub(shown));
+            shown = shown.max(steps);
+            stop_at_limit(&control, board, began.elapsed());
+        };
         let search = || check_suspecting(driver, &bounds, &options, &control, suspicion);
         let Ok((report, suspect)) = watched(Duration::from_millis(50), look, search) else {
             break;
