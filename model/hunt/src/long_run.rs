@@ -53,6 +53,10 @@ impl LongRun<'_, '_> {
 
     /// Makes some moves, and looks at the shapes that they lead to.
     pub(crate) fn moves(&mut self, number: RangeInclusive<u8>) -> Result<(), Stop> {
+        // The messages that a wrong step has sent are often enough for its damage, and most moves lose them.
+        if self.walk.goal == Goal::Damage && self.walk.chance(15) {
+            self.aside(|run| run.walk.flush())?;
+        }
         for _ in 0..self.walk.rng.u8(number) {
             self.walk.any_move()?;
             self.look_around(5)?;

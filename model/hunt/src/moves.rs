@@ -125,6 +125,19 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
+    /// Lets the messages arrive that are under way. Candidates may get their votes first, also lost ones.
+    pub(crate) fn flush(&mut self) -> Result<(), Stop> {
+        for id in self.cluster.ids() {
+            if self.cluster.view(id).role == Role::Candidate && self.chance(80) {
+                self.talk(Group::ALL.only_to(id), MOST_MESSAGES, Some(id))?;
+                if !self.cluster.network.is_ordered {
+                    (0..3).try_for_each(|_| self.deliver_late(Some(id)))?;
+                }
+            }
+        }
+        self.talk(Group::ALL, MOST_MESSAGES, None)
+    }
+
     fn election(&mut self, leader: Option<u64>) -> Result<(), Stop> {
         let mut candidate = if self.cluster.events.is_empty() { 1 } else { self.any_server() };
         if Some(candidate) == leader {
