@@ -24,7 +24,8 @@ var (
 		"log": entriesField, "commit": commitField, "match": matchField, "next": nextField, "applied": appliedField}
 	targetPattern = regexp.MustCompile(`^[^=]*`)
 	wordPattern   = regexp.MustCompile(`\w+`)
-	isApplication = matcher(`^[\w.]*(appl|commit)[\w.]* ?<-|^\w+ ?<- ?\S*(msg|\*)`)
+	isApplication = matcher(`^[\w.]*appl[\w.]* ?<-|^(\w+|[\w.]*commit[\w.]*) ?<- ?\S*(msg|\*)`)
+	isStore       = matcher(`^atomic\.Store`)
 	isSignal      = matcher(`<- ?(struct|true|\d)`)
 )
 
@@ -55,7 +56,10 @@ func (all changes) take(s *server) map[string][]change {
 	for name, m := range changeable {
 		field, after, saved := shortName(m(reflect.TypeOf(s.raft)).name), values(s)[name], ""
 		for _, it := range slices.Backward(own) {
-			if slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field) && it.before[name] != after {
+			isTarget := slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field)
+			// An atomic store may go through a pointer of any name.
+			isKnown := it.before[name] != "" // nothing is known while Make runs
+			if (isTarget || (isKnown && isStore(it.Statement))) && (!isKnown || it.before[name] != after) {
 				if sorted[name] == nil && saved != "" {
 					sorted["saved "+name] = []change{{Place: saved}}
 				}

@@ -162,7 +162,7 @@ func (c *cluster) applied(server, index int, command any) {
 }
 
 func (c *cluster) start(s *server) {
-	index, term, leads := s.raft.Start(firstCommand + len(c.promises))
+	index, term, leads := s.propose(firstCommand + len(c.promises))
 	if !leads || (index < 0 && term < 0) { // the second is what the course's skeleton returns
 		return
 	}

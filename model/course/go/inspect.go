@@ -110,9 +110,9 @@ func (p *profile) log(s *server) (base raftdriver.Position, entries []raftdriver
 	return base, entries
 }
 
-// matches returns matchIndex; nil if it is not found.
-func matches(s *server) (all []int) {
-	for slice := matchField.of(reflect.ValueOf(s.raft)); slice.Kind() == reflect.Slice && len(all) < slice.Len(); {
+// indexes returns matchIndex or nextIndex; nil if it is not found.
+func indexes(s *server, m meaning) (all []int) {
+	for slice := m.of(reflect.ValueOf(s.raft)); slice.Kind() == reflect.Slice && len(all) < slice.Len(); {
 		if !slice.Index(len(all)).CanInt() {
 			return nil
 		}

@@ -10,9 +10,9 @@ import (
 var (
 	isCommandField     = named(`(command|cmd|entry|log)?_?valid|is_?(command|cmd|valid)`)
 	isSnapshotField    = named(`snapshot_?valid|(use|is)_?snapshot`)
-	commandIndexField  = named(`(command|cmd)_?(index|idx)`)
+	commandIndexField  = named(`(command|cmd)_?(index|idx|id)`)
 	plainIndexField    = named(`(log|entry|apply|applied|commit)?_?(index|idx)`)
-	snapshotIndexField = named(`SnapshotIndex`)
+	snapshotIndexField = named(`Snapshot(Index|Idx|Id)`)
 	snapshotTermField  = named(`SnapshotTerm`)
 
 	commandName  = regexp.MustCompile(`(?i)(command|cmd)$`)
@@ -32,7 +32,7 @@ func hasFields(t reflect.Type, names ...string) bool {
 // carriesSnapshots reports whether an ApplyMsg has snapshots in the form of 2021 and later. Before that, each solution
 // had its own form, and a service of its own to read it.
 var carriesSnapshots = memoized(func(t reflect.Type) bool {
-	return hasFields(t, "SnapshotValid", "SnapshotIndex", "Snapshot")
+	return hasFields(t, "SnapshotValid", "Snapshot") && snapshotIndexField(t).index != nil
 })
 
 // commandIn returns the command of an ApplyMsg, if it has one.

@@ -72,7 +72,7 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 		return c.failure
 	}
 	p.ShowsLog, p.OtherSnapshots = p.showsLog(leader), otherSnapshots(leader)
-	p.ShowsMatch = p.ShowsLog && slices.Max(append(matches(leader), 0)) == p.commit(leader)
+	p.ShowsMatch = p.ShowsLog && slices.Max(append(indexes(leader, matchField), 0)) == p.commit(leader)
 	if p.Snapshots = p.OtherSnapshots == ""; p.Snapshots {
 		report(p)
 		p.probeSnapshot(c, leader)
@@ -223,12 +223,18 @@ func goesOnWithoutService(c *cluster) bool {
 	return c.failure == nil
 }
 
+// longestField limits the bytes of a field in a report.
+const longestField = 400
+
 // fields returns the names and values of a server's state for people.
 func (p *profile) fields(s *server) (all [][2]string) {
 	for name, value := range s.state {
 		text := show(value)
 		if role, ok := p.Roles[text]; ok && name == roleField(reflect.TypeOf(s.raft)).name {
 			text = string(role)
+		}
+		if len(text) > longestField {
+			text = strings.ToValidUTF8(text[:longestField], "") + "..."
 		}
 		all = append(all, [2]string{name, text})
 	}

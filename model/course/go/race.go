@@ -41,7 +41,7 @@ func race(t *testing.T, p profile) {
 			s := servers[rand.N(raceServers)]
 			go s.raft.GetState()
 			if p.Commands {
-				go s.raft.Start(command)
+				go s.propose(command)
 			}
 			if p.Snapshots && command%10 == 0 {
 				go s.service.do(s.service.takeSnapshot)

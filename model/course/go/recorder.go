@@ -18,9 +18,6 @@ import (
 // mostRecorded limits the steps that are recorded. A healing that fails has thousands.
 const mostRecorded = 800
 
-// mostFrames limits the frames that name a place.
-const mostFrames = 3
-
 // stepRecord describes a step, and its server afterwards. What is not found in the solution is nil.
 type stepRecord struct {
 	Fields    [][2]string         `json:"fields,omitempty"`
@@ -32,6 +29,8 @@ type stepRecord struct {
 	Log       []raftdriver.Entry  `json:"log"`
 	Snapshot  raftdriver.Position `json:"snapshot"`
 	Match     []int               `json:"match_index,omitempty"`
+	Next      []int               `json:"next_index,omitempty"`
+	Installer string              `json:"installer"` // CondInstallSnapshot, if it was called
 	Applied   *int                `json:"last_applied"`
 	Changes   map[string][]change `json:"changes,omitempty"` // by the paper's name of what is changed
 	Contended string              `json:"contended"`         // the place that has taken a lock for which a goroutine had to wait
@@ -109,13 +108,17 @@ func (n *recorder) ends(step Step, it *call) {
 		now.Request, now.Reply, now.Place = n.message(it, it.args), n.message(it, it.reply), n.places[it]
 	}
 	if step.Do == "request" {
-		raft := reflect.TypeOf(s.raft)
-		if pointee(raft).Name() == "cmuPeer" { // it only embeds the solution; see new_peer.go.txt
-			raft = raft.Elem().Field(0).Type
-		}
-		now.Place = placeOf(stack{methodsOf(raft)[it.method].Func.Pointer() + 1})
+		now.Place = placeOfMethod(s, it.method)
 	}
 	tell("record", now)
+}
+
+func placeOfMethod(s *server, name string) string {
+	raft := reflect.TypeOf(s.raft)
+	if pointee(raft).Name() == "cmuPeer" { // it only embeds the solution; see new_peer.go.txt
+		raft = raft.Elem().Field(0).Type
+	}
+	return placeOf(stack{methodsOf(raft)[name].Func.Pointer() + 1})
 }
 
 func (n *recorder) describe(s *server) (now stepRecord) {
@@ -134,7 +137,10 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 		now.Commit = p.number(commitField, raft)
 	}
 	if p.ShowsMatch {
-		now.Match = matches(s)
+		now.Match, now.Next = indexes(s, matchField), indexes(s, nextField)
+	}
+	if s.service.asked {
+		now.Installer = placeOfMethod(s, "CondInstallSnapshot")
 	}
 	for _, command := range s.service.commands {
 		now.Commands = append(now.Commands, raftdriver.Text(command))

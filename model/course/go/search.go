@@ -127,7 +127,7 @@ func (d *driven) Step(in raftdriver.Input) {
 		}
 		d.heartbeat()
 	case raftdriver.Propose:
-		d.await("Start", func() { d.raft.Start(firstCommand + int(in.Command[0]-'a')) })
+		d.await("Start", func() { d.propose(firstCommand + int(in.Command[0]-'a')) })
 	case raftdriver.Snapshot:
 		if !d.Hunts || d.Profile.ShowsSnapshot {
 			d.await("Snapshot", func() { d.service.do(d.service.takeSnapshot) })
@@ -202,7 +202,7 @@ func (d *driven) addVoteAndFollowers(view *raftdriver.View) {
 		view.VotedFor = uint64(vote + 1)
 	}
 	view.Followers = map[uint64]raftdriver.Progress{}
-	for peer, match := range matches(d.server) {
+	for peer, match := range indexes(d.server, matchField) {
 		if d.Profile.ShowsMatch && d.leads && peer != d.me {
 			view.Followers[uint64(peer+1)] = raftdriver.Progress{Match: uint64(match), Next: uint64(match + 1)}
 		}

@@ -28,7 +28,6 @@ type Solution struct {
 
 type peer interface {
 	GetState() (term int, isLeader bool)
-	Start(command any) (index, term int, isLeader bool)
 }
 
 type persister interface {
@@ -99,6 +98,13 @@ func newServer(solution Solution, me, servers int, disk persister, send network,
 	})
 	s.look()
 	return s
+}
+
+// propose calls Start. Some solutions have a type of their own for its command.
+func (s *server) propose(command int) (index, term int, isLeader bool) {
+	start := methodsOf(reflect.TypeOf(s.raft))["Start"].Func
+	out := start.Call([]reflect.Value{reflect.ValueOf(s.raft), reflect.ValueOf(command)})
+	return int(out[0].Int()), int(out[1].Int()), out[2].Bool()
 }
 
 func (s *server) wake() {

@@ -25,6 +25,7 @@ type service struct {
 	commands     []any // from index 1 on
 	snapshot     int   // the index of the last snapshot that it has taken or installed
 	snapshotNext bool  // whether it takes one after the next command
+	asked        bool  // whether it has called CondInstallSnapshot
 	refused      bool  // whether CondInstallSnapshot has refused one
 	jobs         chan func()
 	paused, busy atomic.Bool
@@ -104,7 +105,8 @@ func (v *service) install(term, index int, data []byte) {
 	if index <= 0 && len(data) == 0 {
 		return
 	}
-	if raft, asks := s.raft.(installer); asks && !raft.CondInstallSnapshot(term, index, data) {
+	raft, asks := s.raft.(installer)
+	if v.asked = asks; asks && !raft.CondInstallSnapshot(term, index, data) {
 		v.refused = true
 		return
 	}

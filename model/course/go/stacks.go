@@ -12,6 +12,9 @@ import (
 
 const mostStackBytes = 64 << 20
 
+// mostFrames limits the frames that name a place.
+const mostFrames = 3
+
 var (
 	bubblePattern  = regexp.MustCompile(`synctest bubble \d+\]`)
 	framePattern   = regexp.MustCompile(`(?m)^course/[^.\s]+\.(?:\(\*Raft\)\.)?(\S+)\(.*\)\n\t.*/(.+:\d+)`)
@@ -88,16 +91,23 @@ func sharedGoroutine(startCluster func()) string {
 	return ""
 }
 
+// placeIn names the innermost frames of a stack that belong to the solution.
+func placeIn(stack string) string {
+	var places []string
+	for _, frame := range framePattern.FindAllStringSubmatch(stack, -1) {
+		if frame[1] != "(*ClientEnd).Call" && len(places) < mostFrames {
+			places = append(places, fmt.Sprintf("%s (%s)", frame[1], frame[2]))
+		}
+	}
+	return strings.Join(places, ", from ")
+}
+
 // whereabouts has a line for each place of the solution at which a goroutine has a mark in its stack.
 func whereabouts(stacks []string, mark, verb string) string {
 	var lines []string
 	for _, stack := range stacks {
-		if !strings.Contains(stack, mark) {
-			continue
-		}
-		frames := framePattern.FindAllStringSubmatch(stack, -1)
-		if i := slices.IndexFunc(frames, func(frame []string) bool { return frame[1] != "(*ClientEnd).Call" }); i >= 0 {
-			lines = append(lines, fmt.Sprintf("\n  %s (%s) %s", frames[i][1], frames[i][2], verb))
+		if place := placeIn(stack); place != "" && strings.Contains(stack, mark) {
+			lines = append(lines, "\n  "+place+" "+verb)
 		}
 	}
 	slices.Sort(lines)

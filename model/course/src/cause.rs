@@ -51,6 +51,9 @@ pub(crate) struct Cause {
     sentence: String,
     #[serde(skip)]
     pub(crate) places: Vec<Change>,
+    /// Whether it does damage only together with another mistake.
+    #[serde(skip)]
+    pub(crate) is_harmless: bool,
 }
 
 impl Cause {
@@ -75,15 +78,14 @@ impl fmt::Display for Cause {
 
 /// Returns the first broken obligation, as far as the solution's names can be understood.
 pub(crate) fn first_cause(played: &RunRecord, damage: Damage) -> Option<Cause> {
-    if played.start.iter().any(|it| it.term < 0) {
-        return None; // the obligations count terms from 0
+    // The obligations count terms from 0, and say nothing about locks and loops.
+    let stands_still = matches!(damage, Damage::Deadlock | Damage::BusyLoop);
+    if stands_still || played.start.iter().any(|it| it.term < 0) {
+        return None;
     }
     let founders = &Membership::of_voters((0..played.start.len()).map(id).collect());
     let (mut observer, mut past) = (Observer::new(&played.start), Vec::new());
-    // A server that is blocked does not say its term.
-    let shown = played.steps.len().saturating_sub(usize::from(damage == Damage::Deadlock));
-    for (number, (step, record)) in
-        (1..=shown.min(played.folded().count() + MOST_HEALING)).zip(&played.steps)
+    for (number, (step, record)) in (1..=played.folded().count() + MOST_HEALING).zip(&played.steps)
     {
         let Some(record) = record.as_ref().filter(|_| step.server < observer.servers.len()) else {
             continue;
@@ -127,6 +129,7 @@ impl Judged<'_> {
             place,
             sentence,
             places,
+            is_harmless: false,
         }
     }
 
@@ -148,12 +151,12 @@ impl Judged<'_> {
             Some(Cause { places, place: place.clone(), ..cause })
         };
         (self.stays_behind())
-            .or_else(|| self.forgotten_vote())
-            .or_else(|| self.vote_before_crash(past))
+            .or_else(|| self.second_vote(past))
             .or_else(|| self.broken(vote.as_slice()))
             .or_else(|| self.false_acknowledgement(past))
-            .or_else(|| self.late_reply())
+            .or_else(|| self.late_reply(past))
             .or_else(|| self.miscounted(past))
+            .or_else(|| self.next_outside_log(past))
             .or_else(|| self.seen.requests.iter().find_map(request))
     }
 
@@ -164,8 +167,8 @@ impl Judged<'_> {
         let mut step = ServerStep::new(self.founders, &before, &after);
         (step.cause, step.disk, step.sends) = (self.seen.cause.clone(), &disk, sends);
         JUDGED.iter().enumerate().find_map(|(place, &(obligation, rule, things))| {
-            // A second vote makes no cluster stall.
-            let is_apart = obligation == O::OneVotePerTerm && self.damage == Damage::NoRecovery;
+            // A second vote does no damage before there is a second leader.
+            let is_apart = obligation == O::OneVotePerTerm && self.damage != Damage::TwoLeaders;
             let clause = step.keeps(obligation).err().filter(|it| {
                 !is_apart && (self.sees_logs || place < 4 || it.contains("does not lead"))
             })?;
@@ -186,7 +189,15 @@ impl Judged<'_> {
                     .map(|term| format!(". The reply is to a request of term {term}"))
                     .unwrap_or_default(),
             };
-            Some(self.at(obligation, rule, &format!("{clause}{detail}"), self.places(things)))
+            // The entries behind a snapshot that it contradicts can never be committed.
+            let end = usize::try_from(self.record.snapshot.index).unwrap_or(usize::MAX);
+            let is_harmless = clause.contains("prefix neither")
+                && before.log().get(end..) == after.log().get(end..);
+            // A timer may have cleared the vote, before a correct handler gives it again.
+            let votes = self.record.changes.get("vote").filter(|_| obligation == O::OneVotePerTerm);
+            let places = votes.map_or_else(|| self.places(things), |it| it[..1].to_vec());
+            let text = format!("{clause}{detail}");
+            Some(Cause { is_harmless, ..self.at(obligation, rule, &text, places) })
         })
     }
 
@@ -201,7 +212,7 @@ impl Judged<'_> {
         // A timer has run out while a message was handled, or a service has installed a snapshot late.
         let campaigns =
             after.view.voted_for == Some(after.view.id) && after.view.term > before.view.term;
-        let installs = self.record.snapshot.index > 0
+        let installs = after.snapshot > before.snapshot
             && !matches!(self.step.what, StepKind::Request | StepKind::Snapshot | StepKind::Start);
         if campaigns || installs {
             (before.view.log, before.view.commit) = (after.view.log.clone(), after.view.commit);
@@ -233,37 +244,52 @@ impl Judged<'_> {
             .then(|| self.at(O::TermNeverFalls, "higher-term", &clause, self.places(&[])))
     }
 
-    /// Where `votedFor` is not found, only a second vote shows that a crash has undone the first.
-    fn vote_before_crash(&self, past: &[Judged<'_>]) -> Option<Cause> {
+    /// A second vote in a term shows that the first was lost. Returns the step that has lost it.
+    fn second_vote(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let vote = |it: &Server| (it.view.term, it.view.voted_for);
         let (before, after) = (vote(&self.seen.before), vote(&self.seen.after));
+        let first = before.1.filter(|_| before.0 == after.0 && before.1 != after.1);
+        let first = first.filter(|_| self.damage == Damage::TwoLeaders)?;
         let own = || past.iter().filter(|it| it.step.server == self.step.server);
         let voter = own().rfind(|it| vote(&it.seen.before) != vote(&it.seen.after))?;
-        let crash =
-            own().rfind(|it| it.step.what == StepKind::Crash && it.number > voter.number)?.number;
-        let clause = format!(
-            "it casts a vote that is not saved, or not read back after the crash at step {crash}"
-        );
-        let is_second = before.0 == after.0 && before.1.is_some() && before.1 != after.1;
-        (is_second && self.record.voted_for.is_none())
-            .then(|| voter.at(O::StateIsWritten, "persist-vote", &clause, voter.places(&["term"])))
+        let since = || own().filter(|it| it.number >= voter.number);
+        let is_lost = |it: &&Judged<'_>| {
+            it.record.voted_for.is_some_and(|it| natural(Some(it.saturating_add(1))) != first.0)
+        };
+        // Some followers note their leader in votedFor. That alone frees no vote.
+        let is_free = |it: &&Judged<'_>| it.record.voted_for.is_some_and(|it| it < 0);
+        let is_crash = |it: &&Judged<'_>| it.step.what == StepKind::Crash;
+        let loser = since().find(is_free).or_else(|| since().find(is_lost));
+        let loser =
+            loser.or_else(|| since().rfind(is_crash).filter(|it| it.record.voted_for.is_none()))?;
+        if is_crash(&loser) {
+            return Some(loser.undoes(voter, "vote", "persist-vote"));
+        }
+        let (term, shown) = (loser.record.term, loser.record.voted_for?);
+        let clause =
+            format!("it has voted for S{} in term {term}, but votedFor is {shown}", first.0 - 1);
+        Some(loser.at(O::OneVotePerTerm, "keep-vote", &clause, loser.places(&["vote", "term"])))
     }
 
-    /// A vote that `votedFor` does not hold does no other damage than a second leader.
-    fn forgotten_vote(&self) -> Option<Cause> {
-        let (vote, shown) = (self.seen.after.view.voted_for?, self.record.voted_for?);
-        let is_new = self.seen.before.view.voted_for != Some(vote)
-            || self.seen.before.view.term != self.seen.after.view.term;
-        let is_lost =
-            if is_new { natural(Some(shown.saturating_add(1))) != vote.0 } else { shown < 0 };
+    /// A leader reads its log at `nextIndex`. One that is wrong within the log only costs time.
+    fn next_outside_log(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        let end = |it: &Judged<'_>| it.seen.after.log().len() as u64;
+        // Some solutions count it from 0, or from their snapshot.
+        let first = past.iter().find(|it| it.record.leads);
+        let least = first.is_some_and(|it| it.record.next_index.contains(&(end(it) + 1)));
+        let least =
+            u64::from(least && self.record.snapshot.index == 0 && self.damage == Damage::Panic);
+        let (peer, next) = (self.record.next_index.iter().enumerate())
+            .find(|it| it.0 != self.step.server && !(least..=end(self) + 1).contains(it.1))?;
         let clause = format!(
-            "it has voted for S{} in term {}, but votedFor is {shown}",
-            vote.0 - 1,
-            self.record.term
+            "it leads with nextIndex {next} for S{peer}, and its log ends at index {}",
+            end(self)
         );
-        let places = self.places(&["vote", "term"]);
-        (is_lost && self.damage == Damage::TwoLeaders)
-            .then(|| self.at(O::OneVotePerTerm, "keep-vote", &clause, places))
+        let is_read = matches!(self.damage, Damage::Panic | Damage::NoRecovery);
+        (is_read && self.sees_logs && self.record.leads).then(|| {
+            let places = self.places(&["next", "role", "leads"]);
+            self.at(O::LeaderSendsItsLog, "send-from-log", &clause, places)
+        })
     }
 
     /// Some solutions say yes to a request that they ignore. That counts only once the leader believes it.
@@ -283,9 +309,15 @@ impl Judged<'_> {
     }
 
     /// This needs no log. A next index that is only wrong costs time, unless it is out of range.
-    fn late_reply(&self) -> Option<Cause> {
+    fn late_reply(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let of = self.record.request.as_ref()?.term.filter(|of| *of < self.record.term)?;
-        let things = if self.damage == Damage::Panic { &["match", "next"][..] } else { &["match"] };
+        let former = past.iter().rfind(|it| it.step.server == self.step.server)?.record;
+        let falls = self.record.match_index < former.match_index;
+        let things = match self.damage {
+            Damage::Panic => &["match", "next"][..],
+            _ if falls => &[],
+            _ => &["match"],
+        };
         let counts = self.step.what == StepKind::Reply
             && self.seen.before.view.leads().is_some()
             && self.record.leads;
@@ -318,35 +350,41 @@ impl Judged<'_> {
     fn lost(&self, past: &[Judged<'_>]) -> Option<Cause> {
         type Keeps = fn(&Server, &Server) -> bool;
         let (before, after) = (&self.seen.before, &self.seen.after);
-        let shown = self.record.voted_for.filter(|_| after.view.term == before.view.term);
         let (thing, rule, keeps): (_, _, Keeps) = if self.sees_logs && before.log() != after.log() {
             ("log", "persist-log", |a, b| a.log() == b.log())
         } else if after.view.term < before.view.term {
             ("term", "persist-term", |a, b| a.view.term == b.view.term)
-        } else if shown? < 0 && before.view.voted_for.is_some() && self.damage == Damage::TwoLeaders
-        {
-            ("vote", "persist-vote", |a, b| {
-                (a.view.term, a.view.voted_for) == (b.view.term, b.view.voted_for)
-            })
         } else {
             return None;
         };
         let writer = past.iter().rfind(|it| {
             it.step.server == self.step.server && !keeps(&it.seen.before, &it.seen.after)
         })?;
+        Some(self.undoes(writer, thing, rule))
+    }
+
+    /// Explains why this crash undoes the change of an earlier step.
+    fn undoes(&self, writer: &Judged<'_>, thing: &str, rule: &'static str) -> Cause {
         let (saved, crash) = (format!("saved {thing}"), self.number);
         if !writer.record.changes.contains_key(&saved) {
             let clause = format!(
                 "it changes its {thing}, and does not save it. The crash at step {crash} undoes that"
             );
-            return Some(writer.at(O::StateIsWritten, rule, &clause, writer.places(&[thing])));
+            return writer.at(O::StateIsWritten, rule, &clause, writer.places(&[thing, "term"]));
         }
         let clause = format!(
             "it restarts with another {thing} than it had when it saved its state at step {}",
             writer.number
         );
-        let places = [writer.places(&[&saved]), self.places(&[thing])].concat();
-        Some(self.at(O::StateIsWritten, rule, &clause, places))
+        // What is read is overwritten, or else it was saved or read wrongly.
+        let all = self.record.changes.get(thing).map_or(&[][..], Vec::as_slice);
+        let reads = |it: &Change| it.place.to_lowercase().contains("persist");
+        let places = match all.iter().rposition(reads).and_then(|read| all.get(read + 1)) {
+            Some(later) => vec![later.clone()],
+            None if all.is_empty() => [writer.places(&[&saved]), self.places(&[])].concat(),
+            None => writer.places(&[&saved]).into_iter().chain(all.last().cloned()).collect(),
+        };
+        self.at(O::StateIsWritten, rule, &clause, places)
     }
 
     /// Judges `lastApplied`, and what the service has got.

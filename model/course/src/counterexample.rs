@@ -14,7 +14,8 @@ use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::exit_cause::cause_of_exit;
 use crate::harness::{Detail, Harness};
-use crate::record::{Change, Message, RunRecord, StepRecord};
+use crate::look_at::look_at;
+use crate::record::RunRecord;
 use crate::run_table;
 use crate::script::{Script, StepKind};
 use crate::stage::Stage;
@@ -99,12 +100,8 @@ impl Counterexample {
         };
         played.hide_idle_failures();
         let deviation = first_cause(&played, damage);
-        let (stall, places) = (damage == Damage::NoRecovery).then(|| stall(&played)).unzip();
-        let marked_places = deviation.as_ref().map(|it| it.places.clone());
-        let places = match (marked_places, places) {
-            (None, None) => places_of(&played, &failure),
-            (cause, stall) => cause.into_iter().chain(stall).flatten().unique().collect(),
-        };
+        let (stall, ends) = (damage == Damage::NoRecovery).then(|| stall(&played)).unzip();
+        let places = look_at(&played, &failure, deviation.as_ref(), ends);
         let marked = deviation.as_ref().map_or(0, |it| it.step);
         let mut run = run_table::rows(&played, script.servers, marked);
         for row in &mut run {
@@ -146,7 +143,7 @@ impl Counterexample {
             run,
             stall,
             deviation,
-            look_at: places.iter().map(look_at).collect(),
+            look_at: places,
             confirmed,
             test_obstacle,
             test_command,
@@ -193,59 +190,6 @@ impl Counterexample {
             None => if self.confirmed { CONFIRMED } else { NOT_CONFIRMED }.to_owned(),
         }));
         format!("\n{}\n", parts.join("\n\n"))
-    }
-}
-
-/// Returns the places of a damage that follows from no broken obligation.
-fn places_of(played: &RunRecord, failure: &Failure) -> Vec<Change> {
-    let last = played.steps.last().map(|it| &it.0);
-    match failure.damage {
-        Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack => {
-            let own = played
-                .steps
-                .iter()
-                .rev()
-                .filter(|it| Some(it.0.server) == last.map(|it| it.server));
-            let is_snapshot =
-                |it: &&StepRecord| it.request.as_ref().is_some_and(Message::is_snapshot);
-            let handler = own
-                .clone()
-                .filter(|it| it.0.what == StepKind::Request)
-                .flat_map(|it| &it.1)
-                .find(is_snapshot);
-            let sends = own
-                .flat_map(|it| &it.1)
-                .filter_map(|it| it.changes.get("applyCh"))
-                .flat_map(|it| it.iter().rev());
-            let mut places = sends
-                .unique_by(|it| it.place.split(", from").next())
-                .take(2)
-                .cloned()
-                .collect_vec();
-            let is_named = |it: &&StepRecord| {
-                it.request.iter().any(|of| places.iter().any(|it| it.place.contains(&of.method)))
-            };
-            let handler = handler.filter(|it| !is_named(it));
-            places.extend(handler.iter().flat_map(|it| Change::at(&it.place)));
-            places
-        }
-        Damage::WrongResultOfStart => Change::at("Start"),
-        Damage::Panic => {
-            let stack = failure.text.split_once("\n  in ").map_or("", |it| it.1);
-            // Another goroutine may fail at what a handler has just done.
-            let handler =
-                last.filter(|it| it.what == StepKind::Request && !stack.contains(&it.method));
-            [stack, handler.map_or("", |it| &it.method)].into_iter().flat_map(Change::at).collect()
-        }
-        _ => Vec::new(),
-    }
-}
-
-fn look_at(Change { statement, place }: &Change) -> String {
-    if statement.is_empty() {
-        format!("Look at {place}.")
-    } else {
-        format!("Look at {place}:\n    {statement}")
     }
 }
 

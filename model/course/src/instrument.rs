@@ -1,5 +1,7 @@
 //! The changes to the copy of a solution that is explored. Every line keeps its number.
 
+use itertools::Itertools as _;
+
 use crate::go_imports::GoHeader;
 use crate::sources::{DEADLOCK, Files};
 
@@ -9,20 +11,21 @@ const STAND_INS: [(&str, &str); 2] = [
     ("natefinch/lumberjack", include_str!("../go/lumberjack.go.txt")),
 ];
 
+const END: &str = "type ClientEnd struct {";
+const CALL: &str = "func (e *ClientEnd) Call(";
+
 /// Returns the files with a short way through labrpc, and if wanted with the harness's locks and sleeps.
 pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
-    const END: &str = "type ClientEnd struct {";
-    const CALL: &str = "func (e *ClientEnd) Call(";
     let instrument = |(path, text): (&String, &String)| {
-        let text = if text.contains(END) && text.contains(CALL) {
+        let text = if has_plain_call(text) {
             let signature = "method string, args, reply interface{}) bool";
             let call = format!("{CALL}{signature} {{ return e.Shortcut(method, args, reply) }}");
             text.replace(END, &format!("{END} Shortcut func({signature};"))
                 .replace(CALL, &format!("{call}; func (e *ClientEnd) _("))
-        } else if !with_locks || path.starts_with("labgob/") {
+        } else if !with_locks || path.starts_with("labgob/") || text.contains(END) {
             text.clone()
         } else {
-            GoHeader::of(&without_ties(text)).with_imports(|path| {
+            GoHeader::of(&without_exits(&without_ties(text))).with_imports(|path| {
                 let stand_in = STAND_INS.iter().find(|it| path.contains(it.0));
                 let stand_in = stand_in.map(|it| format!("course/{}", it.0));
                 stand_in.or_else(|| (path == "sync").then(|| "harness/locks".to_owned()))
@@ -32,6 +35,19 @@ pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
     };
     let stand_ins = STAND_INS.map(|(path, text)| (format!("{path}/stand_in.go"), text.to_owned()));
     files.iter().map(instrument).chain(stand_ins).collect()
+}
+
+/// Returns whether a file is a labrpc with the course's `Call`, and no other. Any other is used as it is.
+fn has_plain_call(text: &str) -> bool {
+    let calls = text.lines().filter(|it| it.starts_with(CALL.trim_end_matches('(')));
+    text.contains(END)
+        && calls.exactly_one().is_ok_and(|it| it.starts_with(CALL) && it.matches(',').count() == 2)
+}
+
+/// Turns the standard logger's exits into panics, which show their stacks.
+fn without_exits(text: &str) -> String {
+    let is_standard = text.lines().any(|it| ["\"log\"", "import \"log\""].contains(&it.trim()));
+    if is_standard { text.replace("\tlog.Fatal", "\tlog.Panic") } else { text.to_owned() }
 }
 
 /// Makes each sleep longer by the number of its line, in nanoseconds. Timers that run out together do so in a random

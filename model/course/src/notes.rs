@@ -16,7 +16,7 @@ pub(crate) fn with_notes(text: &str) -> String {
         let note =
             format!("raftcheck.Note({:?})", statement.replace(|it| !matches!(it, ' '..='~'), " "));
         let is_noted = is_plain && is_imported && may_begin && is_change(statement);
-        if is_plain && !code.is_empty() {
+        if !was_open && open.is_none() && !code.is_empty() && !code.ends_with("*/") {
             may_begin = code.ends_with("++")
                 || code.ends_with("--")
                 || !code.ends_with(|it| ",(&|+-*/.=<>".contains(it));
@@ -58,6 +58,9 @@ fn end_of_code(line: &str, open: &mut Option<&str>) -> usize {
 }
 
 fn is_change(code: &str) -> bool {
+    if code.starts_with("atomic.Store") && code.ends_with(')') {
+        return true;
+    }
     let signs = ["=", "<-", "++", "--", ".Store(", ".Add(", "(&"];
     let Some(end) = signs.iter().filter_map(|sign| code.find(sign)).min() else { return false };
     let (target, rest) = (code[..end].trim_end_matches([' ', '+', '-']), &code[end..]);
@@ -97,6 +100,7 @@ mod tests {
         assert_eq!(others.map(|it| is_noted("{", it)), [false; 5]);
         assert!(!is_noted("f(1,", "rf.time.Add(1))") && !is_noted("ok :=", "rf.send(&args)"));
         assert!(!is_noted("type T struct {", "done <-chan bool"));
+        assert!(!is_noted("{\nif /* a || */ b ||", "d.Decode(&log) != nil {"));
     }
 
     #[test]

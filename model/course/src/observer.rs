@@ -167,6 +167,7 @@ impl Observer {
             self.is_blind |= record.commit.is_none() || adds_blank;
             after.view.log = LogView::whole(self.lawful_log(before, step, record));
         }
+        after.snapshot = Index(record.snapshot.index);
         after.view.commit = Index(natural(record.commit).max(record.snapshot.index));
         after
     }

@@ -60,11 +60,14 @@ pub(crate) struct StepRecord {
     /// The entries after the snapshot.
     pub(crate) log: Option<Vec<Entry>>,
     pub(crate) match_index: Vec<u64>,
+    pub(crate) next_index: Vec<u64>,
     pub(crate) last_applied: Option<i64>,
     /// The statements that have changed the `term`, the `vote`, and so on.
     pub(crate) changes: BTreeMap<String, Vec<Change>>,
     /// The place that has taken the last lock for which a goroutine had to wait.
     pub(crate) contended: String,
+    /// `CondInstallSnapshot` with its line, if the service has called it since its start.
+    pub(crate) installer: String,
     /// What the service has.
     pub(crate) commands: Vec<String>,
     /// The command that `Start` has accepted, and its index.
@@ -108,24 +111,27 @@ impl StepRecord {
         let first = all.first().filter(|_| thing == "log");
         let mut places = first.into_iter().chain(all.last()).unique().cloned().collect_vec();
         // A handler may pass its decision to another goroutine.
-        let functions = |place: &str| {
-            place
-                .split(", from ")
-                .filter_map(|it| Some(it.split_once(" (")?.0.to_owned()))
-                .collect_vec()
-        };
         let call = self.sent.iter().find(|it| it.is_vote() && self.leads);
         let own = call.map_or(&self.place, |it| &it.place);
-        let is_apart = places
-            .iter()
-            .flat_map(|it| functions(&it.place))
-            .all(|it| !functions(own).contains(&it));
-        places.extend(Change::at(&place).into_iter().filter(|_| is_apart && !own.is_empty()));
+        let own = Change { place: own.clone(), ..Change::default() };
+        let is_apart =
+            places.iter().flat_map(Change::functions).all(|it| !own.functions().contains(&it));
+        places.extend(Change::at(&place).into_iter().filter(|_| is_apart && !own.place.is_empty()));
         places
     }
 }
 
 impl Change {
+    /// Returns the functions of the place, the innermost first. A closure counts as its function.
+    pub(crate) fn functions(&self) -> Vec<&str> {
+        let names = self.place.split(", from ").map(|it| it.split(" (").next().unwrap_or(it));
+        names.map(|it| it.split(".func").next().unwrap_or(it)).collect()
+    }
+
+    pub(crate) fn function(&self) -> &str {
+        self.functions()[0]
+    }
+
     /// Returns a place without its statement; nothing if the place is not known.
     pub(crate) fn at(place: &str) -> Vec<Change> {
         Vec::from_iter(

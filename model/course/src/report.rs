@@ -205,9 +205,13 @@ impl SolutionReport {
         self.is_checked(stage) && !self.stages[stage as usize].is_searched()
     }
 
-    /// Returns whether a search is new, and all smaller ones of its stage have come to their ends.
+    /// Returns whether a search can add something: it is larger than all that have ended, and
+    /// smaller than all that have not.
     pub(crate) fn wants(&self, plan: Plan) -> bool {
-        self.stages[plan.stage() as usize].searches.iter().all(|it| it.complete && it.plan != plan)
+        let adds = |it: &Searched| {
+            if it.complete { !it.plan.covers(plan) } else { it.plan.terms > plan.terms }
+        };
+        self.stages[plan.stage() as usize].searches.iter().all(adds)
     }
 
     /// Keeps a stage from holding.

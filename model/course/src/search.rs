@@ -59,6 +59,13 @@ impl Plan {
         Plan { late_replies: true, ..self }
     }
 
+    /// Returns whether it has at least the terms, commands and late replies of another.
+    pub(crate) fn covers(self, other: Plan) -> bool {
+        self.terms >= other.terms
+            && self.commands >= other.commands
+            && self.late_replies >= other.late_replies
+    }
+
     pub(crate) fn stage(self) -> Stage {
         match self {
             Plan { snapshots: true, .. } => Stage::Snapshots,

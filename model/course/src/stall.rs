@@ -44,11 +44,11 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
     };
     let behind = up.iter().min_by_key(progress).copied();
     let stall = Stall { all, last, up, leader, behind };
-    let ((silence, role), (exchange, places)) =
+    let ((silence, role), (exchange, ends)) =
         (stall.silence().unwrap_or_default(), stall.exchange());
     (
         format!("The servers stay like this:{}{silence}{exchange}", stall.states()),
-        [role, places].concat(),
+        [role, ends].concat(),
     )
 }
 
@@ -123,6 +123,10 @@ impl Stall<'_> {
         };
         let handler = Change::at(self.all.iter().rfind(is_handler).map_or("", |it| &it.1.place));
         let places = match (self.leader, self.behind) {
+            // It does not take the term of a reply.
+            _ if record.reply.as_ref().is_some_and(|it| it.term > Some(record.term)) => {
+                record.places(step, &[])
+            }
             // It does not take the term of a request.
             (Some(leader), Some((at, it))) if it.term < leader.1.term && at.server == *peer => {
                 handler
@@ -133,6 +137,14 @@ impl Stall<'_> {
                 senders.concat().into_iter().take(1).collect()
             }
             (None, _) if !is_refused(record) => record.places(step, &[]),
+            // The others are right to refuse their votes while they wait for the silent one.
+            (None, _) if self.silence().is_some_and(|it| !it.1.is_empty()) => Vec::new(),
+            // No leader can go back further.
+            _ if is_refused(record)
+                && record.request.as_ref().is_some_and(|it| it.index == Some(0)) =>
+            {
+                handler
+            }
             _ => [handler, record.places(step, &[])].concat(),
         };
         (text, places)

@@ -31,7 +31,10 @@ const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
 const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
 
 /// The heartbeats of a search in which the fields do not show the timers.
-const FEW_HEARTBEATS: u64 = 2;
+const FEW_HEARTBEATS: u64 = 1;
+
+const HARMLESS: &str = " Figure 13 discards these entries. They can never be committed, so they do damage only \
+    together with another mistake.";
 
 #[derive(Clone, Copy)]
 enum Task {
@@ -58,13 +61,13 @@ const TASKS: &[(Task, u32)] = &[
     (Task::Walk(Crashes, 5), 2),
     (Task::Walk(Crashes, 3), 3),
     (Task::Pursue, 12),
-    (Task::Walk(Snapshots, 3), 6),
     (Task::KeyValue, 50),
-    (Task::Search(Plan::of(Elections, 2, 0)), 14),
-    (Task::Search(Plan::of(Replication, 1, 1)), 20),
-    (Task::Search(Plan::of(Crashes, 1, 1)), 24),
-    (Task::Search(Plan::of(Snapshots, 1, 1)), 40),
-    (Task::Walk(Snapshots, 3), 12),
+    (Task::Search(Plan::of(Elections, 2, 0)), 12),
+    (Task::Search(Plan::of(Elections, 1, 0)), 6),
+    (Task::Search(Plan::of(Replication, 1, 1)), 24),
+    (Task::Search(Plan::of(Crashes, 1, 1)), 28),
+    (Task::Search(Plan::of(Snapshots, 1, 1)), 50),
+    (Task::Walk(Snapshots, 3), 18),
     (Task::Walk(Snapshots, 5), 3),
     (Task::Search(Plan::of(Elections, 2, 0).late()), 15),
     (Task::Search(Plan::of(Crashes, 2, 1)), 30),
@@ -241,10 +244,16 @@ impl<'c> Tasks<'c> {
                 return Ok(Some(found));
             }
         }
+        let mut harmless = None;
         for (stage, script, cause) in &causes {
             let own = Some(script.stage()).filter(|it| self.report.is_checked(*it));
-            self.report.doubt(own.unwrap_or(*stage), &cause.without_damage());
+            if cause.is_harmless {
+                harmless.get_or_insert(cause.without_damage() + HARMLESS);
+            } else {
+                self.report.doubt(own.unwrap_or(*stage), &cause.without_damage());
+            }
         }
+        self.report.notes.extend(harmless);
         Ok(None)
     }
 

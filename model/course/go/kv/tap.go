@@ -3,6 +3,7 @@ package harness
 import (
 	"fmt"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,10 +17,13 @@ var isTapped atomic.Bool
 func Tapped[F any](makeRaft F) F {
 	own := reflect.ValueOf(makeRaft)
 	return reflect.MakeFunc(own.Type(), func(in []reflect.Value) []reflect.Value {
-		if isTapped.Load() && len(in) == 4 && in[1].CanInt() && in[3].Kind() == reflect.Chan {
+		if isTapped.Load() && len(in) >= 4 && in[1].CanInt() && in[3].Kind() == reflect.Chan {
 			w, service := running.Load(), in[3]
 			in[3] = reflect.MakeChan(reflect.ChanOf(reflect.BothDir, service.Type().Elem()), 0)
 			go w.tap(w.servers[in[1].Int()], in[3], service)
+		}
+		if own.Type().IsVariadic() {
+			return own.CallSlice(in)
 		}
 		return own.Call(in)
 	}).Interface().(F)
@@ -48,10 +52,15 @@ func Started(raft, command any, index int, leads bool) {
 	if w := running.Load(); isTapped.Load() && leads {
 		w.locked(func() {
 			if me := slices.IndexFunc(w.servers, func(s *server) bool { return s != nil && s.raft == raft }); me >= 0 {
-				w.tell(event{Kind: "started", Server: me, Number: index, Text: describe(reflect.ValueOf(command), 0)})
+				w.tell(event{Kind: "started", Server: me, Number: index, Text: describe(reflect.ValueOf(command), 0), Place: callersOfStart()})
 			}
 		})
 	}
+}
+
+func callersOfStart() string {
+	_, callers, _ := strings.Cut(string(debug.Stack()), ").Start(")
+	return placeIn(callers)
 }
 
 // describe returns the same text for a command and for its copy on another server. So it leaves out what gob does.

@@ -36,6 +36,7 @@ type event struct {
 	Value   string `json:"value,omitempty"`
 	Version uint64 `json:"version,omitempty"`
 	Text    string `json:"text,omitempty"`
+	Place   string `json:"place,omitempty"` // the functions that have called Start
 }
 
 // world is the servers, the clerks and the network of a run. They have one clock, which may be virtual or real.

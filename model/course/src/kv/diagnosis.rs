@@ -24,6 +24,7 @@ const NO_SUCH_KEY: &str = "The calls go to a key that does not exist. Up to 2024
     2025, a Get returns ErrNoKey, and a Put with a version above 0 is refused.";
 
 /// A kind of mistake in a service.
+#[derive(Default)]
 struct Mistake {
     text: String,
     /// The places that it concerns.
@@ -76,10 +77,11 @@ impl Evidence<'_> {
                 None => (self.side(), self.run.conflict.last().and_then(|it| self.incomplete_snapshot(it.end()))),
             },
         };
-        let Some(Mistake { text, places }) = mistake else { return vec![side] };
-        let look = (!places.is_empty())
-            .then(|| format!("\nLook at {}.", places.iter().unique().join(", ")));
-        vec![format!("{side} {text}").trim_end().to_owned() + &look.unwrap_or_default()]
+        let stack = text.split_once("\n  in ").filter(|_| *property == Property::NoPanic);
+        let Mistake { text, mut places } = mistake.unwrap_or_default();
+        places.splice(..0, stack.map(|it| it.1.to_owned()));
+        let look = places.iter().unique().map(|it| format!("\nLook at {it}.")).join("");
+        vec![format!("{side} {text}").trim_end().to_owned() + &look]
     }
 
     fn side(&self) -> String {
@@ -254,15 +256,33 @@ impl Evidence<'_> {
         let reply =
             self.events(Kind::Reply).find(|it| it.1.number == self.run.events[request].number);
         let waiting = request..reply.map_or(usize::MAX, |it| it.0);
-        self.events(Kind::Applied)
-            .find(|(at, it)| waiting.contains(at) && (it.server, it.number) == (server, index))?;
+        let reaches = |kind, is_at: fn(&i64, &i64) -> bool| {
+            self.events(kind).any(|(at, it)| {
+                waiting.contains(&at) && it.server == server && is_at(&it.number, &index)
+            })
+        };
+        let (then, mut places) = if reaches(Kind::Applied, i64::eq) {
+            // Where ids are compared already, those of different servers or clerks may be equal.
+            let comparisons = [self.code.places(&["id =="]), self.code.places(&["id !="])];
+            ("applies another command there", comparisons.concat())
+        } else if reaches(Kind::Snapshot, i64::ge) {
+            ("gets a snapshot that has another command there", Vec::new())
+        } else {
+            return None;
+        };
+        // The reader of applyCh may be the one that decides, and hand the result to the handler.
+        if places.is_empty() {
+            places = self.applier_places();
+        }
+        places.retain(|it| !started.place.contains(it.split(' ').next().unwrap_or(it)));
+        places.insert(0, started.place.clone());
         (!self.applications(call).contains_key(&index)).then(|| Mistake {
             text: format!(
-                "It looks like an answer that is matched by its index alone. Start on S{server} has given {call} the \
-                 index {index}, and S{server} then applies another command there. A handler has to check that the \
-                 command at its index is its own."
+                "It looks like an answer that is matched by its index alone, or by an id that is not unique. Start on \
+                 S{server} has given {call} the index {index}, and S{server} then {then}. A handler has to check that \
+                 the command at its index is its own."
             ),
-            places: self.code.places(&[".Start("]),
+            places,
         })
     }
 

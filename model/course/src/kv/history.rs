@@ -23,12 +23,14 @@ pub(super) struct Event {
     pub(super) value: String,
     pub(super) version: u64,
     pub(super) text: String,
+    /// The functions that have called `Start`.
+    pub(super) place: String,
 }
 
 impl Event {
     /// Returns the length of its texts.
     pub(super) fn bytes(&self) -> usize {
-        self.op.len() + self.key.len() + self.value.len() + self.text.len()
+        self.op.len() + self.key.len() + self.value.len() + self.text.len() + self.place.len()
     }
 }
 

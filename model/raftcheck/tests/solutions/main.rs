@@ -2,6 +2,7 @@
 
 mod folder;
 mod kv;
+mod places;
 mod styles;
 mod tinykv;
 
@@ -29,11 +30,6 @@ fn a_wrong_comparison_of_logs_is_followed_to_a_lost_command() {
 #[test]
 fn a_panic_is_shown_with_its_line() {
     is_found_and_explained("reads-beyond-its-log");
-}
-
-#[test]
-fn a_deadlock_with_the_service_names_the_holder_of_the_lock() {
-    is_found_and_explained("applies-with-its-lock");
 }
 
 #[test]

@@ -70,6 +70,38 @@ fn the_message_of_2017_is_read_and_has_no_stage_of_snapshots() {
 }
 
 #[test]
+fn a_command_may_have_a_type_of_its_own_and_an_index_may_be_an_id() {
+    let fields =
+        "CommandValid, SnapshotValid bool; Command any; Snapshot []byte; CommandId, SnapshotId int";
+    let text = Course::correct()
+        .with_message(
+            fields,
+            "SnapshotValid: true, Snapshot: rf.snapshot, SnapshotId: rf.base",
+            "CommandValid: true, CommandId: rf.lastApplied, Command:",
+        )
+        .edit(
+            RAFT,
+            "func (rf *Raft) Start(command any)",
+            "type Op any\nfunc (rf *Raft) Start(command Op)",
+        )
+        .is_checked("3D");
+    assert!(!text.contains("not yet"), "{text}");
+}
+
+#[test]
+fn a_call_that_a_student_has_added_to_labrpc_is_seen() {
+    let call = "func (e *ClientEnd) Call(";
+    let added = format!(
+        "{call}string, any, any) bool {{ return false }}\nfunc (e *ClientEnd) CallAt(_ int, "
+    );
+    Course::with_mistake("votes-twice")
+        .edit("src/labrpc/labrpc.go", call, &added)
+        .edit(RAFT, ".Call(", ".CallAt(0, ")
+        .check(&["--stage", "3A"])
+        .expect(1, &["VIOLATED election-safety"]);
+}
+
+#[test]
 fn a_mistake_is_found_behind_other_names_in_the_message() {
     Course::with_mistake("hides-its-blank-entry")
         .with_message(
@@ -92,8 +124,8 @@ fn a_message_that_is_not_understood_is_no_verdict() {
 #[test]
 fn a_panic_in_the_harness_is_no_verdict() {
     Course::correct()
-        .edit(RAFT, "Start(command any)", "Start(command int)")
-        .gets_no_verdict("missing method Start");
+        .edit(RAFT, "Start(command any)", "Start(command string)")
+        .gets_no_verdict("using int as type string");
 }
 
 #[test]

@@ -1,0 +1,93 @@
+//! Chooses the places in a solution to which a report sends its reader.
+
+use itertools::Itertools as _;
+
+use crate::cause::Cause;
+use crate::damage::{Damage, Failure};
+use crate::record::{Change, Message, RunRecord, StepRecord};
+use crate::script::StepKind;
+
+/// Returns the lines that begin with "Look at". `stall` has the places of a cluster that does not recover.
+pub(crate) fn look_at(
+    played: &RunRecord,
+    failure: &Failure,
+    cause: Option<&Cause>,
+    stall: Option<Vec<Change>>,
+) -> Vec<String> {
+    let marked = cause.map(|it| it.places.clone()).unwrap_or_default();
+    let places = match (failure.damage, stall) {
+        // A broken obligation may have nothing to do with these.
+        (_, Some(stall)) => [marked, stall].concat(),
+        (Damage::Panic, _) => [marked, of_panic(played, &failure.text, cause.is_none())].concat(),
+        _ if !marked.is_empty() => marked,
+        (Damage::Deadlock | Damage::BusyLoop, _) => of_standstill(&failure.text),
+        (Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack, _) => {
+            of_sends(played, failure.damage)
+        }
+        (Damage::WrongResultOfStart, _) => Change::at("Start"),
+        _ => Vec::new(),
+    };
+    let has_statement = |of: &Change| {
+        places.iter().any(|it| !it.statement.is_empty() && it.function() == of.function())
+    };
+    let line = |Change { statement, place }: &Change| match statement.as_str() {
+        "" => format!("Look at {place}."),
+        _ => format!("Look at {place}:\n    {statement}"),
+    };
+    let telling = places.iter().filter(|it| !it.statement.is_empty() || !has_statement(it));
+    telling.unique().map(line).collect()
+}
+
+fn of_panic(played: &RunRecord, text: &str, with_handler: bool) -> Vec<Change> {
+    let stack = text.split_once("\n  in ").map_or("", |it| it.1);
+    // Another goroutine may fail at what a handler has just done.
+    let last = played.steps.last().map(|it| &it.0).filter(|_| with_handler);
+    let handler = last.filter(|it| it.what == StepKind::Request && !stack.contains(&it.method));
+    [stack, handler.map_or("", |it| &it.method)].into_iter().flat_map(Change::at).collect()
+}
+
+/// The goroutines that wait for a lock are victims of the one that holds it; see `stacks.go`.
+fn of_standstill(text: &str) -> Vec<Change> {
+    let running = text.lines().find_map(|it| it.trim().strip_suffix(" runs"));
+    let taken = text.lines().find_map(|it| it.strip_prefix("The lock was taken in "));
+    let taken = taken.map(|it| it.trim_end_matches('.'));
+    let holds = |line: &&str| {
+        taken.is_some_and(|it| line.contains(it.split('(').next().unwrap_or(it)))
+            && line.contains(" waits ")
+    };
+    let holder = text.lines().filter(holds).min_by_key(|it| it.ends_with("a lock"));
+    let holder = holder.and_then(|it| it.trim().split(" waits ").next());
+    Change::at(running.or(holder).or(taken).unwrap_or_default())
+}
+
+/// Returns the statement that has sent a wrong message on `applyCh`, and what may have put it out of order.
+fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
+    let server = played.steps.last().map(|it| it.0.server);
+    let own = played.steps.iter().rev().filter(|it| Some(it.0.server) == server);
+    let own = own.take_while_inclusive(|it| it.0.what != StepKind::Crash).collect_vec();
+    let records = || own.iter().flat_map(|it| &it.1);
+    let sends = |it: &StepRecord| it.changes.get("applyCh").cloned().unwrap_or_default();
+    let mut places = Vec::from_iter(records().find_map(|it| sends(it).pop()));
+    // A second goroutine matters only if it has sent while the service did not read, or at once.
+    let paused = own.iter().position(|it| it.0.what == StepKind::Pause);
+    let overlapping = own.iter().take(paused.unwrap_or(0) + 1);
+    let mut rivals = overlapping.flat_map(|it| &it.1).flat_map(sends);
+    let rival = rivals.rfind(|it| places.iter().all(|of| of.function() != it.function()));
+    places.extend(rival.filter(|_| damage != Damage::WrongSnapshot));
+    let is_snapshot = |it: &&StepRecord| it.request.as_ref().is_some_and(Message::is_snapshot);
+    let requests = own.iter().filter(|it| it.0.what == StepKind::Request);
+    if let Some(handler) = requests.flat_map(|it| &it.1).find(is_snapshot) {
+        let handler = Change::at(&handler.place).into_iter();
+        let is_named =
+            |of: &Change| places.iter().any(|it| it.functions().contains(&of.function()));
+        let handler = handler.filter(|it| !is_named(it)).collect_vec();
+        places.extend(handler);
+        places.extend(
+            records()
+                .find(|it| !it.installer.is_empty())
+                .into_iter()
+                .flat_map(|it| Change::at(&it.installer)),
+        );
+    }
+    places
+}
