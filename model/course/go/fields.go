@@ -95,6 +95,16 @@ func firstField(is func(field) bool) meaning {
 	})
 }
 
+// or takes another meaning for a type that lacks the first.
+func (m meaning) or(other meaning) meaning {
+	return func(t reflect.Type) field {
+		if found := m(t); found.index != nil {
+			return found
+		}
+		return other(t)
+	}
+}
+
 func (m meaning) of(v reflect.Value) reflect.Value { return m(v.Type()).of(v) }
 
 // number returns the field as a number, with 1 for true.

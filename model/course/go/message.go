@@ -10,9 +10,9 @@ import (
 var (
 	isCommandField     = named(`(command|cmd|entry|log)?_?valid|is_?(command|cmd|valid)`)
 	isSnapshotField    = named(`snapshot_?valid|(use|is)_?snapshot`)
-	commandIndexField  = named(`(command|cmd)_?(index|idx|id)`)
-	plainIndexField    = named(`(log|entry|apply|applied|commit)?_?(index|idx)`)
-	snapshotIndexField = named(`Snapshot(Index|Idx|Id)`)
+	commandIndexField  = named(`(command|cmd)_?(index|idx)`)
+	plainIndexField    = named(`(log|entry|apply|applied|commit)?_?(index|idx)`).or(named(`(command|cmd)_?id`))
+	snapshotIndexField = named(`Snapshot(Index|Idx)`).or(named(`SnapshotId`))
 	snapshotTermField  = named(`SnapshotTerm`)
 
 	commandName  = regexp.MustCompile(`(?i)(command|cmd)$`)

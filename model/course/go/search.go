@@ -85,7 +85,8 @@ func (d *driven) call(to int, method string, args reflect.Value) (reply reflect.
 	request.To, request.Term = uint64(to+1), uint64(max(term, 0))
 	w := &waiter{Call: raftdriver.Call{To: request.To, Message: request.Message}, site: callers(), term: term}
 	d.forget(func(old *waiter) bool {
-		return old.To == w.To && old.site == w.site && (old.Message == w.Message || !d.LateReplies)
+		isAlike := old.To == w.To && old.site == w.site && methodOf(old.Message) == method
+		return isAlike && (old.Message == w.Message || !d.LateReplies)
 	})
 	d.mu.Lock()
 	d.waiters = append(d.waiters, w)

@@ -103,6 +103,9 @@ func newServer(solution Solution, me, servers int, disk persister, send network,
 // propose calls Start. Some solutions have a type of their own for its command.
 func (s *server) propose(command int) (index, term int, isLeader bool) {
 	start := methodsOf(reflect.TypeOf(s.raft))["Start"].Func
+	if t := start.Type().In(1); t.Kind() != reflect.Interface {
+		panic(fmt.Sprintf("Start takes only commands of the type %v", t))
+	}
 	out := start.Call([]reflect.Value{reflect.ValueOf(s.raft), reflect.ValueOf(command)})
 	return int(out[0].Int()), int(out[1].Int()), out[2].Bool()
 }

@@ -92,7 +92,8 @@ pub(crate) fn first_cause(played: &RunRecord, damage: Damage) -> Option<Cause> {
         };
         let (committed, seen) = (observer.committed.clone(), observer.observe(step, record));
         let sees_logs = !observer.is_blind && damage != Damage::TwoLeaders;
-        let now = Judged { number, step, record, seen, founders, committed, sees_logs, damage };
+        let now =
+            Judged { played, number, step, record, seen, founders, committed, sees_logs, damage };
         let cause = if step.what == StepKind::Crash { now.lost(&past) } else { now.cause(&past) };
         if let Some(cause) = cause.or_else(|| now.applied(&past)) {
             return Some(cause);
@@ -103,6 +104,7 @@ pub(crate) fn first_cause(played: &RunRecord, damage: Damage) -> Option<Cause> {
 }
 
 struct Judged<'j> {
+    played: &'j RunRecord,
     number: usize,
     step: &'j ScriptStep,
     record: &'j StepRecord,
@@ -131,6 +133,11 @@ impl Judged<'_> {
             places,
             is_harmless: false,
         }
+    }
+
+    /// A second vote leads to a second leader, and from there to different commands.
+    fn minds_votes(&self) -> bool {
+        matches!(self.damage, Damage::TwoLeaders | Damage::DifferentCommands)
     }
 
     fn places(&self, things: &[&str]) -> Vec<Change> {
@@ -167,8 +174,7 @@ impl Judged<'_> {
         let mut step = ServerStep::new(self.founders, &before, &after);
         (step.cause, step.disk, step.sends) = (self.seen.cause.clone(), &disk, sends);
         JUDGED.iter().enumerate().find_map(|(place, &(obligation, rule, things))| {
-            // A second vote does no damage before there is a second leader.
-            let is_apart = obligation == O::OneVotePerTerm && self.damage != Damage::TwoLeaders;
+            let is_apart = obligation == O::OneVotePerTerm && !self.minds_votes();
             let clause = step.keeps(obligation).err().filter(|it| {
                 !is_apart && (self.sees_logs || place < 4 || it.contains("does not lead"))
             })?;
@@ -189,16 +195,22 @@ impl Judged<'_> {
                     .map(|term| format!(". The reply is to a request of term {term}"))
                     .unwrap_or_default(),
             };
-            // The entries behind a snapshot that it contradicts can never be committed.
-            let end = usize::try_from(self.record.snapshot.index).unwrap_or(usize::MAX);
-            let is_harmless = clause.contains("prefix neither")
-                && before.log().get(end..) == after.log().get(end..);
+            let is_harmless = clause.contains("prefix neither") && self.keeps_stale_entries();
             // A timer may have cleared the vote, before a correct handler gives it again.
             let votes = self.record.changes.get("vote").filter(|_| obligation == O::OneVotePerTerm);
             let places = votes.map_or_else(|| self.places(things), |it| it[..1].to_vec());
             let text = format!("{clause}{detail}");
             Some(Cause { is_harmless, ..self.at(obligation, rule, &text, places) })
         })
+    }
+
+    /// Returns whether the log is a true snapshot, and then the former entries. Those can never be committed.
+    fn keeps_stale_entries(&self) -> bool {
+        let replaced = up_to(self.seen.after.log(), self.seen.after.snapshot);
+        let kept = &self.seen.after.log()[replaced.len()..];
+        self.committed.starts_with(replaced)
+            && !kept.is_empty()
+            && self.seen.before.log().get(replaced.len()..) == Some(kept)
     }
 
     /// Returns the server before and after the step, without what is harmless although the theorem does not allow it.
@@ -249,7 +261,7 @@ impl Judged<'_> {
         let vote = |it: &Server| (it.view.term, it.view.voted_for);
         let (before, after) = (vote(&self.seen.before), vote(&self.seen.after));
         let first = before.1.filter(|_| before.0 == after.0 && before.1 != after.1);
-        let first = first.filter(|_| self.damage == Damage::TwoLeaders)?;
+        let first = first.filter(|_| self.minds_votes())?;
         let own = || past.iter().filter(|it| it.step.server == self.step.server);
         let voter = own().rfind(|it| vote(&it.seen.before) != vote(&it.seen.after))?;
         let since = || own().filter(|it| it.number >= voter.number);
@@ -285,7 +297,12 @@ impl Judged<'_> {
             "it leads with nextIndex {next} for S{peer}, and its log ends at index {}",
             end(self)
         );
-        let is_read = matches!(self.damage, Damage::Panic | Damage::NoRecovery);
+        let own = self.played.steps.iter().filter(|it| it.0.server == self.step.server);
+        let stays = own.flat_map(|it| &it.1).next_back()?.next_index.get(peer) == Some(next);
+        let is_read = match self.damage {
+            Damage::Panic => stays && self.played.steps.last()?.0.server == self.step.server,
+            damage => stays && damage == Damage::NoRecovery,
+        };
         (is_read && self.sees_logs && self.record.leads).then(|| {
             let places = self.places(&["next", "role", "leads"]);
             self.at(O::LeaderSendsItsLog, "send-from-log", &clause, places)

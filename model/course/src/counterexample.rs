@@ -1,7 +1,5 @@
 //! A run that breaks a property, with its table, its explanation, and its test in Go.
 
-use std::time::Duration;
-
 use itertools::Itertools as _;
 use raft_cli::text::{printable, printable_line};
 use raft_view::table::{Row, table_of_rows};
@@ -13,7 +11,7 @@ use crate::damage::{Damage, Failure, name};
 use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::exit_cause::cause_of_exit;
-use crate::harness::{Detail, Harness};
+use crate::harness::{Detail, Harness, TIME_TO_RECORD};
 use crate::look_at::look_at;
 use crate::record::RunRecord;
 use crate::run_table;
@@ -22,8 +20,6 @@ use crate::stage::Stage;
 use crate::stall::stall;
 use crate::test_file::TestFile;
 use crate::wrap::wrap;
-
-const TIME_TO_RECORD: Duration = Duration::from_secs(20);
 
 /// How often a run is taken until it does its damage again. Go chooses at random in a `select`.
 const ATTEMPTS: usize = 20;

@@ -3,6 +3,8 @@
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use serde::Deserialize;
 use serde_json::json;
 
@@ -15,6 +17,8 @@ use crate::script::{Script, ScriptStep};
 use crate::stage::{Features, Profile, Stage};
 
 const LIMITS: Limits = Limits { jobs: 200, bytes_of_a_line: 16 << 20, waiting: 256 };
+
+pub(crate) const TIME_TO_RECORD: Duration = Duration::from_secs(20);
 
 /// How much the harness reports of a run.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]

@@ -51,12 +51,12 @@ fn of_standstill(text: &str) -> Vec<Change> {
     let running = text.lines().find_map(|it| it.trim().strip_suffix(" runs"));
     let taken = text.lines().find_map(|it| it.strip_prefix("The lock was taken in "));
     let taken = taken.map(|it| it.trim_end_matches('.'));
-    let holds = |line: &&str| {
-        taken.is_some_and(|it| line.contains(it.split('(').next().unwrap_or(it)))
-            && line.contains(" waits ")
-    };
-    let holder = text.lines().filter(holds).min_by_key(|it| it.ends_with("a lock"));
-    let holder = holder.and_then(|it| it.trim().split(" waits ").next());
+    let function = taken.and_then(|it| it.split(" (").next());
+    let waiting = |end| text.lines().filter_map(move |it| it.trim().split_once(end)).map(|it| it.0);
+    let mut blocked = waiting(" waits to send").chain(waiting(" waits for a reply"));
+    let holder = blocked.find(|it| function.is_some_and(|name| it.contains(&format!("{name} ("))));
+    // A lock may be taken by a function that has returned.
+    let holder = holder.or_else(|| waiting(" waits to send").next());
     Change::at(running.or(holder).or(taken).unwrap_or_default())
 }
 
@@ -69,7 +69,9 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
     let sends = |it: &StepRecord| it.changes.get("applyCh").cloned().unwrap_or_default();
     let mut places = Vec::from_iter(records().find_map(|it| sends(it).pop()));
     // A second goroutine matters only if it has sent while the service did not read, or at once.
-    let paused = own.iter().position(|it| it.0.what == StepKind::Pause);
+    let is_switch = |it: &StepKind| matches!(it, StepKind::Pause | StepKind::Resume);
+    let switch = own.iter().enumerate().skip(1).find(|(_, it)| is_switch(&it.0.what));
+    let paused = switch.filter(|(_, it)| it.0.what == StepKind::Pause).map(|it| it.0);
     let overlapping = own.iter().take(paused.unwrap_or(0) + 1);
     let mut rivals = overlapping.flat_map(|it| &it.1).flat_map(sends);
     let rival = rivals.rfind(|it| places.iter().all(|of| of.function() != it.function()));

@@ -34,7 +34,7 @@ fn does(
     deadline: Deadline<'_>,
 ) -> Result<bool, Error> {
     for time in 0..times {
-        let seed = script.seed + if damage == Damage::NoRecovery { time } else { 0 };
+        let seed = script.seed + time;
         let played =
             harness.play(&Script { seed, ..script.clone() }, None, Detail::Verdict, deadline)?;
         if played.and_then(|it| it.damage()) != Some(damage) {

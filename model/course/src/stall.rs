@@ -141,7 +141,10 @@ impl Stall<'_> {
             (None, _) if self.silence().is_some_and(|it| !it.1.is_empty()) => Vec::new(),
             // No leader can go back further.
             _ if is_refused(record)
-                && record.request.as_ref().is_some_and(|it| it.index == Some(0)) =>
+                && record
+                    .request
+                    .as_ref()
+                    .is_some_and(|it| it.index == Some(0) && !it.is_vote()) =>
             {
                 handler
             }

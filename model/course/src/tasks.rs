@@ -11,7 +11,7 @@ use crate::damage::{Damage, Failure};
 use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::go::Go;
-use crate::harness::{Detail, Harness};
+use crate::harness::{Detail, Harness, TIME_TO_RECORD};
 use crate::hunt::hunt;
 use crate::options::Options;
 use crate::random_runs::walk;
@@ -24,14 +24,10 @@ use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
 use crate::{kv, script_of_run};
 
 const TIME_TO_REPRODUCE: Duration = Duration::from_millis(400);
-const TIME_TO_RECORD: Duration = Duration::from_secs(20);
 const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
 
 /// The time in which further runs with the same damage are looked for. The shortest one is shown.
 const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
-
-/// The heartbeats of a search in which the fields do not show the timers.
-const FEW_HEARTBEATS: u64 = 1;
 
 const HARMLESS: &str = " Figure 13 discards these entries. They can never be committed, so they do damage only \
     together with another mistake.";
@@ -47,7 +43,7 @@ enum Task {
 }
 
 /// What a check does, each with the most that it takes of the time limit, in percent. What is quick comes first, so
-/// that most mistakes are found within seconds. The smallest search of each stage comes before all larger ones.
+/// that most mistakes are found within seconds. Each stage gets a first search before any gets a larger one.
 const TASKS: &[(Task, u32)] = &[
     (Task::Walk(Elections, 3), 1),
     (Task::Walk(Replication, 3), 2),
@@ -61,13 +57,14 @@ const TASKS: &[(Task, u32)] = &[
     (Task::Walk(Crashes, 5), 2),
     (Task::Walk(Crashes, 3), 3),
     (Task::Pursue, 12),
+    (Task::Walk(Snapshots, 3), 6),
     (Task::KeyValue, 50),
     (Task::Search(Plan::of(Elections, 2, 0)), 12),
     (Task::Search(Plan::of(Elections, 1, 0)), 6),
     (Task::Search(Plan::of(Replication, 1, 1)), 24),
     (Task::Search(Plan::of(Crashes, 1, 1)), 28),
     (Task::Search(Plan::of(Snapshots, 1, 1)), 50),
-    (Task::Walk(Snapshots, 3), 18),
+    (Task::Walk(Snapshots, 3), 12),
     (Task::Walk(Snapshots, 5), 3),
     (Task::Search(Plan::of(Elections, 2, 0).late()), 15),
     (Task::Search(Plan::of(Crashes, 2, 1)), 30),
@@ -280,7 +277,9 @@ impl<'c> Tasks<'c> {
                 true
             } else {
                 let is_hidden = matches!(report.obstacle, Some(Obstacle::Forgotten(_)));
-                is_hidden && plan.heartbeats.replace(FEW_HEARTBEATS).is_none()
+                // Where the fields do not show the timers, heartbeats need a bound.
+                let few = plan.terms.max(plan.commands.into()).min(2);
+                is_hidden && plan.heartbeats.replace(few).is_none()
             };
             if !again || deadline.is_over() {
                 self.report.stage(stage).searches.push(searched);

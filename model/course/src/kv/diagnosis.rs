@@ -62,8 +62,8 @@ impl Evidence<'_> {
             }
             Property::NoPanic if text.contains("Clerk).") => (CLERK_GIVES_UP.to_owned(), None),
             Property::NoPanic => {
-                let snapshot = || self.incomplete_snapshot(self.run.events.len());
-                (self.side(), self.overwritten_request().or_else(snapshot))
+                let snapshot = self.incomplete_snapshot(self.run.events.len());
+                (self.side(), snapshot.or_else(|| self.overwritten_request()))
             }
             Property::CallsEnd => return self.standstill(),
             Property::LogIsTrimmed => (
@@ -270,12 +270,13 @@ impl Evidence<'_> {
         } else {
             return None;
         };
+        places.retain(|it| !it.contains("(client.go:"));
         // The reader of applyCh may be the one that decides, and hand the result to the handler.
         if places.is_empty() {
             places = self.applier_places();
         }
         places.retain(|it| !started.place.contains(it.split(' ').next().unwrap_or(it)));
-        places.insert(0, started.place.clone());
+        places.splice(..0, Some(started.place.clone()).filter(|it| !it.is_empty()));
         (!self.applications(call).contains_key(&index)).then(|| Mistake {
             text: format!(
                 "It looks like an answer that is matched by its index alone, or by an id that is not unique. Start on \

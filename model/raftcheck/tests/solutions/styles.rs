@@ -89,6 +89,12 @@ fn a_command_may_have_a_type_of_its_own_and_an_index_may_be_an_id() {
 }
 
 #[test]
+fn an_id_beside_an_index_is_no_index() {
+    let fields = "CommandValid bool; Command any; CommandId, CommandIndex int";
+    Course::correct().with_message(fields, "", COMMAND).is_checked("3B");
+}
+
+#[test]
 fn a_call_that_a_student_has_added_to_labrpc_is_seen() {
     let call = "func (e *ClientEnd) Call(";
     let added = format!(
@@ -124,8 +130,8 @@ fn a_message_that_is_not_understood_is_no_verdict() {
 #[test]
 fn a_panic_in_the_harness_is_no_verdict() {
     Course::correct()
-        .edit(RAFT, "Start(command any)", "Start(command string)")
-        .gets_no_verdict("using int as type string");
+        .edit(RAFT, "Start(command any)", "Start(command int)")
+        .gets_no_verdict("only commands of the type int");
 }
 
 #[test]
