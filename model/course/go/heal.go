@@ -25,10 +25,15 @@ const (
 func (c *cluster) heal(cutOff int, agree bool) {
 	up := slices.DeleteFunc(slices.Clone(c.servers), func(s *server) bool { return s.me == cutOff })
 	for _, s := range up {
-		if s.service.paused.Load() {
+		if s.heals = true; s.service.paused.Load() {
 			c.take(Step{Server: s.me, Do: "resume"})
 		}
 	}
+	defer func() {
+		for _, s := range up {
+			s.heals = false
+		}
+	}()
 	c.failCalls(func(*call) bool { return true })
 	random := rand.New(rand.NewSource(c.seed))
 	oldCommands := firstCommand + len(c.promises)

@@ -21,8 +21,8 @@ var (
 	baseTermField  = named(`\w*(included?|snap(shot)?)_?(log)?_?term`)
 	termField      = named(`(cur+|current|leader|candidate|follower|reply|response)?term`)
 	entryTermField = named(`\w*term\w*`)
-	indexField     = named(`\w*(last|prev?)_?(log|included?)?_?(index|idx)`)
-	logTermField   = named(`\w*(last|prev?)_?(log|included?)?_?term`)
+	indexField     = named(`\w*(last|prev?|previous)_?(log|included?)?_?(index|idx)`)
+	logTermField   = named(`\w*(last|prev?|previous)_?(log|included?)?_?term`)
 
 	leaderOnly = matcher(`(next|match(ed)?)_?(index|idx)(es)?$`)
 	isLogName  = matcher(`log|entr`)

@@ -134,10 +134,10 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 	}
 	if p.ShowsLog {
 		now.Snapshot, now.Log = p.log(s)
-		now.Commit = p.number(commitField, raft)
+		now.Commit, now.Next = p.number(commitField, raft), indexes(s, nextField)
 	}
 	if p.ShowsMatch {
-		now.Match, now.Next = indexes(s, matchField), indexes(s, nextField)
+		now.Match = indexes(s, matchField)
 	}
 	if s.service.asked {
 		now.Installer = placeOfMethod(s, "CondInstallSnapshot")

@@ -52,6 +52,8 @@ type server struct {
 	term    int // as GetState has last returned it
 	leads   bool
 	stuck   bool
+	// heals says that all clocks run together. A server that went ahead would miss replies that come at once.
+	heals bool
 
 	made        chan struct{} // closed when Make has returned
 	activity    chan struct{} // wakes passTime
@@ -233,14 +235,14 @@ func (s *server) handle(method string, args reflect.Value) reflect.Value {
 func (s *server) receive(method string, args reflect.Value, answer func(reply reflect.Value)) {
 	before, _ := commitField.number(reflect.ValueOf(s.raft))
 	s.spawn(longestPoll, func() { answer(s.handle(method, args)) })
-	if commit, _ := commitField.number(reflect.ValueOf(s.raft)); commit > before {
+	if commit, _ := commitField.number(reflect.ValueOf(s.raft)); commit > before && !s.heals {
 		s.passTime(longestPoll, func() bool { return len(s.service.commands) >= commit || s.service.paused.Load() })
 	}
 }
 
 // replied gives a candidate time to count a vote that has just arrived.
 func (s *server) replied(method string, reply reflect.Value) {
-	if granted, known := successField.number(reply); s.PollsVotes && isVote(method) && (granted == 1 || !known) {
+	if granted, known := successField.number(reply); s.PollsVotes && !s.heals && isVote(method) && (granted == 1 || !known) {
 		before := s.term
 		s.passTime(longestHeartbeat, func() bool {
 			s.look()

@@ -94,7 +94,10 @@ pub(crate) fn first_cause(played: &RunRecord, damage: Damage) -> Option<Cause> {
         let sees_logs = !observer.is_blind && damage != Damage::TwoLeaders;
         let now =
             Judged { played, number, step, record, seen, founders, committed, sees_logs, damage };
-        let cause = if step.what == StepKind::Crash { now.lost(&past) } else { now.cause(&past) };
+        let cause = match step.what {
+            StepKind::Crash => now.lost(&past).or_else(|| now.lost_snapshot(&past)),
+            _ => now.cause(&past),
+        };
         if let Some(cause) = cause.or_else(|| now.applied(&past)) {
             return Some(cause);
         }
@@ -378,6 +381,21 @@ impl Judged<'_> {
             it.step.server == self.step.server && !keeps(&it.seen.before, &it.seen.after)
         })?;
         Some(self.undoes(writer, thing, rule))
+    }
+
+    /// A log that is saved without the place at which it begins looks as before.
+    fn lost_snapshot(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        let base = |it: &StepRecord| {
+            let found =
+                it.fields.iter().find(|it| it.0.to_lowercase().ends_with("lastincludedindex"))?;
+            found.1.parse::<i64>().ok()
+        };
+        let mut own = past.iter().rev().filter(|it| it.step.server == self.step.server);
+        let (had, has) = (base(own.clone().next()?.record)?, base(self.record)?);
+        let saved = own.find_map(|it| it.record.changes.get("saved log")).cloned();
+        let clause = format!("it restarts with lastIncludedIndex {has}, and had {had}");
+        let places = [saved.unwrap_or_default(), self.places(&[])].concat();
+        (has < had).then(|| self.at(O::StateIsWritten, "persist-log", &clause, places))
     }
 
     /// Explains why this crash undoes the change of an earlier step.

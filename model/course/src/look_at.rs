@@ -16,14 +16,14 @@ pub(crate) fn look_at(
 ) -> Vec<String> {
     let marked = cause.map(|it| it.places.clone()).unwrap_or_default();
     let places = match (failure.damage, stall) {
-        // A broken obligation may have nothing to do with these.
+        // A broken obligation may have nothing to do with a stall.
         (_, Some(stall)) => [marked, stall].concat(),
-        (Damage::Panic, _) => [marked, of_panic(played, &failure.text, cause.is_none())].concat(),
         _ if !marked.is_empty() => marked,
         (Damage::Deadlock | Damage::BusyLoop, _) => of_standstill(&failure.text),
         (Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack, _) => {
             of_sends(played, failure.damage)
         }
+        (Damage::Panic, _) => of_panic(played, &failure.text),
         (Damage::WrongResultOfStart, _) => Change::at("Start"),
         _ => Vec::new(),
     };
@@ -38,10 +38,10 @@ pub(crate) fn look_at(
     telling.unique().map(line).collect()
 }
 
-fn of_panic(played: &RunRecord, text: &str, with_handler: bool) -> Vec<Change> {
+fn of_panic(played: &RunRecord, text: &str) -> Vec<Change> {
     let stack = text.split_once("\n  in ").map_or("", |it| it.1);
     // Another goroutine may fail at what a handler has just done.
-    let last = played.steps.last().map(|it| &it.0).filter(|_| with_handler);
+    let last = played.steps.last().map(|it| &it.0);
     let handler = last.filter(|it| it.what == StepKind::Request && !stack.contains(&it.method));
     [stack, handler.map_or("", |it| &it.method)].into_iter().flat_map(Change::at).collect()
 }

@@ -123,8 +123,11 @@ impl Observer {
             record.sent.iter().filter_map(|it| Some((self.request(me, it)?, it.place.clone())));
         // A candidate that has won or lost may still repeat a call that has failed.
         let is_over = after.view.role != Role::Candidate && after.view.voted_for == Some(me);
+        // A winner may call itself leader only when its first heartbeat is answered.
+        let has_won =
+            after.view.role == Role::Candidate && after.votes.len() >= self.servers.len() / 2;
         let counts = |it: &(Outgoing<'_>, String)| {
-            it.0.term == term && !(is_over && matches!(it.0.body, Body::RequestVote(_)))
+            it.0.term == term && !has_won && !(is_over && matches!(it.0.body, Body::RequestVote(_)))
         };
         Observed { before, after, cause, answer, requests: sent.filter(counts).collect() }
     }

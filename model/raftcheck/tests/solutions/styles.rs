@@ -89,6 +89,25 @@ fn a_command_may_have_a_type_of_its_own_and_an_index_may_be_an_id() {
 }
 
 #[test]
+fn a_leader_that_wants_an_answer_within_50_ms_gets_it_when_the_network_heals() {
+    let resigns = "rf.role, rf.isAnswered = leader, false; term := rf.currentTerm
+        time.AfterFunc(50*time.Millisecond, func() {
+            rf.mu.Lock(); defer rf.mu.Unlock()
+            if term == rf.currentTerm && !rf.isAnswered { rf.role = follower }
+        })";
+    Course::correct()
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; isAnswered bool")
+        .edit(RAFT, "rf.role = leader", resigns)
+        .edit(RAFT, "if reply.Success {", "if rf.isAnswered = true; reply.Success {")
+        .edit(
+            RAFT,
+            "return rf.currentTerm, rf.role == leader",
+            "return rf.currentTerm, rf.role == leader && rf.isAnswered",
+        )
+        .is_checked("3A");
+}
+
+#[test]
 fn an_id_beside_an_index_is_no_index() {
     let fields = "CommandValid bool; Command any; CommandId, CommandIndex int";
     Course::correct().with_message(fields, "", COMMAND).is_checked("3B");
