@@ -165,16 +165,18 @@ impl Course {
 pub(crate) struct Said {
     code: Option<i32>,
     pub(crate) text: String,
+    /// Standard output as it is. `text` has standard error too, where a slow machine shows progress.
+    pub(crate) stdout: String,
 }
 
 impl Said {
     pub(crate) fn by(command: &mut Command) -> Said {
         let Output { status, stdout, stderr } = command.output().expect("the program starts");
         let text = itertools::join(
-            String::from_utf8_lossy(&[stdout, stderr].concat()).split_whitespace(),
+            String::from_utf8_lossy(&[&stdout[..], &stderr].concat()).split_whitespace(),
             " ",
         );
-        Said { code: status.code(), text }
+        Said { code: status.code(), text, stdout: String::from_utf8_lossy(&stdout).into_owned() }
     }
 
     #[track_caller]

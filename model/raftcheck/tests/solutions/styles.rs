@@ -292,7 +292,7 @@ fn its_test_shows_two_leaders(folder: &Path, package: &str) {
     let args = ["lab", ".", "--stage", "3A", "--threads", "1", "--write-test", "a_test.go"];
     let said = Said::by(raftcheck(&package).args(args).env("GOPATH", &gopath));
     said.expect(1, &["Confirmed"]);
-    let (_, line) = said.text.rsplit_once("run: ").expect("there is a command");
+    let (_, line) = said.stdout.rsplit_once(", run: ").expect("there is a command");
     let mut shell = Command::new("sh");
     shell.args(["-c", line]).current_dir(&package).env("GOPATH", &gopath);
     // With these flags, Go has compiled its library already.
