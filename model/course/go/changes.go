@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// change is a statement that has changed a field, or sent on a channel.
+// change is a statement that has changed a field, sent on a channel, or returned a decision about logs.
 type change struct {
 	Statement string `json:"statement"`
 	Place     string `json:"place"`
@@ -21,10 +21,12 @@ type changes map[*server][]change
 var (
 	changesLock sync.Mutex
 	changeable  = map[string]meaning{"term": termField, "vote": voteField, "role": roleField, "leads": named(`is_?leader`),
-		"log": entriesField, "commit": commitField, "match": matchField, "next": nextField, "applied": appliedField}
+		"log": entriesField, "commit": commitField, "match": matchField, "next": nextField, "applied": appliedField,
+		"base": baseField}
 	targetPattern = regexp.MustCompile(`^[^=]*`)
 	wordPattern   = regexp.MustCompile(`\w+`)
 	isApplication = matcher(`^[\w.]*appl[\w.]* ?<-|^(\w+|[\w.]*commit[\w.]*) ?<- ?\S*(msg|\*)`)
+	isOfLogs      = matcher(`^\S*(log|entr|match|conflict|up_?to|prev|newer|recent)`)
 	isStore       = matcher(`^atomic\.Store`)
 	isSignal      = matcher(`<- ?(struct|true|\d)`)
 )
@@ -56,7 +58,7 @@ func (all changes) take(s *server) map[string][]change {
 	for name, m := range changeable {
 		field, after, saved := shortName(m(reflect.TypeOf(s.raft)).name), values(s)[name], ""
 		for _, it := range slices.Backward(own) {
-			isTarget := slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field)
+			isTarget := !strings.HasPrefix(it.Statement, "return ") && slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field)
 			// An atomic store may go through a pointer of any name.
 			isKnown := it.before[name] != "" // nothing is known while Make runs
 			if (isTarget || (isKnown && isStore(it.Statement))) && (!isKnown || it.before[name] != after) {
@@ -72,6 +74,10 @@ func (all changes) take(s *server) map[string][]change {
 	for _, it := range own {
 		if isApplication(it.Statement) && !isSignal(it.Statement) {
 			sorted["applyCh"] = append(sorted["applyCh"], it)
+		} else if strings.HasPrefix(it.Statement, "return ") && isOfLogs(it.Place) {
+			sorted["decision"] = append(sorted["decision"], it)
+		} else if _, caller, _ := strings.Cut(it.Place, ", from "); strings.HasPrefix(it.Place, "(*Persister)") {
+			sorted["saved"] = []change{{Place: caller}}
 		}
 	}
 	delete(all, nil)

@@ -81,12 +81,12 @@ func (c *cluster) failCalls(choose func(*call) bool) {
 func (c *cluster) tick(up []*server, cutOff int) {
 	for _, s := range up {
 		c.now++
-		step, term, calls := Step{N: c.now, Server: s.me, Do: "heartbeat"}, s.term, len(c.calls)
+		step, term, led, calls := Step{N: c.now, Server: s.me, Do: "heartbeat"}, s.term, s.leads, len(c.calls)
 		c.on(s.me, func() { time.Sleep(healingTick) })
-		if s.term > term {
+		if s.term > term || s.leads && !led {
 			step.Do = "timeout"
 		}
-		if len(c.calls) > calls || c.failure != nil {
+		if len(c.calls) > calls || s.leads != led || c.failure != nil {
 			c.listener.begins(step)
 			c.listener.ends(step, nil)
 		}

@@ -19,9 +19,11 @@ var (
 	nextField      = named(`next_?(index|idx)(es)?`)
 	appliedField   = named(`last_?applied(index|idx)?|appl(y|ied)_?(index|idx)?`)
 	baseTermField  = named(`\w*(included?|snap(shot)?)_?(log)?_?term`)
+	baseField      = named(`(last_?)?(included?|snap(shot(ted)?)?_?(last)?_?(included?)?)_?(log)?_?(index|idx)`).or(named(`(log)?_?(base|offset|(base|first|start)_?(log)?_?(index|idx))`))
 	termField      = named(`(cur+|current|leader|candidate|follower|reply|response)?term`)
 	entryTermField = named(`\w*term\w*`)
 	indexField     = named(`\w*(last|prev?|previous)_?(log|included?)?_?(index|idx)`)
+	hintField      = named(`(conflict\w*|x|first\w*|next\w*)(index|idx)`)
 	logTermField   = named(`\w*(last|prev?|previous)_?(log|included?)?_?term`)
 
 	leaderOnly = matcher(`(next|match(ed)?)_?(index|idx)(es)?$`)

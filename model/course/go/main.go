@@ -8,6 +8,7 @@ package harness
 import (
 	"encoding/json"
 	"os"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -84,14 +85,12 @@ func (j job) run(t *testing.T) *failure {
 		walk(c, *j.Walk)
 	}
 	if j.WithRecords && c.failure != nil && c.failure.Property == "comes-to-rest" {
-		if place := placeOf(stack{locks.Contended.Load()}); place != "" {
-			c.failure.Text += "\nThe lock was taken in " + place + "."
+		taken := placeOf(stack{locks.Contended.Load()})
+		if taken != "" {
+			c.failure.Text += "\nThe lock was taken in " + taken + "."
 		}
-		for _, s := range c.servers {
-			if s.stuck {
-				c.clocks[s.me].run(func() { c.failure.Text += waitingGoroutines() })
-				break
-			}
+		if i := slices.IndexFunc(c.servers, func(s *server) bool { return s.stuck }); i >= 0 {
+			c.clocks[i].run(func() { c.failure.Text += waitingGoroutines() + receivers(taken) })
 		}
 	}
 	return c.failure

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"path"
 	"reflect"
-	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 
 	locks "harness/locks"
@@ -28,6 +28,7 @@ type stepRecord struct {
 	Commit    *int                `json:"commit"`
 	Log       []raftdriver.Entry  `json:"log"`
 	Snapshot  raftdriver.Position `json:"snapshot"`
+	Base      []any               `json:"base"` // the name and value of lastIncludedIndex
 	Match     []int               `json:"match_index,omitempty"`
 	Next      []int               `json:"next_index,omitempty"`
 	Installer string              `json:"installer"` // CondInstallSnapshot, if it was called
@@ -52,6 +53,7 @@ type message struct {
 	Index   *int               `json:"index"` // lastLogIndex, prevLogIndex or lastIncludedIndex
 	LogTerm *int               `json:"log_term"`
 	Commit  *int               `json:"commit"`
+	Hint    *int               `json:"hint"` // the index at which a follower wants its leader to go on
 	Success *int               `json:"success"`
 	Entries []raftdriver.Entry `json:"entries"`
 }
@@ -89,7 +91,7 @@ func (n *recorder) begins(step Step) {
 
 func (n *recorder) calls(it *call) {
 	if n.WithRecords {
-		n.made, n.places[it] = append(n.made, it), placeOf(callers())+creator()
+		n.made, n.places[it] = append(n.made, it), placeIn(string(debug.Stack()))
 	}
 }
 
@@ -129,11 +131,16 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 	now = stepRecord{Fields: p.fields(s), Term: s.term, Leads: s.leads, Role: p.Roles[s.roleText()]}
 	now.Changes, now.Contended = n.changes.take(s), placeOf(stack{locks.Contended.Load()})
 	now.Applied = p.number(appliedField, raft)
+	if base, ok := baseField.number(raft); ok {
+		now.Base = []any{baseField(raft.Type()).name, base}
+	}
 	if p.ShowsVote {
 		now.VotedFor = p.number(voteField, raft)
 	}
 	if p.ShowsLog {
-		now.Snapshot, now.Log = p.log(s)
+		if now.Snapshot, now.Log = p.log(s); now.Log == nil {
+			now.Snapshot, now.Log = n.placed(s, now.Snapshot)
+		}
 		now.Commit, now.Next = p.number(commitField, raft), indexes(s, nextField)
 	}
 	if p.ShowsMatch {
@@ -154,6 +161,25 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 	return now
 }
 
+// placed returns a log that need not begin at the stored snapshot. Start has told the index of its first command.
+func (n *recorder) placed(s *server, stored raftdriver.Position) (raftdriver.Position, []raftdriver.Entry) {
+	slice := entriesField.of(reflect.ValueOf(s.raft))
+	if !slice.IsValid() {
+		return stored, nil
+	}
+	entries, promises := entriesOf(slice), n.cluster.promises
+	for i, entry := range entries {
+		if command, _ := strconv.Atoi(entry.Command); command >= firstCommand && command < firstCommand+len(promises) {
+			return raftdriver.Position{Index: uint64(max(promises[command-firstCommand].index-1, 0))}, entries[i:]
+		}
+	}
+	if len(entries) > 1 {
+		return stored, nil
+	}
+	own, _ := baseField.number(reflect.ValueOf(s.raft))
+	return raftdriver.Position{Index: cmp.Or(stored.Index, uint64(max(s.service.snapshot, min(own, len(promises)))))}, entries[:0]
+}
+
 func (n *recorder) message(it *call, v reflect.Value) *message {
 	if !v.IsValid() {
 		return nil
@@ -162,7 +188,7 @@ func (n *recorder) message(it *call, v reflect.Value) *message {
 	m := &message{To: it.to, Method: it.method, Text: showMessage(v), Place: n.places[it]}
 	m.Term, m.Success, m.Commit = p.number(termField, v), p.number(successField, v), p.number(commitField, v)
 	m.Success = cmp.Or(m.Success, p.number(onlyFlag, v))
-	m.Index, m.LogTerm = p.number(indexField, v), p.number(logTermField, v)
+	m.Index, m.LogTerm, m.Hint = p.number(indexField, v), p.number(logTermField, v), p.number(hintField, v)
 	if entries := entriesField.of(v); entries.IsValid() {
 		m.Entries = entriesOf(entries)
 	}
@@ -171,16 +197,6 @@ func (n *recorder) message(it *call, v reflect.Value) *message {
 		m.Index = &index
 	}
 	return m
-}
-
-var starterPattern = regexp.MustCompile(`(?m)^created by course/[^.\s]+\.(?:\(\*Raft\)\.)?(\S+).*\n\t.*/(.+:\d+)`)
-
-// creator names the function that has started the goroutine, as a further frame.
-func creator() string {
-	if found := starterPattern.FindSubmatch(debug.Stack()); found != nil {
-		return fmt.Sprintf(", from %s (%s)", found[1], found[2])
-	}
-	return ""
 }
 
 // stack has the innermost frames of a goroutine.

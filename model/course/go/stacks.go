@@ -17,7 +17,7 @@ const mostFrames = 3
 
 var (
 	bubblePattern  = regexp.MustCompile(`synctest bubble \d+\]`)
-	framePattern   = regexp.MustCompile(`(?m)^course/[^.\s]+\.(?:\(\*Raft\)\.)?(\S+)\(.*\)\n\t.*/(.+:\d+)`)
+	framePattern   = regexp.MustCompile(`(?m)^(?:created by )?course/[^.\s]+\.(?:\(\*Raft\)\.)?(\S+)(?:\(.*\)| in goroutine \d+)\n\t.*/(.+:\d+)`)
 	creatorPattern = regexp.MustCompile(`(?m)^created by course/.*\n\t.*/(.+:\d+)`)
 	statePattern   = regexp.MustCompile(`^goroutine .*\[(runnable|syscall).*synctest bubble`)
 	durablePattern = regexp.MustCompile(`^goroutine .*\(durable\)`)
@@ -43,6 +43,15 @@ func waitingGoroutines() string {
 	return whereabouts(all, "[chan send", "waits to send on a channel") +
 		whereabouts(all, "(*ClientEnd).Call(", "waits for a reply") +
 		whereabouts(all, "(*lock).wait(", "waits for a lock")
+}
+
+// receivers says where the function of a place waits to receive. Others do that without a lock, and are left out.
+func receivers(place string) string {
+	function, _, _ := strings.Cut(place, " ")
+	all := slices.DeleteFunc(ownStacks(), func(stack string) bool {
+		return !strings.Contains(stack, "."+function+"(") || strings.Contains(stack, "(*ClientEnd).Call(")
+	})
+	return whereabouts(all, "[chan receive", "waits to receive") + whereabouts(all, "[select", "waits to receive")
 }
 
 // standstill says why a step does not end. Only a goroutine that keeps running is a mistake of the solution. One that
@@ -91,11 +100,12 @@ func sharedGoroutine(startCluster func()) string {
 	return ""
 }
 
-// placeIn names the innermost frames of a stack that belong to the solution.
+// placeIn names the innermost frames of a stack that belong to the solution, and then the start of its goroutine.
 func placeIn(stack string) string {
 	var places []string
 	for _, frame := range framePattern.FindAllStringSubmatch(stack, -1) {
-		if frame[1] != "(*ClientEnd).Call" && len(places) < mostFrames {
+		isNamed := slices.ContainsFunc(places, func(it string) bool { return strings.HasPrefix(it, frame[1]+".func") })
+		if frame[1] != "(*ClientEnd).Call" && !isNamed && len(places) <= mostFrames {
 			places = append(places, fmt.Sprintf("%s (%s)", frame[1], frame[2]))
 		}
 	}
@@ -106,6 +116,7 @@ func placeIn(stack string) string {
 func whereabouts(stacks []string, mark, verb string) string {
 	var lines []string
 	for _, stack := range stacks {
+		stack, _, _ = strings.Cut(stack, "\ncreated by ")
 		if place := placeIn(stack); place != "" && strings.Contains(stack, mark) {
 			lines = append(lines, "\n  "+place+" "+verb)
 		}

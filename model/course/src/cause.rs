@@ -25,15 +25,15 @@ const JUDGED: [(O, &str, &[&str]); 12] = [
     (O::TermNeverFalls, "term-only-rises", &["term"]),
     (O::OneVotePerTerm, "one-vote", &["vote"]),
     (O::MajorityElects, "majority", &["role", "leads", "term"]),
-    (O::VoteNeedsUpToDateLog, "up-to-date", &["vote"]),
+    (O::VoteNeedsUpToDateLog, "up-to-date", &[]),
     (O::CandidateShowsItsLog, "last-log", &["log"]),
     (O::LeaderOnlyAppends, "only-leaders", &["log"]),
     (O::FollowerKeepsWhatAgrees, "conflict", &["log"]),
     (O::MajorityCommits, "commit-majority", &["commit"]),
     (O::CommitInOwnTerm, "commit-own-term", &["commit"]),
-    (O::FollowerLearnsCommit, "follower-commit", &["commit"]),
     (O::LeaderSendsItsLog, "send-from-log", &[]),
     (O::AcknowledgementIsTrue, "prev-log", &[]),
+    (O::FollowerLearnsCommit, "follower-commit", &["commit"]),
 ];
 
 /// A step that breaks an obligation.
@@ -95,10 +95,11 @@ pub(crate) fn first_cause(played: &RunRecord, damage: Damage) -> Option<Cause> {
         let now =
             Judged { played, number, step, record, seen, founders, committed, sees_logs, damage };
         let cause = match step.what {
-            StepKind::Crash => now.lost(&past).or_else(|| now.lost_snapshot(&past)),
+            StepKind::Crash => now.lost(&past),
             _ => now.cause(&past),
         };
-        if let Some(cause) = cause.or_else(|| now.applied(&past)) {
+        if let Some(cause) = cause.or_else(|| now.base_falls(&past)).or_else(|| now.applied(&past))
+        {
             return Some(cause);
         }
         past.push(now);
@@ -157,15 +158,15 @@ impl Judged<'_> {
                 .get("next")
                 .and_then(|it| it.last())
                 .filter(|_| self.step.what == StepKind::Reply);
-            let places = Change::at(place).into_iter().chain(next.cloned()).collect();
+            let call = Change::at(&format!("what comes before the call in {place}"));
+            let places = call.into_iter().chain(next.cloned()).collect();
             Some(Cause { places, place: place.clone(), ..cause })
         };
         (self.stays_behind())
             .or_else(|| self.second_vote(past))
-            .or_else(|| self.broken(vote.as_slice()))
+            .or_else(|| Some(self.behind_commit(self.broken(vote.as_slice())?, past)))
             .or_else(|| self.false_acknowledgement(past))
             .or_else(|| self.late_reply(past))
-            .or_else(|| self.miscounted(past))
             .or_else(|| self.next_outside_log(past))
             .or_else(|| self.seen.requests.iter().find_map(request))
     }
@@ -205,6 +206,33 @@ impl Judged<'_> {
             let text = format!("{clause}{detail}");
             Some(Cause { is_harmless, ..self.at(obligation, rule, &text, places) })
         })
+    }
+
+    /// A false acknowledgement, and a match index at an entry of an earlier term, are forgiven until a commit rests
+    /// on them.
+    fn behind_commit(&self, mut cause: Cause, past: &[Judged<'_>]) -> Cause {
+        if cause.rule == "follower-commit" {
+            let deeper =
+                self.broken(self.seen.answer.as_slice()).filter(|it| it.rule == "prev-log");
+            return deeper.unwrap_or(cause);
+        }
+        let overstates = |it: &&Judged<'_>| {
+            let view = &it.seen.after.view;
+            let is_false = |(peer, shown): (usize, &u64)| {
+                let known = view.progress(id(peer)).map_or(0, |it| it.match_index.0);
+                peer != it.step.server
+                    && (known + 1..=*shown).contains(&natural(self.record.commit))
+            };
+            it.seen.after.view.leads() == self.seen.after.view.leads()
+                && it.record.match_index.iter().enumerate().any(is_false)
+        };
+        if cause.rule == "commit-majority"
+            && let Some(first) =
+                past.iter().filter(|it| it.step.server == self.step.server).find(overstates)
+        {
+            cause.places.splice(..0, first.places(&["match", "role", "leads"]));
+        }
+        cause
     }
 
     /// Returns whether the log is a true snapshot, and then the former entries. Those can never be committed.
@@ -351,21 +379,6 @@ impl Judged<'_> {
         .then(|| self.at(O::MajorityCommits, "match-index", &clause, self.places(things)))
     }
 
-    /// Where the log is not found behind a snapshot, `Start` shows its length.
-    fn miscounted(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        let (has, wanted) = (self.record.started?.1, self.seen.after.log().len());
-        let writer = past.iter().rfind(|it| {
-            it.step.server == self.step.server && it.record.changes.contains_key("log")
-        })?;
-        let clause = format!(
-            "it changes the length of its log. Start returns index {has} at step {}, and not {wanted}",
-            self.number
-        );
-        (self.sees_logs && self.record.log.is_none() && usize::try_from(has) != Ok(wanted)).then(
-            || writer.at(O::FollowerKeepsWhatAgrees, "conflict", &clause, writer.places(&["log"])),
-        )
-    }
-
     /// Returns the step whose change a crash has undone.
     fn lost(&self, past: &[Judged<'_>]) -> Option<Cause> {
         type Keeps = fn(&Server, &Server) -> bool;
@@ -383,19 +396,22 @@ impl Judged<'_> {
         Some(self.undoes(writer, thing, rule))
     }
 
-    /// A log that is saved without the place at which it begins looks as before.
-    fn lost_snapshot(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        let base = |it: &StepRecord| {
-            let found =
-                it.fields.iter().find(|it| it.0.to_lowercase().ends_with("lastincludedindex"))?;
-            found.1.parse::<i64>().ok()
-        };
+    /// The entries of a log may stay as they are while the server takes them for others.
+    fn base_falls(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let mut own = past.iter().rev().filter(|it| it.step.server == self.step.server);
-        let (had, has) = (base(own.clone().next()?.record)?, base(self.record)?);
+        let ((_, had), (name, has)) =
+            (own.clone().next()?.record.base.as_ref()?, self.record.base.as_ref()?);
+        if has >= had || self.seen.before.snapshot == Index::ZERO {
+            return None;
+        } else if self.step.what != StepKind::Crash {
+            let clause = format!("it lowers {name}, the start of its log, from {had} to {has}");
+            let places = self.places(&["base"]);
+            return Some(self.at(O::FollowerKeepsWhatAgrees, "conflict", &clause, places));
+        }
         let saved = own.find_map(|it| it.record.changes.get("saved log")).cloned();
-        let clause = format!("it restarts with lastIncludedIndex {has}, and had {had}");
-        let places = [saved.unwrap_or_default(), self.places(&[])].concat();
-        (has < had).then(|| self.at(O::StateIsWritten, "persist-log", &clause, places))
+        let clause = format!("it restarts with {name} {has}, and had {had}");
+        let places = [saved.unwrap_or_default(), self.places(&["base"])].concat();
+        Some(self.at(O::StateIsWritten, "persist-log", &clause, places))
     }
 
     /// Explains why this crash undoes the change of an earlier step.
@@ -405,7 +421,12 @@ impl Judged<'_> {
             let clause = format!(
                 "it changes its {thing}, and does not save it. The crash at step {crash} undoes that"
             );
-            return writer.at(O::StateIsWritten, rule, &clause, writer.places(&[thing, "term"]));
+            return writer.at(
+                O::StateIsWritten,
+                rule,
+                &clause,
+                writer.places(&[thing, "term", "saved"]),
+            );
         }
         let clause = format!(
             "it restarts with another {thing} than it had when it saved its state at step {}",

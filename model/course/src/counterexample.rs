@@ -99,7 +99,8 @@ impl Counterexample {
         let (stall, ends) = (damage == Damage::NoRecovery).then(|| stall(&played)).unzip();
         let places = look_at(&played, &failure, deviation.as_ref(), ends);
         let marked = deviation.as_ref().map_or(0, |it| it.step);
-        let mut run = run_table::rows(&played, script.servers, marked);
+        let needed = if stall.is_some() { marked } else { played.steps.len() };
+        let mut run = run_table::rows(&played, script.servers, needed);
         for row in &mut run {
             row.action = printable_line(&row.action);
             row.servers.iter_mut().for_each(|cell| *cell = printable(cell).replace('\t', " "));

@@ -1,5 +1,7 @@
 //! Chooses the places in a solution to which a report sends its reader.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use itertools::Itertools as _;
 
 use crate::cause::Cause;
@@ -14,19 +16,17 @@ pub(crate) fn look_at(
     cause: Option<&Cause>,
     stall: Option<Vec<Change>>,
 ) -> Vec<String> {
-    let marked = cause.map(|it| it.places.clone()).unwrap_or_default();
-    let places = match (failure.damage, stall) {
-        // A broken obligation may have nothing to do with a stall.
-        (_, Some(stall)) => [marked, stall].concat(),
-        _ if !marked.is_empty() => marked,
-        (Damage::Deadlock | Damage::BusyLoop, _) => of_standstill(&failure.text),
-        (Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack, _) => {
+    let marked = cause.map(|it| it.places.clone()).filter(|it| !it.is_empty());
+    let places = marked.or(stall).unwrap_or_else(|| match failure.damage {
+        Damage::Deadlock | Damage::BusyLoop => of_standstill(&failure.text),
+        Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack => {
             of_sends(played, failure.damage)
         }
-        (Damage::Panic, _) => of_panic(played, &failure.text),
-        (Damage::WrongResultOfStart, _) => Change::at("Start"),
-        _ => Vec::new(),
-    };
+        Damage::Panic => of_panic(played, &failure.text),
+        Damage::WrongResultOfStart => Change::at("Start"),
+        Damage::TwoLeaders => last_change(played, &["role", "leads"]),
+        _ => of_lost_entry(played).unwrap_or_else(|| last_change(played, &["commit", "applyCh"])),
+    });
     let has_statement = |of: &Change| {
         places.iter().any(|it| !it.statement.is_empty() && it.function() == of.function())
     };
@@ -36,6 +36,27 @@ pub(crate) fn look_at(
     };
     let telling = places.iter().filter(|it| !it.statement.is_empty() || !has_statement(it));
     telling.unique().map(line).collect()
+}
+
+fn last_change(played: &RunRecord, things: &[&str]) -> Vec<Change> {
+    let last = played.steps.last().and_then(|(step, record)| Some((step, record.as_ref()?)));
+    last.map_or_else(Vec::new, |(step, record)| record.places(step, things))
+}
+
+/// Returns the first statement that takes an entry out of a log after a service has got its command.
+fn of_lost_entry(played: &RunRecord) -> Option<Vec<Change>> {
+    let (mut applied, mut logs) = (BTreeSet::new(), BTreeMap::new());
+    played.steps.iter().find_map(|(step, record)| {
+        // A slow service may not have the commands of a snapshot yet.
+        let record = record.as_ref().filter(|it| it.snapshot.index <= it.commands.len() as u64)?;
+        let commands = record.log.as_ref()?.iter().filter_map(|it| it.command.as_ref());
+        let has: BTreeSet<_> = commands.chain(&record.commands).collect();
+        let had = logs.insert(step.server, has.clone())?;
+        let is_lost =
+            step.what != StepKind::Crash && had.difference(&has).any(|it| applied.contains(it));
+        applied.extend(&record.commands);
+        (is_lost && record.changes.contains_key("log")).then(|| record.places(step, &["log"]))
+    })
 }
 
 fn of_panic(played: &RunRecord, text: &str) -> Vec<Change> {
@@ -53,7 +74,8 @@ fn of_standstill(text: &str) -> Vec<Change> {
     let taken = taken.map(|it| it.trim_end_matches('.'));
     let function = taken.and_then(|it| it.split(" (").next());
     let waiting = |end| text.lines().filter_map(move |it| it.trim().split_once(end)).map(|it| it.0);
-    let mut blocked = waiting(" waits to send").chain(waiting(" waits for a reply"));
+    let mut blocked =
+        [" waits to send", " waits for a reply", " waits to receive"].into_iter().flat_map(waiting);
     let holder = blocked.find(|it| function.is_some_and(|name| it.contains(&format!("{name} ("))));
     // A lock may be taken by a function that has returned.
     let holder = holder.or_else(|| waiting(" waits to send").next());

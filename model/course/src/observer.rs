@@ -154,7 +154,10 @@ impl Observer {
         if record.leads || after.view.role == Role::Leader {
             after.view.role = if record.leads { Role::Leader } else { Role::Follower };
         }
-        let replaced = up_to(&self.committed, Index(record.snapshot.index));
+        // A leader may commit and take a snapshot in one step.
+        let is_known = self.committed.len() as u64 >= record.snapshot.index;
+        let source = if is_known { &self.committed } else { before.log() };
+        let replaced = up_to(source, Index(record.snapshot.index));
         if let Some(log) =
             record.log.as_ref().filter(|_| replaced.len() as u64 == record.snapshot.index)
         {
@@ -165,40 +168,11 @@ impl Observer {
             replaced.extend(entries(log));
             after.view.log = LogView::whole(replaced);
         } else {
-            let adds_blank =
-                record.leads && step.what == StepKind::Reply && record.changes.contains_key("log");
-            self.is_blind |= record.commit.is_none() || adds_blank;
-            after.view.log = LogView::whole(self.lawful_log(before, step, record));
+            self.is_blind = true;
         }
         after.snapshot = Index(record.snapshot.index);
         after.view.commit = Index(natural(record.commit).max(record.snapshot.index));
         after
-    }
-
-    /// Returns the log that a server should have after a step. It stands for one that is not found behind a snapshot.
-    fn lawful_log(&self, before: &Server, step: &ScriptStep, record: &StepRecord) -> Vec<Entry> {
-        let (mut log, term) = (before.log().to_vec(), Term(natural(Some(record.term))));
-        if let Some((command, _)) = record.started {
-            log.push(Entry {
-                term,
-                payload: Payload::Command(command.to_string().as_str().into()),
-            });
-        }
-        let is_taken = step.what == StepKind::Request
-            && record.reply.as_ref().is_some_and(|it| it.success != Some(0));
-        match record
-            .request
-            .as_ref()
-            .filter(|_| is_taken)
-            .and_then(|it| self.request(id(step.peer), it))
-        {
-            Some(Outgoing { term: of, body: Body::Offer(offer), .. })
-                if of == term && !log.starts_with(&offer.log) =>
-            {
-                offer.log.into_owned()
-            }
-            _ => log,
-        }
     }
 
     /// Returns a request with its term; none if it obliges nobody, like one for a pre-vote.

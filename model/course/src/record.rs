@@ -59,6 +59,8 @@ pub(crate) struct StepRecord {
     pub(crate) snapshot: Position,
     /// The entries after the snapshot.
     pub(crate) log: Option<Vec<Entry>>,
+    /// The solution's own field for the start of its log, such as `lastIncludedIndex`, and its value.
+    pub(crate) base: Option<(String, i64)>,
     pub(crate) match_index: Vec<u64>,
     pub(crate) next_index: Vec<u64>,
     pub(crate) last_applied: Option<i64>,
@@ -105,12 +107,15 @@ impl StepRecord {
             };
         let Some((thing, all)) = things.iter().find_map(|thing| self.changes.get_key_value(*thing))
         else {
-            return Change::at(&place);
+            return self.decision(step).unwrap_or_else(|| Change::at(&place));
         };
         // A log is cut by one statement, and filled by another.
         let first = all.first().filter(|_| thing == "log");
         let mut places = first.into_iter().chain(all.last()).unique().cloned().collect_vec();
-        // A handler may pass its decision to another goroutine.
+        if !["role", "leads", "term"].contains(&thing.as_str()) {
+            return places;
+        }
+        // One goroutine may count the votes, and another one take the office.
         let call = self.sent.iter().find(|it| it.is_vote() && self.leads);
         let own = call.map_or(&self.place, |it| &it.place);
         let own = Change { place: own.clone(), ..Change::default() };
@@ -118,6 +123,13 @@ impl StepRecord {
             places.iter().flat_map(Change::functions).all(|it| !own.functions().contains(&it));
         places.extend(Change::at(&place).into_iter().filter(|_| is_apart && !own.place.is_empty()));
         places
+    }
+
+    /// Returns the last decision about logs that the handler of a request has left to another function.
+    fn decision(&self, step: &ScriptStep) -> Option<Vec<Change>> {
+        let is_asked = |it: &&Change| it.functions()[1..].contains(&step.method.as_str());
+        let last = self.changes.get("decision")?.iter().rfind(is_asked)?;
+        (step.what == StepKind::Request).then(|| vec![last.clone()])
     }
 }
 
@@ -154,6 +166,8 @@ pub(crate) struct Message {
     pub(crate) index: Option<i64>,
     pub(crate) log_term: Option<i64>,
     pub(crate) commit: Option<i64>,
+    /// The index at which a follower wants its leader to go on.
+    pub(crate) hint: Option<i64>,
     /// 1 for success, and for a granted vote.
     pub(crate) success: Option<i64>,
     pub(crate) entries: Option<Vec<Entry>>,

@@ -121,10 +121,14 @@ impl Stall<'_> {
         let is_handler = |it: &&Recorded<'_>| {
             (it.0.what, it.0.server, &it.0.method) == (StepKind::Request, *peer, method)
         };
-        let handler = Change::at(self.all.iter().rfind(is_handler).map_or("", |it| &it.1.place));
+        let handler = self.all.iter().rfind(is_handler);
+        let handler = handler.map_or_else(Vec::new, |it| it.1.places(it.0, &[]));
+        let (asked, answer) = (record.request.clone().unwrap_or_default(), &record.reply);
+        let last = record.log.as_ref().map(|it| record.snapshot.index + it.len() as u64);
+        let hint = answer.as_ref().and_then(|it| it.hint).filter(|it| *it > 0);
         let places = match (self.leader, self.behind) {
             // It does not take the term of a reply.
-            _ if record.reply.as_ref().is_some_and(|it| it.term > Some(record.term)) => {
+            _ if answer.as_ref().is_some_and(|it| it.term > Some(record.term)) => {
                 record.places(step, &[])
             }
             // It does not take the term of a request.
@@ -137,16 +141,21 @@ impl Stall<'_> {
                 senders.concat().into_iter().take(1).collect()
             }
             (None, _) if !is_refused(record) => record.places(step, &[]),
+            // It understates its log.
+            (None, _)
+                if asked.is_vote()
+                    && asked.index.is_some()
+                    && last > Some(natural(asked.index)) =>
+            {
+                Change::at(&format!("what comes before the call in {}", asked.place))
+            }
             // The others are right to refuse their votes while they wait for the silent one.
             (None, _) if self.silence().is_some_and(|it| !it.1.is_empty()) => Vec::new(),
             // No leader can go back further.
-            _ if is_refused(record)
-                && record
-                    .request
-                    .as_ref()
-                    .is_some_and(|it| it.index == Some(0) && !it.is_vote()) =>
-            {
-                handler
+            _ if is_refused(record) && asked.index == Some(0) && !asked.is_vote() => handler,
+            // It does not follow a hint.
+            _ if is_refused(record) && hint.is_some() && hint <= asked.index => {
+                record.places(step, &[])
             }
             _ => [handler, record.places(step, &[])].concat(),
         };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use raft_driver::{Obstacle, Property, Run};
+use raft_driver::{Obstacle, Property, Run, Verdict};
 
 use crate::cause::first_cause;
 use crate::damage::{Damage, Failure};
@@ -276,10 +276,19 @@ impl<'c> Tasks<'c> {
                 self.left_out.fields.push(field.to_owned());
                 true
             } else {
-                let is_hidden = matches!(report.obstacle, Some(Obstacle::Forgotten(_)));
-                // Where the fields do not show the timers, heartbeats need a bound.
-                let few = plan.terms.max(plan.commands.into()).min(2);
-                is_hidden && plan.heartbeats.replace(few).is_none()
+                let former = plan.heartbeats;
+                plan.heartbeats = match (&report.obstacle, former) {
+                    // Where the fields do not show the timers, heartbeats need a bound.
+                    (Some(Obstacle::Forgotten(_)), None) => {
+                        Some(plan.terms.max(plan.commands.into()).min(2))
+                    }
+                    // Some leaders need one to send an entry, and another one to commit it.
+                    (None, Some(few @ ..3)) if report.summary.verdict == Verdict::Vacuous => {
+                        Some(few + 1)
+                    }
+                    _ => former,
+                };
+                plan.heartbeats != former
             };
             if !again || deadline.is_over() {
                 self.report.stage(stage).searches.push(searched);

@@ -50,12 +50,18 @@ impl Evidence<'_> {
         }
         let is_missing = self.run.calls.iter().any(|it| it.key == MISSING_KEY);
         let (side, mistake) = match property {
-            Property::Linearizable | Property::CallsEnd if is_missing => (NO_SUCH_KEY.to_owned(), None),
+            Property::Linearizable | Property::CallsEnd if is_missing => {
+                let is_read = self.run.conflict.last().is_some_and(|it| it.operation == Operation::Get);
+                let handler = self.code.places(&[if is_read { "Server) Get(" } else { "Server) Put" }]);
+                let places = [handler, self.code.places(&[") DoOp("])].concat();
+                (NO_SUCH_KEY.to_owned(), Some(Mistake { text: String::new(), places }))
+            }
             Property::NoPanic if text.contains("\n  in ") && !self.code.is_first_in(text) => {
-                return vec![format!(
+                let side = format!(
                     "The panic is outside of the service. Raft is at fault, unless the service has given it a wrong \
                      argument. {CHECK_RAFT}"
-                )];
+                );
+                (side, None)
             }
             Property::NoPanic if !text.contains("\n  in ") => {
                 ("The run does not show whether Raft or the service ends the process.".to_owned(), None)

@@ -61,3 +61,77 @@ fn a_next_index_beyond_the_log_is_marked_before_its_panic() {
     );
     look_at(&course, "3B", "rf.nextIndex[peer] += covered - prev");
 }
+
+#[test]
+fn a_wrong_comparison_of_logs_leads_to_the_function_that_makes_it() {
+    let helper = "package raft\nfunc (rf *Raft) isUpToDate(index int) bool {\n\
+        return index >= rf.last()\n}\n";
+    let course = Course::correct()
+        .edit(
+            RAFT,
+            "isFree && isUpToDate",
+            "isFree && (isUpToDate || rf.isUpToDate(args.LastLogIndex))",
+        )
+        .with("src/raft/compare.go", helper);
+    assert_eq!(look_at(&course, "3B", "return index >= rf.last()"), ["isUpToDate"]);
+}
+
+#[test]
+fn a_restart_that_forgets_where_the_log_begins_is_marked() {
+    let course = Course::correct().edit(RAFT, "s.Vote, s.Base, s.Log", "s.Vote, 0, s.Log");
+    let functions = look_at(&course, "3D", "restarts with base 0");
+    assert_eq!(functions, ["persist", "Make"]);
+}
+
+#[test]
+fn a_log_that_does_not_fit_its_stored_snapshot_is_placed_by_its_commands() {
+    // This field is taken for the term of the snapshot, and is wrong.
+    let course = Course::with_mistake("forgets-its-snapshot-in-a-vote")
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; snapshotTerm int")
+        .edit(RAFT, "me: me,", "me: me, snapshotTerm: 77,");
+    assert_eq!(look_at(&course, "3D", "less up-to-date than its own"), ["RequestVote"]);
+}
+
+#[test]
+fn a_commit_leads_to_the_match_index_that_a_new_leader_has_made_up() {
+    // It is safe to commit an entry of an earlier term that all servers have.
+    let course = Course::correct()
+        .edit(
+            RAFT,
+            "rf.termAt(n) == rf.currentTerm",
+            "(rf.termAt(n) == rf.currentTerm || matches[0] == n)",
+        )
+        .edit(RAFT, "make([]int, len(rf.peers))", "slices.Repeat([]int{rf.last()}, len(rf.peers))")
+        .edit(RAFT, "max(prev, rf.matchIndex[peer]+1)", "max(prev, 1)")
+        .edit(RAFT, "max(rf.matchIndex[peer], covered)", "covered");
+    assert_eq!(look_at(&course, "3B", "commits what no majority has"), ["lead", "commit"]);
+}
+
+#[test]
+fn a_deadlock_leads_to_the_holder_that_waits_to_receive() {
+    let course =
+        Course::correct().edit(RAFT, "\t\t\trf.campaign()", "rf.campaign(); rf.awaitVotes()").with(
+            "src/raft/wait.go",
+            "package raft\nfunc (rf *Raft) awaitVotes() {\n<-make(chan bool)\n}\n",
+        );
+    assert_eq!(look_at(&course, "3A", "waits to receive"), ["awaitVotes"]);
+}
+
+#[test]
+fn a_hint_that_is_not_followed_leads_to_the_leader_alone() {
+    let course = Course::with_mistake("never-goes-back")
+        .edit(RAFT, "\tSuccess bool", "Success bool; ConflictIndex int")
+        .edit(
+            RAFT,
+            "\tprev := args.PrevLogIndex",
+            "prev := args.PrevLogIndex; reply.ConflictIndex = 1",
+        );
+    assert_eq!(look_at(&course, "3B", "what follows the call in call.func1"), ["what"]);
+}
+
+#[test]
+fn without_known_names_a_lost_entry_leads_to_the_statement_that_drops_it() {
+    let course =
+        Course::with_mistake("truncates-without-a-conflict").edit(RAFT, "PrevLogIndex", "After");
+    assert_eq!(look_at(&course, "3B", "rf.log = append(rf.log[:index-rf.base]"), ["AppendEntries"]);
+}
