@@ -27,6 +27,7 @@ var (
 	wordPattern   = regexp.MustCompile(`\w+`)
 	isApplication = matcher(`^[\w.]*appl[\w.]* ?<-|^(\w+|[\w.]*commit[\w.]*) ?<- ?\S*(msg|\*)`)
 	isOfLogs      = matcher(`^\S*(log|entr|match|conflict|up_?to|prev|newer|recent)`)
+	isReturn      = matcher(`^return `)
 	isStore       = matcher(`^atomic\.Store`)
 	isSignal      = matcher(`<- ?(struct|true|\d)`)
 )
@@ -45,8 +46,8 @@ func values(s *server) map[string]string {
 func (all changes) note(s *server, statement string, frames stack) {
 	changesLock.Lock()
 	defer changesLock.Unlock()
-	if len(all[s]) < mostRecorded {
-		all[s] = append(all[s], change{statement, placeOf(frames), values(s)})
+	if place := placeOf(frames); len(all[s]) < mostRecorded && (!isReturn(statement) || isOfLogs(place)) {
+		all[s] = append(all[s], change{statement, place, values(s)})
 	}
 }
 
@@ -58,7 +59,7 @@ func (all changes) take(s *server) map[string][]change {
 	for name, m := range changeable {
 		field, after, saved := shortName(m(reflect.TypeOf(s.raft)).name), values(s)[name], ""
 		for _, it := range slices.Backward(own) {
-			isTarget := !strings.HasPrefix(it.Statement, "return ") && slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field)
+			isTarget := !isReturn(it.Statement) && slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field)
 			// An atomic store may go through a pointer of any name.
 			isKnown := it.before[name] != "" // nothing is known while Make runs
 			if (isTarget || (isKnown && isStore(it.Statement))) && (!isKnown || it.before[name] != after) {
@@ -74,7 +75,7 @@ func (all changes) take(s *server) map[string][]change {
 	for _, it := range own {
 		if isApplication(it.Statement) && !isSignal(it.Statement) {
 			sorted["applyCh"] = append(sorted["applyCh"], it)
-		} else if strings.HasPrefix(it.Statement, "return ") && isOfLogs(it.Place) {
+		} else if isReturn(it.Statement) {
 			sorted["decision"] = append(sorted["decision"], it)
 		} else if _, caller, _ := strings.Cut(it.Place, ", from "); strings.HasPrefix(it.Place, "(*Persister)") {
 			sorted["saved"] = []change{{Place: caller}}

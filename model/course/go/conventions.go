@@ -68,6 +68,9 @@ func misreadSnapshots(c *cluster) *obstacle {
 		if service := c.servers[0].service; service.refused && service.snapshot == 0 {
 			return &obstacle{"3D", "CondInstallSnapshot refuses a snapshot that its service needs: " + c.failure.Text +
 				" That is a mistake if your tester calls it, as in 2021 and 2022. If it does not, remove the method."}
+		} else if snapshotIndexField(messageOf(c.Solution)).name == "SnapshotId" {
+			return &obstacle{"3D", "Its service has to guess that SnapshotId is an index, and a run without faults fails: " +
+				c.failure.Text + " Name the field SnapshotIndex."}
 		}
 		return nil
 	}

@@ -18,6 +18,7 @@ type profile struct {
 	ShowsLog      bool `json:"shows_log"`
 	ShowsVote     bool `json:"shows_vote"`
 	ShowsMatch    bool `json:"shows_match"`
+	ShowsBase     bool `json:"shows_base"`
 	ShowsSnapshot bool `json:"shows_snapshot"`
 	// Placeholder says that the first entry of the log stands for the snapshot.
 	Placeholder bool `json:"placeholder"`
@@ -89,8 +90,10 @@ func (p *profile) probeSnapshot(c *cluster, leader *server) {
 	c.take(Step{Server: leader.me, Do: "start"})
 	_, before := p.log(leader)
 	length := func() int { return entriesField.of(reflect.ValueOf(leader.raft)).Len() }
+	base := func() int { n, _ := baseField.number(reflect.ValueOf(leader.raft)); return n }
+	first := base()
 	c.take(Step{Server: leader.me, Do: "snapshot"})
-	if p.ShowsLog {
+	if p.ShowsBase = base() > first; p.ShowsLog {
 		p.ShowsSnapshot, p.Placeholder = true, length() == 2
 		base, after := p.log(leader)
 		p.ShowsSnapshot = base.Index > 0 && len(after) == 1 && len(before) == int(base.Index)+1 &&

@@ -131,7 +131,7 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 	now = stepRecord{Fields: p.fields(s), Term: s.term, Leads: s.leads, Role: p.Roles[s.roleText()]}
 	now.Changes, now.Contended = n.changes.take(s), placeOf(stack{locks.Contended.Load()})
 	now.Applied = p.number(appliedField, raft)
-	if base, ok := baseField.number(raft); ok {
+	if base, _ := baseField.number(raft); p.ShowsBase {
 		now.Base = []any{baseField(raft.Type()).name, base}
 	}
 	if p.ShowsVote {
@@ -169,8 +169,10 @@ func (n *recorder) placed(s *server, stored raftdriver.Position) (raftdriver.Pos
 	}
 	entries, promises := entriesOf(slice), n.cluster.promises
 	for i, entry := range entries {
-		if command, _ := strconv.Atoi(entry.Command); command >= firstCommand && command < firstCommand+len(promises) {
-			return raftdriver.Position{Index: uint64(max(promises[command-firstCommand].index-1, 0))}, entries[i:]
+		// An entry that stands for a snapshot may have kept an older command.
+		command, _ := strconv.Atoi(entry.Command)
+		if nth := command - firstCommand; nth >= 0 && nth < len(promises) && promises[nth].term == int(entry.Term) {
+			return raftdriver.Position{Index: uint64(max(promises[nth].index-1, 0))}, entries[i:]
 		}
 	}
 	if len(entries) > 1 {

@@ -13,7 +13,7 @@ import (
 const mostStackBytes = 64 << 20
 
 // mostFrames limits the frames that name a place.
-const mostFrames = 3
+const mostFrames = 4
 
 var (
 	bubblePattern  = regexp.MustCompile(`synctest bubble \d+\]`)
@@ -49,7 +49,7 @@ func waitingGoroutines() string {
 func receivers(place string) string {
 	function, _, _ := strings.Cut(place, " ")
 	all := slices.DeleteFunc(ownStacks(), func(stack string) bool {
-		return !strings.Contains(stack, "."+function+"(") || strings.Contains(stack, "(*ClientEnd).Call(")
+		return place == "" || !strings.Contains(stack, "."+function+"(") || strings.Contains(stack, "(*ClientEnd).Call(")
 	})
 	return whereabouts(all, "[chan receive", "waits to receive") + whereabouts(all, "[select", "waits to receive")
 }
@@ -105,7 +105,7 @@ func placeIn(stack string) string {
 	var places []string
 	for _, frame := range framePattern.FindAllStringSubmatch(stack, -1) {
 		isNamed := slices.ContainsFunc(places, func(it string) bool { return strings.HasPrefix(it, frame[1]+".func") })
-		if frame[1] != "(*ClientEnd).Call" && !isNamed && len(places) <= mostFrames {
+		if frame[1] != "(*ClientEnd).Call" && !isNamed && len(places) < mostFrames {
 			places = append(places, fmt.Sprintf("%s (%s)", frame[1], frame[2]))
 		}
 	}

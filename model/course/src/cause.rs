@@ -1,6 +1,7 @@
 //! Finds the first step of a run that breaks an obligation, and the statement that has made the change.
 //!
-//! This only explains a run that does damage. What a safe solution may do in another way is forgiven.
+//! A broken obligation explains damage, and is no violation by itself. What a safe solution may do in another way is
+//! forgiven.
 
 use std::fmt;
 
@@ -25,14 +26,14 @@ const JUDGED: [(O, &str, &[&str]); 12] = [
     (O::TermNeverFalls, "term-only-rises", &["term"]),
     (O::OneVotePerTerm, "one-vote", &["vote"]),
     (O::MajorityElects, "majority", &["role", "leads", "term"]),
-    (O::VoteNeedsUpToDateLog, "up-to-date", &[]),
+    (O::VoteNeedsUpToDateLog, "up-to-date", &["decision"]),
     (O::CandidateShowsItsLog, "last-log", &["log"]),
     (O::LeaderOnlyAppends, "only-leaders", &["log"]),
     (O::FollowerKeepsWhatAgrees, "conflict", &["log"]),
     (O::MajorityCommits, "commit-majority", &["commit"]),
     (O::CommitInOwnTerm, "commit-own-term", &["commit"]),
     (O::LeaderSendsItsLog, "send-from-log", &[]),
-    (O::AcknowledgementIsTrue, "prev-log", &[]),
+    (O::AcknowledgementIsTrue, "prev-log", &["decision"]),
     (O::FollowerLearnsCommit, "follower-commit", &["commit"]),
 ];
 
@@ -76,12 +77,13 @@ impl fmt::Display for Cause {
     }
 }
 
-/// Returns the first broken obligation, as far as the solution's names can be understood.
-pub(crate) fn first_cause(played: &RunRecord, damage: Damage) -> Option<Cause> {
+/// Returns the broken obligations up to the first that is not harmless, as far as the solution's names can be understood.
+pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
+    let mut causes: Vec<Cause> = Vec::new();
     // The obligations count terms from 0, and say nothing about locks and loops.
     let stands_still = matches!(damage, Damage::Deadlock | Damage::BusyLoop);
     if stands_still || played.start.iter().any(|it| it.term < 0) {
-        return None;
+        return causes;
     }
     let founders = &Membership::of_voters((0..played.start.len()).map(id).collect());
     let (mut observer, mut past) = (Observer::new(&played.start), Vec::new());
@@ -98,13 +100,13 @@ pub(crate) fn first_cause(played: &RunRecord, damage: Damage) -> Option<Cause> {
             StepKind::Crash => now.lost(&past),
             _ => now.cause(&past),
         };
-        if let Some(cause) = cause.or_else(|| now.base_falls(&past)).or_else(|| now.applied(&past))
-        {
-            return Some(cause);
+        causes.extend(cause.or_else(|| now.base_falls(&past)).or_else(|| now.applied(&past)));
+        if causes.last().is_some_and(|it| !it.is_harmless) {
+            break;
         }
         past.push(now);
     }
-    None
+    causes
 }
 
 struct Judged<'j> {
@@ -226,11 +228,12 @@ impl Judged<'_> {
             it.seen.after.view.leads() == self.seen.after.view.leads()
                 && it.record.match_index.iter().enumerate().any(is_false)
         };
-        if cause.rule == "commit-majority"
+        if cause.rule.starts_with("commit-")
             && let Some(first) =
                 past.iter().filter(|it| it.step.server == self.step.server).find(overstates)
         {
             cause.places.splice(..0, first.places(&["match", "role", "leads"]));
+            cause.place = cause.places.first().map(|it| it.place.clone()).unwrap_or_default();
         }
         cause
     }

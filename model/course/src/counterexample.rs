@@ -6,7 +6,7 @@ use raft_view::table::{Row, table_of_rows};
 use serde::Serialize;
 
 use crate::build_folder::BuildFolder;
-use crate::cause::{Cause, first_cause};
+use crate::cause::{Cause, causes};
 use crate::damage::{Damage, Failure, name};
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -95,12 +95,11 @@ impl Counterexample {
             return Ok(None);
         };
         played.hide_idle_failures();
-        let deviation = first_cause(&played, damage);
+        let deviation = causes(&played, damage).into_iter().next();
         let (stall, ends) = (damage == Damage::NoRecovery).then(|| stall(&played)).unzip();
         let places = look_at(&played, &failure, deviation.as_ref(), ends);
         let marked = deviation.as_ref().map_or(0, |it| it.step);
-        let needed = if stall.is_some() { marked } else { played.steps.len() };
-        let mut run = run_table::rows(&played, script.servers, needed);
+        let mut run = run_table::rows(&played, script.servers, marked);
         for row in &mut run {
             row.action = printable_line(&row.action);
             row.servers.iter_mut().for_each(|cell| *cell = printable(cell).replace('\t', " "));

@@ -16,6 +16,8 @@ const CALL: &str = "func (e *ClientEnd) Call(";
 
 /// Returns the files with a short way through labrpc, and if wanted with the harness's locks and sleeps.
 pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
+    // A panic that is recovered would hide an exit.
+    let recovers = files.values().any(|text| text.contains("recover()"));
     let instrument = |(path, text): (&String, &String)| {
         let text = if has_plain_call(text) {
             let signature = "method string, args, reply interface{}) bool";
@@ -25,7 +27,8 @@ pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
         } else if !with_locks || path.starts_with("labgob/") || text.contains(END) {
             text.clone()
         } else {
-            GoHeader::of(&without_exits(&without_ties(text))).with_imports(|path| {
+            let text = if recovers { text.clone() } else { without_exits(text) };
+            GoHeader::of(&without_ties(&text)).with_imports(|path| {
                 let stand_in = STAND_INS.iter().find(|it| path.contains(it.0));
                 let stand_in = stand_in.map(|it| format!("course/{}", it.0));
                 stand_in.or_else(|| (path == "sync").then(|| "harness/locks".to_owned()))

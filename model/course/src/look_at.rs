@@ -78,8 +78,14 @@ fn of_standstill(text: &str) -> Vec<Change> {
         [" waits to send", " waits for a reply", " waits to receive"].into_iter().flat_map(waiting);
     let holder = blocked.find(|it| function.is_some_and(|name| it.contains(&format!("{name} ("))));
     // A lock may be taken by a function that has returned.
-    let holder = holder.or_else(|| waiting(" waits to send").next());
-    Change::at(running.or(holder).or(taken).unwrap_or_default())
+    match running.or(holder) {
+        Some(place) => Change::at(place),
+        None => taken
+            .into_iter()
+            .chain(waiting(" waits to send").take(1))
+            .flat_map(Change::at)
+            .collect(),
+    }
 }
 
 /// Returns the statement that has sent a wrong message on `applyCh`, and what may have put it out of order.
@@ -106,12 +112,7 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
             |of: &Change| places.iter().any(|it| it.functions().contains(&of.function()));
         let handler = handler.filter(|it| !is_named(it)).collect_vec();
         places.extend(handler);
-        places.extend(
-            records()
-                .find(|it| !it.installer.is_empty())
-                .into_iter()
-                .flat_map(|it| Change::at(&it.installer)),
-        );
+        places.extend(records().flat_map(|it| Change::at(&it.installer)).take(1));
     }
     places
 }

@@ -16,7 +16,12 @@ pub(crate) fn with_notes(text: &str) -> String {
         let note =
             format!("raftcheck.Note({:?})", statement.replace(|it| !matches!(it, ' '..='~'), " "));
         let is_noted = is_plain && is_imported && may_begin && is_change(statement);
-        if !was_open && open.is_none() && !code.is_empty() && !code.ends_with("*/") {
+        let before_comment =
+            code.strip_suffix("*/").map_or(Some(code), |it| Some(it.rsplit_once("/*")?.0));
+        if let Some(code) = before_comment.map(str::trim_end).filter(|it| !it.is_empty())
+            && !was_open
+            && open.is_none()
+        {
             may_begin = code.ends_with("++")
                 || code.ends_with("--")
                 || !code.ends_with(|it| ",(&|+-*/.=<>".contains(it));
@@ -101,6 +106,7 @@ mod tests {
             ["case rf.a = <-ch:", "if rf.a = 1; b {", "A = iota", "A: rf.b.Add(1),", "// rf.a = 1"];
         assert_eq!(others.map(|it| is_noted("{", it)), [false; 5]);
         assert!(!is_noted("f(1,", "rf.time.Add(1))") && !is_noted("ok :=", "rf.send(&args)"));
+        assert!(!is_noted("{\nif a || /* b */", "d.Decode(&log) != nil {"));
         assert!(!is_noted("type T struct {", "done <-chan bool"));
         assert!(!is_noted("{\nif /* a || */ b ||", "d.Decode(&log) != nil {"));
     }

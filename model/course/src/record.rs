@@ -81,7 +81,7 @@ pub(crate) struct StepRecord {
     pub(crate) place: String,
 }
 
-/// A statement that has changed a field, or sent on a channel.
+/// A statement that has changed a field, sent on a channel, or returned a decision.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
 pub(crate) struct Change {
     pub(crate) statement: String,
@@ -105,9 +105,12 @@ impl StepRecord {
                 }
                 _ => self.place.clone(),
             };
+        if things == ["decision"] {
+            return self.decision(step).unwrap_or_else(|| Change::at(&place));
+        }
         let Some((thing, all)) = things.iter().find_map(|thing| self.changes.get_key_value(*thing))
         else {
-            return self.decision(step).unwrap_or_else(|| Change::at(&place));
+            return Change::at(&place);
         };
         // A log is cut by one statement, and filled by another.
         let first = all.first().filter(|_| thing == "log");
@@ -146,9 +149,8 @@ impl Change {
 
     /// Returns a place without its statement; nothing if the place is not known.
     pub(crate) fn at(place: &str) -> Vec<Change> {
-        Vec::from_iter(
-            (!place.is_empty()).then(|| Change { place: place.to_owned(), ..Change::default() }),
-        )
+        let is_known = !place.is_empty() && !place.ends_with(" in ");
+        Vec::from_iter(is_known.then(|| Change { place: place.to_owned(), ..Change::default() }))
     }
 }
 

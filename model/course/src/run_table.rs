@@ -3,6 +3,7 @@
 use itertools::Itertools as _;
 use raft_view::table::Row;
 
+use crate::damage::Damage;
 use crate::record::{Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
@@ -10,12 +11,14 @@ use crate::script::{ScriptStep, StepKind};
 const MOST_HEALING: usize = 16;
 
 /// Returns a row for each step, with what has changed in the column of its server.
-/// A long healing is cut, but not shortly before the step with the number `needed`.
+/// A long healing is cut, but not before the step with the number `needed`, nor shortly before its damage.
 pub(crate) fn rows(played: &RunRecord, servers: usize, needed: usize) -> Vec<Row> {
     let mut latest: Vec<Option<&StepRecord>> =
         (0..servers).map(|server| played.start.get(server)).collect();
     let least = played.folded().count() + MOST_HEALING;
-    let shown = if needed <= least + 4 * MOST_HEALING { needed.max(least) } else { least };
+    let is_near = played.damage() != Some(Damage::NoRecovery)
+        && played.steps.len() <= least + 4 * MOST_HEALING;
+    let shown = if is_near { played.steps.len() } else { needed.max(least) };
     let mut rows = Vec::new();
     for (number, (step, record)) in (1..=shown).zip(&played.steps) {
         let mut cells = vec![String::new(); servers];

@@ -84,6 +84,7 @@ pub(crate) struct Profile {
     pub(crate) shows_log: bool,
     shows_vote: bool,
     shows_match: bool,
+    shows_base: bool,
     pub(crate) shows_snapshot: bool,
     placeholder: bool,
     #[serde(default)]

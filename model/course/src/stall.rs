@@ -89,8 +89,6 @@ impl Stall<'_> {
 
     /// An exchange without effect is one with the server that is behind, or else one that is refused.
     fn exchange(&self) -> (String, Vec<Change>) {
-        let is_refused =
-            |it: &StepRecord| it.reply.as_ref().is_some_and(|it| it.success == Some(0));
         let is_to_behind = |(step, record): &Recorded<'_>| {
             self.leader.is_some()
                 && !record.request.as_ref().is_some_and(Message::is_vote)
@@ -118,22 +116,28 @@ impl Stall<'_> {
              S{server} <- S{peer} {reply}",
             self.last.len()
         );
+        (text, self.ends(step, record))
+    }
+
+    /// Returns the ends of an exchange that may be at fault, from the step that takes its reply.
+    fn ends(&self, step: &ScriptStep, record: &StepRecord) -> Vec<Change> {
+        let ScriptStep { server, peer, method, .. } = step;
         let is_handler = |it: &&Recorded<'_>| {
             (it.0.what, it.0.server, &it.0.method) == (StepKind::Request, *peer, method)
         };
         let handler = self.all.iter().rfind(is_handler);
-        let handler = handler.map_or_else(Vec::new, |it| it.1.places(it.0, &[]));
+        let handler = |things| handler.map_or_else(Vec::new, |it| it.1.places(it.0, things));
         let (asked, answer) = (record.request.clone().unwrap_or_default(), &record.reply);
         let last = record.log.as_ref().map(|it| record.snapshot.index + it.len() as u64);
         let hint = answer.as_ref().and_then(|it| it.hint).filter(|it| *it > 0);
-        let places = match (self.leader, self.behind) {
+        match (self.leader, self.behind) {
             // It does not take the term of a reply.
             _ if answer.as_ref().is_some_and(|it| it.term > Some(record.term)) => {
                 record.places(step, &[])
             }
             // It does not take the term of a request.
             (Some(leader), Some((at, it))) if it.term < leader.1.term && at.server == *peer => {
-                handler
+                handler(&[])
             }
             // It knows what is committed, and does not apply it.
             (_, Some((at, it))) if natural(it.commit) > it.commands.len() as u64 => {
@@ -152,13 +156,18 @@ impl Stall<'_> {
             // The others are right to refuse their votes while they wait for the silent one.
             (None, _) if self.silence().is_some_and(|it| !it.1.is_empty()) => Vec::new(),
             // No leader can go back further.
-            _ if is_refused(record) && asked.index == Some(0) && !asked.is_vote() => handler,
+            _ if is_refused(record) && asked.index == Some(0) && !asked.is_vote() => {
+                handler(&["decision"])
+            }
             // It does not follow a hint.
             _ if is_refused(record) && hint.is_some() && hint <= asked.index => {
                 record.places(step, &[])
             }
-            _ => [handler, record.places(step, &[])].concat(),
-        };
-        (text, places)
+            _ => [handler(&["decision"]), record.places(step, &[])].concat(),
+        }
     }
+}
+
+fn is_refused(record: &StepRecord) -> bool {
+    record.reply.as_ref().is_some_and(|it| it.success == Some(0))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use raft_driver::{Obstacle, Property, Run, Verdict};
 
-use crate::cause::first_cause;
+use crate::cause;
 use crate::damage::{Damage, Failure};
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -223,7 +223,7 @@ impl<'c> Tasks<'c> {
     }
 
     /// Goes on from the findings of the hunt. One that breaks an obligation keeps its stage from
-    /// holding, even without damage.
+    /// holding, even without damage, unless it is known to be harmless.
     fn pursue(&mut self, time: Duration) -> Result<Found, Error> {
         let suspects = std::mem::take(&mut self.suspects);
         let (mut causes, deadline) = (Vec::new(), self.deadline.renewed(time + TIME_TO_RECORD));
@@ -231,7 +231,7 @@ impl<'c> Tasks<'c> {
             let played = self.harness.play(script, None, Detail::Records, deadline)?;
             causes.extend(
                 played
-                    .and_then(|it| first_cause(&it, Damage::DifferentCommands))
+                    .and_then(|it| cause::causes(&it, Damage::DifferentCommands).pop())
                     .map(|it| (*stage, script, it)),
             );
         }

@@ -128,7 +128,10 @@ fn a_get_of_a_missing_key_needs_err_no_key() {
         "\tcase !exists && (",
         "\tcase !exists && !op.Writes:\nreturn Reply{Err: \"OK\"}\ncase !exists && (",
     );
-    is_found(&course, &["X C0 Get -> \"\"", "a key that does not exist"]);
+    is_found(
+        &course,
+        &["X C0 Get -> \"\"", "a key that does not exist", "Look at DoOp (server.go:"],
+    );
 }
 
 #[test]

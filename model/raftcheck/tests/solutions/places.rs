@@ -104,7 +104,7 @@ fn a_commit_leads_to_the_match_index_that_a_new_leader_has_made_up() {
         .edit(RAFT, "make([]int, len(rf.peers))", "slices.Repeat([]int{rf.last()}, len(rf.peers))")
         .edit(RAFT, "max(prev, rf.matchIndex[peer]+1)", "max(prev, 1)")
         .edit(RAFT, "max(rf.matchIndex[peer], covered)", "covered");
-    assert_eq!(look_at(&course, "3B", "commits what no majority has"), ["lead", "commit"]);
+    assert_eq!(look_at(&course, "3B", "slices.Repeat([]int{rf.last()}"), ["lead", "commit"]);
 }
 
 #[test]

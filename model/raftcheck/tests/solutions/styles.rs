@@ -56,6 +56,14 @@ impl Course {
 }
 
 #[test]
+fn a_snapshot_id_that_is_no_index_is_no_verdict() {
+    let fields = "CommandValid, SnapshotValid bool; Command any; Snapshot []byte; CommandIndex, SnapshotId int";
+    let snapshot = "SnapshotValid: true, Snapshot: rf.snapshot, SnapshotId: 77";
+    let said = Course::correct().with_message(fields, snapshot, COMMAND).check(&["--stage", "3D"]);
+    said.expect(6, &[NO_VERDICT, "Name the field SnapshotIndex."]);
+}
+
+#[test]
 fn the_message_of_2017_is_read_and_has_no_stage_of_snapshots() {
     let fields = "Index int; Command interface{}; UseSnapshot bool; Snapshot []byte";
     let text = Course::correct()
