@@ -56,6 +56,7 @@ type message struct {
 	Hint    *int               `json:"hint"` // the index at which a follower wants its leader to go on
 	Success *int               `json:"success"`
 	Entries []raftdriver.Entry `json:"entries"`
+	NoData  bool               `json:"lacks_data"` // its field for a snapshot is empty
 }
 
 // recorder tells the checker about a run while it happens, because a panic may end the process at any step.
@@ -194,7 +195,8 @@ func (n *recorder) message(it *call, v reflect.Value) *message {
 	if entries := entriesField.of(v); entries.IsValid() {
 		m.Entries = entriesOf(entries)
 	}
-	if data := dataField.of(v); data.IsValid() && data.Len() > 0 { // solutions count its index in many ways
+	data := dataField.of(v)
+	if m.NoData = data.IsValid() && data.Len() == 0; data.IsValid() && !m.NoData { // solutions count its index in many ways
 		index := len(decodeSnapshot(string(data.Bytes())))
 		m.Index = &index
 	}

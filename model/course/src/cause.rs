@@ -3,6 +3,9 @@
 //! A broken obligation explains damage, and is no violation by itself. What a safe solution may do in another way is
 //! forgiven.
 
+#[cfg(test)]
+mod tests;
+
 use std::fmt;
 
 use itertools::Itertools as _;
@@ -58,6 +61,10 @@ pub(crate) struct Cause {
 }
 
 impl Cause {
+    pub(crate) fn is_of_a_log(&self) -> bool {
+        self.rule == "conflict"
+    }
+
     /// Describes it where no run has led from it to damage.
     pub(crate) fn without_damage(&self) -> String {
         let Cause { obligation, text, place, .. } = self;
@@ -82,7 +89,9 @@ pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
     let mut causes: Vec<Cause> = Vec::new();
     // The obligations count terms from 0, and say nothing about locks and loops.
     let stands_still = matches!(damage, Damage::Deadlock | Damage::BusyLoop);
-    if stands_still || played.start.iter().any(|it| it.term < 0) {
+    let mut requests = played.steps.iter().flat_map(|it| &it.1).flat_map(|it| &it.sent);
+    let lacks_terms = requests.any(|it| it.is_vote() && it.term.is_none());
+    if stands_still || lacks_terms || played.start.iter().any(|it| it.term < 0) {
         return causes;
     }
     let founders = &Membership::of_voters((0..played.start.len()).map(id).collect());
@@ -170,6 +179,7 @@ impl Judged<'_> {
             .or_else(|| self.false_acknowledgement(past))
             .or_else(|| self.late_reply(past))
             .or_else(|| self.next_outside_log(past))
+            .or_else(|| self.empty_snapshot(past))
             .or_else(|| self.seen.requests.iter().find_map(request))
     }
 
@@ -253,6 +263,10 @@ impl Judged<'_> {
         let is_true = self.committed.starts_with(after.committed())
             && after.committed().len() as u64 == after.view.commit.0;
         if is_true {
+            // The entries that it replaces in this step were not committed.
+            if !self.committed.starts_with(up_to(before.log(), after.view.commit)) {
+                after.view.commit = after.view.commit.min(before.view.commit);
+            }
             before.view.commit = after.view.commit;
         }
         // A timer has run out while a message was handled, or a service has installed a snapshot late.
@@ -341,6 +355,20 @@ impl Judged<'_> {
             let places = self.places(&["next", "role", "leads"]);
             self.at(O::LeaderSendsItsLog, "send-from-log", &clause, places)
         })
+    }
+
+    /// A server that has not saved or read its snapshot shows that only when it sends it.
+    fn empty_snapshot(&self, past: &[Judged<'_>]) -> Option<Cause> {
+        let is_empty = |it: &&Message| it.is_snapshot() && it.lacks_data && it.index > Some(0);
+        let sent = self.record.sent.iter().find(is_empty)?;
+        let own = past.iter().filter(|it| it.step.server == self.step.server);
+        let moves = |it: &&Judged<'_>| it.seen.before.snapshot != it.seen.after.snapshot;
+        let is_crash = |it: &&Judged<'_>| it.step.what == StepKind::Crash;
+        let writer = own.rev().find(|it| is_crash(it) || moves(it))?;
+        let clause =
+            format!("it keeps no data of its snapshot, and sends none at step {}", self.number);
+        let places = [writer.places(&[]), Change::at(&sent.place)].concat();
+        Some(writer.at(O::StateIsWritten, "persist-log", &clause, places))
     }
 
     /// Some solutions say yes to a request that they ignore. That counts only once the leader believes it.

@@ -17,7 +17,7 @@ pub(crate) fn look_at(
     stall: Option<Vec<Change>>,
 ) -> Vec<String> {
     let marked = cause.map(|it| it.places.clone()).filter(|it| !it.is_empty());
-    let places = marked.or(stall).unwrap_or_else(|| match failure.damage {
+    let mut places = marked.clone().or(stall).unwrap_or_else(|| match failure.damage {
         Damage::Deadlock | Damage::BusyLoop => of_standstill(&failure.text),
         Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack => {
             of_sends(played, failure.damage)
@@ -27,6 +27,11 @@ pub(crate) fn look_at(
         Damage::TwoLeaders => last_change(played, &["role", "leads"]),
         _ => of_lost_entry(played).unwrap_or_else(|| last_change(played, &["commit", "applyCh"])),
     });
+    // A changed log is not always what a panic comes from.
+    if marked.is_some() && failure.damage == Damage::Panic && cause.is_some_and(Cause::is_of_a_log)
+    {
+        places.extend(Change::at(stack(&failure.text)));
+    }
     let has_statement = |of: &Change| {
         places.iter().any(|it| !it.statement.is_empty() && it.function() == of.function())
     };
@@ -59,12 +64,30 @@ fn of_lost_entry(played: &RunRecord) -> Option<Vec<Change>> {
     })
 }
 
+fn stack(panic: &str) -> &str {
+    panic.split_once("\n  in ").map_or("", |it| it.1)
+}
+
+/// A server may panic in the step in which it wins again, at a `nextIndex` of its last leadership. That step has no
+/// record. Returns the statement by which it has won before.
+fn of_kept_next_index(played: &RunRecord) -> Option<Vec<Change>> {
+    let (last, _) = played.steps.last().filter(|it| it.0.what != StepKind::Request)?;
+    let own = played.steps.iter().rev().filter(|it| it.0.server == last.server);
+    let own = own.filter_map(|it| Some((&it.0, it.1.as_ref()?)));
+    let (_, former) = own.clone().next().filter(|it| !it.1.leads)?;
+    let end = former.snapshot.index + former.log.as_ref()?.len() as u64;
+    let ((step, won), _) =
+        own.tuple_windows().find(|(it, before)| it.1.leads && !before.1.leads)?;
+    former.next_index.iter().any(|it| *it > end + 1).then(|| won.places(step, &["role", "leads"]))
+}
+
 fn of_panic(played: &RunRecord, text: &str) -> Vec<Change> {
-    let stack = text.split_once("\n  in ").map_or("", |it| it.1);
+    let stack = stack(text);
     // Another goroutine may fail at what a handler has just done.
     let last = played.steps.last().map(|it| &it.0);
     let handler = last.filter(|it| it.what == StepKind::Request && !stack.contains(&it.method));
-    [stack, handler.map_or("", |it| &it.method)].into_iter().flat_map(Change::at).collect()
+    let handler = Change::at(handler.map_or("", |it| &it.method));
+    [Change::at(stack), handler, of_kept_next_index(played).unwrap_or_default()].concat()
 }
 
 /// The goroutines that wait for a lock are victims of the one that holds it; see `stacks.go`.
@@ -104,10 +127,16 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
     let mut rivals = overlapping.flat_map(|it| &it.1).flat_map(sends);
     let rival = rivals.rfind(|it| places.iter().all(|of| of.function() != it.function()));
     places.extend(rival.filter(|_| damage != Damage::WrongSnapshot));
-    let is_snapshot = |it: &&StepRecord| it.request.as_ref().is_some_and(Message::is_snapshot);
+    // Another function may have set lastApplied back.
+    let written = records().next().and_then(|it| it.changes.get("applied")).into_iter().flatten();
+    let is_other = |it: &&Change| places.iter().all(|of| !of.functions().contains(&it.function()));
+    let other = written.rev().find(is_other).cloned();
+    places.extend(other);
     let requests = own.iter().filter(|it| it.0.what == StepKind::Request);
-    if let Some(handler) = requests.flat_map(|it| &it.1).find(is_snapshot) {
-        let handler = Change::at(&handler.place).into_iter();
+    let mut requests = requests.filter_map(|it| Some((&it.0, it.1.as_ref()?)));
+    let is_snapshot = |it: &StepRecord| it.request.as_ref().is_some_and(Message::is_snapshot);
+    if let Some((step, handler)) = requests.find(|it| is_snapshot(it.1)) {
+        let handler = handler.places(step, &["base"]).into_iter();
         let is_named =
             |of: &Change| places.iter().any(|it| it.functions().contains(&of.function()));
         let handler = handler.filter(|it| !is_named(it)).collect_vec();

@@ -172,6 +172,12 @@ impl Observer {
         }
         after.snapshot = Index(record.snapshot.index);
         after.view.commit = Index(natural(record.commit).max(record.snapshot.index));
+        // A snapshot may count as committed, or replace entries, before it is stored.
+        let offered =
+            record.request.as_ref().filter(|it| it.is_snapshot() && step.what == StepKind::Request);
+        let length = after.log().len();
+        self.is_blind |= offered.is_some_and(|it| natural(it.index) > record.snapshot.index)
+            && (after.view.commit.0 > length as u64 || length < before.log().len());
         after
     }
 

@@ -156,6 +156,7 @@ impl Change {
 
 /// A request or a reply.
 #[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
 pub(crate) struct Message {
     pub(crate) to: usize,
     pub(crate) method: String,
@@ -173,6 +174,8 @@ pub(crate) struct Message {
     /// 1 for success, and for a granted vote.
     pub(crate) success: Option<i64>,
     pub(crate) entries: Option<Vec<Entry>>,
+    /// Whether it has a field for the data of a snapshot, and that is empty.
+    pub(crate) lacks_data: bool,
 }
 
 impl Message {

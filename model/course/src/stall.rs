@@ -156,7 +156,11 @@ impl Stall<'_> {
             // The others are right to refuse their votes while they wait for the silent one.
             (None, _) if self.silence().is_some_and(|it| !it.1.is_empty()) => Vec::new(),
             // No leader can go back further.
-            _ if is_refused(record) && asked.index == Some(0) && !asked.is_vote() => {
+            _ if is_refused(record)
+                && asked.index == Some(0)
+                && hint <= Some(1)
+                && !asked.is_vote() =>
+            {
                 handler(&["decision"])
             }
             // It does not follow a hint.

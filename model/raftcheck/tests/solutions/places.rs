@@ -135,3 +135,13 @@ fn without_known_names_a_lost_entry_leads_to_the_statement_that_drops_it() {
         Course::with_mistake("truncates-without-a-conflict").edit(RAFT, "PrevLogIndex", "After");
     assert_eq!(look_at(&course, "3B", "rf.log = append(rf.log[:index-rf.base]"), ["AppendEntries"]);
 }
+
+#[test]
+fn a_panic_of_a_new_leader_leads_to_the_election_that_keeps_its_next_index() {
+    let course = Course::correct().edit(
+        RAFT,
+        "rf.nextIndex = slices.Repeat([]int{rf.last() + 1}, len(rf.peers))",
+        "if rf.nextIndex == nil {\nrf.nextIndex = slices.Repeat([]int{rf.last() + 1}, len(rf.peers))\n}",
+    );
+    assert!(look_at(&course, "3B", "no-panic").contains(&"lead".to_owned()));
+}
