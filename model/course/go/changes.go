@@ -27,6 +27,7 @@ var (
 	wordPattern   = regexp.MustCompile(`\w+`)
 	isApplication = matcher(`^[\w.]*appl[\w.]* ?<-|^(\w+|[\w.]*commit[\w.]*) ?<- ?\S*(msg|\*)`)
 	isOfLogs      = matcher(`^\S*(log|entr|match|conflict|up_?to|prev|newer|recent)`)
+	isRefusal     = matcher(`^\w+\.(success|votegranted) ?= ?false`)
 	isReturn      = matcher(`^return `)
 	isStore       = matcher(`^atomic\.Store`)
 	isSignal      = matcher(`<- ?(struct|true|\d)`)
@@ -77,6 +78,8 @@ func (all changes) take(s *server) map[string][]change {
 			sorted["applyCh"] = append(sorted["applyCh"], it)
 		} else if isReturn(it.Statement) {
 			sorted["decision"] = append(sorted["decision"], it)
+		} else if isRefusal(it.Statement) {
+			sorted["refusal"] = []change{it}
 		} else if _, caller, _ := strings.Cut(it.Place, ", from "); strings.HasPrefix(it.Place, "(*Persister)") {
 			sorted["saved"] = []change{{Place: caller}}
 		}

@@ -50,7 +50,7 @@ func otherSnapshots(s *server) string {
 		return "Snapshot is not the course's func(index int, snapshot []byte), so no service calls it"
 	case !carriesSnapshots(messageOf(s.Solution)):
 		return "ApplyMsg lacks SnapshotValid, SnapshotIndex or Snapshot, by which a service gets snapshots since 2021"
-	case has("CondInstallSnapshot") && !asks:
+	case has("CondInstallSnapshot") && !asks && !s.Unasked:
 		return "CondInstallSnapshot is not the course's func(term, index int, snapshot []byte) bool"
 	}
 	return ""

@@ -125,6 +125,6 @@ func (m meaning) number(of reflect.Value) (n int, ok bool) {
 }
 
 var (
-	commitField  = named(`\w*commit+(ed)?_?(index|idx)|commit+(ed)?|leadercommit`)
+	commitField  = named(`\w*commit+(ed)?_?(index|idx)|commit+(ed)?|leadercommit`).or(named(`\w*commit\w*(ptr|id|ind|pos|len|length)`))
 	successField = named(`\w*(success|grant(ed)?)|accept(ed)?|agree|ok|(is)?voted?`)
 )

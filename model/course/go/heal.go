@@ -15,10 +15,11 @@ const (
 	timeToFail  = 2 * time.Second // a call to a server that is cut off takes so long on average; in labrpc, 3.5 s
 )
 
-const (
-	healingTick   = 10 * time.Millisecond
-	roundsPerTick = 4 // of requests and replies
-)
+const healingTick = 10 * time.Millisecond
+
+// The most exchanges between two servers in a tick: in the first second of a healing, and later. A leader that repeats
+// a refused request at once would else make the run too long to be judged.
+const earlyExchanges, lateExchanges = 12, 2
 
 // heal loses what is under way, and then nothing, except for a server that may stay cut off. All clocks run.
 // The servers have to elect a leader, and to apply a new command if they are to agree.
@@ -49,7 +50,11 @@ func (c *cluster) heal(cutOff int, agree bool) {
 				c.take(Step{Server: s.me, Do: "snapshot"})
 			}
 		}
-		c.tick(up, cutOff)
+		if passed < time.Second {
+			c.tick(up, earlyExchanges)
+		} else {
+			c.tick(up, lateExchanges)
+		}
 		leader, behind := leaderOf(up), slices.IndexFunc(up, lags)
 		elected = elected || leader != nil
 		switch {
@@ -78,7 +83,7 @@ func (c *cluster) failCalls(choose func(*call) bool) {
 }
 
 // tick lets a moment pass on some servers, and delivers the messages between them.
-func (c *cluster) tick(up []*server, cutOff int) {
+func (c *cluster) tick(up []*server, exchanges int) {
 	for _, s := range up {
 		c.now++
 		step, term, led, calls := Step{N: c.now, Server: s.me, Do: "heartbeat"}, s.term, s.leads, len(c.calls)
@@ -90,16 +95,29 @@ func (c *cluster) tick(up []*server, cutOff int) {
 			c.listener.begins(step)
 			c.listener.ends(step, nil)
 		}
-		for range roundsPerTick {
-			for _, it := range slices.Clone(c.calls) {
-				if it.from != cutOff && it.to != cutOff {
-					c.advance(it, "request", "reply")
-				}
-			}
+		for _, peer := range up {
+			c.deliver(s.me, peer.me, exchanges)
 		}
 		if c.failure != nil {
 			return
 		}
+	}
+}
+
+// deliver takes the oldest calls between two servers. Its last one is the newest, so no heartbeat waits behind retries.
+func (c *cluster) deliver(from, to, exchanges int) {
+	for left := exchanges; left > 0; left-- {
+		var due *call
+		for _, it := range c.calls {
+			_, isAnswered := it.step("reply")
+			if it.from == from && it.to == to && (!it.delivered || isAnswered) && (due == nil || left == 1) {
+				due = it
+			}
+		}
+		if due == nil {
+			return
+		}
+		c.advance(due, "request", "reply")
 	}
 }
 

@@ -15,12 +15,12 @@ import (
 var (
 	voteField      = named(`voted?_?(for|to)|vote`)
 	roleField      = named(`(cur|current|raft|server|node)?_?(state|role|status)|identity`)
-	matchField     = named(`match(ed)?_?(index|idx)(es)?`)
-	nextField      = named(`next_?(index|idx)(es)?`)
+	matchField     = named(`match(ed)?_?(index|idx)(es)?`).or(named(`\w*match\w*`))
+	nextField      = named(`next_?(index|idx)(es)?`).or(named(`next_?(ind|ptr|log|ent|pos)?\w?s?`))
 	appliedField   = named(`last_?applied(index|idx)?|appl(y|ied)_?(index|idx)?`)
 	baseTermField  = named(`\w*(included?|snap(shot)?)_?(log)?_?term`)
 	baseField      = named(`(last_?)?(included?|snap(shot(ted)?)?_?(last)?_?(included?)?)_?(log)?_?(index|idx)`).or(named(`(log)?_?(base|offset|(base|first|start)_?(log)?_?(index|idx))`))
-	termField      = named(`(cur+|current|leader|candidate|follower|reply|response)?term`)
+	termField      = named(`(cur+|current|leader|candidate|follower|reply|response)?_?term_?(id|num|number|no)?`)
 	entryTermField = named(`\w*term\w*`)
 	indexField     = named(`\w*(last|prev?|previous)_?(log|included?)?_?(index|idx)`)
 	hintField      = named(`(conflict\w*|x|first\w*|next\w*)(index|idx)`)
@@ -101,7 +101,7 @@ func (p *profile) log(s *server) (base raftdriver.Position, entries []raftdriver
 		return base, nil
 	}
 	entries = entriesOf(slice)
-	if term, ok := baseTermField.number(reflect.ValueOf(s.raft)); ok && base.Index > 0 {
+	if term, _ := baseTermField.number(reflect.ValueOf(s.raft)); p.ShowsBaseTerm && base.Index > 0 {
 		base.Term = uint64(max(term, 0))
 	}
 	if len(entries) > 0 && (entries[0].Term == 0 || (base.Index > 0 && p.Placeholder)) {

@@ -19,6 +19,7 @@ type profile struct {
 	ShowsVote     bool `json:"shows_vote"`
 	ShowsMatch    bool `json:"shows_match"`
 	ShowsBase     bool `json:"shows_base"`
+	ShowsBaseTerm bool `json:"shows_base_term"`
 	ShowsSnapshot bool `json:"shows_snapshot"`
 	// Placeholder says that the first entry of the log stands for the snapshot.
 	Placeholder bool `json:"placeholder"`
@@ -90,10 +91,10 @@ func (p *profile) probeSnapshot(c *cluster, leader *server) {
 	c.take(Step{Server: leader.me, Do: "start"})
 	_, before := p.log(leader)
 	length := func() int { return entriesField.of(reflect.ValueOf(leader.raft)).Len() }
-	base := func() int { n, _ := baseField.number(reflect.ValueOf(leader.raft)); return n }
-	first := base()
+	value := func(m meaning) int { n, _ := m.number(reflect.ValueOf(leader.raft)); return n }
+	index, term := value(baseField), value(baseTermField)
 	c.take(Step{Server: leader.me, Do: "snapshot"})
-	if p.ShowsBase = base() > first; p.ShowsLog {
+	if p.ShowsBase, p.ShowsBaseTerm = value(baseField) > index, value(baseTermField) > term; p.ShowsLog {
 		p.ShowsSnapshot, p.Placeholder = true, length() == 2
 		base, after := p.log(leader)
 		p.ShowsSnapshot = base.Index > 0 && len(after) == 1 && len(before) == int(base.Index)+1 &&
@@ -143,7 +144,7 @@ func timers(s *server) []string {
 
 // noteZeros looks at a server and at the requests of a first election and a first command.
 func (p *profile) noteZeros(c *cluster) {
-	zeros := zeroListener{listener: c.listener, values: map[string]int{}, withEntries: map[string]bool{}}
+	zeros := zeroListener{listener: c.listener, values: map[string]int{}, withEntries: map[string]bool{}, indexes: map[int]bool{}}
 	c.listener = zeros
 	zeros.note(commitField, reflect.ValueOf(c.servers[0].raft))
 	zeros.note(appliedField, reflect.ValueOf(c.servers[0].raft))
@@ -154,7 +155,12 @@ func (p *profile) noteZeros(c *cluster) {
 	if leader := leaderOf(c.servers); leader != nil {
 		c.take(Step{Server: leader.me, Do: "start"})
 		for left := longestHeartbeat; left > 0 && c.failure == nil; left -= healingTick {
-			c.tick(c.servers, -1)
+			c.tick(c.servers, earlyExchanges)
+		}
+	}
+	for name, zero := range zeros.values {
+		if zero == -1 && zeros.indexes[1] && !zeros.indexes[0] {
+			zeros.values[name] = 0 // -1 stands for no entry, and the first one has index 1
 		}
 	}
 	p.Zeros = zeros.values
@@ -164,6 +170,7 @@ type zeroListener struct {
 	listener
 	values      map[string]int
 	withEntries map[string]bool
+	indexes     map[int]bool // all that requests have named
 }
 
 func (z zeroListener) calls(it *call) {
@@ -173,6 +180,9 @@ func (z zeroListener) calls(it *call) {
 		if index, _ := indexField.number(it.args); !z.withEntries[name] || index < z.values[name] {
 			z.values[name], z.withEntries[name] = index, true
 		}
+	}
+	if index, ok := indexField.number(it.args); ok {
+		z.indexes[index] = true
 	}
 	z.note(indexField, it.args)
 	z.note(commitField, it.args)
@@ -221,7 +231,7 @@ func goesOnWithoutService(c *cluster) bool {
 		c.take(Step{Server: s.me, Do: "pause"})
 	}
 	for left := 2 * longestHeartbeat; left > 0 && c.failure == nil; left -= healingTick {
-		c.tick(c.servers, -1)
+		c.tick(c.servers, earlyExchanges)
 	}
 	return c.failure == nil
 }

@@ -179,8 +179,11 @@ func (n *recorder) placed(s *server, stored raftdriver.Position) (raftdriver.Pos
 	if len(entries) > 1 {
 		return stored, nil
 	}
-	own, _ := baseField.number(reflect.ValueOf(s.raft))
-	return raftdriver.Position{Index: cmp.Or(stored.Index, uint64(max(s.service.snapshot, min(own, len(promises)))))}, entries[:0]
+	index := s.service.snapshot
+	if own, _ := baseField.number(reflect.ValueOf(s.raft)); n.Profile.ShowsBase {
+		index = max(index, min(own, len(promises)))
+	}
+	return raftdriver.Position{Index: cmp.Or(stored.Index, uint64(index))}, entries[:0]
 }
 
 func (n *recorder) message(it *call, v reflect.Value) *message {

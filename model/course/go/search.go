@@ -24,7 +24,7 @@ type search struct {
 	// MostHeartbeats is for a server whose fields do not show how far its timers are. Its state has those that it
 	// had at each heartbeat then, and so their number needs a limit. 0 is none.
 	MostHeartbeats int `json:"most_heartbeats"`
-	// Ignored are fields that count without end, or are random.
+	// Ignored are fields that count without end, or are random. "disk" is the stored state of Raft.
 	Ignored []string `json:"ignored"`
 }
 
@@ -194,7 +194,10 @@ func (d *driven) View() raftdriver.View {
 		return view
 	}
 	view.More = d.more()
-	view.Disk = fmt.Sprintf("%x %x", crc32.ChecksumIEEE(d.disk.ReadRaftState()), crc32.ChecksumIEEE(d.disk.ReadSnapshot()))
+	view.Disk = fmt.Sprintf("%x", crc32.ChecksumIEEE(d.disk.ReadSnapshot()))
+	if !slices.Contains(d.Ignored, "disk") {
+		view.Disk += fmt.Sprintf(" %x", crc32.ChecksumIEEE(d.disk.ReadRaftState()))
+	}
 	return view
 }
 
@@ -217,6 +220,11 @@ func (d *driven) more() map[string]string {
 			more["rf."+name] = raftdriver.Text(value, isNoise)
 		}
 	}
+	if d.MostHeartbeats > 0 { // the other fields were not enough
+		for _, f := range allFields(reflect.TypeOf(d.raft)) {
+			more["signals"] += signals(f.of(reflect.ValueOf(d.raft)))
+		}
+	}
 	var waiting []string
 	for _, w := range d.waiters {
 		waiting = append(waiting, fmt.Sprint(w.To, w.Message, crc32.ChecksumIEEE([]byte(placeOf(w.site))), " ", w.others))
@@ -224,6 +232,17 @@ func (d *driven) more() map[string]string {
 	slices.Sort(waiting)
 	more["goroutines in calls"] = fmt.Sprint(waiting)
 	return more
+}
+
+// signals says for a channel, or for each in a slice, whether it holds something.
+func signals(v reflect.Value) (text string) {
+	if v.Kind() == reflect.Chan {
+		return strconv.Itoa(min(v.Len(), 1))
+	}
+	for i := 0; v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Chan && i < v.Len(); i++ {
+		text += signals(v.Index(i))
+	}
+	return text
 }
 
 // letter returns the search's name for a command. Solutions get numbers, as from the course's tester.

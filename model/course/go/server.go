@@ -24,6 +24,8 @@ type Solution struct {
 	Make any `json:"-"`
 	// PollsVotes says that a candidate notices its majority only after some time.
 	PollsVotes bool `json:"polls_votes"`
+	// Unasked says that its tester, like those since 2023, does not call CondInstallSnapshot.
+	Unasked bool `json:"unasked"`
 }
 
 type peer interface {

@@ -19,6 +19,11 @@ type installer interface {
 	CondInstallSnapshot(term, index int, data []byte) bool
 }
 
+func (s *server) installer() (raft installer, isAsked bool) {
+	raft, ok := s.raft.(installer)
+	return raft, ok && !s.Unasked
+}
+
 // service reads applyCh and takes snapshots in one goroutine, like the course's tester.
 type service struct {
 	server       *server
@@ -86,7 +91,7 @@ func (v *service) read(message reflect.Value) {
 func (v *service) apply(index int, command any) {
 	s, next := v.server, len(v.commands)+1
 	// With CondInstallSnapshot, the service has to drop the commands that a snapshot has overtaken.
-	if _, drops := s.raft.(installer); (drops && 0 < index && index <= v.snapshot) || (index == 0 && next == 1) {
+	if _, drops := s.installer(); (drops && 0 < index && index <= v.snapshot) || (index == 0 && next == 1) {
 		return
 	}
 	if index != next {
@@ -105,7 +110,7 @@ func (v *service) install(term, index int, data []byte) {
 	if index <= 0 && len(data) == 0 {
 		return
 	}
-	raft, asks := s.raft.(installer)
+	raft, asks := s.installer()
 	if v.asked = asks; asks && !raft.CondInstallSnapshot(term, index, data) {
 		v.refused = true
 		return

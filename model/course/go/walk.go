@@ -58,6 +58,7 @@ func walk(c *cluster, with features) {
 	add(with.Crashes, 0, 3, func() { w.do(w.anybody(), "crash") })
 	add(with.Snapshots, 1, 4, func() { w.do(w.anybody(), "snapshot") })
 	add(with.Snapshots, -2, 2, func() { w.do(w.anybody(), "snapshot-next") })
+	add(with.Snapshots, -3, 2, w.heir)
 	add(with.Pauses, -4, 3, w.toggleService)
 	add(with.Pauses, -3, 2, w.slowFollower)
 	for left := w.IntN(1+w.IntN(mostMoves)) + w.IntN(8); left > 0 && c.failure == nil && c.now < mostSteps; left-- {
@@ -175,6 +176,27 @@ func (w walker) comeback() {
 	w.catchUp(leader, "reply")
 }
 
+// heir lets a follower lead that has just got all its state from a snapshot, or from its disk.
+func (w walker) heir() {
+	leader := w.leader()
+	others := w.others(leader)
+	heir := others[len(others)-1]
+	w.heldBack = 0
+	w.do(leader, "start")
+	for _, follower := range slices.Repeat(others[:len(w.servers)/2], 2) {
+		w.replicate(leader, follower)
+	}
+	w.do(leader, "snapshot")
+	for left := 4; left > 0 && w.servers[heir].service.snapshot < w.servers[leader].service.snapshot; left-- {
+		w.round(leader, heir, w.now)
+	}
+	if w.Crashes && w.IntN(3) == 0 {
+		w.do(heir, "crash")
+	}
+	w.elect(heir, w.others(heir), 2)
+	w.commit()
+}
+
 // others returns the other servers in a random order.
 func (w walker) others(than int) []int {
 	return slices.DeleteFunc(w.Perm(len(w.servers)), func(server int) bool { return server == than })
@@ -235,17 +257,22 @@ func (w walker) catchUp(server int, do string) {
 func (w walker) replicate(leader, follower int) {
 	before := w.now
 	for rounds := 1 + w.IntN(3); rounds > 0 && w.servers[leader].leads && leader != follower; rounds-- {
-		if w.exchange(leader, follower, before) {
-			continue
-		}
-		if w.do(leader, "heartbeat"); w.exchange(leader, follower, before) {
-			continue
-		}
-		// This leader sends nothing until its last call has ended.
-		for _, it := range slices.Clone(w.calls) {
-			if it.from == leader && it.to == follower {
-				w.advance(it, "request", "reply")
-			}
+		w.round(leader, follower, before)
+	}
+}
+
+// round delivers a request that a leader has sent after a step, or else its next heartbeat.
+func (w walker) round(leader, follower, after int) {
+	if w.exchange(leader, follower, after) {
+		return
+	}
+	if w.do(leader, "heartbeat"); w.exchange(leader, follower, after) {
+		return
+	}
+	// This leader sends nothing until its last call has ended.
+	for _, it := range slices.Clone(w.calls) {
+		if it.from == leader && it.to == follower {
+			w.advance(it, "request", "reply")
 		}
 	}
 }

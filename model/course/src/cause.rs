@@ -40,6 +40,9 @@ const JUDGED: [(O, &str, &[&str]); 12] = [
     (O::FollowerLearnsCommit, "follower-commit", &["commit"]),
 ];
 
+/// What sets a match index. A new leader that keeps an old one should have reset it beside its next index.
+const OF_A_MATCH: &[&str] = &["match", "next", "role", "leads"];
+
 /// A step that breaks an obligation.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Cause {
@@ -161,8 +164,13 @@ impl Judged<'_> {
 
     fn cause(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let vote = self.seen.answer.clone().filter(|it| matches!(it.body, Body::Vote(_)));
-        let request = |(request, place): &(Outgoing<'_>, String)| {
-            let cause = self.broken(std::slice::from_ref(request))?;
+        let request = |(request, Message { to, place, .. }): &(Outgoing<'_>, Message)| {
+            // A request that never arrives is not what a damage comes from.
+            let arrives = self.played.steps.iter().any(|(it, _)| {
+                (it.what, it.server, it.sent_at) == (StepKind::Request, *to, self.step.n)
+            });
+            let cause = self.broken(std::slice::from_ref(request));
+            let cause = cause.filter(|_| arrives || self.played.failure.is_none())?;
             let next = self
                 .record
                 .changes
@@ -191,11 +199,12 @@ impl Judged<'_> {
         (step.cause, step.disk, step.sends) = (self.seen.cause.clone(), &disk, sends);
         JUDGED.iter().enumerate().find_map(|(place, &(obligation, rule, things))| {
             let is_apart = obligation == O::OneVotePerTerm && !self.minds_votes();
+            let is_apart = is_apart || (obligation == O::CommitInOwnTerm && self.all_have_commit());
             let clause = step.keeps(obligation).err().filter(|it| {
                 !is_apart && (self.sees_logs || place < 4 || it.contains("does not lead"))
             })?;
             let (rule, things) = if clause.contains("match index") {
-                ("match-index", &["match", "role", "leads"][..])
+                ("match-index", OF_A_MATCH)
             } else {
                 (rule, things)
             };
@@ -242,10 +251,17 @@ impl Judged<'_> {
             && let Some(first) =
                 past.iter().filter(|it| it.step.server == self.step.server).find(overstates)
         {
-            cause.places.splice(..0, first.places(&["match", "role", "leads"]));
+            cause.places.splice(..0, first.places(OF_A_MATCH));
             cause.place = cause.places.first().map(|it| it.place.clone()).unwrap_or_default();
         }
         cause
+    }
+
+    /// An entry of an earlier term is safe if every server has it (5.4.2).
+    fn all_have_commit(&self) -> bool {
+        let view = &self.seen.after.view;
+        let have = view.followers.iter().filter(|it| it.match_index >= view.commit);
+        have.count() + 1 == self.played.start.len()
     }
 
     /// Returns whether the log is a true snapshot, and then the former entries. Those can never be committed.

@@ -71,7 +71,10 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
                 tasks.report.finding = Some(finding);
                 break;
             }
-            Some(suspect) => _ = tasks.report.finding.get_or_insert(suspect),
+            Some(suspect) => match suspect.late_replies() {
+                Some(cause) => tasks.report.give_up(script.stage(), &cause),
+                None => _ = tasks.report.finding.get_or_insert(suspect),
+            },
             None => tasks
                 .report
                 .doubt(script.stage(), "A run broke a property, but not when it was taken again."),
@@ -91,7 +94,7 @@ fn begin(
     deadline: Deadline<'_>,
 ) -> Result<(Harness, SolutionReport), Error> {
     let (harness, failure) = if folder.sources.has_timers() {
-        Harness::probe(command, deadline.renewed(TIME_TO_PROBE))?
+        Harness::probe(command, folder.sources.unasked, deadline.renewed(TIME_TO_PROBE))?
     } else {
         (Harness::new(command, &Profile::default()), None)
     };

@@ -15,7 +15,7 @@ use crate::harness::{Detail, Harness, TIME_TO_RECORD};
 use crate::look_at::look_at;
 use crate::record::RunRecord;
 use crate::run_table;
-use crate::script::{Script, StepKind};
+use crate::script::{Script, ScriptStep, StepKind};
 use crate::stage::Stage;
 use crate::stall::stall;
 use crate::test_file::TestFile;
@@ -96,7 +96,11 @@ impl Counterexample {
         };
         played.hide_idle_failures();
         let deviation = causes(&played, damage).into_iter().next();
-        let (stall, ends) = (damage == Damage::NoRecovery).then(|| stall(&played)).unzip();
+        let agreement = script.with([ScriptStep::local(1, 0, StepKind::Agree)]);
+        let usual = (damage == Damage::NoRecovery)
+            .then(|| harness.fresh().play(&agreement, None, Detail::Records, deadline));
+        let (stall, ends) =
+            usual.transpose()?.map(|usual| stall(&played, &usual.unwrap_or_default())).unzip();
         let places = look_at(&played, &failure, deviation.as_ref(), ends);
         let marked = deviation.as_ref().map_or(0, |it| it.step);
         let mut run = run_table::rows(&played, script.servers, marked);
@@ -111,7 +115,7 @@ impl Counterexample {
         let file = TestFile {
             command: &test_command,
             package: &folder.sources.package,
-            polls_votes: harness.profile.polls_votes,
+            profile: &harness.profile,
             script,
             actions: run.iter().map(|row| row.action.as_str()).collect(),
             failure: &failure.text,
@@ -149,6 +153,18 @@ impl Counterexample {
     /// Returns the line for a shell that runs the test, in the package of the solution.
     pub fn test_command(&self) -> &str {
         &self.test_command
+    }
+
+    /// Says why a run in which nobody recovers is no verdict. `GetState` is called before each message, so a server that
+    /// waits for replies with its lock held gets them too late.
+    pub(crate) fn late_replies(&self) -> Option<String> {
+        let held = self.test_obstacle.as_ref().filter(|it| it.ends_with(HELD_LOCK))?;
+        (self.failure.damage == Damage::NoRecovery).then(|| {
+            format!(
+                "{held} Replies wait for that lock too, and may come too late. {}",
+                self.failure.text
+            )
+        })
     }
 
     pub(crate) fn property(&self) -> String {

@@ -13,12 +13,13 @@ const MOST_FRAMES: usize = 3;
 const OWN_TIME: &str = "Each server runs in a virtual time of its own (testing/synctest), and servers cannot share a \
     channel, a timer or a WaitGroup there. Make it in Make, or leave it out for the check.";
 
-const OWN_FOLDER: &str = "A solution runs in an empty folder, with small files, and thousands of servers \
-    start in one process.";
+const OWN_FOLDER: &str = "A solution runs in a folder that is empty at first, with small files. Several processes \
+    share it, and thousands of servers start in each.";
 
 /// Words of a last line that come from the conditions under which a solution is run, and those conditions.
-const CONDITIONS: [(&str, &str); 5] = [
+const CONDITIONS: [(&str, &str); 6] = [
     ("synctest", OWN_TIME),
+    ("file exists", OWN_FOLDER),
     ("no such file or directory", OWN_FOLDER),
     ("file too large", OWN_FOLDER),
     ("too many open files", OWN_FOLDER),
@@ -40,6 +41,12 @@ pub(crate) fn cause_of_exit(errors: &str) -> Failure {
     };
     match CONDITIONS.iter().find(|(mark, _)| line.contains(mark)) {
         Some((_, condition)) => Failure::of_harness(format!("{text}\n{condition}")),
+        // Of the solution's code, only `init` runs in the first goroutine.
+        None if is_own
+            && errors.split("\n\n").nth(1).is_some_and(|it| it.starts_with("goroutine 1 ")) =>
+        {
+            Failure::of_harness(format!("{text}\nNo server has started yet. {OWN_FOLDER}"))
+        }
         None if is_own => Failure { damage: Damage::Panic, text },
         None => Failure::of_harness(format!(
             "{text}\nThat has happened outside of your code. Compare your types and methods with the course's."

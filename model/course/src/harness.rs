@@ -53,17 +53,16 @@ impl Harness {
     /// Finds out what is written of a solution. Returns also the failure that has kept it from trying all.
     pub(crate) fn probe(
         command: &str,
+        unasked: bool,
         deadline: Deadline<'_>,
     ) -> Result<(Harness, Option<Failure>), Error> {
         let is_ours =
             |it: &Option<Failure>| it.as_ref().is_some_and(|it| it.damage == Damage::HarnessFailed);
-        let first = Harness::probe_once(command, deadline)?;
+        let first = Harness::probe_once(command, unasked, deadline)?;
         if is_ours(&first.1) {
             // See `locks/once.go`. This changes what a solution does, so it is only for those that need it.
-            let second = Harness::probe_once(
-                &format!("export RAFTCHECK_ONCE_OUTSIDE=1; {command}"),
-                deadline,
-            );
+            let command = format!("export RAFTCHECK_ONCE_OUTSIDE=1; {command}");
+            let second = Harness::probe_once(&command, unasked, deadline);
             return Ok(second.ok().filter(|it| !is_ours(&it.1)).unwrap_or(first));
         }
         Ok(first)
@@ -71,9 +70,11 @@ impl Harness {
 
     fn probe_once(
         command: &str,
+        unasked: bool,
         deadline: Deadline<'_>,
     ) -> Result<(Harness, Option<Failure>), Error> {
         let mut harness = Harness::new(command, &Profile::default());
+        harness.profile.unasked = unasked;
         let played = harness.ask(json!({"do": "probe", "servers": 3, "seed": 1}), deadline)?;
         match played.map(|it| it.failure) {
             None if deadline.is_interrupted() => Err(Error::Interrupted),

@@ -6,6 +6,7 @@ use itertools::Itertools as _;
 
 use crate::cause::Cause;
 use crate::damage::{Damage, Failure};
+use crate::observer::natural;
 use crate::record::{Change, Message, RunRecord, StepRecord};
 use crate::script::StepKind;
 
@@ -87,7 +88,24 @@ fn of_panic(played: &RunRecord, text: &str) -> Vec<Change> {
     let last = played.steps.last().map(|it| &it.0);
     let handler = last.filter(|it| it.what == StepKind::Request && !stack.contains(&it.method));
     let handler = Change::at(handler.map_or("", |it| &it.method));
-    [Change::at(stack), handler, of_kept_next_index(played).unwrap_or_default()].concat()
+    let earlier = of_kept_next_index(played).or_else(|| of_index_below_log(played, text));
+    [Change::at(stack), handler, earlier.unwrap_or_default()].concat()
+}
+
+/// A server that reads below its log may have left `commitIndex` or `lastApplied` there. Returns the function that has
+/// moved the log away from it.
+fn of_index_below_log(played: &RunRecord, panic: &str) -> Option<Vec<Change>> {
+    let server = played.steps.last().filter(|_| panic.contains("[-"))?.0.server;
+    let own = played.steps.iter().rev().filter(|it| it.0.server == server);
+    let is_below = |it: &StepRecord| {
+        [it.commit, it.last_applied]
+            .iter()
+            .flatten()
+            .any(|index| *index < it.snapshot.index.cast_signed())
+    };
+    let own = own.filter_map(|it| Some((&it.0, it.1.as_ref()?)));
+    let (step, record) = own.take_while(|it| is_below(it.1)).last()?;
+    Some(record.places(step, &["base"]))
 }
 
 /// The goroutines that wait for a lock are victims of the one that holds it; see `stacks.go`.
@@ -127,6 +145,14 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
     let mut rivals = overlapping.flat_map(|it| &it.1).flat_map(sends);
     let rival = rivals.rfind(|it| places.iter().all(|of| of.function() != it.function()));
     places.extend(rival.filter(|_| damage != Damage::WrongSnapshot));
+    // An earlier sender may not have counted what it has sent.
+    let lags = |it: &&StepRecord| {
+        it.last_applied.is_some_and(|at| natural(Some(at)) < it.commands.len() as u64)
+    };
+    let earlier = records().skip(1).find(|it| !sends(it).is_empty()).filter(lags);
+    places.extend(
+        earlier.and_then(|it| sends(it).pop()).filter(|_| damage == Damage::AppliedOutOfOrder),
+    );
     // Another function may have set lastApplied back.
     let written = records().next().and_then(|it| it.changes.get("applied")).into_iter().flatten();
     let is_other = |it: &&Change| places.iter().all(|of| !of.functions().contains(&it.function()));

@@ -37,8 +37,8 @@ pub(crate) struct Observed {
     pub(crate) cause: Cause<'static>,
     /// Its answer to a request.
     pub(crate) answer: Option<Outgoing<'static>>,
-    /// Its requests, each with the place of the call.
-    pub(crate) requests: Vec<(Outgoing<'static>, String)>,
+    /// Its requests, each as it was recorded too.
+    pub(crate) requests: Vec<(Outgoing<'static>, Message)>,
 }
 
 pub(crate) fn id(server: usize) -> NodeId {
@@ -119,14 +119,13 @@ impl Observer {
             self.committed = after.committed().to_vec();
         }
         self.servers[step.server] = after.clone();
-        let sent =
-            record.sent.iter().filter_map(|it| Some((self.request(me, it)?, it.place.clone())));
+        let sent = record.sent.iter().filter_map(|it| Some((self.request(me, it)?, it.clone())));
         // A candidate that has won or lost may still repeat a call that has failed.
         let is_over = after.view.role != Role::Candidate && after.view.voted_for == Some(me);
         // A winner may call itself leader only when its first heartbeat is answered.
         let has_won =
             after.view.role == Role::Candidate && after.votes.len() >= self.servers.len() / 2;
-        let counts = |it: &(Outgoing<'_>, String)| {
+        let counts = |it: &(Outgoing<'_>, Message)| {
             it.0.term == term && !has_won && !(is_over && matches!(it.0.body, Body::RequestVote(_)))
         };
         Observed { before, after, cause, answer, requests: sent.filter(counts).collect() }

@@ -45,11 +45,10 @@ pub(crate) fn walk(
             let first = play(Detail::Verdict)?.unwrap_or_default();
             let (Some(damage), Some(failure)) = (first.damage(), first.failure) else { continue };
             let script = script.with(play(Detail::Steps)?.unwrap_or_default().folded());
-            if damage == Damage::BusyLoop
-                || repeats(&mut harness, &script, damage, deadline.renewed(LONGEST_RUN))?
-            {
+            let again = deadline.renewed(4 * LONGEST_RUN);
+            if damage == Damage::BusyLoop || repeats(&mut harness, &script, damage, again)? {
                 found.get_or_init(|| (script, failure));
-            } else if damage != Damage::NoRecovery {
+            } else if damage != Damage::NoRecovery || again.left().is_zero() {
                 not_repeated.get_or_init(|| failure.text);
             }
         }

@@ -89,6 +89,10 @@ pub(crate) struct Change {
 }
 
 impl StepRecord {
+    pub(crate) fn is_refused(&self) -> bool {
+        self.reply.as_ref().is_some_and(|it| it.success == Some(0))
+    }
+
     /// Returns the last statement that has changed the first of some things which the step has
     /// changed; or else the function that takes the step.
     pub(crate) fn places(&self, step: &ScriptStep, things: &[&str]) -> Vec<Change> {
@@ -128,10 +132,14 @@ impl StepRecord {
         places
     }
 
-    /// Returns the last decision about logs that the handler of a request has left to another function.
+    /// Returns the last decision about logs that the handler of a request has left to another function, or else the
+    /// refusal of another goroutine.
     fn decision(&self, step: &ScriptStep) -> Option<Vec<Change>> {
+        let all = |thing| self.changes.get(thing).into_iter().flatten();
         let is_asked = |it: &&Change| it.functions()[1..].contains(&step.method.as_str());
-        let last = self.changes.get("decision")?.iter().rfind(is_asked)?;
+        let is_apart = |it: &&Change| !it.functions().contains(&step.method.as_str());
+        let refusal = all("refusal").find(is_apart).filter(|_| self.is_refused());
+        let last = all("decision").rfind(is_asked).or(refusal)?;
         (step.what == StepKind::Request).then(|| vec![last.clone()])
     }
 }

@@ -3,10 +3,11 @@
 use std::fmt;
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use raft_cli::options::shell_word;
 use raft_driver::{
     ANY, About, Answer, Bounds, Connection, Control, Driver, DriverError, Obstacle, Options, Pipe,
-    Property, PropertySet, Recovery, Report, Request, check_with,
+    Property, PropertySet, Recovery, Report, Request, Run, check_with,
 };
 use raft_explore::control::StopReason;
 use raft_support::quantity::counted;
@@ -20,6 +21,9 @@ use crate::stage::{Profile, Stage};
 
 /// The time that a stopped search has to replay what it has found.
 const GRACE: Duration = Duration::from_secs(1);
+
+/// The bytes that Raft has stored, among the fields of a view. They may have a counter or a map.
+const DISK: &str = "disk";
 
 /// The bounds of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -119,7 +123,10 @@ pub(crate) fn explore(
 ) -> Report {
     let mut profile = harness.profile.clone();
     profile.shows_log &= !plan.snapshots;
-    let config = json!({"profile": profile, "late_replies": plan.late_replies, "ignored": left_out.fields,
+    // Only a crash shows what is stored.
+    let ignored = left_out.fields.iter().map(String::as_str).chain((!plan.crashes).then_some(DISK));
+    let ignored: Vec<_> = ignored.collect();
+    let config = json!({"profile": profile, "late_replies": plan.late_replies, "ignored": ignored,
         "most_heartbeats": plan.heartbeats});
     let any = |wanted| if wanted { ANY } else { 0 };
     let bounds = Bounds {
@@ -154,7 +161,11 @@ pub(crate) fn explore(
 /// Returns the field of `Raft` that counts without end, or that differs after the same inputs.
 pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
     match obstacle {
+        Obstacle::Grows(growth) if growth.field == DISK => Some(DISK),
         Obstacle::Grows(growth) => growth.field.strip_prefix("rf."),
+        Obstacle::Driver(error) if error.problem.split('`').skip(1).step_by(2).eq([DISK]) => {
+            Some(DISK)
+        }
         // A field that is random from the first start on, such as a name for a log.
         Obstacle::Driver(error) if error.request.as_ref()?.ends_with("[]}") => {
             error.problem.split_once("`rf.")?.1.split('`').next()
@@ -169,6 +180,15 @@ pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
         }
         Obstacle::Driver(_) => None,
     }
+}
+
+/// Returns whether every server has the entry that the last step of a run commits.
+pub(crate) fn all_have_the_commit(run: &Run) -> bool {
+    let Some(leader) = run.steps.last().map(|it| &it.after) else { return false };
+    let committed = leader.log.iter().zip(0..leader.commit).map(|it| it.0.clone()).collect_vec();
+    let servers = run.steps.iter().rev().unique_by(|it| it.action.server);
+    let have = servers.filter(|it| it.after.log.starts_with(&committed));
+    have.count() == run.start.len()
 }
 
 /// Returns the solution as a driver; see `search.go`.

@@ -45,6 +45,8 @@ pub(crate) struct Sources {
     pub(crate) package: String,
     /// Whether it has the interface of CMU's lab.
     is_of_cmu: bool,
+    /// Whether its tester takes snapshots from `applyCh` without a call of `CondInstallSnapshot`.
+    pub(crate) unasked: bool,
 }
 
 impl Sources {
@@ -57,6 +59,10 @@ impl Sources {
         let has = |function| own.iter().any(|(_, text)| text.contains(function));
         let is_of_cmu = has(NEW_PEER) && !has(MAKE);
         let (make, rpc) = if is_of_cmu { (NEW_PEER, "rpc") } else { (MAKE, "labrpc") };
+        let unasked = own.iter().any(|(name, text)| {
+            let is_tester = name == "config.go" || text.contains("rfsrv");
+            is_tester && text.contains("SnapshotValid") && !text.contains("CondInstallSnapshot(")
+        });
         // A file that is left out of the build may have another package.
         let own = own.iter().sorted_by_key(|(_, text)| !text.contains(make));
         let heads = own.map(|(_, text)| GoHeader::of(text)).collect_vec();
@@ -71,6 +77,7 @@ impl Sources {
             layout,
             package: heads.first().map_or("raft", |it| it.package).to_owned(),
             is_of_cmu,
+            unasked,
         };
         let (mut open, mut copied) =
             (vec![(solution.package.clone(), solution.name())], BTreeMap::new());

@@ -1,6 +1,5 @@
 //! The parts of the lab, and which of them a solution has.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -81,16 +80,9 @@ pub(crate) struct Profile {
     #[serde(flatten)]
     pub(crate) features: Features,
     pub(crate) polls_votes: bool,
+    pub(crate) unasked: bool,
     pub(crate) shows_log: bool,
-    shows_vote: bool,
-    shows_match: bool,
-    shows_base: bool,
     pub(crate) shows_snapshot: bool,
-    placeholder: bool,
-    #[serde(default)]
-    roles: BTreeMap<String, String>,
-    #[serde(default)]
-    zeros: BTreeMap<String, i64>,
     /// The fields that hold times, and the lines that sleep.
     #[serde(skip_serializing, default)]
     pub(crate) timers: Vec<String>,
@@ -102,6 +94,9 @@ pub(crate) struct Profile {
     other_snapshots: String,
     #[serde(skip_serializing)]
     pub(crate) obstacle: Option<Unfit>,
+    /// What only the harness reads.
+    #[serde(flatten)]
+    rest: serde_json::Map<String, serde_json::Value>,
 }
 
 /// The reason why a stage, and those after it, cannot be checked.

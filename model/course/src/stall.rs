@@ -19,10 +19,12 @@ struct Stall<'r> {
     up: Vec<Recorded<'r>>,
     leader: Option<Recorded<'r>>,
     behind: Option<Recorded<'r>>,
+    /// A run without faults. It shows the statements that the stall does not reach.
+    usual: &'r RunRecord,
 }
 
 /// Returns what a healing ends with, and the places that take part in it.
-pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
+pub(crate) fn stall(played: &RunRecord, usual: &RunRecord) -> (String, Vec<Change>) {
     let recorded = |from: usize| {
         played.steps[from..]
             .iter()
@@ -43,7 +45,7 @@ pub(crate) fn stall(played: &RunRecord) -> (String, Vec<Change>) {
         (it.1.leads, it.1.term, it.1.commands.len(), it.1.log.as_ref().map(Vec::len))
     };
     let behind = up.iter().min_by_key(progress).copied();
-    let stall = Stall { all, last, up, leader, behind };
+    let stall = Stall { all, last, up, leader, behind, usual };
     let ((silence, role), (exchange, ends)) =
         (stall.silence().unwrap_or_default(), stall.exchange());
     (
@@ -96,7 +98,7 @@ impl Stall<'_> {
         };
         let replies = self.last.iter().filter(|it| it.0.what == StepKind::Reply);
         let Some((step, record)) =
-            replies.clone().max_by_key(|it| (is_to_behind(it), is_refused(it.1)))
+            replies.clone().max_by_key(|it| (is_to_behind(it), it.1.is_refused()))
         else {
             let due = self
                 .all
@@ -119,6 +121,20 @@ impl Stall<'_> {
         (text, self.ends(step, record))
     }
 
+    /// Returns the statement by which a leader commits, if a majority has acknowledged the entry of its term in vain.
+    fn missed_commit(&self) -> Option<&Change> {
+        let (ScriptStep { server, .. }, leader) = self.leader?;
+        let log = leader.log.as_ref()?;
+        let last = leader.snapshot.index + log.len() as u64;
+        let have = leader.match_index.iter().enumerate();
+        let is_due = have.filter(|it| it.0 != *server && *it.1 == last).count()
+            >= (leader.match_index.len() / 2).max(1)
+            && log.last()?.term.cast_signed() == leader.term
+            && natural(leader.commit) < last;
+        let leading = self.usual.steps.iter().flat_map(|it| &it.1).filter(|it| it.leads && is_due);
+        leading.filter_map(|it| it.changes.get("commit")?.last()).next_back()
+    }
+
     /// Returns the ends of an exchange that may be at fault, from the step that takes its reply.
     fn ends(&self, step: &ScriptStep, record: &StepRecord) -> Vec<Change> {
         let ScriptStep { server, peer, method, .. } = step;
@@ -130,6 +146,13 @@ impl Stall<'_> {
         let (asked, answer) = (record.request.clone().unwrap_or_default(), &record.reply);
         let last = record.log.as_ref().map(|it| record.snapshot.index + it.len() as u64);
         let hint = answer.as_ref().and_then(|it| it.hint).filter(|it| *it > 0);
+        let missed_commit = Vec::from_iter(self.missed_commit().cloned());
+        // The goroutine of a call may hand its reply to another one.
+        let refusals = self.all.iter().filter(|it| it.0.server == *server && it.1.is_refused());
+        let retreat = refusals.filter(|it| it.0.what == StepKind::Reply && it.1.leads);
+        let retreat = retreat.filter_map(|it| it.1.changes.get("next")?.last()).next_back();
+        let retreat = retreat.filter(|_| record.is_refused() && !asked.is_vote());
+        let caller = retreat.map_or_else(|| record.places(step, &[]), |it| vec![it.clone()]);
         match (self.leader, self.behind) {
             // It does not take the term of a reply.
             _ if answer.as_ref().is_some_and(|it| it.term > Some(record.term)) => {
@@ -144,7 +167,8 @@ impl Stall<'_> {
                 let senders = [at.server, *server].map(|it| self.last_change(it, &["applyCh"]));
                 senders.concat().into_iter().take(1).collect()
             }
-            (None, _) if !is_refused(record) => record.places(step, &[]),
+            (Some(_), _) if !missed_commit.is_empty() => missed_commit,
+            (None, _) if !record.is_refused() => record.places(step, &[]),
             // It understates its log.
             (None, _)
                 if asked.is_vote()
@@ -156,7 +180,7 @@ impl Stall<'_> {
             // The others are right to refuse their votes while they wait for the silent one.
             (None, _) if self.silence().is_some_and(|it| !it.1.is_empty()) => Vec::new(),
             // No leader can go back further.
-            _ if is_refused(record)
+            _ if record.is_refused()
                 && asked.index == Some(0)
                 && hint <= Some(1)
                 && !asked.is_vote() =>
@@ -164,14 +188,8 @@ impl Stall<'_> {
                 handler(&["decision"])
             }
             // It does not follow a hint.
-            _ if is_refused(record) && hint.is_some() && hint <= asked.index => {
-                record.places(step, &[])
-            }
-            _ => [handler(&["decision"]), record.places(step, &[])].concat(),
+            _ if record.is_refused() && hint.is_some() && hint <= asked.index => caller,
+            _ => [handler(&["decision"]), caller].concat(),
         }
     }
-}
-
-fn is_refused(record: &StepRecord) -> bool {
-    record.reply.as_ref().is_some_and(|it| it.success == Some(0))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use raft_driver::{Obstacle, Property, Run, Verdict};
 
-use crate::cause;
+use crate::cause::{Cause, causes};
 use crate::damage::{Damage, Failure};
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -17,7 +17,7 @@ use crate::options::Options;
 use crate::random_runs::walk;
 use crate::report::{Searched, SolutionReport};
 use crate::script::Script;
-use crate::search::{LeftOut, Plan, explore, restless_field};
+use crate::search::{LeftOut, Plan, all_have_the_commit, explore, restless_field};
 use crate::shrink_script::shrink;
 use crate::solution::Solution;
 use crate::stage::Stage::{self, Crashes, Elections, Replication, Snapshots};
@@ -31,6 +31,9 @@ const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
 
 const HARMLESS: &str = " Figure 13 discards these entries. They can never be committed, so they do damage only \
     together with another mistake.";
+
+const COMMIT_BY_ALL: &str = "A leader commits an entry of an earlier term that all servers have. That is safe (5.4.2), \
+    so the searches leave out own-term-commit. The hunt still checks it for a mere majority.";
 
 #[derive(Clone, Copy)]
 enum Task {
@@ -59,11 +62,12 @@ const TASKS: &[(Task, u32)] = &[
     (Task::Pursue, 12),
     (Task::Walk(Snapshots, 3), 6),
     (Task::KeyValue, 50),
-    (Task::Search(Plan::of(Elections, 2, 0)), 12),
+    (Task::Search(Plan::of(Elections, 2, 0)), 10),
     (Task::Search(Plan::of(Elections, 1, 0)), 6),
     (Task::Search(Plan::of(Replication, 1, 1)), 24),
     (Task::Search(Plan::of(Crashes, 1, 1)), 28),
     (Task::Search(Plan::of(Snapshots, 1, 1)), 50),
+    (Task::Pursue, 50),
     (Task::Walk(Snapshots, 3), 12),
     (Task::Walk(Snapshots, 5), 3),
     (Task::Search(Plan::of(Elections, 2, 0).late()), 15),
@@ -223,31 +227,27 @@ impl<'c> Tasks<'c> {
     }
 
     /// Goes on from the findings of the hunt. One that breaks an obligation keeps its stage from
-    /// holding, even without damage, unless it is known to be harmless.
+    /// holding, even without damage, unless it is known to be harmless. It remains a suspect.
     fn pursue(&mut self, time: Duration) -> Result<Found, Error> {
         let suspects = std::mem::take(&mut self.suspects);
-        let (mut causes, deadline) = (Vec::new(), self.deadline.renewed(time + TIME_TO_RECORD));
-        for (stage, script) in suspects.values() {
-            let played = self.harness.play(script, None, Detail::Records, deadline)?;
-            causes.extend(
-                played
-                    .and_then(|it| cause::causes(&it, Damage::DifferentCommands).pop())
-                    .map(|it| (*stage, script, it)),
-            );
+        let mut causes = Vec::new();
+        for (name, (stage, script)) in &suspects {
+            causes.extend(self.cause(script)?.map(|it| (*stage, script, it, name)));
         }
-        for (stage, script, _) in &causes {
+        for (stage, script, ..) in &causes {
             let share = time / u32::try_from(causes.len()).unwrap_or(1);
             if let Some(found) = self.walk(*stage, script, share)? {
                 return Ok(Some(found));
             }
         }
         let mut harmless = None;
-        for (stage, script, cause) in &causes {
+        for (stage, script, cause, name) in causes {
             let own = Some(script.stage()).filter(|it| self.report.is_checked(*it));
             if cause.is_harmless {
                 harmless.get_or_insert(cause.without_damage() + HARMLESS);
             } else {
-                self.report.doubt(own.unwrap_or(*stage), &cause.without_damage());
+                self.report.doubt(own.unwrap_or(stage), &cause.without_damage());
+                self.suspects.insert(name.clone(), (stage, script.clone()));
             }
         }
         self.report.notes.extend(harmless);
@@ -268,8 +268,10 @@ impl<'c> Tasks<'c> {
                 {
                     return Ok(Some(found));
                 }
-                self.report.is_checked(stage) && self.dismiss(stage, run)
-            } else if let Some(field) = report.obstacle.as_ref().and_then(restless_field) {
+                self.report.is_checked(stage) && self.dismiss(stage, run)?
+            } else if let Some(field) = report.obstacle.as_ref().and_then(restless_field)
+                && !self.left_out.fields.iter().any(|it| it == field)
+            {
                 self.report.notes.push(format!(
                     "The field {field} is a counter, a timer or random. The searches ignore it."
                 ));
@@ -298,21 +300,34 @@ impl<'c> Tasks<'c> {
     }
 
     /// Notes a run of a search that has led to no damage. Returns whether a search can go on without its property.
-    fn dismiss(&mut self, stage: Stage, run: &Run) -> bool {
-        let Some(property) = run.broken().next() else { return false };
+    fn dismiss(&mut self, stage: Stage, run: &Run) -> Result<bool, Error> {
+        let Some(property) = run.broken().next() else { return Ok(false) };
         let text = format!(
             "A run of a search breaks {}, over a network that can also repeat messages. Under labrpc's rules, no run \
              that begins like it did damage.",
             property.name()
         );
-        // This one looks at the disks, which only a crash could show.
-        if property != Property::CommittedOnMajority {
-            self.report.doubt(stage, &text);
-            return false;
+        match property {
+            // This one looks at the disks, which only a crash could show.
+            Property::CommittedOnMajority => self.report.notes.push(text),
+            Property::OwnTermCommit if all_have_the_commit(run) => {
+                self.report.notes.push(COMMIT_BY_ALL.to_owned());
+            }
+            _ => {
+                let cause = self.cause(&script_of_run::script(run))?;
+                self.report.doubt(stage, &cause.map_or(text, |it| it.without_damage()));
+                return Ok(false);
+            }
         }
-        self.report.notes.push(text);
         self.left_out.properties.insert(property);
-        true
+        Ok(true)
+    }
+
+    /// Returns the obligation that a script without damage breaks.
+    fn cause(&mut self, script: &Script) -> Result<Option<Cause>, Error> {
+        let deadline = self.deadline.renewed(TIME_TO_RECORD);
+        let played = self.harness.play(script, None, Detail::Records, deadline)?;
+        Ok(played.and_then(|it| causes(&it, Damage::DifferentCommands).pop()))
     }
 
     /// Shrinks a run, and some others with the same damage. Returns the shortest.

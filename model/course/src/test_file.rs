@@ -8,6 +8,7 @@ use raft_cli::text::printable_line;
 use crate::damage::name;
 use crate::embedded::IN_TESTS;
 use crate::script::{Script, ScriptStep};
+use crate::stage::Profile;
 
 /// What a test says beside the harness.
 pub(crate) struct TestFile<'t> {
@@ -15,7 +16,7 @@ pub(crate) struct TestFile<'t> {
     pub(crate) package: &'t str,
     /// The line for a shell that runs it.
     pub(crate) command: &'t str,
-    pub(crate) polls_votes: bool,
+    pub(crate) profile: &'t Profile,
     pub(crate) script: &'t Script,
     /// A comment for each step.
     pub(crate) actions: Vec<&'t str>,
@@ -26,7 +27,8 @@ pub(crate) struct TestFile<'t> {
 impl TestFile<'_> {
     /// Returns the file for a solution with this import path. It has a package of its own, so no name can clash.
     pub(crate) fn text(&self, import: &str) -> String {
-        let TestFile { package, command, polls_votes, failure, .. } = *self;
+        let TestFile { package, command, failure, .. } = *self;
+        let Profile { polls_votes, unasked, .. } = self.profile;
         let Script { servers, seed, steps } = self.script;
         let steps = steps
             .iter()
@@ -35,7 +37,7 @@ impl TestFile<'_> {
             .join("");
         let body = format!(
             "\tconst servers, seed = {servers}, {seed}
-\tReplay(t, Solution{{Make: underTest.Make, PollsVotes: {polls_votes}}}, servers, seed, []Step{{
+\tReplay(t, Solution{{Make: underTest.Make, PollsVotes: {polls_votes}, Unasked: {unasked}}}, servers, seed, []Step{{
 {steps}\t}})"
         );
         Frame { beside: "raft.go", command, package, import, failure }

@@ -68,6 +68,11 @@ func (s Service) unknown() string {
 		!start.In(count-2).Implements(reflect.TypeFor[persister]()) {
 		return fmt.Sprintf("StartKVServer is a %v, and MakeClerk a %v. No year of the course has these.", start, clerk)
 	}
+	for _, name := range []string{"Get", "Put", "Append"} {
+		if _, has := clerk.Out(0).MethodByName(name); !has && !(name == "Append" && s.isVersioned()) {
+			return fmt.Sprintf("The clerk has no method %s, which the course's tests call.", name)
+		}
+	}
 	return ""
 }
 

@@ -72,7 +72,7 @@ fn compared(old: &str, new: &str) -> Vec<Option<Damage>> {
     let Built::Program(command, _) = folder.explorer(deadline).unwrap() else {
         panic!("not built")
     };
-    let (mut harness, _) = Harness::probe(&command, deadline).unwrap();
+    let (mut harness, _) = Harness::probe(&command, false, deadline).unwrap();
     let walk = Some(harness.profile.up_to(Stage::Snapshots));
     let runs = (1..=SEEDS).filter_map(|seed| {
         let run = harness.play(&Script::empty(3, seed), walk, Detail::Records, deadline);

@@ -51,8 +51,11 @@ impl Evidence<'_> {
         let is_missing = self.run.calls.iter().any(|it| it.key == MISSING_KEY);
         let (side, mistake) = match property {
             Property::Linearizable | Property::CallsEnd if is_missing => {
-                let is_read = self.run.conflict.last().is_some_and(|it| it.operation == Operation::Get);
-                let handler = self.code.places(&[if is_read { "Server) Get(" } else { "Server) Put" }]);
+                let call = self.run.conflict.last().or(self.run.calls.last());
+                let is_read = call.is_some_and(|it| it.operation == Operation::Get);
+                // A clerk may repeat a call for ever whose reply it does not expect.
+                let side = if *property == Property::CallsEnd { "" } else { "Server" };
+                let handler = self.code.places(&[&format!("{side}) {}", if is_read { "Get(" } else { "Put" })]);
                 let places = [handler, self.code.places(&[") DoOp("])].concat();
                 (NO_SUCH_KEY.to_owned(), Some(Mistake { text: String::new(), places }))
             }
@@ -80,7 +83,7 @@ impl Evidence<'_> {
             ),
             Property::Linearizable | Property::Harness => match self.mistake_of_service() {
                 Some(mistake) => (RAFT_IS_RIGHT.to_owned(), Some(mistake)),
-                None => (self.side(), self.run.conflict.last().and_then(|it| self.incomplete_snapshot(it.end()))),
+                None => (self.side(), self.wrong_state()),
             },
         };
         let stack = text.split_once("\n  in ").filter(|_| *property == Property::NoPanic);
@@ -381,6 +384,13 @@ impl Evidence<'_> {
         Some(Mistake { text, places: self.code.places(&[handler]) })
     }
 
+    /// A wrong answer that has passed through the log comes from a snapshot, or from the execution of a command.
+    fn wrong_state(&self) -> Option<Mistake> {
+        let applier = || Mistake { text: String::new(), places: self.applier_places() };
+        let snapshot = self.run.conflict.last().and_then(|it| self.incomplete_snapshot(it.end()));
+        snapshot.or_else(|| (self.side() == RAFT_IS_RIGHT).then(applier))
+    }
+
     fn incomplete_snapshot(&self, end: usize) -> Option<Mistake> {
         let server = self.restorer(0, end)?;
         let text = format!(
@@ -441,6 +451,13 @@ impl Evidence<'_> {
         };
         let places =
             (!waiting.is_empty()).then(|| format!("\nAt the end, goroutines wait here:{waiting}"));
-        vec![side + &places.unwrap_or_default()]
+        let verb =
+            if waiting.contains("waits to send") { " waits to send" } else { " has not answered" };
+        let look = waiting
+            .lines()
+            .find_map(|it| it.trim().split_once(verb))
+            .filter(|_| !side.contains(CHECK_RAFT));
+        let look = look.map(|it| format!("\nLook at {}.", it.0));
+        vec![side + &look.unwrap_or_default() + &places.unwrap_or_default()]
     }
 }

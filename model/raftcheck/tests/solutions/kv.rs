@@ -107,6 +107,11 @@ fn a_table_of_duplicates_that_is_not_in_the_snapshot_is_found() {
 }
 
 #[test]
+fn a_command_that_is_executed_wrongly_leads_to_the_reader_of_apply_ch() {
+    is_found(&with_append().edit(SERVER, "] += ", "] = "), &["VIOLATED linearizable", "Look at"]);
+}
+
+#[test]
 fn a_retry_that_is_refused_needs_err_maybe() {
     let course = without_err_maybe().edit(SERVER_1, "op == kv.Last[op.Clerk]", "false");
     is_found(&course, &["-> ErrVersion", "has to return ErrMaybe", "Look at Put (client.go:"]);
@@ -203,7 +208,10 @@ fn a_log_that_outgrows_its_limit_is_found() {
 #[ignore = "takes many runs"]
 fn a_handler_that_waits_for_ever_is_named() {
     let course = with_append().edit(SERVER, TIMEOUT, "").edit(SERVER, "\t\"time\"\n", "");
-    is_found(&course, &["VIOLATED calls-end", "Do (server.go:", "has not answered a request"]);
+    is_found(
+        &course,
+        &["VIOLATED calls-end", "Look at (*KVServer).Do (server.go:", "has not answered a request"],
+    );
 }
 
 #[test]
@@ -288,6 +296,12 @@ fn a_service_that_gives_raft_no_command_is_not_yet_written() {
         .expect(0, &["key/value not yet", "No call of a clerk leads to a command"]);
     let skeleton = server.with(CLERK, "package kvraft\nfunc MakeClerk() {}\n");
     check(&skeleton, &NO_HURRY).expect(0, &["key/value not yet", "Its clerk calls no server"]);
+}
+
+#[test]
+fn a_clerk_without_a_method_of_the_course_is_no_verdict() {
+    check(&with_append().edit(CLERK, ") Append(", ") Add("), &NO_HURRY)
+        .expect(6, &["key/value INCOMPLETE", "The clerk has no method Append"]);
 }
 
 #[test]

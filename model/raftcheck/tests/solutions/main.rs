@@ -53,6 +53,14 @@ fn a_cluster_that_is_stuck_is_shown_with_the_exchange_that_repeats() {
 }
 
 #[test]
+fn a_leader_that_repeats_a_refused_request_at_once_is_found_to_be_stuck() {
+    Course::correct()
+        .edit(RAFT, "rf.nextIndex[peer] = max(prev, rf.matchIndex[peer]+1)", "rf.replicate(peer)")
+        .check(&["--stage", "3B", "--time-limit", "5m"])
+        .expect(1, &["VIOLATED can-recover", "This exchange repeats"]);
+}
+
+#[test]
 fn a_pre_vote_gets_no_mark() {
     let ask = "func (rf *Raft) ask() {
         args := &VoteArgs{Term: rf.currentTerm + 1}

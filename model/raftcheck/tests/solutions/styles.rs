@@ -240,16 +240,80 @@ fn an_old_snapshot_that_is_refused_or_sent_at_a_restart_is_no_alarm() {
     asking(body).edit(RAFT, "= s.Base, s.Base", "= s.Base, 0").is_checked("3D");
 }
 
+fn refusing() -> Course {
+    let method = "package raft\nfunc (rf *Raft) CondInstallSnapshot(int, int, []byte) bool { return false }\n";
+    Course::correct().with("src/raft/asks.go", method)
+}
+
 #[test]
 fn a_method_that_refuses_every_snapshot_may_be_one_that_no_tester_calls() {
-    let method = "package raft\nfunc (rf *Raft) CondInstallSnapshot(int, int, []byte) bool { return false }\n";
-    let said = Course::correct().with("src/raft/asks.go", method).check(&[
-        "--stage",
-        "3D",
-        "--time-limit",
-        "10s",
-    ]);
+    let said = refusing().check(&["--stage", "3D", "--time-limit", "10s"]);
     said.expect(6, &[NO_VERDICT, "CondInstallSnapshot refuses"]);
+}
+
+#[test]
+fn a_method_that_the_tester_does_not_call_is_not_called() {
+    let tester = "package raft\nfunc isSnapshot(m ApplyMsg) bool { return m.SnapshotValid }\n";
+    refusing().with("src/raft/config.go", tester).is_checked("3D");
+}
+
+#[test]
+fn a_candidate_that_waits_for_votes_with_its_lock_is_no_verdict() {
+    let waits = "votes := make(chan bool, len(rf.peers))
+        for peer := range rf.peers {
+            go func() {
+                reply := new(VoteReply)
+                if peer != rf.me && rf.peers[peer].Call(\"Raft.RequestVote\", args, reply) && reply.VoteGranted { votes <- true }
+            }()
+        }
+        for count := 0; count < len(rf.peers)/2; count++ {
+            select { case <-votes: case <-time.After(50 * time.Millisecond): return }
+        }
+        rf.lead()
+    }
+    func (rf *Raft) unused(args *VoteArgs, votes int) {";
+    Course::correct()
+        .edit(RAFT, "args, votes := &VoteArgs", "args := &VoteArgs")
+        .edit(RAFT, "rf.termAt(rf.last())}, 1", &format!("rf.termAt(rf.last())}}\n{waits}"))
+        .gets_no_verdict("The lock that is taken in ticker");
+}
+
+#[test]
+fn a_log_file_that_must_be_new_is_no_verdict() {
+    let opens = "package raft\nimport \"os\"\nfunc init() {\n\
+        if _, err := os.OpenFile(\"log\", os.O_CREATE|os.O_EXCL, 0o600); err != nil { panic(\"no log\") }\n}\n";
+    Course::correct().with("src/raft/log.go", opens).gets_no_verdict("No server has started yet.");
+}
+
+#[test]
+fn a_leader_may_commit_an_older_entry_that_all_servers_have() {
+    let said = Course::correct()
+        .edit(RAFT, "\t\trf.commit(n)\n\t}", "rf.commit(n)\n}\nrf.commit(matches[0])")
+        .check(&["--stage", "3B", "--time-limit", "20s"]);
+    assert!(!said.text.contains("A run") && !said.text.contains("VIOLATED"), "{}", said.text);
+}
+
+#[test]
+fn a_counter_that_is_stored_does_not_keep_a_search_from_ending() {
+    Course::correct()
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; saves int")
+        .edit(
+            RAFT,
+            "rf.persister.Save(data,",
+            "rf.saves++; rf.persister.Save(append(data, byte(rf.saves), byte(rf.saves>>8)),",
+        )
+        .edit(RAFT, "decode(data)", "decode(data[:len(data)-2])")
+        .edit(RAFT, "rf.role = follower\n", "rf.role = follower; rf.persist()\n")
+        .check(&["--stage", "3A"])
+        .expect(0, &["elections HOLDS", "The field saves is a counter"]);
+}
+
+#[test]
+fn a_field_for_a_snapshot_that_is_under_way_is_not_taken_for_the_log() {
+    Course::correct()
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; pendingSnapshotTerm int")
+        .edit(RAFT, "\t\trf.commit(rf.base)", "rf.commit(rf.base); rf.pendingSnapshotTerm = 77")
+        .is_checked("3D");
 }
 
 #[test]
