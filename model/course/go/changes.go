@@ -25,7 +25,7 @@ var (
 		"base": baseField}
 	targetPattern = regexp.MustCompile(`^[^=]*`)
 	wordPattern   = regexp.MustCompile(`\w+`)
-	isApplication = matcher(`^[\w.]*appl[\w.]* ?<-|^(\w+|[\w.]*commit[\w.]*) ?<- ?\S*(msg|\*)`)
+	isApplication = matcher(`^[\w.]*appl[\w.]* ?<-|^(\w+|[\w.]*commit[\w.]*) ?<- ?\S*(msg|\*)|<- ?\S*ApplyMsg\{`)
 	isOfLogs      = matcher(`^\S*(log|entr|match|conflict|up_?to|prev|newer|recent)`)
 	isRefusal     = matcher(`^\w+\.(success|votegranted) ?= ?false`)
 	isReturn      = matcher(`^return `)

@@ -89,6 +89,7 @@ fn of_panic(played: &RunRecord, text: &str) -> Vec<Change> {
     let handler = last.filter(|it| it.what == StepKind::Request && !stack.contains(&it.method));
     let handler = Change::at(handler.map_or("", |it| &it.method));
     let earlier = of_kept_next_index(played).or_else(|| of_index_below_log(played, text));
+    let earlier = earlier.or_else(|| of_lost_entry(played));
     [Change::at(stack), handler, earlier.unwrap_or_default()].concat()
 }
 

@@ -88,7 +88,11 @@ fn a_log_that_does_not_fit_its_stored_snapshot_is_placed_by_its_commands() {
     // This field is taken for the term of the snapshot, and is wrong.
     let course = Course::with_mistake("forgets-its-snapshot-in-a-vote")
         .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; snapshotTerm int")
-        .edit(RAFT, "me: me,", "me: me, snapshotTerm: 77,");
+        .edit(
+            RAFT,
+            "rf.log, rf.base, rf.snapshot =",
+            "rf.snapshotTerm = 77; rf.log, rf.base, rf.snapshot =",
+        );
     assert_eq!(look_at(&course, "3D", "less up-to-date than its own"), ["RequestVote"]);
 }
 
@@ -133,7 +137,14 @@ fn a_hint_that_is_not_followed_leads_to_the_leader_alone() {
 fn without_known_names_a_lost_entry_leads_to_the_statement_that_drops_it() {
     let course =
         Course::with_mistake("truncates-without-a-conflict").edit(RAFT, "PrevLogIndex", "After");
-    assert_eq!(look_at(&course, "3B", "rf.log = append(rf.log[:index-rf.base]"), ["AppendEntries"]);
+    // This leader goes back below what was acknowledged, so that the mistake cannot end in a stall.
+    let course = course.edit(RAFT, "max(prev, rf.matchIndex[peer]+1)", "max(prev, 1)").edit(
+        RAFT,
+        "rf.matchIndex[peer] + 1",
+        "covered + 1",
+    );
+    let places = look_at(&course, "3B", "rf.log = append(rf.log[:index-rf.base]");
+    assert_eq!(places.last().unwrap(), "AppendEntries");
 }
 
 #[test]
@@ -144,4 +155,63 @@ fn a_panic_of_a_new_leader_leads_to_the_election_that_keeps_its_next_index() {
         "if rf.nextIndex == nil {\nrf.nextIndex = slices.Repeat([]int{rf.last() + 1}, len(rf.peers))\n}",
     );
     assert!(look_at(&course, "3B", "no-panic").contains(&"lead".to_owned()));
+}
+
+#[test]
+fn a_commit_that_never_comes_leads_to_the_statement_that_usually_makes_it() {
+    let course = Course::correct().edit(
+        RAFT,
+        "n > rf.commitIndex && rf.termAt(n)",
+        "n > rf.commitIndex && n < rf.commitIndex+4 && rf.termAt(n)",
+    );
+    assert_eq!(look_at(&course, "3B", "from countReplicas"), ["commit"]);
+}
+
+#[test]
+fn a_refusal_in_another_goroutine_leads_to_its_statement() {
+    let decides = "package raft\nfunc (rf *Raft) decide(reply *VoteReply, done chan bool) {\ndefer close(done)\n\
+        if rf.currentTerm > 1 && rf.last() > 0 {\nreply.VoteGranted = false\n}\n}\n";
+    let waits = "reply.VoteGranted = true; done := make(chan bool); go rf.decide(reply, done)
+        if <-done; !reply.VoteGranted { return }; *reply = VoteReply{Term: reply.Term}; isFree :=";
+    let course =
+        Course::correct().edit(RAFT, "isFree :=", waits).with("src/raft/decide.go", decides);
+    assert_eq!(look_at(&course, "3B", "can-recover")[0], "decide");
+}
+
+#[test]
+fn a_read_below_the_log_leads_to_the_snapshot_that_has_left_the_index_there() {
+    let course = Course::correct().edit(RAFT, "\t\trf.commit(rf.base)", "").edit(
+        RAFT,
+        "max(rf.lastApplied+1, rf.base); rf.lastApplied > rf.base",
+        "rf.lastApplied + 1; rf.lastApplied != rf.base",
+    );
+    assert!(look_at(&course, "3D", "no-panic").contains(&"compact".to_owned()));
+}
+
+#[test]
+fn an_index_of_minus_one_for_no_entry_gets_no_mark() {
+    let course = Course::correct()
+        .edit(RAFT, "rf.me, rf.last(),", "rf.me, cmp.Or(rf.last(), -1),")
+        .edit(RAFT, "args.LastLogIndex >=", "max(args.LastLogIndex, 0) >=")
+        .edit(RAFT, "&AppendArgs{term, prev,", "&AppendArgs{term, cmp.Or(prev, -1),")
+        .edit(
+            RAFT,
+            "args *AppendArgs, reply *Reply) {",
+            "args *AppendArgs, reply *Reply) {\nargs.PrevLogIndex = max(args.PrevLogIndex, 0)",
+        )
+        .edit(RAFT, "\t\"math/rand\"", "\t\"cmp\"; \"math/rand\"")
+        .edit(RAFT, "isFree && isUpToDate", "isFree && (isUpToDate || rf.currentTerm > 2)");
+    assert_eq!(look_at(&course, "3B", "less up-to-date than its own"), ["RequestVote"]);
+}
+
+#[test]
+fn an_index_that_comes_again_leads_to_the_sender_that_has_not_counted_it() {
+    let sends = "if rf.role == leader && index == rf.lastApplied+1 {\n\
+        rf.out <- ApplyMsg{CommandValid: true, CommandIndex: index, Command: rf.log[index-rf.base].Command}\n\
+        rf.commitIndex = index\nreturn\n}\n";
+    let course = Course::correct()
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; out chan ApplyMsg")
+        .edit(RAFT, "me: me,", "me: me, out: applyCh,")
+        .edit(RAFT, "commit(index int) {\n", &format!("commit(index int) {{\n{sends}"));
+    assert!(look_at(&course, "3B", "applied-in-order").contains(&"commit".to_owned()));
 }
