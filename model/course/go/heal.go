@@ -104,13 +104,14 @@ func (c *cluster) tick(up []*server, exchanges int) {
 	}
 }
 
-// deliver takes the oldest calls between two servers. Its last one is the newest, so no heartbeat waits behind retries.
+// deliver takes the oldest calls between two servers. Its last one is the newest that was there at its beginning, so
+// no heartbeat waits behind retries.
 func (c *cluster) deliver(from, to, exchanges int) {
-	for left := exchanges; left > 0; left-- {
+	for left, began := exchanges, c.now; left > 0; left-- {
 		var due *call
 		for _, it := range c.calls {
 			_, isAnswered := it.step("reply")
-			if it.from == from && it.to == to && (!it.delivered || isAnswered) && (due == nil || left == 1) {
+			if it.from == from && it.to == to && (!it.delivered || isAnswered) && (due == nil || (left == 1 && it.sentAt <= began)) {
 				due = it
 			}
 		}

@@ -29,7 +29,7 @@ var (
 	leaderOnly = matcher(`(next|match(ed)?)_?(index|idx)(es)?$`)
 	isLogName  = matcher(`log|entr`)
 	// Timers are inputs, and need not be part of a state.
-	isIncidental = matcher(`time|elapsed|tick($|[^e]|er)|deadline|heart_?beat|expire|interval|logger|^dead$|^me$|` + tag + `$`)
+	isIncidental = matcher(`time|elapsed|tick($|[^e]|er)|deadline|heart_?beat|expire|interval|logger|^dead$|^me$|^(next_?)?` + tag + `$`)
 	isTag        = matcher(`^` + tag + `$|time(stamp)?$|^createts$`)
 )
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"syscall"
 	"testing"
 
 	locks "harness/locks"
@@ -18,6 +19,7 @@ func serveJobs[Job any](watch func(), do func(*testing.T, Job)) {
 		debug.SetGCPercent(400)
 		locks.Turn = &turn
 		go watch()
+		_, _ = syscall.Write(3, []byte("null\n")) // says that the solution's init is over
 		for jobs := json.NewDecoder(os.Stdin); jobs.More(); {
 			var job Job
 			must(jobs.Decode(&job))

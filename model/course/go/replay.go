@@ -2,6 +2,7 @@ package harness
 
 import (
 	"os"
+	"regexp"
 	"runtime"
 	"testing"
 	"time"
@@ -58,7 +59,13 @@ func follow(begun progress, result chan *failure) (step Step, broken *failure) {
 			if paused[step.Server] {
 				return step, &failure{Property: abandoned}
 			}
-			return step, &failure{"comes-to-rest", "A goroutine keeps waiting for a lock, or runs without a pause."}
+			return step, &failure{"comes-to-rest", "A goroutine keeps waiting for a lock, or runs without a pause." + runner()}
 		}
 	}
+}
+
+// runner returns the stack of a goroutine that is at work in virtual time; nothing if all wait.
+func runner() string {
+	all := make([]byte, 1<<20)
+	return string(regexp.MustCompile(`\ngoroutine .*runnable.*synctest.*(\n.+)+`).Find(all[:runtime.Stack(all, true)]))
 }

@@ -24,7 +24,8 @@ type search struct {
 	// MostHeartbeats is for a server whose fields do not show how far its timers are. Its state has those that it
 	// had at each heartbeat then, and so their number needs a limit. 0 is none.
 	MostHeartbeats int `json:"most_heartbeats"`
-	// Ignored are fields that count without end, or are random. "disk" is the stored state of Raft.
+	// Ignored are fields that count without end, or are random. "disk" is the stored bytes of Raft: what it had
+	// when it stored them stands for them then.
 	Ignored []string `json:"ignored"`
 }
 
@@ -45,6 +46,8 @@ type driven struct {
 	mu      sync.Mutex
 	waiters []*waiter
 	past    []uint32 // its states at the heartbeats
+	stored  uint32   // the checksum of Raft's stored bytes
+	saved   string   // what stands for them in a view
 }
 
 var numbered sync.Once
@@ -168,6 +171,12 @@ func (d *driven) finishStep() {
 		d.look()
 	}
 	d.host.Store("disk", copyOf(d.disk))
+	if sum := crc32.ChecksumIEEE(d.disk.ReadRaftState()); sum != d.stored && !d.Hunts {
+		if d.stored, d.saved = sum, fmt.Sprint(sum); slices.Contains(d.Ignored, "disk") {
+			now := values(d.server)
+			d.saved = fmt.Sprint(crc32.ChecksumIEEE([]byte(fmt.Sprint(d.term, now["vote"], now["log"], now["base"]))))
+		}
+	}
 }
 
 // View implements [raftdriver.Server].
@@ -194,10 +203,7 @@ func (d *driven) View() raftdriver.View {
 		return view
 	}
 	view.More = d.more()
-	view.Disk = fmt.Sprintf("%x", crc32.ChecksumIEEE(d.disk.ReadSnapshot()))
-	if !slices.Contains(d.Ignored, "disk") {
-		view.Disk += fmt.Sprintf(" %x", crc32.ChecksumIEEE(d.disk.ReadRaftState()))
-	}
+	view.Disk = fmt.Sprint(crc32.ChecksumIEEE(d.disk.ReadSnapshot()), " ", d.saved)
 	return view
 }
 

@@ -10,7 +10,7 @@ use crate::cause::{Cause, causes};
 use crate::damage::{Damage, Failure, name};
 use crate::deadline::Deadline;
 use crate::error::Error;
-use crate::exit_cause::cause_of_exit;
+use crate::exit_cause::{SOLUTION, cause_of_exit, places};
 use crate::harness::{Detail, Harness, TIME_TO_RECORD};
 use crate::look_at::look_at;
 use crate::record::RunRecord;
@@ -36,6 +36,9 @@ const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchang
 
 const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way. It may need goroutines \
     to run in a certain order.";
+
+const EXACT_SLEEP: &str = "runs without a pause there. In the virtual time of a test, a sleep ends exactly at its \
+    deadline, and not after it. Let the loop go on at the deadline too: !now.Before(deadline).";
 
 const HELD_LOCK: &str = "is held during a sleep or a send. Virtual time stands still while another goroutine waits for \
     a lock of Go.";
@@ -214,10 +217,12 @@ fn compare(errors: &str, failure: &Failure, played: &RunRecord) -> (bool, Option
         let is_same = errors.contains(&format!("breaks {}:", name(damage)));
         let records = played.steps.iter().flat_map(|it| &it.1);
         let held = records.map(|it| &it.contended).find(|it| !it.is_empty());
-        let held = held.filter(|_| !is_same && errors.contains("breaks comes-to-rest:"));
+        let held = held.map(|place| format!("The lock that is taken in {place} {HELD_LOCK}"));
+        let runs = Some(places(errors, SOLUTION)).filter(|it| !it.is_empty());
+        let obstacle = runs.map(|place| format!("{place} {EXACT_SLEEP}")).or(held);
         return (
             is_same,
-            held.map(|place| format!("The lock that is taken in {place} {HELD_LOCK}")),
+            obstacle.filter(|_| !is_same && errors.contains("breaks comes-to-rest:")),
         );
     }
     match cause_of_exit(errors) {

@@ -17,9 +17,8 @@ const OWN_FOLDER: &str = "A solution runs in a folder that is empty at first, wi
     share it, and thousands of servers start in each.";
 
 /// Words of a last line that come from the conditions under which a solution is run, and those conditions.
-const CONDITIONS: [(&str, &str); 6] = [
+const CONDITIONS: [(&str, &str); 5] = [
     ("synctest", OWN_TIME),
-    ("file exists", OWN_FOLDER),
     ("no such file or directory", OWN_FOLDER),
     ("file too large", OWN_FOLDER),
     ("too many open files", OWN_FOLDER),
@@ -41,17 +40,18 @@ pub(crate) fn cause_of_exit(errors: &str) -> Failure {
     };
     match CONDITIONS.iter().find(|(mark, _)| line.contains(mark)) {
         Some((_, condition)) => Failure::of_harness(format!("{text}\n{condition}")),
-        // Of the solution's code, only `init` runs in the first goroutine.
-        None if is_own
-            && errors.split("\n\n").nth(1).is_some_and(|it| it.starts_with("goroutine 1 ")) =>
-        {
-            Failure::of_harness(format!("{text}\nNo server has started yet. {OWN_FOLDER}"))
-        }
         None if is_own => Failure { damage: Damage::Panic, text },
         None => Failure::of_harness(format!(
             "{text}\nThat has happened outside of your code. Compare your types and methods with the course's."
         )),
     }
+}
+
+/// Returns why a process has ended in the solution's `init`. No run is to blame for that.
+pub(crate) fn cause_of_early_exit(errors: &str) -> Failure {
+    let text = cause_of_exit(errors).text;
+    let text = text.trim_end_matches(OWN_FOLDER).trim_end();
+    Failure::of_harness(format!("{text}\nNo server has started yet. {OWN_FOLDER}"))
 }
 
 /// Returns the runtime's report with only the solution's frames, and whether the solution has caused it.
@@ -77,7 +77,7 @@ fn report(first: &str, rest: &str) -> (String, bool) {
 }
 
 /// The beginnings of the names of functions.
-const SOLUTION: &str = "course/";
+pub(crate) const SOLUTION: &str = "course/";
 const HARNESS: &str = "harness";
 
 /// Returns whether the innermost frame of either side is the solution's. Libraries, locks and the course's own
@@ -99,7 +99,8 @@ fn is_in_solution(stack: &str) -> bool {
     owner == Some(true)
 }
 
-fn places(stack: &str, side: &str) -> String {
+/// Names the innermost frames of one side in a stack.
+pub(crate) fn places(stack: &str, side: &str) -> String {
     let place = |(function, file): (&str, &str)| {
         let (package, name) =
             function.trim().strip_prefix(side)?.rsplit_once('(')?.0.split_once('.')?;

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use crate::damage::Failure;
 use crate::deadline::{Deadline, POLL_INTERVAL};
 use crate::error::Error;
-use crate::exit_cause::cause_of_exit;
+use crate::exit_cause::{cause_of_early_exit, cause_of_exit};
 use crate::go::Running;
 
 const NO_ANSWER: &str =
@@ -29,7 +29,9 @@ pub(crate) struct Limits {
 pub(crate) struct Process<Line> {
     /// None once it has ended.
     running: Option<Running>,
-    lines: Receiver<Line>,
+    /// The first one is none. It comes when the solution's `init` is over.
+    lines: Receiver<Option<Line>>,
+    has_started: bool,
     jobs: usize,
 }
 
@@ -55,12 +57,14 @@ impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
     pub(crate) fn line(&mut self, deadline: Deadline<'_>) -> Option<Result<Line, Failure>> {
         while !deadline.is_over() {
             match self.lines.recv_timeout(POLL_INTERVAL) {
-                Ok(line) => return Some(Ok(line)),
+                Ok(Some(line)) => return Some(Ok(line)),
+                Ok(None) => self.has_started = true,
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
                     return Some(Err(
                         match self.running.take().and_then(Running::errors_at_exit) {
-                            Some(errors) => cause_of_exit(&errors),
+                            Some(errors) if self.has_started => cause_of_exit(&errors),
+                            Some(errors) => cause_of_early_exit(&errors),
                             None => Failure::of_harness(NO_ANSWER.to_owned()),
                         },
                     ));
@@ -81,6 +85,6 @@ impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
             serde_json::from_slice(&line).ok()
         };
         thread::spawn(move || std::iter::from_fn(read).all(|line| sender.send(line).is_ok()));
-        Ok(Process { running: Some(running), lines, jobs: 0 })
+        Ok(Process { running: Some(running), lines, has_started: false, jobs: 0 })
     }
 }

@@ -33,7 +33,7 @@ const HARMLESS: &str = " Figure 13 discards these entries. They can never be com
     together with another mistake.";
 
 const COMMIT_BY_ALL: &str = "A leader commits an entry of an earlier term that all servers have. That is safe (5.4.2), \
-    so the searches leave out own-term-commit. The hunt still checks it for a mere majority.";
+    so the searches leave out own-term-commit. Such a commit by a mere majority shows there only by its damage.";
 
 #[derive(Clone, Copy)]
 enum Task {

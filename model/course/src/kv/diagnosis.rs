@@ -456,7 +456,7 @@ impl Evidence<'_> {
         let look = waiting
             .lines()
             .find_map(|it| it.trim().split_once(verb))
-            .filter(|_| !side.contains(CHECK_RAFT));
+            .filter(|_| !side.contains(CHECK_RAFT) && !waiting.contains("waits for a lock"));
         let look = look.map(|it| format!("\nLook at {}.", it.0));
         vec![side + &look.unwrap_or_default() + &places.unwrap_or_default()]
     }

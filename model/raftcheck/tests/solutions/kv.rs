@@ -108,7 +108,10 @@ fn a_table_of_duplicates_that_is_not_in_the_snapshot_is_found() {
 
 #[test]
 fn a_command_that_is_executed_wrongly_leads_to_the_reader_of_apply_ch() {
-    is_found(&with_append().edit(SERVER, "] += ", "] = "), &["VIOLATED linearizable", "Look at"]);
+    is_found(
+        &with_append().edit(SERVER, "] += ", "] = "),
+        &["VIOLATED linearizable", "Look at StartKVServer (server.go:"],
+    );
 }
 
 #[test]

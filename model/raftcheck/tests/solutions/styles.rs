@@ -281,19 +281,31 @@ fn a_candidate_that_waits_for_votes_with_its_lock_is_no_verdict() {
 #[test]
 fn a_log_file_that_must_be_new_is_no_verdict() {
     let opens = "package raft\nimport \"os\"\nfunc init() {\n\
-        if _, err := os.OpenFile(\"log\", os.O_CREATE|os.O_EXCL, 0o600); err != nil { panic(\"no log\") }\n}\n";
+        if _, err := os.OpenFile(\"log\", os.O_CREATE|os.O_EXCL, 0o600); err != nil { os.Exit(1) }\n}\n";
     Course::correct().with("src/raft/log.go", opens).gets_no_verdict("No server has started yet.");
 }
 
 #[test]
-fn a_leader_may_commit_an_older_entry_that_all_servers_have() {
-    let said = Course::correct()
-        .edit(RAFT, "\t\trf.commit(n)\n\t}", "rf.commit(n)\n}\nrf.commit(matches[0])")
-        .check(&["--stage", "3B", "--time-limit", "20s"]);
-    assert!(!said.text.contains("A run") && !said.text.contains("VIOLATED"), "{}", said.text);
+fn a_loop_that_waits_until_after_its_deadline_is_named_as_what_stops_the_test() {
+    let waits = "import \"time\"\nfunc hook() { go wait(time.Now().Add(time.Millisecond)) }\n\
+        func wait(end time.Time) {\nfor !time.Now().After(end) {\ntime.Sleep(time.Until(end))\n}\n}";
+    let course =
+        Course::correct().edit(RAFT, "isFree && isUpToDate", "(isFree || true) && isUpToDate");
+    let said = course.with_hook(waits).check(&["--stage", "3A", "--time-limit", "3s"]);
+    said.expect(6, &["SUSPECTED election-safety", "wait (hook.go:", "runs without a pause there"]);
 }
 
 #[test]
+#[ignore = "takes a minute"]
+fn a_leader_may_commit_an_older_entry_that_all_servers_have() {
+    Course::correct()
+        .edit(RAFT, "\t\trf.commit(n)\n\t}", "rf.commit(n)\n}\nrf.commit(matches[0])")
+        .check(&["--stage", "3B"])
+        .expect(0, &["replication HOLDS", "an entry of an earlier term that all servers have"]);
+}
+
+#[test]
+#[ignore = "takes a minute"]
 fn a_counter_that_is_stored_does_not_keep_a_search_from_ending() {
     Course::correct()
         .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; saves int")
@@ -304,8 +316,8 @@ fn a_counter_that_is_stored_does_not_keep_a_search_from_ending() {
         )
         .edit(RAFT, "decode(data)", "decode(data[:len(data)-2])")
         .edit(RAFT, "rf.role = follower\n", "rf.role = follower; rf.persist()\n")
-        .check(&["--stage", "3A"])
-        .expect(0, &["elections HOLDS", "The field saves is a counter"]);
+        .check(&["--stage", "3C"])
+        .expect(0, &["crashes HOLDS", "The field saves is a counter", "The field disk is"]);
 }
 
 #[test]
