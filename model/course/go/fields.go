@@ -114,6 +114,8 @@ func (m meaning) number(of reflect.Value) (n int, ok bool) {
 		v = v.FieldByName("v")
 	}
 	switch {
+	case !v.IsValid() && m.of(of).IsValid(): // a nil pointer, as for no vote
+		return -1, true
 	case v.CanInt():
 		return int(v.Int()), true
 	case v.CanUint():

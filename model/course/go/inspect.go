@@ -29,12 +29,9 @@ var (
 	leaderOnly = matcher(`(next|match(ed)?)_?(index|idx)(es)?$`)
 	isLogName  = matcher(`log|entr`)
 	// Timers are inputs, and need not be part of a state.
-	isIncidental = matcher(`time|elapsed|tick($|[^e]|er)|deadline|heart_?beat|expire|interval|logger|^dead$|^me$|^(next_?)?` + tag + `$`)
-	isTag        = matcher(`^` + tag + `$|time(stamp)?$|^createts$`)
+	isIncidental = matcher(`time|elapsed|tick($|[^e]|er)|deadline|heart_?beat|expire|interval|logger|^dead$|^me$`)
+	isTag        = matcher(`^(rpc|trace|event|request|req|msg|debug)_?id$|time(stamp)?$|^createts$`)
 )
-
-// tag names a number by which a debug log tells messages apart.
-const tag = `(rpc|trace|event|request|req|msg|debug)_?id`
 
 func matcher(pattern string) func(string) bool {
 	return memoized(regexp.MustCompile("(?i)" + pattern).MatchString)

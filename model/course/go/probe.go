@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftdriver"
@@ -29,6 +30,8 @@ type profile struct {
 	Roles map[string]raftdriver.Role `json:"roles,omitempty"`
 	// Timers are the fields of a leader that hold times, and the lines at which it sleeps.
 	Timers []string `json:"timers,omitempty"`
+	// Counters are the fields that rise in a cluster which has nothing to do.
+	Counters []string `json:"counters,omitempty"`
 	// Shared is the place that starts a goroutine for all servers together.
 	Shared string `json:"shared"`
 	// OtherSnapshots says why the solution's snapshots are none of the lab.
@@ -59,6 +62,7 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 	c.clocks[leader.me].run(func() { p.Timers = timers(leader) })
 	p.Commands = true
 	report(p)
+	p.Counters = counters(fresh(p.Solution))
 	p.noteZeros(fresh(p.Solution))
 	c.take(Step{Server: leader.me, Do: "start"})
 	if p.Commands = c.failure != nil || len(c.promises) > 0; p.Commands {
@@ -137,6 +141,33 @@ func timers(s *server) []string {
 	for _, f := range allFields(reflect.TypeOf(s.raft)) {
 		if t := pointee(f.typ); t.PkgPath() == "time" && t.Name() != "Duration" {
 			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
+// counters returns the numbers that rise twice in a row while a leader only sends heartbeats.
+func counters(c *cluster) (names []string) {
+	c.take(Step{Do: "elect"})
+	term, last, rises := c.servers[0].term, map[[2]any]int{}, map[[2]any]int{}
+	for look := range 3 {
+		for left := longestHeartbeat; left > 0 && c.failure == nil; left -= healingTick {
+			c.tick(c.servers, earlyExchanges)
+		}
+		for _, s := range c.servers {
+			if c.failure != nil || s.term != term {
+				return nil
+			}
+			for name, value := range s.state {
+				key := [2]any{s, name}
+				n, err := strconv.Atoi(raftdriver.Text(value))
+				if look > 0 && err == nil && n > last[key] {
+					rises[key]++
+				}
+				if last[key] = n; rises[key] == 2 && !slices.Contains(names, name) {
+					names = append(names, name)
+				}
+			}
 		}
 	}
 	return names

@@ -13,8 +13,8 @@ const MOST_FRAMES: usize = 3;
 const OWN_TIME: &str = "Each server runs in a virtual time of its own (testing/synctest), and servers cannot share a \
     channel, a timer or a WaitGroup there. Make it in Make, or leave it out for the check.";
 
-const OWN_FOLDER: &str = "A solution runs in a folder that is empty at first, with small files. Several processes \
-    share it, and thousands of servers start in each.";
+const OWN_FOLDER: &str = "A solution runs in an empty folder, with small files. It has several processes at once, \
+    and thousands of servers start in each.";
 
 /// Words of a last line that come from the conditions under which a solution is run, and those conditions.
 const CONDITIONS: [(&str, &str); 5] = [

@@ -125,15 +125,20 @@ pub(crate) fn output(command: &mut Command, deadline: Deadline<'_>) -> Option<im
     Some(BufReader::new(file.take(MOST_READ)))
 }
 
-/// Returns the line for `sh` that runs a solution in the folder of its program, with limits on its files and memory.
+/// Returns the line for `sh` that runs a solution in an empty folder beside its program, with limits on its files and memory.
 /// Its standard output goes to standard error, and descriptor 3 takes its place.
 pub(crate) fn confined(program: &Path, most_bytes: u64) -> String {
     let word = |path: &Path| shell_word(&path.to_string_lossy());
     let limits =
         format!("{{ ulimit -d {}; ulimit -f {LARGEST_FILE}; }} 2>/dev/null", most_bytes >> 10);
     let folder = word(program.parent().unwrap_or(program));
+    // Each process gets a folder that is named by its id, and removes those of the processes that have ended.
+    let own = "{ for it in [0-9]*; do kill -0 \"$it\" || rm -rf \"$it\"; done; } 2>/dev/null; mkdir -p $$ && cd $$";
     // Loggers such as glog write to the folder for temporary files.
-    format!("{limits}; cd {folder} && export TMPDIR={folder} && exec {} 3>&1 1>&2", word(program))
+    format!(
+        "{limits}; cd {folder} || exit; {own} && export TMPDIR=\"$PWD\" && exec {} 3>&1 1>&2",
+        word(program)
+    )
 }
 
 /// A process, and the thread that reads its standard error. Ctrl-C does not reach it: its end would look like a panic.

@@ -28,9 +28,10 @@ pub(crate) fn look_at(
         Damage::TwoLeaders => last_change(played, &["role", "leads"]),
         _ => of_lost_entry(played).unwrap_or_else(|| last_change(played, &["commit", "applyCh"])),
     });
-    // A changed log is not always what a panic comes from.
-    if marked.is_some() && failure.damage == Damage::Panic && cause.is_some_and(Cause::is_of_a_log)
-    {
+    // A changed log, or a mistake of another server, is not always what a panic comes from.
+    let server = |step: usize| played.steps.get(step.wrapping_sub(1)).map(|it| it.0.server);
+    let is_apart = |it: &Cause| it.is_of_a_log() || server(it.step) != server(played.steps.len());
+    if marked.is_some() && failure.damage == Damage::Panic && cause.is_some_and(is_apart) {
         places.extend(Change::at(stack(&failure.text)));
     }
     let has_statement = |of: &Change| {

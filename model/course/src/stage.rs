@@ -86,6 +86,9 @@ pub(crate) struct Profile {
     /// The fields that hold times, and the lines that sleep.
     #[serde(skip_serializing, default)]
     pub(crate) timers: Vec<String>,
+    /// The fields that rise in a cluster which has nothing to do.
+    #[serde(skip_serializing, default)]
+    pub(crate) counters: Vec<String>,
     /// The place that starts a goroutine for all servers together; empty if there is none.
     #[serde(skip_serializing)]
     shared: String,

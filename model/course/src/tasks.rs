@@ -63,7 +63,7 @@ const TASKS: &[(Task, u32)] = &[
     (Task::Walk(Snapshots, 3), 6),
     (Task::KeyValue, 50),
     (Task::Search(Plan::of(Elections, 2, 0)), 10),
-    (Task::Search(Plan::of(Elections, 1, 0)), 6),
+    (Task::Search(Plan::of(Elections, 1, 0)), 24),
     (Task::Search(Plan::of(Replication, 1, 1)), 24),
     (Task::Search(Plan::of(Crashes, 1, 1)), 28),
     (Task::Search(Plan::of(Snapshots, 1, 1)), 50),
@@ -258,6 +258,9 @@ impl<'c> Tasks<'c> {
     fn search(&mut self, mut plan: Plan, time: Duration) -> Result<Found, Error> {
         (self.options.progress)(&format!("{}: {plan}", plan.stage()));
         let (stage, deadline) = (plan.stage(), self.deadline.renewed(time));
+        for field in std::mem::take(&mut self.harness.profile.counters) {
+            self.ignore(field);
+        }
         loop {
             let report =
                 explore(&self.harness, plan, &self.left_out, self.options.threads, deadline);
@@ -272,10 +275,7 @@ impl<'c> Tasks<'c> {
             } else if let Some(field) = report.obstacle.as_ref().and_then(restless_field)
                 && !self.left_out.fields.iter().any(|it| it == field)
             {
-                self.report.notes.push(format!(
-                    "The field {field} is a counter, a timer or random. The searches ignore it."
-                ));
-                self.left_out.fields.push(field.to_owned());
+                self.ignore(field.to_owned());
                 true
             } else {
                 let former = plan.heartbeats;
@@ -297,6 +297,13 @@ impl<'c> Tasks<'c> {
                 return Ok(None);
             }
         }
+    }
+
+    fn ignore(&mut self, field: String) {
+        self.report.notes.push(format!(
+            "The field {field} is a counter, a timer or random. The searches ignore it."
+        ));
+        self.left_out.fields.push(field);
     }
 
     /// Notes a run of a search that has led to no damage. Returns whether a search can go on without its property.

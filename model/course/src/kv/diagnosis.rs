@@ -363,10 +363,24 @@ impl Evidence<'_> {
 
     /// Finds that a call was answered before any of its requests was applied.
     fn without_log(&self, call: &Call) -> Option<Mistake> {
-        let (_, server) = self.last_request(call)?;
-        if self.is_applied_in_time(call) {
+        if call.returned.is_none() || self.is_applied_in_time(call) {
             return None;
         }
+        let is_own = |it: &(usize, &Event)| {
+            it.1.clerk == call.clerk && (call.invoked..call.end()).contains(&it.0)
+        };
+        // A reply is a refusal too if the clerk has tried again after an equal one.
+        let mut replies = self.events(Kind::Received).filter(is_own).map(|it| &it.1.text);
+        let is_error = |it: &str| it.contains("ErrWrongLeader") || it.contains("ErrTime");
+        if replies.next_back().is_some_and(|last| is_error(last) || replies.contains(&last)) {
+            let text = format!(
+                "It looks like a clerk that gives up. {call} returns, although no server has answered or applied it. \
+                 A clerk has to keep trying however long the network fails."
+            );
+            let places = [self.code.places(&["].Call("]), self.code.places(&["clnt.Call("])];
+            return Some(Mistake { text, places: places.concat() });
+        }
+        let (_, server) = self.last_request(call)?;
         let answers = format!("S{server} answers {call}, although no server has applied it.");
         let (text, handler) = if call.operation == Operation::Get {
             let text = format!(

@@ -115,6 +115,18 @@ fn a_command_that_is_executed_wrongly_leads_to_the_reader_of_apply_ch() {
 }
 
 #[test]
+fn a_clerk_that_gives_up_is_not_taken_for_a_read_that_bypasses_the_log() {
+    let course = with_append()
+        .edit(CLERK, "\tfor ck.sequence++;", "\ttries := 0\n\tfor ck.sequence++;")
+        .edit(
+            CLERK,
+            "\t\ttime.Sleep(",
+            "\t\tif tries++; tries > 60 && kind == \"Get\" { return \"\" }\n\t\ttime.Sleep(",
+        );
+    is_found(&course, &["a clerk that gives up", "Look at call (client.go:"]);
+}
+
+#[test]
 fn a_retry_that_is_refused_needs_err_maybe() {
     let course = without_err_maybe().edit(SERVER_1, "op == kv.Last[op.Clerk]", "false");
     is_found(&course, &["-> ErrVersion", "has to return ErrMaybe", "Look at Put (client.go:"]);

@@ -215,3 +215,18 @@ fn an_index_that_comes_again_leads_to_the_sender_that_has_not_counted_it() {
         .edit(RAFT, "commit(index int) {\n", &format!("commit(index int) {{\n{sends}"));
     assert!(look_at(&course, "3B", "applied-in-order").contains(&"commit".to_owned()));
 }
+
+#[test]
+fn a_vote_that_is_a_pointer_is_lost_where_it_becomes_nil() {
+    let course = Course::correct()
+        .edit(RAFT, "role, currentTerm, votedFor int", "role, currentTerm int; votedFor *int")
+        .edit(RAFT, " votedFor: nobody,", "")
+        .edit(RAFT, "s.Term, s.Vote,", "s.Term, nil,")
+        .edit(RAFT, "rf.votedFor, rf.base, rf.log})", "0, rf.base, rf.log})")
+        .edit(RAFT, "term, nobody", "term, nil")
+        .edit(RAFT, "+1, rf.me\n", "+1, &rf.me\n")
+        .edit(RAFT, "== nobody || rf.votedFor", "== nil || *rf.votedFor")
+        .edit(RAFT, "= args.CandidateId, true", "= &args.CandidateId, true")
+        .edit(RAFT, "\trf.role = follower\n", "\trf.role = follower\n\trf.votedFor = nil\n");
+    assert_eq!(look_at(&course, "3A", "but votedFor is -1"), ["follows"]);
+}

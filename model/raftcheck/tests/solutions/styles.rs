@@ -279,10 +279,22 @@ fn a_candidate_that_waits_for_votes_with_its_lock_is_no_verdict() {
 }
 
 #[test]
-fn a_log_file_that_must_be_new_is_no_verdict() {
-    let opens = "package raft\nimport \"os\"\nfunc init() {\n\
-        if _, err := os.OpenFile(\"log\", os.O_CREATE|os.O_EXCL, 0o600); err != nil { os.Exit(1) }\n}\n";
-    Course::correct().with("src/raft/log.go", opens).gets_no_verdict("No server has started yet.");
+fn each_process_has_its_own_log_file() {
+    with_new_file("log").is_checked("3A");
+}
+
+#[test]
+fn an_init_that_ends_a_later_process_is_no_verdict() {
+    with_new_file("../log").gets_no_verdict("No server has started yet.");
+}
+
+/// Returns a solution that does not start if a file exists already.
+fn with_new_file(path: &str) -> Course {
+    let opens = format!(
+        "package raft\nimport \"os\"\nfunc init() {{\n\
+         if _, err := os.OpenFile({path:?}, os.O_CREATE|os.O_EXCL, 0o600); err != nil {{ os.Exit(1) }}\n}}\n"
+    );
+    Course::correct().with("src/raft/log.go", &opens)
 }
 
 #[test]
