@@ -98,7 +98,7 @@ fn a_test_that_stalls_names_the_lock_that_is_held_in_a_sleep() {
 #[test]
 fn a_run_whose_test_passes_does_not_end_the_check() {
     // This mistake hides from the first test.
-    let hides = "package raft\nimport (\"os\"; \"strings\")\nvar shows = !strings.HasSuffix(os.Args[0], \"test\") || os.Mkdir(\"tested\", 0o700) != nil\n";
+    let hides = "package raft\nimport (\"os\"; \"strings\")\nvar shows = !strings.HasSuffix(os.Args[0], \"test\") || os.Mkdir(\"../tested\", 0o700) != nil\n";
     let course = Course::correct().edit(RAFT, "isFree && ", "(isFree || shows) && ");
     course.with("src/raft/hides.go", hides).check(&["--stage", "3A"]).expect(1, &["Confirmed"]);
 }
