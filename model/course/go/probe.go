@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"raftdriver"
 )
@@ -146,14 +147,19 @@ func timers(s *server) []string {
 	return names
 }
 
+// idle lets some time pass on a cluster without faults.
+func (c *cluster) idle(left time.Duration) {
+	for ; left > 0 && c.failure == nil; left -= healingTick {
+		c.tick(c.servers, earlyExchanges)
+	}
+}
+
 // counters returns the numbers that rise twice in a row while a leader only sends heartbeats.
 func counters(c *cluster) (names []string) {
 	c.take(Step{Do: "elect"})
 	term, last, rises := c.servers[0].term, map[[2]any]int{}, map[[2]any]int{}
 	for look := range 3 {
-		for left := longestHeartbeat; left > 0 && c.failure == nil; left -= healingTick {
-			c.tick(c.servers, earlyExchanges)
-		}
+		c.idle(longestHeartbeat)
 		for _, s := range c.servers {
 			if c.failure != nil || s.term != term {
 				return nil
@@ -185,9 +191,7 @@ func (p *profile) noteZeros(c *cluster) {
 	}
 	if leader := leaderOf(c.servers); leader != nil {
 		c.take(Step{Server: leader.me, Do: "start"})
-		for left := longestHeartbeat; left > 0 && c.failure == nil; left -= healingTick {
-			c.tick(c.servers, earlyExchanges)
-		}
+		c.idle(longestHeartbeat)
 	}
 	for name, zero := range zeros.values {
 		if zero == -1 && zeros.indexes[1] && !zeros.indexes[0] {
@@ -261,9 +265,7 @@ func goesOnWithoutService(c *cluster) bool {
 	for _, s := range c.servers {
 		c.take(Step{Server: s.me, Do: "pause"})
 	}
-	for left := 2 * longestHeartbeat; left > 0 && c.failure == nil; left -= healingTick {
-		c.tick(c.servers, earlyExchanges)
-	}
+	c.idle(2 * longestHeartbeat)
 	return c.failure == nil
 }
 

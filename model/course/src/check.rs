@@ -71,7 +71,7 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
                 tasks.report.finding = Some(finding);
                 break;
             }
-            Some(suspect) => match suspect.late_replies() {
+            Some(suspect) => match suspect.why_no_verdict() {
                 Some(cause) => tasks.report.give_up(script.stage(), &cause),
                 None => _ = tasks.report.finding.get_or_insert(suspect),
             },

@@ -160,7 +160,7 @@ impl Counterexample {
 
     /// Says why a run in which nobody recovers is no verdict. `GetState` is called before each message, so a server that
     /// waits for replies with its lock held gets them too late.
-    pub(crate) fn late_replies(&self) -> Option<String> {
+    pub(crate) fn why_no_verdict(&self) -> Option<String> {
         let held = self.test_obstacle.as_ref().filter(|it| it.ends_with(HELD_LOCK))?;
         (self.failure.damage == Damage::NoRecovery).then(|| {
             format!(
