@@ -53,6 +53,7 @@ func (all changes) note(s *server, statement string, frames stack) {
 }
 
 // take returns the statements of a server by what they have changed. "saved vote" is a write after that of the vote.
+// "set next" is the last one that assigns to nextIndex, even its old value.
 func (all changes) take(s *server) map[string][]change {
 	changesLock.Lock()
 	defer changesLock.Unlock()
@@ -63,6 +64,9 @@ func (all changes) take(s *server) map[string][]change {
 			isTarget := !isReturn(it.Statement) && slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field)
 			// An atomic store may go through a pointer of any name.
 			isKnown := it.before[name] != "" // nothing is known while Make runs
+			if isTarget && name == "next" && sorted["set next"] == nil {
+				sorted["set next"] = []change{it}
+			}
 			if (isTarget || (isKnown && isStore(it.Statement))) && (!isKnown || it.before[name] != after) {
 				if sorted[name] == nil && saved != "" {
 					sorted["saved "+name] = []change{{Place: saved}}

@@ -21,7 +21,8 @@ func messageOf(solution Solution) reflect.Type {
 // unknownMake says why Make cannot be called; nothing if it can.
 func unknownMake(solution Solution) *obstacle {
 	if t := reflect.TypeOf(solution.Make); t.NumIn() != 4 && (t.NumIn() != 5 || !t.IsVariadic()) || t.In(3).Kind() != reflect.Chan {
-		return &obstacle{"3A", fmt.Sprintf("Make is a %v. The course's takes peers, me, persister and applyCh.", t)}
+		return &obstacle{"3A", fmt.Sprintf("Make is a %v. The course's takes peers, me, persister and applyCh. "+
+			"For a further parameter, the tester beside it has to give a constant.", t)}
 	}
 	return nil
 }

@@ -1,8 +1,7 @@
 // Package harness runs a solution of the Raft lab of MIT's 6.5840 in virtual time, for "raftcheck lab".
 //
 // It knows the solution only by reflection, and so fits the interfaces of all years. A generated test contains
-// replay.go, cluster.go, heal.go, server.go, service.go, message.go, clock.go, labrpc.go and fields.go. These files
-// need nothing but each other and the standard library.
+// replay.go and the files that it needs; see embedded.rs. These need nothing but each other and the standard library.
 package harness
 
 import (

@@ -53,6 +53,7 @@ func walk(c *cluster, with features) {
 	add(with.Commands, -2, 3, w.comeback)
 	add(with.Commands, -6, 2, w.figure8)
 	add(with.Commands, -2, 4, w.commit)
+	add(with.Commands, -3, 2, w.relapse)
 	add(with.Commands, 1, 5, func() { w.do(w.leader(), "start") })
 	add(with.Commands, -8, 1, func() { w.do(w.anybody(), "start") })
 	add(with.Crashes, 0, 3, func() { w.do(w.anybody(), "crash") })
@@ -182,19 +183,47 @@ func (w walker) heir() {
 	others := w.others(leader)
 	heir := others[len(others)-1]
 	w.heldBack = 0
-	w.do(leader, "start")
-	for _, follower := range slices.Repeat(others[:len(w.servers)/2], 2) {
-		w.replicate(leader, follower)
-	}
-	w.do(leader, "snapshot")
-	for left := 4; left > 0 && w.servers[heir].service.snapshot < w.servers[leader].service.snapshot; left-- {
-		w.round(leader, heir, w.now)
-	}
+	w.sendSnapshot(leader, others[:len(w.servers)/2], heir, false)
 	if w.Crashes && w.IntN(3) == 0 {
 		w.do(heir, "crash")
 	}
 	w.elect(heir, w.others(heir), 2)
 	w.commit()
+}
+
+// sendSnapshot lets a leader commit without a follower, and bring that one up to date by a snapshot. Further requests
+// may stay on their way.
+func (w walker) sendSnapshot(leader int, majority []int, behind int, repeats bool) {
+	w.do(leader, "start")
+	for _, follower := range slices.Repeat(majority, 2) {
+		w.replicate(leader, follower)
+	}
+	w.do(leader, "snapshot")
+	for left := 4; left > 0 && w.servers[behind].service.snapshot < w.servers[leader].service.snapshot; left-- {
+		if repeats {
+			w.do(leader, "heartbeat")
+		}
+		w.round(leader, behind, w.now)
+	}
+}
+
+// relapse gives a follower older requests after it has helped to commit. Then a server without the command asks for
+// its vote.
+func (w walker) relapse() {
+	leader, half := w.leader(), len(w.servers)/2
+	others := w.others(leader)
+	w.heldBack = 0
+	if w.Snapshots && w.IntN(2) == 0 {
+		w.sendSnapshot(leader, others[half:], others[0], true)
+	} else {
+		w.do(leader, "heartbeat")
+	}
+	w.do(leader, "start")
+	for _, follower := range others[:half] {
+		w.replicate(leader, follower)
+	}
+	w.catchUp(others[0], "request")
+	w.campaign(others[half], slices.Concat(others[:1], others[half+1:]))
 }
 
 // others returns the other servers in a random order.

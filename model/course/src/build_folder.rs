@@ -57,8 +57,10 @@ impl<'w> BuildFolder<'w> {
         deadline: Deadline<'_>,
     ) -> Result<BuildFolder<'w>, Error> {
         let sources = Sources::read(solution, go, deadline.renewed(LONGEST_BUILD))?;
-        let imports = format!("import \"harness\"\nimport raft \"course/{}\"", solution.name());
-        let main = format!("{imports}\nfunc main() {{ harness.Main(raft.Make) }}\n");
+        let imports =
+            format!("import \"harness\"\nimport underTest \"course/{}\"", solution.name());
+        let main =
+            format!("{imports}\nfunc main() {{ harness.Main({}) }}\n", sources.make("harness."));
         BuildFolder::of(solution, sources, main, most_bytes)
     }
 

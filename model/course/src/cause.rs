@@ -64,10 +64,6 @@ pub(crate) struct Cause {
 }
 
 impl Cause {
-    pub(crate) fn is_of_a_log(&self) -> bool {
-        self.rule == "conflict"
-    }
-
     /// Describes it where no run has led from it to damage.
     pub(crate) fn without_damage(&self) -> String {
         let Cause { obligation, text, place, .. } = self;
@@ -94,7 +90,11 @@ pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
     let stands_still = matches!(damage, Damage::Deadlock | Damage::BusyLoop);
     let mut requests = played.steps.iter().flat_map(|it| &it.1).flat_map(|it| &it.sent);
     let lacks_terms = requests.any(|it| it.is_vote() && it.term.is_none());
-    if stands_still || lacks_terms || played.start.iter().any(|it| it.term < 0) {
+    // With empty replies, the answers are calls of their own.
+    let mut records = played.steps.iter().flat_map(|it| &it.1);
+    let lacks_replies =
+        records.any(|it| it.reply.as_ref().is_some_and(|it| it.text == "{}" && !it.is_snapshot()));
+    if stands_still || lacks_terms || lacks_replies || played.start.iter().any(|it| it.term < 0) {
         return causes;
     }
     let founders = &Membership::of_voters((0..played.start.len()).map(id).collect());
@@ -368,8 +368,37 @@ impl Judged<'_> {
             damage => stays && damage == Damage::NoRecovery,
         };
         (is_read && self.sees_logs && self.record.leads).then(|| {
-            let places = self.places(&["next", "role", "leads"]);
-            self.at(O::LeaderSendsItsLog, "send-from-log", &clause, places)
+            self.wrong_hint(past, *next).unwrap_or_else(|| {
+                let places = self.places(&["next", "role", "leads"]);
+                self.at(O::LeaderSendsItsLog, "send-from-log", &clause, places)
+            })
+        })
+    }
+
+    /// A leader is right to go on where a refusal of its term tells it to. Returns the step that has refused.
+    fn wrong_hint(&self, past: &[Judged<'_>], next: u64) -> Option<Cause> {
+        let statement = &self.record.changes.get("next")?.last()?.statement;
+        let is_current = self.record.request.as_ref()?.term == Some(self.record.term);
+        let refusal =
+            self.record.reply.as_ref().filter(|_| self.record.is_refused() && is_current)?;
+        let (name, hint) = refusal.numbers().find(|(name, hint)| {
+            statement.contains(&format!(".{name}"))
+                && [*hint, hint.saturating_add(1)].map(|it| natural(Some(it))).contains(&next)
+        })?;
+        let clause = format!(
+            "it refuses with {name} {hint}. At step {}, that takes nextIndex out of the leader's log",
+            self.number
+        );
+        let handler = self.request(past)?;
+        Some(handler.at(O::LeaderSendsItsLog, "send-from-log", &clause, handler.places(&[])))
+    }
+
+    /// Returns the step that has made the reply of this one.
+    fn request<'p>(&self, past: &'p [Judged<'p>]) -> Option<&'p Judged<'p>> {
+        let call = |it: &ScriptStep| (it.sent_at, it.nth, it.method.clone());
+        past.iter().rfind(|it| {
+            (it.step.what, it.step.server, call(it.step))
+                == (StepKind::Request, self.step.peer, call(self.step))
         })
     }
 
@@ -383,7 +412,12 @@ impl Judged<'_> {
         let writer = own.rev().find(|it| is_crash(it) || moves(it))?;
         let clause =
             format!("it keeps no data of its snapshot, and sends none at step {}", self.number);
-        let places = [writer.places(&[]), Change::at(&sent.place)].concat();
+        // A sender that has had data before is right.
+        let has_sent =
+            past.iter().flat_map(|it| &it.record.sent).any(|it| it.is_snapshot() && !it.lacks_data);
+        let sender =
+            Change::at(&sent.place).into_iter().filter(|_| !has_sent && !is_crash(&writer));
+        let places = writer.places(&[]).into_iter().chain(sender).collect();
         Some(writer.at(O::StateIsWritten, "persist-log", &clause, places))
     }
 
@@ -392,12 +426,7 @@ impl Judged<'_> {
         let former = past.iter().rfind(|it| it.step.server == self.step.server)?.record;
         let believes =
             (&former.match_index, former.commit) != (&self.record.match_index, self.record.commit);
-        let call = |it: &ScriptStep| (it.sent_at, it.nth, it.method.clone());
-        let is_request = |it: &&Judged<'_>| {
-            (it.step.what, it.step.server, call(it.step))
-                == (StepKind::Request, self.step.peer, call(self.step))
-        };
-        let request = past.iter().rfind(is_request).filter(|it| {
+        let request = self.request(past).filter(|it| {
             believes && it.record.request.as_ref().is_some_and(|it| !it.is_snapshot())
         })?;
         request.broken(request.seen.answer.as_slice())

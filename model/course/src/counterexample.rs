@@ -118,6 +118,7 @@ impl Counterexample {
         let file = TestFile {
             command: &test_command,
             package: &folder.sources.package,
+            make: &folder.sources.make(""),
             profile: &harness.profile,
             script,
             actions: run.iter().map(|row| row.action.as_str()).collect(),

@@ -7,7 +7,7 @@ pub(crate) use embedded;
 
 /// The files of the harness that a generated test contains.
 pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../go/";
-    "replay.go" "cluster.go" "heal.go" "server.go" "service.go" "message.go" "clock.go" "labrpc.go" "fields.go");
+    "replay.go" "arguments.go" "cluster.go" "heal.go" "server.go" "service.go" "message.go" "clock.go" "labrpc.go" "fields.go");
 
 pub(crate) const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
     "go.mod" "changes.go" "conventions.go" "inspect.go" "jobs.go" "locks/locks.go" "locks/notes.go" "locks/once.go" "main.go"

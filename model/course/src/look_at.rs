@@ -18,22 +18,18 @@ pub(crate) fn look_at(
     stall: Option<Vec<Change>>,
 ) -> Vec<String> {
     let marked = cause.map(|it| it.places.clone()).filter(|it| !it.is_empty());
-    let mut places = marked.clone().or(stall).unwrap_or_else(|| match failure.damage {
+    let places = marked.or(stall).unwrap_or_else(|| match failure.damage {
         Damage::Deadlock | Damage::BusyLoop => of_standstill(&failure.text),
         Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack => {
             of_sends(played, failure.damage)
         }
         Damage::Panic => of_panic(played, &failure.text),
         Damage::WrongResultOfStart => Change::at("Start"),
-        Damage::TwoLeaders => last_change(played, &["role", "leads"]),
+        Damage::TwoLeaders => {
+            of_lost_vote(played).unwrap_or_else(|| last_change(played, &["role", "leads"]))
+        }
         _ => of_lost_entry(played).unwrap_or_else(|| last_change(played, &["commit", "applyCh"])),
     });
-    // A changed log, or a mistake of another server, is not always what a panic comes from.
-    let server = |step: usize| played.steps.get(step.wrapping_sub(1)).map(|it| it.0.server);
-    let is_apart = |it: &Cause| it.is_of_a_log() || server(it.step) != server(played.steps.len());
-    if marked.is_some() && failure.damage == Damage::Panic && cause.is_some_and(is_apart) {
-        places.extend(Change::at(stack(&failure.text)));
-    }
     let has_statement = |of: &Change| {
         places.iter().any(|it| !it.statement.is_empty() && it.function() == of.function())
     };
@@ -48,6 +44,16 @@ pub(crate) fn look_at(
 fn last_change(played: &RunRecord, things: &[&str]) -> Vec<Change> {
     let last = played.steps.last().and_then(|(step, record)| Some((step, record.as_ref()?)));
     last.map_or_else(Vec::new, |(step, record)| record.places(step, things))
+}
+
+/// Returns the first statement that frees a vote within its term.
+fn of_lost_vote(played: &RunRecord) -> Option<Vec<Change>> {
+    let mut votes = BTreeMap::new();
+    played.steps.iter().find_map(|(step, record)| {
+        let record = record.as_ref()?;
+        let had = votes.insert((step.server, record.term), record.voted_for?)?;
+        (had >= 0 && record.voted_for < Some(0)).then(|| record.places(step, &["vote"]))
+    })
 }
 
 /// Returns the first statement that takes an entry out of a log after a service has got its command.
@@ -66,10 +72,6 @@ fn of_lost_entry(played: &RunRecord) -> Option<Vec<Change>> {
     })
 }
 
-fn stack(panic: &str) -> &str {
-    panic.split_once("\n  in ").map_or("", |it| it.1)
-}
-
 /// A server may panic in the step in which it wins again, at a `nextIndex` of its last leadership. That step has no
 /// record. Returns the statement by which it has won before.
 fn of_kept_next_index(played: &RunRecord) -> Option<Vec<Change>> {
@@ -77,21 +79,22 @@ fn of_kept_next_index(played: &RunRecord) -> Option<Vec<Change>> {
     let own = played.steps.iter().rev().filter(|it| it.0.server == last.server);
     let own = own.filter_map(|it| Some((&it.0, it.1.as_ref()?)));
     let (_, former) = own.clone().next().filter(|it| !it.1.leads)?;
-    let end = former.snapshot.index + former.log.as_ref()?.len() as u64;
+    let end = former.last_index()?;
     let ((step, won), _) =
         own.tuple_windows().find(|(it, before)| it.1.leads && !before.1.leads)?;
     former.next_index.iter().any(|it| *it > end + 1).then(|| won.places(step, &["role", "leads"]))
 }
 
+/// The report has the stack anyway. A function that fails at what another one has left behind is not to blame.
 fn of_panic(played: &RunRecord, text: &str) -> Vec<Change> {
-    let stack = stack(text);
+    let stack = text.split_once("\n  in ").map_or("", |it| it.1);
     // Another goroutine may fail at what a handler has just done.
     let last = played.steps.last().map(|it| &it.0);
     let handler = last.filter(|it| it.what == StepKind::Request && !stack.contains(&it.method));
     let handler = Change::at(handler.map_or("", |it| &it.method));
-    let earlier = of_kept_next_index(played).or_else(|| of_index_below_log(played, text));
-    let earlier = earlier.or_else(|| of_lost_entry(played));
-    [Change::at(stack), handler, earlier.unwrap_or_default()].concat()
+    (of_kept_next_index(played).or_else(|| of_index_below_log(played, text)))
+        .or_else(|| of_lost_entry(played))
+        .unwrap_or_else(|| [Change::at(stack), handler].concat())
 }
 
 /// A server that reads below its log may have left `commitIndex` or `lastApplied` there. Returns the function that has

@@ -80,6 +80,11 @@ impl Observer {
             .iter()
             .any(|it| it.index.is_none() && it.entries.as_ref().is_some_and(|it| !it.is_empty()));
         let mut after = self.shown(&before, step, record);
+        // Nor can those in a form that is not known.
+        let is_opaque = |it: &Message| it.entries.is_none() && !it.is_snapshot() && !it.is_vote();
+        self.is_blind |= step.what == StepKind::Request
+            && record.request.as_ref().is_some_and(is_opaque)
+            && after.log().len() > before.log().len();
         let (term, caller) =
             (after.view.term, if step.what == StepKind::Request { peer } else { me });
         let request = record.request.as_ref().and_then(|it| self.request(caller, it));

@@ -93,6 +93,39 @@ impl StepRecord {
         self.reply.as_ref().is_some_and(|it| it.success == Some(0))
     }
 
+    pub(crate) fn last_index(&self) -> Option<u64> {
+        Some(self.snapshot.index + self.log.as_ref()?.len() as u64)
+    }
+
+    /// Returns the index up to which the reply of the step acknowledges entries.
+    pub(crate) fn acknowledged(&self) -> Option<u64> {
+        let request = self.request.as_ref().filter(|it| !it.is_vote())?;
+        self.reply.as_ref().filter(|it| it.success == Some(1))?;
+        let entries = request.entries.as_ref().map_or(0, Vec::len);
+        Some(u64::try_from(request.index?).ok()? + entries as u64)
+    }
+
+    /// Returns whether a follower has and commits what it acknowledges in this step, or lacks the entry at which it
+    /// refuses and gives no hint.
+    pub(crate) fn answers_rightly(&self) -> bool {
+        let (Some(request), Some(reply), Some(last)) =
+            (&self.request, &self.reply, self.last_index())
+        else {
+            return false;
+        };
+        match self.acknowledged() {
+            Some(index) => {
+                index <= last && self.commit >= request.commit.min(Some(index.cast_signed()))
+            }
+            None => {
+                self.is_refused()
+                    && request.index > Some(last.cast_signed())
+                    && !request.is_vote()
+                    && reply.numbers().count() == 1
+            }
+        }
+    }
+
     /// Returns the last statement that has changed the first of some things which the step has
     /// changed; or else the function that takes the step.
     pub(crate) fn places(&self, step: &ScriptStep, things: &[&str]) -> Vec<Change> {
@@ -189,6 +222,14 @@ pub(crate) struct Message {
 impl Message {
     pub(crate) fn is_vote(&self) -> bool {
         self.method.to_lowercase().contains("vote")
+    }
+
+    /// Returns the fields that are numbers, with the solution's names.
+    pub(crate) fn numbers(&self) -> impl Iterator<Item = (&str, i64)> {
+        let fields = self.text.trim_matches(['{', '}']).split(' ');
+        fields
+            .filter_map(|it| it.split_once(':'))
+            .filter_map(|(name, it)| Some((name, it.parse().ok()?)))
     }
 
     pub(crate) fn is_snapshot(&self) -> bool {

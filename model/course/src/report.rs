@@ -52,7 +52,7 @@ pub struct StageReport {
     stage: Stage,
     /// The result.
     pub verdict: Verdict,
-    pub(crate) searches: Vec<Searched>,
+    searches: Vec<Searched>,
     pub(crate) random_runs: u64,
     /// What was seen, and could not be shown by a run.
     doubt: Option<String>,
@@ -63,7 +63,7 @@ pub struct StageReport {
 }
 
 /// How far a search came.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Searched {
     #[serde(flatten)]
     plan: Plan,
@@ -212,6 +212,15 @@ impl SolutionReport {
             if it.complete { !it.plan.covers(plan) } else { it.plan.terms > plan.terms }
         };
         self.stages[plan.stage() as usize].searches.iter().all(adds)
+    }
+
+    /// Enters a search. One with crashes that has ended has taken all runs without a crash too.
+    pub(crate) fn add(&mut self, searched: Searched) {
+        let Searched { plan, complete, .. } = searched;
+        if complete && plan.crashes && plan.commands > 0 && self.is_open(Stage::Replication) {
+            self.stage(Stage::Replication).searches.push(searched.clone());
+        }
+        self.stage(plan.stage()).searches.push(searched);
     }
 
     /// Keeps a stage from holding.
@@ -414,22 +423,23 @@ impl StageReport {
 mod tests {
     use super::{Duration, Path, Plan, Profile, Searched, SolutionReport, Stage, Verdict};
 
-    /// Returns the verdict of 3C after one search that has ended.
-    fn of_crashes(accepts_commands: bool, commands: u8) -> Verdict {
+    /// Returns the verdicts of 3B and 3C after one search with crashes.
+    fn of_crashes(accepts_commands: bool, commands: u8, complete: bool) -> [Verdict; 2] {
         let mut profile = Profile::default();
         (profile.features.crashes, profile.features.commands) = (true, accepts_commands);
         let mut report = SolutionReport::new(Path::new(""), &profile, &Stage::ALL, true);
         let plan = Plan::of(Stage::Crashes, 2, commands);
-        let searched = Searched { plan, complete: true, states: 1, seconds: 0.0, obstacle: None };
-        report.stage(Stage::Crashes).searches.push(searched);
-        report.conclude(Duration::ZERO, false).stage(Stage::Crashes).verdict
+        report.add(Searched { plan, complete, states: 1, seconds: 0.0, obstacle: None });
+        let stages = report.conclude(Duration::ZERO, false).stages;
+        [stages[1].verdict, stages[2].verdict]
     }
 
     #[test]
-    fn crashes_hold_only_by_a_search_with_a_command() {
-        assert_eq!(of_crashes(true, 1), Verdict::Holds);
-        assert_eq!(of_crashes(true, 0), Verdict::Incomplete);
-        assert_eq!(of_crashes(false, 0), Verdict::NotYet);
+    fn crashes_and_replication_hold_only_by_a_search_with_a_command_that_has_ended() {
+        assert_eq!(of_crashes(true, 1, true), [Verdict::Holds; 2]);
+        assert_eq!(of_crashes(true, 1, false), [Verdict::Incomplete; 2]);
+        assert_eq!(of_crashes(true, 0, true), [Verdict::Incomplete; 2]);
+        assert_eq!(of_crashes(false, 0, true), [Verdict::NotYet; 2]);
     }
 
     #[test]

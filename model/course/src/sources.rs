@@ -47,6 +47,8 @@ pub(crate) struct Sources {
     is_of_cmu: bool,
     /// Whether its tester takes snapshots from `applyCh` without a call of `CondInstallSnapshot`.
     pub(crate) unasked: bool,
+    /// What its tester gives to a `Make` that has more than the course's four parameters.
+    arguments: Vec<String>,
 }
 
 impl Sources {
@@ -59,10 +61,12 @@ impl Sources {
         let has = |function| own.iter().any(|(_, text)| text.contains(function));
         let is_of_cmu = has(NEW_PEER) && !has(MAKE);
         let (make, rpc) = if is_of_cmu { (NEW_PEER, "rpc") } else { (MAKE, "labrpc") };
-        let unasked = own.iter().any(|(name, text)| {
-            let is_tester = name == "config.go" || text.contains("rfsrv");
-            is_tester && text.contains("SnapshotValid") && !text.contains("CondInstallSnapshot(")
-        });
+        let testers =
+            own.iter().filter(|(name, text)| name == "config.go" || text.contains("rfsrv"));
+        let mut testers = testers.map(|it| &it.1);
+        let arguments = testers.clone().find_map(|it| arguments_of_make(it)).unwrap_or_default();
+        let unasked =
+            testers.any(|it| it.contains("SnapshotValid") && !it.contains("CondInstallSnapshot("));
         // A file that is left out of the build may have another package.
         let own = own.iter().sorted_by_key(|(_, text)| !text.contains(make));
         let heads = own.map(|(_, text)| GoHeader::of(text)).collect_vec();
@@ -78,6 +82,7 @@ impl Sources {
             package: heads.first().map_or("raft", |it| it.package).to_owned(),
             is_of_cmu,
             unasked,
+            arguments,
         };
         let (mut open, mut copied) =
             (vec![(solution.package.clone(), solution.name())], BTreeMap::new());
@@ -100,6 +105,14 @@ impl Sources {
         sources.lacks_modules = listed.is_none();
         listed.into_iter().flatten().for_each(|it| sources.add(it, &copied));
         Ok(sources)
+    }
+
+    /// Returns the solution's `Make` as an expression, where the names of the harness have a prefix.
+    pub(crate) fn make(&self, harness: &str) -> String {
+        match self.arguments.iter().map(|it| format!(", {it:?}")).join("") {
+            none if none.is_empty() => "underTest.Make".to_owned(),
+            arguments => format!("{harness}WithArguments(underTest.Make{arguments})"),
+        }
     }
 
     /// Returns the import and the code by which a solution fits the harness.
@@ -205,6 +218,13 @@ impl Sources {
         !self.libraries.iter().all(|it| it.import().contains(PORCUPINE))
             || own.flat_map(|(_, text)| GoHeader::of(text).imports()).any(|it| it == "time")
     }
+}
+
+/// Returns the arguments of a tester's call of `Make`, if there are more than four.
+fn arguments_of_make(tester: &str) -> Option<Vec<String>> {
+    let call = tester.lines().find_map(|it| it.split_once("= Make(")?.1.rsplit_once(')'))?.0;
+    let arguments = call.split(',').map(|it| it.trim().to_owned()).collect_vec();
+    (arguments.len() > 4 && call.is_ascii()).then_some(arguments)
 }
 
 /// Returns the minor version of Go for the copy of a module, as far as the toolchain has it.

@@ -46,8 +46,13 @@ pub(crate) fn stall(played: &RunRecord, usual: &RunRecord) -> (String, Vec<Chang
     };
     let behind = up.iter().min_by_key(progress).copied();
     let stall = Stall { all, last, up, leader, behind, usual };
-    let ((silence, role), (exchange, ends)) =
+    let ((silence, mut role), (exchange, ends)) =
         (stall.silence().unwrap_or_default(), stall.exchange());
+    // A candidate that gets its votes should win, whoever else is silent.
+    let mut replies = stall.last.iter().filter(|it| it.0.what == StepKind::Reply);
+    if leader.is_none() && !exchange.is_empty() && !replies.any(|it| it.1.is_refused()) {
+        role.clear();
+    }
     (
         format!("The servers stay like this:{}{silence}{exchange}", stall.states()),
         [role, ends].concat(),
@@ -124,11 +129,17 @@ impl Stall<'_> {
     /// Returns the statement by which a leader commits, if a majority has acknowledged the entry of its term in vain.
     fn missed_commit(&self) -> Option<&Change> {
         let (ScriptStep { server, .. }, leader) = self.leader?;
-        let log = leader.log.as_ref()?;
-        let last = leader.snapshot.index + log.len() as u64;
-        let have = leader.match_index.iter().enumerate();
-        let is_due = have.filter(|it| it.0 != *server && *it.1 == last).count()
-            >= (leader.match_index.len() / 2).max(1)
+        let (log, last) = (leader.log.as_ref()?, leader.last_index()?);
+        // Where its matchIndex is not found, the replies tell.
+        let acknowledges = |(step, record): &&Recorded<'_>| {
+            (step.what, step.server) == (StepKind::Reply, *server)
+                && record.acknowledged() == Some(last)
+        };
+        let have = match &leader.match_index[..] {
+            [] => self.last.iter().filter(acknowledges).unique_by(|it| it.0.peer).count(),
+            all => all.iter().enumerate().filter(|it| it.0 != *server && *it.1 == last).count(),
+        };
+        let is_due = have >= (self.usual.start.len() / 2).max(1)
             && log.last()?.term.cast_signed() == leader.term
             && natural(leader.commit) < last;
         let leading = self.usual.steps.iter().flat_map(|it| &it.1).filter(|it| it.leads && is_due);
@@ -142,15 +153,16 @@ impl Stall<'_> {
             (it.0.what, it.0.server, &it.0.method) == (StepKind::Request, *peer, method)
         };
         let handler = self.all.iter().rfind(is_handler);
+        let follower = handler.map(|it| it.1);
         let handler = |things| handler.map_or_else(Vec::new, |it| it.1.places(it.0, things));
         let (asked, answer) = (record.request.clone().unwrap_or_default(), &record.reply);
-        let last = record.log.as_ref().map(|it| record.snapshot.index + it.len() as u64);
+        let last = record.last_index();
         let hint = answer.as_ref().and_then(|it| it.hint).filter(|it| *it > 0);
         let missed_commit = Vec::from_iter(self.missed_commit().cloned());
         // The goroutine of a call may hand its reply to another one.
         let refusals = self.all.iter().filter(|it| it.0.server == *server && it.1.is_refused());
         let retreat = refusals.filter(|it| it.0.what == StepKind::Reply && it.1.leads);
-        let retreat = retreat.filter_map(|it| it.1.changes.get("next")?.last()).next_back();
+        let retreat = retreat.filter_map(|it| it.1.changes.get("set next")?.last()).next_back();
         let retreat = retreat.filter(|_| record.is_refused() && !asked.is_vote());
         let caller = retreat.map_or_else(|| record.places(step, &[]), |it| vec![it.clone()]);
         match (self.leader, self.behind) {
@@ -189,6 +201,7 @@ impl Stall<'_> {
             }
             // It does not follow a hint.
             _ if record.is_refused() && hint.is_some() && hint <= asked.index => caller,
+            _ if follower.is_some_and(StepRecord::answers_rightly) => caller,
             _ => [handler(&["decision"]), caller].concat(),
         }
     }

@@ -62,11 +62,11 @@ const TASKS: &[(Task, u32)] = &[
     (Task::Pursue, 12),
     (Task::Walk(Snapshots, 3), 6),
     (Task::KeyValue, 50),
-    (Task::Search(Plan::of(Elections, 2, 0)), 10),
     (Task::Search(Plan::of(Elections, 1, 0)), 24),
+    (Task::Search(Plan::of(Crashes, 1, 1)), 34),
     (Task::Search(Plan::of(Replication, 1, 1)), 24),
-    (Task::Search(Plan::of(Crashes, 1, 1)), 28),
     (Task::Search(Plan::of(Snapshots, 1, 1)), 50),
+    (Task::Search(Plan::of(Elections, 2, 0)), 10),
     (Task::Pursue, 50),
     (Task::Walk(Snapshots, 3), 12),
     (Task::Walk(Snapshots, 5), 3),
@@ -293,7 +293,7 @@ impl<'c> Tasks<'c> {
                 plan.heartbeats != former
             };
             if !again || deadline.is_over() {
-                self.report.stage(stage).searches.push(searched);
+                self.report.add(searched);
                 return Ok(None);
             }
         }

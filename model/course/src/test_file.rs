@@ -16,6 +16,8 @@ pub(crate) struct TestFile<'t> {
     pub(crate) package: &'t str,
     /// The line for a shell that runs it.
     pub(crate) command: &'t str,
+    /// The solution's `Make`, as an expression.
+    pub(crate) make: &'t str,
     pub(crate) profile: &'t Profile,
     pub(crate) script: &'t Script,
     /// A comment for each step.
@@ -27,7 +29,7 @@ pub(crate) struct TestFile<'t> {
 impl TestFile<'_> {
     /// Returns the file for a solution with this import path. It has a package of its own, so no name can clash.
     pub(crate) fn text(&self, import: &str) -> String {
-        let TestFile { package, command, failure, .. } = *self;
+        let TestFile { package, command, make, failure, .. } = *self;
         let Profile { polls_votes, unasked, .. } = self.profile;
         let Script { servers, seed, steps } = self.script;
         let steps = steps
@@ -37,7 +39,7 @@ impl TestFile<'_> {
             .join("");
         let body = format!(
             "\tconst servers, seed = {servers}, {seed}
-\tReplay(t, Solution{{Make: underTest.Make, PollsVotes: {polls_votes}, Unasked: {unasked}}}, servers, seed, []Step{{
+\tReplay(t, Solution{{Make: {make}, PollsVotes: {polls_votes}, Unasked: {unasked}}}, servers, seed, []Step{{
 {steps}\t}})"
         );
         Frame { beside: "raft.go", command, package, import, failure }

@@ -48,6 +48,11 @@ fn a_snapshot_that_moves_the_service_backwards_is_found() {
 }
 
 #[test]
+fn a_late_snapshot_that_drops_acknowledged_entries_is_found() {
+    is_found_and_explained("drops-its-log-at-a-repeated-snapshot");
+}
+
+#[test]
 fn a_cluster_that_is_stuck_is_shown_with_the_exchange_that_repeats() {
     is_found_and_explained("never-goes-back");
 }

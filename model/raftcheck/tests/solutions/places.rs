@@ -130,7 +130,7 @@ fn a_hint_that_is_not_followed_leads_to_the_leader_alone() {
             "\tprev := args.PrevLogIndex",
             "prev := args.PrevLogIndex; reply.ConflictIndex = 1",
         );
-    assert_eq!(look_at(&course, "3B", "what follows the call in call.func1"), ["what"]);
+    assert_eq!(look_at(&course, "3B", "rf.nextIndex[peer] = prev + 1"), ["replicate"]);
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn a_panic_of_a_new_leader_leads_to_the_election_that_keeps_its_next_index() {
         "rf.nextIndex = slices.Repeat([]int{rf.last() + 1}, len(rf.peers))",
         "if rf.nextIndex == nil {\nrf.nextIndex = slices.Repeat([]int{rf.last() + 1}, len(rf.peers))\n}",
     );
-    assert!(look_at(&course, "3B", "no-panic").contains(&"lead".to_owned()));
+    assert_eq!(look_at(&course, "3B", "no-panic")[0], "lead");
 }
 
 #[test]
@@ -229,4 +229,71 @@ fn a_vote_that_is_a_pointer_is_lost_where_it_becomes_nil() {
         .edit(RAFT, "= args.CandidateId, true", "= &args.CandidateId, true")
         .edit(RAFT, "\trf.role = follower\n", "\trf.role = follower\n\trf.votedFor = nil\n");
     assert_eq!(look_at(&course, "3A", "but votedFor is -1"), ["follows"]);
+}
+
+#[test]
+fn a_hint_outside_of_the_log_is_marked_where_it_is_given() {
+    let course = Course::correct()
+        .edit(RAFT, "\tSuccess bool", "Success bool; ConflictIndex int")
+        .edit(
+            RAFT,
+            "\tprev := args.PrevLogIndex",
+            "prev := args.PrevLogIndex; reply.ConflictIndex = prev + 9",
+        )
+        .edit(RAFT, "max(prev, rf.matchIndex[peer]+1)", "reply.ConflictIndex");
+    assert_eq!(look_at(&course, "3B", "refuses with ConflictIndex"), ["AppendEntries"]);
+}
+
+#[test]
+fn a_follower_that_acknowledges_rightly_is_not_blamed_for_a_stall() {
+    let course = Course::correct().edit(RAFT, "matchIndex", "known").edit(
+        RAFT,
+        "n > rf.commitIndex && rf.termAt(n)",
+        "n > rf.commitIndex && n < rf.commitIndex+4 && rf.termAt(n)",
+    );
+    assert_eq!(look_at(&course, "3B", "from countReplicas"), ["commit"]);
+}
+
+#[test]
+fn entries_in_a_form_that_is_not_known_get_no_mark() {
+    let packs = "package raft\nfunc pack(log []Entry) []byte { return encode(stored{Log: append([]Entry{{}}, log...)}) }\n";
+    let course = Course::correct()
+        .edit(RAFT, "\tEntries                                       []Entry", "Packed []byte")
+        .edit(RAFT, "rf.commitIndex, entries}", "rf.commitIndex, pack(entries)}")
+        .edit(RAFT, "args.Entries", "decode(args.Packed).Log[1:]")
+        .edit(
+            RAFT,
+            "CommandIndex: rf.lastApplied,",
+            "CommandIndex: rf.lastApplied + rf.lastApplied/3,",
+        )
+        .with("src/raft/pack.go", packs);
+    assert_eq!(look_at(&course, "3B", "applied-in-order"), ["applier"]);
+}
+
+#[test]
+fn votes_that_come_as_calls_of_their_own_get_no_mark() {
+    let answers = r#"package raft
+        type Answer struct{ Term, From int }
+        func (rf *Raft) AskForVote(args *VoteArgs, _ *struct{}) {
+            reply := new(VoteReply)
+            if rf.RequestVote(args, reply); reply.VoteGranted {
+                go rf.peers[args.CandidateId].Call("Raft.TakeVote", &Answer{reply.Term, rf.me}, &struct{}{})
+            }
+        }
+        func (rf *Raft) TakeVote(args *Answer, _ *struct{}) {
+            rf.mu.Lock()
+            defer rf.mu.Unlock()
+            if args.Term != rf.currentTerm || rf.role != candidate { return }
+            if rf.got[args.From] = args.Term; rf.won() { rf.lead() }
+        }
+        func (rf *Raft) won() bool {
+            n := 1
+            for _, term := range rf.got { if term == rf.currentTerm { n++ } }
+            return n > len(rf.peers)/2
+        }"#;
+    let course = Course::with_mistake("follower-forgets-its-vote")
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; got [5]int")
+        .edit(RAFT, "\"Raft.RequestVote\", args, reply,", "\"Raft.AskForVote\", args, &struct{}{},")
+        .with("src/raft/answers.go", answers);
+    assert_eq!(look_at(&course, "3A", "election-safety"), ["follows"]);
 }

@@ -396,6 +396,17 @@ fn its_test_shows_two_leaders(folder: &Path, package: &str) {
 }
 
 #[test]
+fn further_parameters_of_make_get_what_the_tester_gives_them() {
+    let tester = "package raft\nfunc start(i int, name string, saved *Persister, applyCh chan ApplyMsg) {\n\
+        ends := (&Raft{}).peers\n_ = Make(ends, -7, i, saved, applyCh, name)\n}\n";
+    let course = Course::with_mistake("votes-twice")
+        .edit(RAFT, "me int, persister *Persister, applyCh chan ApplyMsg) *Raft {",
+            "group, me int, persister *Persister, applyCh chan ApplyMsg, name string) *Raft {\nif group != -7 { panic(group) }")
+        .with("src/raft/config.go", tester);
+    course.check(&["--stage", "3A"]).expect(1, &["VIOLATED election-safety", "Confirmed"]);
+}
+
+#[test]
 fn the_lab_of_cmu_is_checked_without_crashes() {
     let text = Course::correct().of_cmu().is_checked("3B,3C");
     assert!(text.contains("crashes not yet: nothing is saved"), "{text}");
