@@ -7,7 +7,7 @@ import (
 )
 
 // WithArguments gives a Make with further parameters the course's four. The arguments are those of the call in the
-// solution's tester, as texts. A constant is taken from there, and any other string stays empty.
+// solution's tester, as texts. Only a literal is taken from there: a guess could lead to a false alarm.
 func WithArguments(function any, arguments ...string) any {
 	t := reflect.TypeOf(function)
 	if t.NumIn() != len(arguments) || t.IsVariadic() {
@@ -17,7 +17,7 @@ func WithArguments(function any, arguments ...string) any {
 	fixed := make([]reflect.Value, len(arguments))
 	for i, text := range arguments {
 		value := reflect.New(t.In(i))
-		if json.Unmarshal([]byte(text), value.Interface()) == nil || text == "nil" || t.In(i).Kind() == reflect.String {
+		if json.Unmarshal([]byte(text), value.Interface()) == nil || text == "nil" {
 			fixed[i] = value.Elem()
 		} else {
 			open = append(open, t.In(i))

@@ -20,13 +20,13 @@ type changes map[*server][]change
 
 var (
 	changesLock sync.Mutex
-	changeable  = map[string]meaning{"term": termField, "vote": voteField, "role": roleField, "leads": named(`is_?leader`),
+	changeable  = map[string]meaning{"term": termField, "vote": voteField, "role": roleField, "leads": named(`isleader`),
 		"log": entriesField, "commit": commitField, "match": matchField, "next": nextField, "applied": appliedField,
 		"base": baseField}
 	targetPattern = regexp.MustCompile(`^[^=]*`)
 	wordPattern   = regexp.MustCompile(`\w+`)
 	isApplication = matcher(`^[\w.]*appl[\w.]* ?<-|^(\w+|[\w.]*commit[\w.]*) ?<- ?\S*(msg|\*)|<- ?\S*ApplyMsg\{`)
-	isOfLogs      = matcher(`^\S*(log|entr|match|conflict|up_?to|prev|newer|recent)`)
+	isOfLogs      = matcher(`^\S*(log|entr|match|conflict|upto|prev|newer|recent)`)
 	isRefusal     = matcher(`^\w+\.(success|votegranted) ?= ?false`)
 	isReturn      = matcher(`^return `)
 	isStore       = matcher(`^atomic\.Store`)

@@ -22,7 +22,15 @@ func messageOf(solution Solution) reflect.Type {
 func unknownMake(solution Solution) *obstacle {
 	if t := reflect.TypeOf(solution.Make); t.NumIn() != 4 && (t.NumIn() != 5 || !t.IsVariadic()) || t.In(3).Kind() != reflect.Chan {
 		return &obstacle{"3A", fmt.Sprintf("Make is a %v. The course's takes peers, me, persister and applyCh. "+
-			"For a further parameter, the tester beside it has to give a constant.", t)}
+			"For a further parameter, the tester beside it has to give a literal, such as 0 or nil.", t)}
+	}
+	return nil
+}
+
+// deadlockBeforeElection tells a silent server that has locked itself from one whose elections are not written.
+func deadlockBeforeElection() *obstacle {
+	if waiting := whereabouts(ownStacks(), "(*lock).wait(", "waits for a lock"); waiting != "" {
+		return &obstacle{"3A", "A server calls nobody within five seconds. It looks like a deadlock:" + waiting}
 	}
 	return nil
 }

@@ -73,12 +73,15 @@ func (f field) of(v reflect.Value) (found reflect.Value) {
 // meaning finds the field of a type that stands for something of the paper.
 type meaning func(reflect.Type) field
 
+// plain returns a name as patterns see it.
+func plain(name string) string { return strings.ReplaceAll(name, "_", "") }
+
 func named(pattern string) meaning {
 	name := regexp.MustCompile(`(?i)(^|\.)(` + pattern + `)$`)
 	return memoized(func(t reflect.Type) (best field) {
 		for _, f := range fieldsOf(t) {
 			isSignal := f.typ.Kind() == reflect.Chan || pointee(f.typ).PkgPath() == "sync"
-			if name.MatchString(f.name) && !isSignal && (best.index == nil || len(f.index) < len(best.index)) {
+			if name.MatchString(plain(f.name)) && !isSignal && (best.index == nil || len(f.index) < len(best.index)) {
 				best = f
 			}
 		}
@@ -127,6 +130,6 @@ func (m meaning) number(of reflect.Value) (n int, ok bool) {
 }
 
 var (
-	commitField  = named(`\w*commit+(ed)?_?(index|idx)|commit+(ed)?|leadercommit`).or(named(`\w*commit\w*(ptr|id|ind|pos|len|length)`))
+	commitField  = named(`\w*commit+(ed)?(index|idx)|commit+(ed)?|leadercommit`).or(named(`\w*commit\w*(ptr|id|ind|pos|len|length)`))
 	successField = named(`\w*(success|grant(ed)?)|accept(ed)?|agree|ok|(is)?voted?`)
 )

@@ -13,28 +13,31 @@ import (
 
 // What solutions call the things of Figure 2.
 var (
-	voteField      = named(`voted?_?(for|to)|vote`)
-	roleField      = named(`(cur|current|raft|server|node)?_?(state|role|status)|identity`)
-	matchField     = named(`match(ed)?_?(index|idx)(es)?`).or(named(`\w*match\w*`))
-	nextField      = named(`next_?(index|idx)(es)?`).or(named(`next_?(ind|ptr|log|ent|pos)?\w?s?`))
-	appliedField   = named(`last_?applied(index|idx)?|appl(y|ied)_?(index|idx)?`)
-	baseTermField  = named(`\w*(included?|snap(shot)?)_?(log)?_?term`)
-	baseField      = named(`(last_?)?(included?|snap(shot(ted)?)?_?(last)?_?(included?)?)_?(log)?_?(index|idx)`).or(named(`(log)?_?(base|offset|(base|first|start)_?(log)?_?(index|idx))`))
-	termField      = named(`(cur+|current|leader|candidate|follower|reply|response)?_?term_?(id|num|number|no)?`)
+	voteField      = named(`voted?(for|to)|vote`)
+	roleField      = named(`(cur|current|raft|server|node)?(state|role|status)|identity`)
+	matchField     = named(`match(ed)?(index|idx)(es)?`).or(named(`\w*match\w*`))
+	nextField      = named(`next(index|idx)(es)?`).or(named(`next(ind|ptr|log|ent|pos)?\w?s?`))
+	appliedField   = named(`lastapplied(index|idx)?|appl(y|ied)(index|idx)?`)
+	baseTermField  = named(`\w*(included?|snap(shot)?)(log)?term`)
+	baseField      = named(`(last)?(included?|snap(shot(ted)?)?(last)?(included?)?)(log)?(index|idx)`).or(named(`(log)?(base|offset|(base|first|start)(log)?(index|idx))`))
+	termField      = named(`(cur+|current|leader|candidate|follower|reply|response)?term(id|num|number|no)?`)
 	entryTermField = named(`\w*term\w*`)
-	indexField     = named(`\w*(last|prev?|previous)_?(log|included?)?_?(index|idx)`)
+	indexField     = named(`\w*(last|prev?|previous)(log|included?)?\.?(index|idx)`)
 	hintField      = named(`(conflict\w*|x|first\w*|next\w*)(index|idx)`)
-	logTermField   = named(`\w*(last|prev?|previous)_?(log|included?)?_?term`)
+	logTermField   = named(`\w*(last|prev?|previous)(log|included?)?\.?term`)
+	// A log of its own type may keep entries beyond its end.
+	endField = named(`\w*log\w*\.last(log)?(index|idx)`)
 
-	leaderOnly = matcher(`(next|match(ed)?)_?(index|idx)(es)?$`)
+	leaderOnly = matcher(`(next|match(ed)?)(index|idx)(es)?$`)
 	isLogName  = matcher(`log|entr`)
 	// Timers are inputs, and need not be part of a state.
-	isIncidental = matcher(`time|elapsed|tick($|[^e]|er)|deadline|heart_?beat|expire|interval|logger|^dead$|^me$`)
-	isTag        = matcher(`^(rpc|trace|event|request|req|msg|debug)_?id$|time(stamp)?$|^createts$`)
+	isIncidental = matcher(`time|elapsed|tick($|[^e]|er)|deadline|heartbeat|expire|interval|logger|^dead$|^me$`)
+	isTag        = matcher(`^(rpc|trace|event|request|req|msg|debug)id$|time(stamp)?$|^createts$`)
 )
 
 func matcher(pattern string) func(string) bool {
-	return memoized(regexp.MustCompile("(?i)" + pattern).MatchString)
+	compiled := regexp.MustCompile("(?i)" + pattern)
+	return memoized(func(text string) bool { return compiled.MatchString(plain(text)) })
 }
 
 // isMachinery reports whether a type holds nothing of the protocol.
@@ -108,6 +111,9 @@ func (p *profile) log(s *server) (base raftdriver.Position, entries []raftdriver
 		base.Term, entries = cmp.Or(base.Term, entries[0].Term), entries[1:]
 	} else if len(entries) > 0 && entries[0].Command == "nil" { // it stands for a snapshot that is lost
 		return base, nil
+	}
+	if end, _ := endField.number(reflect.ValueOf(s.raft)); p.ShowsEnd && end >= int(base.Index) {
+		entries = entries[:min(len(entries), end-int(base.Index))]
 	}
 	return base, entries
 }

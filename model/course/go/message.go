@@ -8,10 +8,10 @@ import (
 
 // What the years and the universities call the fields of ApplyMsg.
 var (
-	isCommandField     = named(`(command|cmd|entry|log)?_?valid|is_?(command|cmd|valid)`)
-	isSnapshotField    = named(`snapshot_?valid|(use|is)_?snapshot`)
-	commandIndexField  = named(`(command|cmd)_?(index|idx)`)
-	plainIndexField    = named(`(log|entry|apply|applied|commit)?_?(index|idx)`).or(named(`(command|cmd)_?id`))
+	isCommandField     = named(`(command|cmd|entry|log)?valid|is(command|cmd|valid)`)
+	isSnapshotField    = named(`snapshotvalid|(use|is)snapshot`)
+	commandIndexField  = named(`(command|cmd)(index|idx)`)
+	plainIndexField    = named(`(log|entry|apply|applied|commit)?(index|idx)`).or(named(`(command|cmd)id`))
 	snapshotIndexField = named(`Snapshot(Index|Idx)`).or(named(`SnapshotId`))
 	snapshotTermField  = named(`SnapshotTerm`)
 

@@ -18,6 +18,7 @@ type profile struct {
 	Elections bool `json:"elections"`
 	// Whether the fields that were found by their names hold what the paper's would.
 	ShowsLog      bool `json:"shows_log"`
+	ShowsEnd      bool `json:"shows_end"`
 	ShowsVote     bool `json:"shows_vote"`
 	ShowsMatch    bool `json:"shows_match"`
 	ShowsBase     bool `json:"shows_base"`
@@ -53,6 +54,7 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 	p.Shared = sharedGoroutine(func() { fresh(p.Solution) })
 	c := fresh(p.Solution)
 	if p.probeElection(c); !p.Elections {
+		c.clocks[1].run(func() { p.Obstacle = deadlockBeforeElection() })
 		return nil
 	}
 	c = fresh(p.Solution)
@@ -79,6 +81,8 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 		return c.failure
 	}
 	p.ShowsLog, p.OtherSnapshots = p.showsLog(leader), otherSnapshots(leader)
+	end, _ := endField.number(reflect.ValueOf(leader.raft))
+	p.ShowsEnd = p.ShowsLog && end == len(c.promises) && end == p.commit(leader)
 	p.ShowsMatch = p.ShowsLog && slices.Max(append(indexes(leader, matchField), 0)) == p.commit(leader)
 	if p.Snapshots = p.OtherSnapshots == ""; p.Snapshots {
 		report(p)

@@ -90,10 +90,9 @@ pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
     let stands_still = matches!(damage, Damage::Deadlock | Damage::BusyLoop);
     let mut requests = played.steps.iter().flat_map(|it| &it.1).flat_map(|it| &it.sent);
     let lacks_terms = requests.any(|it| it.is_vote() && it.term.is_none());
-    // With empty replies, the answers are calls of their own.
-    let mut records = played.steps.iter().flat_map(|it| &it.1);
-    let lacks_replies =
-        records.any(|it| it.reply.as_ref().is_some_and(|it| it.text == "{}" && !it.is_snapshot()));
+    // An empty reply to a request for a vote means that answers are calls of their own.
+    let mut replies = played.steps.iter().filter_map(|it| it.1.as_ref()?.reply.as_ref());
+    let lacks_replies = replies.any(|it| it.is_vote() && it.text == "{}");
     if stands_still || lacks_terms || lacks_replies || played.start.iter().any(|it| it.term < 0) {
         return causes;
     }
@@ -377,19 +376,24 @@ impl Judged<'_> {
 
     /// A leader is right to go on where a refusal of its term tells it to. Returns the step that has refused.
     fn wrong_hint(&self, past: &[Judged<'_>], next: u64) -> Option<Cause> {
-        let statement = &self.record.changes.get("next")?.last()?.statement;
-        let is_current = self.record.request.as_ref()?.term == Some(self.record.term);
-        let refusal =
-            self.record.reply.as_ref().filter(|_| self.record.is_refused() && is_current)?;
+        let Change { statement, place } = self.record.changes.get("next")?.last()?;
+        let (request, refusal) = (self.record.request.as_ref()?, self.record.reply.as_ref()?);
+        let is_current = request.term == Some(self.record.term) && refusal.term <= request.term;
+        let handler = self.request(past).filter(|_| self.record.is_refused() && is_current)?;
+        // The true length of a log is no wrong hint, unless the request begins in the snapshot.
+        let last = handler.record.last_index()?;
+        let is_length = |hint| {
+            (last..=last + 1).contains(&hint)
+                && natural(request.index) >= handler.record.snapshot.index
+        };
         let (name, hint) = refusal.numbers().find(|(name, hint)| {
             statement.contains(&format!(".{name}"))
-                && [*hint, hint.saturating_add(1)].map(|it| natural(Some(it))).contains(&next)
+                && (*hint..=hint.saturating_add(1)).contains(&next)
+                && !is_length(*hint)
         })?;
         let clause = format!(
-            "it refuses with {name} {hint}. At step {}, that takes nextIndex out of the leader's log",
-            self.number
+            "it refuses with {name} {hint}. Its leader follows that out of its own log, in {place}"
         );
-        let handler = self.request(past)?;
         Some(handler.at(O::LeaderSendsItsLog, "send-from-log", &clause, handler.places(&[])))
     }
 
@@ -521,10 +525,11 @@ impl Judged<'_> {
 
     /// Judges `lastApplied`, and what the service has got.
     fn applied(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        let (has, shown) = (
-            self.record.commands.len() as u64,
-            self.record.last_applied.map(|it| natural(Some(it))),
-        );
+        // Some solutions have the field, and count elsewhere.
+        let mut records = self.played.steps.iter().flat_map(|it| &it.1);
+        let is_used = records.any(|it| it.last_applied > Some(0));
+        let shown = self.record.last_applied.filter(|_| is_used).map(|it| natural(Some(it)));
+        let has = self.record.commands.len() as u64;
         let former = past.iter().rfind(|it| it.step.server == self.step.server).map(|it| it.record);
         let is_disorder =
             matches!(self.damage, Damage::AppliedOutOfOrder | Damage::SnapshotGoesBack);

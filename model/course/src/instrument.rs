@@ -47,10 +47,12 @@ fn has_plain_call(text: &str) -> bool {
         && calls.exactly_one().is_ok_and(|it| it.starts_with(CALL) && it.matches(',').count() == 2)
 }
 
-/// Turns the standard logger's exits into panics, which show their stacks.
+/// Turns exits, also the standard logger's, into panics, which show their stacks.
 fn without_exits(text: &str) -> String {
     let is_standard = text.lines().any(|it| ["\"log\"", "import \"log\""].contains(&it.trim()));
-    if is_standard { text.replace("\tlog.Fatal", "\tlog.Panic") } else { text.to_owned() }
+    let text =
+        text.replace("\tos.Exit(", "\t_ = os.Exit; func(int) { panic(\"a call of os.Exit\") }(");
+    if is_standard { text.replace("\tlog.Fatal", "\tlog.Panic") } else { text }
 }
 
 /// Makes each sleep longer by the number of its line, in nanoseconds. Timers that run out together do so in a random

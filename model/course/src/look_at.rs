@@ -25,10 +25,8 @@ pub(crate) fn look_at(
         }
         Damage::Panic => of_panic(played, &failure.text),
         Damage::WrongResultOfStart => Change::at("Start"),
-        Damage::TwoLeaders => {
-            of_lost_vote(played).unwrap_or_else(|| last_change(played, &["role", "leads"]))
-        }
-        _ => of_lost_entry(played).unwrap_or_else(|| last_change(played, &["commit", "applyCh"])),
+        Damage::TwoLeaders => of_lost_vote(played).unwrap_or_else(|| of_second_leader(played)),
+        _ => of_lost_entry(played).unwrap_or_default(),
     });
     let has_statement = |of: &Change| {
         places.iter().any(|it| !it.statement.is_empty() && it.function() == of.function())
@@ -41,18 +39,23 @@ pub(crate) fn look_at(
     telling.unique().map(line).collect()
 }
 
-fn last_change(played: &RunRecord, things: &[&str]) -> Vec<Change> {
+fn of_second_leader(played: &RunRecord) -> Vec<Change> {
     let last = played.steps.last().and_then(|(step, record)| Some((step, record.as_ref()?)));
-    last.map_or_else(Vec::new, |(step, record)| record.places(step, things))
+    last.map_or_else(Vec::new, |(step, record)| record.places(step, &["role", "leads"]))
 }
 
-/// Returns the first statement that frees a vote within its term.
+/// Returns the first statement that frees a vote within its term, or the one whose vote a crash finds unsaved.
 fn of_lost_vote(played: &RunRecord) -> Option<Vec<Change>> {
-    let mut votes = BTreeMap::new();
+    let mut voters = BTreeMap::new();
     played.steps.iter().find_map(|(step, record)| {
-        let record = record.as_ref()?;
-        let had = votes.insert((step.server, record.term), record.voted_for?)?;
-        (had >= 0 && record.voted_for < Some(0)).then(|| record.places(step, &["vote"]))
+        let (record, key) = record.as_ref().map(|it| (it, (step.server, it.term)))?;
+        if record.voted_for? >= 0 {
+            voters.entry(key).or_insert((step, record));
+            return None;
+        }
+        let (at, voter) = voters.get(&key)?;
+        let is_unsaved = step.what == StepKind::Crash && !voter.changes.contains_key("saved vote");
+        Some(if is_unsaved { voter.places(at, &["vote"]) } else { record.places(step, &["vote"]) })
     })
 }
 
@@ -75,7 +78,10 @@ fn of_lost_entry(played: &RunRecord) -> Option<Vec<Change>> {
 /// A server may panic in the step in which it wins again, at a `nextIndex` of its last leadership. That step has no
 /// record. Returns the statement by which it has won before.
 fn of_kept_next_index(played: &RunRecord) -> Option<Vec<Change>> {
-    let (last, _) = played.steps.last().filter(|it| it.0.what != StepKind::Request)?;
+    let (last, _) = played
+        .steps
+        .last()
+        .filter(|it| it.0.what == StepKind::Reply && it.0.method.to_lowercase().contains("vote"))?;
     let own = played.steps.iter().rev().filter(|it| it.0.server == last.server);
     let own = own.filter_map(|it| Some((&it.0, it.1.as_ref()?)));
     let (_, former) = own.clone().next().filter(|it| !it.1.leads)?;

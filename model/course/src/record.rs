@@ -113,17 +113,19 @@ impl StepRecord {
         else {
             return false;
         };
-        match self.acknowledged() {
-            Some(index) => {
-                index <= last && self.commit >= request.commit.min(Some(index.cast_signed()))
+        let is_of_entries = !request.is_vote() && !request.is_snapshot();
+        is_of_entries
+            && reply.term.is_none_or(|it| it == self.term)
+            && match self.acknowledged() {
+                Some(index) => {
+                    index <= last && self.commit >= request.commit.min(Some(index.cast_signed()))
+                }
+                None => {
+                    self.is_refused()
+                        && request.index > Some(last.cast_signed())
+                        && reply.text.matches(':').count() <= 2
+                }
             }
-            None => {
-                self.is_refused()
-                    && request.index > Some(last.cast_signed())
-                    && !request.is_vote()
-                    && reply.numbers().count() == 1
-            }
-        }
     }
 
     /// Returns the last statement that has changed the first of some things which the step has
@@ -166,11 +168,11 @@ impl StepRecord {
     }
 
     /// Returns the last decision about logs that the handler of a request has left to another function, or else the
-    /// refusal of another goroutine.
+    /// refusal in another function.
     fn decision(&self, step: &ScriptStep) -> Option<Vec<Change>> {
         let all = |thing| self.changes.get(thing).into_iter().flatten();
         let is_asked = |it: &&Change| it.functions()[1..].contains(&step.method.as_str());
-        let is_apart = |it: &&Change| !it.functions().contains(&step.method.as_str());
+        let is_apart = |it: &&Change| it.function() != step.method;
         let refusal = all("refusal").find(is_apart).filter(|_| self.is_refused());
         let last = all("decision").rfind(is_asked).or(refusal)?;
         (step.what == StepKind::Request).then(|| vec![last.clone()])
@@ -224,8 +226,8 @@ impl Message {
         self.method.to_lowercase().contains("vote")
     }
 
-    /// Returns the fields that are numbers, with the solution's names.
-    pub(crate) fn numbers(&self) -> impl Iterator<Item = (&str, i64)> {
+    /// Returns the fields that are natural numbers, with the solution's names.
+    pub(crate) fn numbers(&self) -> impl Iterator<Item = (&str, u64)> {
         let fields = self.text.trim_matches(['{', '}']).split(' ');
         fields
             .filter_map(|it| it.split_once(':'))

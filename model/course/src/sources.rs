@@ -222,7 +222,8 @@ impl Sources {
 
 /// Returns the arguments of a tester's call of `Make`, if there are more than four.
 fn arguments_of_make(tester: &str) -> Option<Vec<String>> {
-    let call = tester.lines().find_map(|it| it.split_once("= Make(")?.1.rsplit_once(')'))?.0;
+    let mut code = tester.lines().filter_map(|it| it.split("//").next());
+    let call = code.find_map(|it| it.split_once("= Make(")?.1.rsplit_once(')'))?.0;
     let arguments = call.split(',').map(|it| it.trim().to_owned()).collect_vec();
     (arguments.len() > 4 && call.is_ascii()).then_some(arguments)
 }

@@ -49,14 +49,19 @@ pub(crate) fn stall(played: &RunRecord, usual: &RunRecord) -> (String, Vec<Chang
     let ((silence, mut role), (exchange, ends)) =
         (stall.silence().unwrap_or_default(), stall.exchange());
     // A candidate that gets its votes should win, whoever else is silent.
+    let states = format!("The servers stay like this:{}", stall.states());
+    if let Some((step, record)) = stall.hasty_candidate() {
+        let text = format!(
+            "{states}\nS{} begins its next election at a reply, without a timeout.",
+            step.server
+        );
+        return (text, record.places(step, &["term"]));
+    }
     let mut replies = stall.last.iter().filter(|it| it.0.what == StepKind::Reply);
     if leader.is_none() && !exchange.is_empty() && !replies.any(|it| it.1.is_refused()) {
         role.clear();
     }
-    (
-        format!("The servers stay like this:{}{silence}{exchange}", stall.states()),
-        [role, ends].concat(),
-    )
+    (format!("{states}{silence}{exchange}"), [role, ends].concat())
 }
 
 impl Stall<'_> {
@@ -79,6 +84,18 @@ impl Stall<'_> {
         Vec::from_iter(own.find_map(|it| {
             things.iter().find_map(|thing| it.1.changes.get(*thing))?.last().cloned()
         }))
+    }
+
+    /// A candidate that never waits may depose every leader. Returns its step.
+    fn hasty_candidate(&self) -> Option<Recorded<'_>> {
+        let hurries = |(step, record): &Recorded<'_>| {
+            let mut heard = [&record.request, &record.reply].into_iter().flatten();
+            step.what == StepKind::Reply
+                && record.sent.iter().any(Message::is_vote)
+                && record.is_refused()
+                && heard.all(|it| it.is_vote() && it.term.is_some_and(|it| it < record.term))
+        };
+        self.last.iter().copied().rfind(hurries)
     }
 
     /// A timer that has run out in one role may not be started again for the next.

@@ -63,7 +63,7 @@ const TASKS: &[(Task, u32)] = &[
     (Task::Walk(Snapshots, 3), 6),
     (Task::KeyValue, 50),
     (Task::Search(Plan::of(Elections, 1, 0)), 24),
-    (Task::Search(Plan::of(Crashes, 1, 1)), 34),
+    (Task::Search(Plan::of(Crashes, 1, 1)), 26),
     (Task::Search(Plan::of(Replication, 1, 1)), 24),
     (Task::Search(Plan::of(Snapshots, 1, 1)), 50),
     (Task::Search(Plan::of(Elections, 2, 0)), 10),

@@ -94,13 +94,26 @@ impl Evidence<'_> {
     }
 
     fn side(&self) -> String {
-        match self.disorder() {
+        match (self.unset_term(), self.disorder()) {
             _ if !self.is_tapped => NOT_WATCHED.to_owned(),
-            Some(text) => {
+            (Some(field), _) => {
+                format!(
+                    "Raft is at fault: it never sets the field {field} of ApplyMsg, which the service compares."
+                )
+            }
+            (_, Some(text)) => {
                 format!("Raft is at fault, unless the service is meant to cope with this: {text}")
             }
-            None => RAFT_IS_RIGHT.to_owned(),
+            _ => RAFT_IS_RIGHT.to_owned(),
         }
+    }
+
+    /// Returns the field for the term of a command, if the service relies on it and no message has it.
+    fn unset_term(&self) -> Option<&str> {
+        let field =
+            self.events(Kind::Applied).map(|it| it.1.key.as_str()).all_equal_value().ok()?;
+        let compares = |sign| !self.code.places(&[&format!(".{field}"), sign]).is_empty();
+        (!field.is_empty() && (compares("==") || compares("!="))).then_some(field)
     }
 
     fn events(&self, kind: Kind) -> impl DoubleEndedIterator<Item = (usize, &Event)> {

@@ -210,6 +210,14 @@ fn a_command_that_raft_loses_is_not_blamed_on_the_service() {
 }
 
 #[test]
+fn a_term_that_raft_leaves_out_of_its_messages_is_its_fault() {
+    let course = with_append()
+        .edit("src/raft/api.go", "CommandIndex, Snap", "CommandTerm, CommandIndex, Snap")
+        .edit(SERVER, "kv.apply(message)\n", "if message.CommandTerm != 0 { kv.apply(message) }\n");
+    is_found(&course, &["Raft is at fault: it never sets the field CommandTerm"]);
+}
+
+#[test]
 fn a_log_that_outgrows_its_limit_is_found() {
     let course = with_append().edit(
         SERVER,

@@ -140,7 +140,7 @@ fn elections_hold_while_the_rest_is_not_yet_written() {
         )
         .edit(RAFT, "rf.persister.Save(data, rf.snapshot)", "_ = data");
     let stages = [
-        "elections HOLDS 3 servers, 2 terms, no late replies: all",
+        "elections HOLDS 3 servers, 1 term, no late replies: all",
         "replication not yet",
         "crashes not yet",
         "snapshots not yet",

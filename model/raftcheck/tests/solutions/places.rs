@@ -18,11 +18,13 @@ fn a_deadlock_leads_to_the_goroutine_that_holds_the_lock() {
 }
 
 #[test]
-fn an_exit_by_the_logger_leads_to_its_caller() {
-    let course = Course::with_mistake("expects-no-late-reply")
-        .edit(RAFT, "{ panic(", "{\n\tlog.Fatal(")
-        .edit(RAFT, "\t\"slices\"", "\t\"log\"\n\t\"slices\"");
-    assert_eq!(look_at(&course, "3A", "Confirmed"), ["replicate"]);
+fn an_exit_leads_to_its_caller() {
+    for (package, exit) in [("log", "log.Fatal("), ("os", "os.Exit(3); print(")] {
+        let course = Course::with_mistake("expects-no-late-reply")
+            .edit(RAFT, "{ panic(", &format!("{{\n\t{exit}"))
+            .edit(RAFT, "\t\"slices\"", &format!("\t{package:?}\n\t\"slices\""));
+        assert_eq!(look_at(&course, "3A", "Confirmed"), ["replicate"]);
+    }
 }
 
 #[test]
@@ -296,4 +298,34 @@ fn votes_that_come_as_calls_of_their_own_get_no_mark() {
         .edit(RAFT, "\"Raft.RequestVote\", args, reply,", "\"Raft.AskForVote\", args, &struct{}{},")
         .with("src/raft/answers.go", answers);
     assert_eq!(look_at(&course, "3A", "election-safety"), ["follows"]);
+}
+
+#[test]
+fn underscores_in_names_and_a_last_applied_that_is_unused_do_not_hide_a_commit_that_falls() {
+    let course = Course::correct()
+        .edit(
+            RAFT,
+            "rf.role = leader\n",
+            "rf.role = leader\n\trf.commitIndex = 0\n\trf.lastApplied = 0\n",
+        )
+        .edit(RAFT, "commitIndex", "commit_index_")
+        .edit(RAFT, "lastApplied", "sent")
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; lastApplied int");
+    assert_eq!(look_at(&course, "3B", "'s commit index falls"), ["lead"]);
+}
+
+#[test]
+fn a_candidate_that_never_waits_leads_to_its_new_term() {
+    let course = Course::correct().edit(
+        RAFT,
+        "\t\t\tif rf.see(reply.Term) == args.Term && rf.role == candidate && reply",
+        "if rf.see(reply.Term) == args.Term && rf.role == candidate && !reply.VoteGranted { rf.campaign() }\n\
+        if rf.currentTerm == args.Term && rf.role == candidate && reply",
+    );
+    let course = course.edit(
+        RAFT,
+        "follower, term, nobody\n",
+        "follower, term, nobody\nrf.timer.Reset(electionTimeout())\n",
+    );
+    assert_eq!(look_at(&course, "3B", "without a timeout")[0], "campaign");
 }

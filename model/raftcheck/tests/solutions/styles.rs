@@ -397,13 +397,36 @@ fn its_test_shows_two_leaders(folder: &Path, package: &str) {
 
 #[test]
 fn further_parameters_of_make_get_what_the_tester_gives_them() {
-    let tester = "package raft\nfunc start(i int, name string, saved *Persister, applyCh chan ApplyMsg) {\n\
-        ends := (&Raft{}).peers\n_ = Make(ends, -7, i, saved, applyCh, name)\n}\n";
+    let tester = "package raft\nfunc start(i int, saved *Persister, applyCh chan ApplyMsg) {\n\
+        ends := (&Raft{}).peers\n// _ = Make(ends, 0, i, saved, applyCh, nil)\n_ = Make(ends, -7, i, saved, applyCh, \"a\")\n}\n";
     let course = Course::with_mistake("votes-twice")
         .edit(RAFT, "me int, persister *Persister, applyCh chan ApplyMsg) *Raft {",
             "group, me int, persister *Persister, applyCh chan ApplyMsg, name string) *Raft {\nif group != -7 { panic(group) }")
         .with("src/raft/config.go", tester);
     course.check(&["--stage", "3A"]).expect(1, &["VIOLATED election-safety", "Confirmed"]);
+}
+
+#[test]
+fn a_server_that_locks_itself_before_its_first_call_is_not_taken_for_unwritten() {
+    Course::correct()
+        .edit(RAFT, "\t\t\trf.campaign()", "rf.mu.Lock(); rf.campaign()")
+        .edit(RAFT, "(int, bool) {\n\trf.mu.Lock()\n\tdefer rf.mu.Unlock()", "(int, bool) {")
+        .check(&[])
+        .expect(6, &["It looks like a deadlock: ticker (raft.go:"]);
+}
+
+#[test]
+fn entries_beyond_the_end_that_a_log_names_are_no_part_of_it() {
+    let keeps = "package raft\ntype Log struct { Entries []Entry; LastIndex int }\n\
+        func (l *Log) show(base int, log []Entry) {\n\
+        if n := copy(l.Entries, log); n < len(log) { l.Entries = append(l.Entries, log[n:]...) }\n\
+        l.LastIndex = base + len(log) - 1\n}\n";
+    let course = Course::with_mistake("truncates-without-a-conflict")
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; raftLog Log")
+        .edit(RAFT, "persist() {\n", "persist() {\nrf.raftLog.show(rf.base, rf.log)\n")
+        .with("src/raft/log.go", keeps);
+    let said = course.check(&["--stage", "3B", "--time-limit", "5m"]);
+    said.expect(1, &["follower-keeps-what-agrees"]);
 }
 
 #[test]
