@@ -50,8 +50,7 @@ fn has_plain_call(text: &str) -> bool {
 /// Turns exits, also the standard logger's, into panics, which show their stacks.
 fn without_exits(text: &str) -> String {
     let is_standard = text.lines().any(|it| ["\"log\"", "import \"log\""].contains(&it.trim()));
-    let text =
-        text.replace("\tos.Exit(", "\t_ = os.Exit; func(int) { panic(\"a call of os.Exit\") }(");
+    let text = text.replace("\tos.Exit(", "\tpanic(\"a call of os.Exit\"); os.Exit(");
     if is_standard { text.replace("\tlog.Fatal", "\tlog.Panic") } else { text }
 }
 

@@ -466,7 +466,7 @@ impl Evidence<'_> {
         } else if !self.is_tapped {
             NOT_WATCHED.to_owned()
         } else if late(Kind::Applied).any(|it| Some(it.server) == leader) {
-            format!("{} It goes on doing so, but no call is answered.", self.side())
+            format!("{} Commands are still applied, but no call is answered.", self.side())
         } else if late(Kind::Started).next().is_some() {
             format!(
                 "Raft is at fault: Start accepts commands, but none comes back on applyCh. {CHECK_RAFT}"
