@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"strings"
 )
 
 // A solution may be right for a tester that the harness does not know. What goes wrong for that reason is no verdict.
@@ -77,7 +78,7 @@ func misreadSnapshots(c *cluster) *obstacle {
 		if service := c.servers[0].service; service.refused && service.snapshot == 0 {
 			return &obstacle{"3D", "CondInstallSnapshot refuses a snapshot that its service needs: " + c.failure.Text +
 				" That is a mistake if your tester calls it, as in 2021 and 2022. If it does not, remove the method."}
-		} else if snapshotIndexField(messageOf(c.Solution)).name == "SnapshotId" {
+		} else if strings.EqualFold(plain(snapshotIndexField(messageOf(c.Solution)).name), "SnapshotId") {
 			return &obstacle{"3D", "Its service has to guess that SnapshotId is an index, and a run without faults fails: " +
 				c.failure.Text + " Name the field SnapshotIndex."}
 		}

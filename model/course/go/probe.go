@@ -2,6 +2,7 @@ package harness
 
 import (
 	"cmp"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -80,9 +81,12 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 		}
 		return c.failure
 	}
+	p.dropFalseZeros(leader)
 	p.ShowsLog, p.OtherSnapshots = p.showsLog(leader), otherSnapshots(leader)
-	end, _ := endField.number(reflect.ValueOf(leader.raft))
-	p.ShowsEnd = p.ShowsLog && end == len(c.promises) && end == p.commit(leader)
+	raft := reflect.ValueOf(leader.raft)
+	end, _ := endField.number(raft)
+	owner := func(m meaning) string { name, _, _ := strings.Cut(m(raft.Type()).name, "."); return name }
+	p.ShowsEnd = p.ShowsLog && end == p.commit(leader) && owner(endField) == owner(entriesField)
 	p.ShowsMatch = p.ShowsLog && slices.Max(append(indexes(leader, matchField), 0)) == p.commit(leader)
 	if p.Snapshots = p.OtherSnapshots == ""; p.Snapshots {
 		report(p)
@@ -203,6 +207,15 @@ func (p *profile) noteZeros(c *cluster) {
 		}
 	}
 	p.Zeros = zeros.values
+}
+
+// dropFalseZeros looks at a leader that has applied commands. Its indexes may have begun at -1, and still count from 1.
+func (p *profile) dropFalseZeros(leader *server) {
+	for word, m := range map[string]meaning{"commit": commitField, "appl": appliedField} {
+		if index, _ := m.number(reflect.ValueOf(leader.raft)); index == len(leader.service.commands) {
+			maps.DeleteFunc(p.Zeros, func(name string, _ int) bool { return strings.Contains(strings.ToLower(shortName(name)), word) })
+		}
+	}
 }
 
 type zeroListener struct {

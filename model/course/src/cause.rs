@@ -380,10 +380,11 @@ impl Judged<'_> {
         let (request, refusal) = (self.record.request.as_ref()?, self.record.reply.as_ref()?);
         let is_current = request.term == Some(self.record.term) && refusal.term <= request.term;
         let handler = self.request(past).filter(|_| self.record.is_refused() && is_current)?;
-        // The true length of a log is no wrong hint, unless the request begins in the snapshot.
-        let last = handler.record.last_index()?;
+        // A follower may give the length of its log beside the hint for a conflict.
+        let (last, hints) = (handler.record.last_index()?, refusal.numbers().count());
         let is_length = |hint| {
-            (last..=last + 1).contains(&hint)
+            (last.max(1)..=last + 1).contains(&hint)
+                && hints > 3
                 && natural(request.index) >= handler.record.snapshot.index
         };
         let (name, hint) = refusal.numbers().find(|(name, hint)| {

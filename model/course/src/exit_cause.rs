@@ -7,6 +7,9 @@ use crate::damage::{Damage, Failure};
 /// The beginnings of the lines with which Go's runtime says why it ends a program.
 pub(crate) const RUNTIME_REPORTS: [&str; 3] = ["panic: ", "fatal error: ", "WARNING: DATA RACE"];
 
+/// The text of the panic that takes the place of an exit; see `instrument`.
+pub(crate) const EXIT: &str = "a call of os.Exit";
+
 /// The most frames of a stack that are shown.
 const MOST_FRAMES: usize = 3;
 

@@ -11,7 +11,7 @@ use raft_support::process::ProcessGroup;
 
 use crate::deadline::Deadline;
 use crate::error::Error;
-use crate::exit_cause::RUNTIME_REPORTS;
+use crate::exit_cause::{EXIT, RUNTIME_REPORTS};
 use crate::package_layout::Layout;
 
 /// The first version with `testing/synctest` is 1.25.
@@ -186,6 +186,12 @@ fn stderr_excerpt(from: impl Read) -> String {
         .is_ok_and(|read| read > 0)
     {
         if !is_report && RUNTIME_REPORTS.iter().any(|it| line.starts_with(it.as_bytes())) {
+            // The reason for an exit is what was printed before it.
+            if line.trim_ascii_end().ends_with(EXIT.as_bytes()) {
+                let last =
+                    kept.trim_ascii_end().rsplit(|it| *it == b'\n').next().unwrap_or_default();
+                line = [line.trim_ascii_end(), b". Before it: ", last, b"\n"].concat();
+            }
             (kept, is_report) = (Vec::new(), true);
         }
         if !is_report && kept.len() >= MOST_KEPT {

@@ -2,6 +2,7 @@
 
 use itertools::Itertools as _;
 
+use crate::exit_cause::EXIT;
 use crate::go_imports::GoHeader;
 use crate::sources::{DEADLOCK, Files};
 
@@ -50,7 +51,7 @@ fn has_plain_call(text: &str) -> bool {
 /// Turns exits, also the standard logger's, into panics, which show their stacks.
 fn without_exits(text: &str) -> String {
     let is_standard = text.lines().any(|it| ["\"log\"", "import \"log\""].contains(&it.trim()));
-    let text = text.replace("\tos.Exit(", "\tpanic(\"a call of os.Exit\"); os.Exit(");
+    let text = text.replace("\tos.Exit(", &format!("\tpanic({EXIT:?}); os.Exit("));
     if is_standard { text.replace("\tlog.Fatal", "\tlog.Panic") } else { text }
 }
 

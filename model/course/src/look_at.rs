@@ -155,6 +155,14 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
     let overlapping = own.iter().take(paused.unwrap_or(0) + 1);
     let mut rivals = overlapping.flat_map(|it| &it.1).flat_map(sends);
     let rival = rivals.rfind(|it| places.iter().all(|of| of.function() != it.function()));
+    // A goroutine that empties a queue of the solution only passes on what it gets.
+    let channel =
+        |it: &Change| it.statement.split("<-").next()?.trim().rsplit('.').next().map(str::to_owned);
+    places.retain(|it| {
+        rival
+            .as_ref()
+            .is_none_or(|of| channel(of) == channel(it) || damage != Damage::SnapshotGoesBack)
+    });
     places.extend(rival.filter(|_| damage != Damage::WrongSnapshot));
     // An earlier sender may not have counted what it has sent.
     let lags = |it: &&StepRecord| {

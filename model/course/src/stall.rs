@@ -90,9 +90,10 @@ impl Stall<'_> {
     fn hasty_candidate(&self) -> Option<Recorded<'_>> {
         let hurries = |(step, record): &Recorded<'_>| {
             let mut heard = [&record.request, &record.reply].into_iter().flatten();
-            step.what == StepKind::Reply
-                && record.sent.iter().any(Message::is_vote)
+            (step.what == StepKind::Reply
                 && record.is_refused()
+                && record.changes.contains_key("term"))
+                && record.sent.iter().any(|it| it.is_vote() && it.term == Some(record.term))
                 && heard.all(|it| it.is_vote() && it.term.is_some_and(|it| it < record.term))
         };
         self.last.iter().copied().rfind(hurries)
@@ -194,7 +195,9 @@ impl Stall<'_> {
             // It knows what is committed, and does not apply it.
             (_, Some((at, it))) if natural(it.commit) > it.commands.len() as u64 => {
                 let senders = [at.server, *server].map(|it| self.last_change(it, &["applyCh"]));
-                senders.concat().into_iter().take(1).collect()
+                let is_unused = self.all.iter().all(|it| it.1.commands.is_empty());
+                let start = Change::at(if is_unused { "what Make does with applyCh" } else { "" });
+                senders.into_iter().flatten().chain(start).take(1).collect()
             }
             (Some(_), _) if !missed_commit.is_empty() => missed_commit,
             (None, _) if !record.is_refused() => record.places(step, &[]),

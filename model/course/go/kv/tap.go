@@ -14,7 +14,7 @@ import (
 var isTapped atomic.Bool
 
 // Many solutions add this field to ApplyMsg. The event of a message that leaves it at 0 has its name as the key.
-var commandTermField = named(`(command|cmd|log|entry)?term`)
+var commandTermField = named(`(command|cmd)term`)
 
 // Tapped returns the function Make of a Raft, with a tap on its applyCh.
 func Tapped[F any](makeRaft F) F {

@@ -15,6 +15,9 @@ const RAFT_IS_RIGHT: &str =
 const NOT_WATCHED: &str = "It is not known whether Raft or the service is at fault: the run does not fail while \
     applyCh is watched.";
 
+/// The function that executes a command since 2025. The tester has one of its own.
+const DO_OP: &str = "Server) DoOp(";
+
 const CHECK_RAFT: &str = "Check Raft alone first: run raftcheck lab on its package.";
 
 const CLERK_GIVES_UP: &str = "The clerk is at fault. It has to cope with any reply, and to keep trying however long \
@@ -56,7 +59,7 @@ impl Evidence<'_> {
                 // A clerk may repeat a call for ever whose reply it does not expect.
                 let side = if *property == Property::CallsEnd { "" } else { "Server" };
                 let handler = self.code.places(&[&format!("{side}) {}", if is_read { "Get(" } else { "Put" })]);
-                let places = [handler, self.code.places(&[") DoOp("])].concat();
+                let places = [handler, self.code.places(&[DO_OP])].concat();
                 (NO_SUCH_KEY.to_owned(), Some(Mistake { text: String::new(), places }))
             }
             Property::NoPanic if text.contains("\n  in ") && !self.code.is_first_in(text) => {
@@ -413,7 +416,11 @@ impl Evidence<'_> {
 
     /// A wrong answer that has passed through the log comes from a snapshot, or from the execution of a command.
     fn wrong_state(&self) -> Option<Mistake> {
-        let applier = || Mistake { text: String::new(), places: self.applier_places() };
+        let executor = Some(self.code.places(&[DO_OP])).filter(|it| !it.is_empty());
+        let applier = || Mistake {
+            text: String::new(),
+            places: executor.unwrap_or_else(|| self.applier_places()),
+        };
         let snapshot = self.run.conflict.last().and_then(|it| self.incomplete_snapshot(it.end()));
         snapshot.or_else(|| (self.side() == RAFT_IS_RIGHT).then(applier))
     }

@@ -329,3 +329,22 @@ fn a_candidate_that_never_waits_leads_to_its_new_term() {
     );
     assert_eq!(look_at(&course, "3B", "without a timeout")[0], "campaign");
 }
+
+#[test]
+fn a_commit_index_may_begin_at_minus_one_and_count_from_one() {
+    let course = Course::with_mistake("truncates-without-a-conflict").edit(
+        RAFT,
+        "me: me,",
+        "me: me, commitIndex: -1,",
+    );
+    assert_eq!(
+        look_at(&course, "3B", "follower-keeps-what-agrees").last().unwrap(),
+        "AppendEntries"
+    );
+}
+
+#[test]
+fn a_solution_that_never_applies_leads_to_make() {
+    let course = Course::correct().edit(RAFT, "go rf.applier(applyCh)", "");
+    assert_eq!(look_at(&course, "3B", "what Make does with applyCh"), ["what"]);
+}

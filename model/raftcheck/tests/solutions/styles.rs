@@ -430,6 +430,13 @@ fn entries_beyond_the_end_that_a_log_names_are_no_part_of_it() {
 }
 
 #[test]
+fn an_exit_for_a_folder_that_is_missing_is_no_verdict() {
+    let opens = "import \"os\"\nfunc hook() {\nif _, err := os.Create(\"logs/0\"); err != nil {\n\
+        println(err.Error())\n\tos.Exit(1)\n}\n}";
+    Course::correct().with_hook(opens).gets_no_verdict("no such file or directory");
+}
+
+#[test]
 fn the_lab_of_cmu_is_checked_without_crashes() {
     let text = Course::correct().of_cmu().is_checked("3B,3C");
     assert!(text.contains("crashes not yet: nothing is saved"), "{text}");
