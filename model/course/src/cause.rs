@@ -380,11 +380,11 @@ impl Judged<'_> {
         let (request, refusal) = (self.record.request.as_ref()?, self.record.reply.as_ref()?);
         let is_current = request.term == Some(self.record.term) && refusal.term <= request.term;
         let handler = self.request(past).filter(|_| self.record.is_refused() && is_current)?;
-        // A follower may give the length of its log beside the hint for a conflict.
-        let (last, hints) = (handler.record.last_index()?, refusal.numbers().count());
+        // A follower may give the length of its log beside its own term, and the term and index of a conflict.
+        let (last, has_conflict) = (handler.record.last_index()?, refusal.numbers().count() > 3);
         let is_length = |hint| {
             (last.max(1)..=last + 1).contains(&hint)
-                && hints > 3
+                && has_conflict
                 && natural(request.index) >= handler.record.snapshot.index
         };
         let (name, hint) = refusal.numbers().find(|(name, hint)| {

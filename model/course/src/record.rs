@@ -113,6 +113,7 @@ impl StepRecord {
         else {
             return false;
         };
+        let has_only_term_and_success = reply.text.matches(':').count() <= 2;
         let is_of_entries = !request.is_vote() && !request.is_snapshot();
         is_of_entries
             && reply.term.is_none_or(|it| it == self.term)
@@ -123,7 +124,7 @@ impl StepRecord {
                 None => {
                     self.is_refused()
                         && request.index > Some(last.cast_signed())
-                        && reply.text.matches(':').count() <= 2
+                        && has_only_term_and_success
                 }
             }
     }

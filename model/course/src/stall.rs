@@ -48,7 +48,6 @@ pub(crate) fn stall(played: &RunRecord, usual: &RunRecord) -> (String, Vec<Chang
     let stall = Stall { all, last, up, leader, behind, usual };
     let ((silence, mut role), (exchange, ends)) =
         (stall.silence().unwrap_or_default(), stall.exchange());
-    // A candidate that gets its votes should win, whoever else is silent.
     let states = format!("The servers stay like this:{}", stall.states());
     if let Some((step, record)) = stall.hasty_candidate() {
         let text = format!(
@@ -57,6 +56,7 @@ pub(crate) fn stall(played: &RunRecord, usual: &RunRecord) -> (String, Vec<Chang
         );
         return (text, record.places(step, &["term"]));
     }
+    // A candidate that gets its votes should win, whoever else is silent.
     let mut replies = stall.last.iter().filter(|it| it.0.what == StepKind::Reply);
     if leader.is_none() && !exchange.is_empty() && !replies.any(|it| it.1.is_refused()) {
         role.clear();
