@@ -34,8 +34,8 @@ use serde_json::{Value, json};
 use super::http::{Answer, MOST_BYTES, Refused, Request, check_sender};
 use super::page::PAGE;
 
-/// The time for a search, while a person waits for it.
-const SEARCH_TIME: Duration = Duration::from_secs(5);
+/// The time for a search, while a person waits for it. A test must not depend on the speed of its machine.
+const SEARCH_TIME: Duration = Duration::from_secs(if cfg!(test) { 120 } else { 5 });
 
 /// The configuration with which a person begins who has named none.
 const FIRST: &str = "election-3";
