@@ -50,7 +50,7 @@ func walk(c *cluster, with features) {
 	add(true, -2, 2, func() { w.anyCall("fail") })
 	add(true, -2, 2, func() { w.catchUp(w.anybody(), "request") })
 	add(true, -1, 3, func() { w.catchUp(w.leader(), "reply") })
-	add(with.Commands, -2, 3, w.comeback)
+	add(with.Commands, -3, 2, w.comeback)
 	add(with.Commands, -6, 2, w.figure8)
 	add(with.Commands, -2, 4, w.commit)
 	add(with.Commands, -3, 2, w.relapse)
@@ -60,9 +60,17 @@ func walk(c *cluster, with features) {
 	add(with.Snapshots, 1, 4, func() { w.do(w.anybody(), "snapshot") })
 	add(with.Snapshots, -2, 2, func() { w.do(w.anybody(), "snapshot-next") })
 	add(with.Snapshots, -3, 2, w.heir)
+	add(with.Snapshots, -4, 2, w.overtake)
 	add(with.Pauses, -4, 3, w.toggleService)
 	add(with.Pauses, -3, 2, w.slowFollower)
-	for left := w.IntN(1+w.IntN(mostMoves)) + w.IntN(8); left > 0 && c.failure == nil && c.now < mostSteps; left-- {
+	left := w.IntN(1+w.IntN(mostMoves)) + w.IntN(8)
+	// A plot goes as planned only in a cluster that other moves have not yet upset.
+	if plots := w.plots(); c.now == 0 && with.Commands && w.IntN(4) == 0 {
+		w.someLeader()
+		plots[w.IntN(len(plots))]()
+		left = w.IntN(4)
+	}
+	for ; left > 0 && c.failure == nil && c.now < mostSteps; left-- {
 		moves[w.IntN(len(moves))]()
 	}
 	goal := "elect"
@@ -141,91 +149,6 @@ func (w walker) exchange(from, to, after int) bool {
 	return false
 }
 
-// figure8 takes the paper's Figure 8. Two rivals append an entry each, and then win the same voters in turn.
-func (w walker) figure8() {
-	first := w.leader()
-	others := w.others(first)
-	second, voters := others[len(others)-1], others[:len(w.servers)/2]
-	w.heldBack = 0
-	w.do(first, "start")
-	w.elect(second, voters, 3)
-	w.do(second, "start")
-	for _, rival := range []int{first, second} {
-		w.elect(rival, voters, 3)
-		for _, voter := range slices.Repeat(voters, 2) {
-			w.replicate(rival, voter)
-		}
-	}
-}
-
-// comeback lets a leader lose its office while only a minority has its last entries, and win it again. Replies to its
-// earlier leadership arrive then.
-func (w walker) comeback() {
-	leader, half := w.leader(), len(w.servers)/2
-	others, forgetful := w.others(leader), w
-	forgetful.heldBack = 6
-	for range 1 + w.IntN(2) {
-		w.do(leader, "start")
-	}
-	forgetful.replicate(leader, others[0])
-	rival := others[len(others)-1]
-	if w.campaign(rival, others[half-1:]); w.IntN(2) == 0 {
-		w.do(rival, "start")
-		w.replicate(rival, leader)
-	}
-	w.campaign(leader, w.others(leader))
-	w.catchUp(leader, "reply")
-}
-
-// heir lets a follower lead that has just got all its state from a snapshot, or from its disk.
-func (w walker) heir() {
-	leader := w.leader()
-	others := w.others(leader)
-	heir := others[len(others)-1]
-	w.heldBack = 0
-	w.sendSnapshot(leader, others[:len(w.servers)/2], heir, false)
-	if w.Crashes && w.IntN(3) == 0 {
-		w.do(heir, "crash")
-	}
-	w.elect(heir, w.others(heir), 2)
-	w.commit()
-}
-
-// sendSnapshot lets a leader commit without a follower, and bring that one up to date by a snapshot. Further requests
-// may stay on their way.
-func (w walker) sendSnapshot(leader int, majority []int, behind int, repeats bool) {
-	w.do(leader, "start")
-	for _, follower := range slices.Repeat(majority, 2) {
-		w.replicate(leader, follower)
-	}
-	w.do(leader, "snapshot")
-	for left := 4; left > 0 && w.servers[behind].service.snapshot < w.servers[leader].service.snapshot; left-- {
-		if repeats {
-			w.do(leader, "heartbeat")
-		}
-		w.round(leader, behind, w.now)
-	}
-}
-
-// relapse gives a follower older requests after it has helped to commit. Then a server without the command asks for
-// its vote.
-func (w walker) relapse() {
-	leader, half := w.leader(), len(w.servers)/2
-	others := w.others(leader)
-	w.heldBack = 0
-	if w.Snapshots && w.IntN(2) == 0 {
-		w.sendSnapshot(leader, others[half:], others[0], true)
-	} else {
-		w.do(leader, "heartbeat")
-	}
-	w.do(leader, "start")
-	for _, follower := range others[:half] {
-		w.replicate(leader, follower)
-	}
-	w.catchUp(others[0], "request")
-	w.campaign(others[half], slices.Concat(others[:1], others[half+1:]))
-}
-
 // others returns the other servers in a random order.
 func (w walker) others(than int) []int {
 	return slices.DeleteFunc(w.Perm(len(w.servers)), func(server int) bool { return server == than })
@@ -291,17 +214,52 @@ func (w walker) replicate(leader, follower int) {
 }
 
 // round delivers a request that a leader has sent after a step, or else its next heartbeat.
-func (w walker) round(leader, follower, after int) {
+// It reports whether there was one.
+func (w walker) round(leader, follower, after int) bool {
 	if w.exchange(leader, follower, after) {
-		return
+		return true
 	}
 	if w.do(leader, "heartbeat"); w.exchange(leader, follower, after) {
-		return
+		return true
 	}
 	// This leader sends nothing until its last call has ended.
+	w.arrive(leader, follower, "request")
+	w.arrive(follower, leader, "reply")
+	return false
+}
+
+// someLeader returns a leader, and tries to elect one if there is none.
+func (w walker) someLeader() int {
+	leader := w.leader()
+	w.heldBack = 0
+	w.elect(leader, w.others(leader), 2)
+	return leader
+}
+
+// level gives each of some followers enough rounds to get the log of a leader, mostly.
+func (w walker) level(leader int, followers ...int) {
+	for _, follower := range slices.Repeat(followers, 2) {
+		w.replicate(leader, follower)
+	}
+}
+
+// unanswered gives a follower new commands. Its reply stays on the way.
+func (w walker) unanswered(leader, follower, commands int) {
+	w.heldBack = 8
+	w.do(leader, "heartbeat") // a leader with one call at a time then sends all commands together
+	for range commands {
+		w.do(leader, "start")
+	}
+	if after := w.now; !w.round(leader, follower, after) {
+		w.round(leader, follower, after)
+	}
+}
+
+// arrive delivers all requests or replies that are on their way between two servers.
+func (w walker) arrive(from, to int, do string) {
 	for _, it := range slices.Clone(w.calls) {
-		if it.from == leader && it.to == follower {
-			w.advance(it, "request", "reply")
+		if step, _ := it.step(do); step.Peer == from && step.Server == to {
+			w.advance(it, do)
 		}
 	}
 }

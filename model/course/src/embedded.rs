@@ -11,7 +11,7 @@ pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../go/";
 
 pub(crate) const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
     "go.mod" "changes.go" "conventions.go" "inspect.go" "jobs.go" "locks/locks.go" "locks/notes.go" "locks/once.go" "main.go"
-    "recorder.go" "probe.go" "race.go" "search.go" "stacks.go" "walk.go" "wire.go");
+    "recorder.go" "plots.go" "probe.go" "race.go" "search.go" "stacks.go" "walk.go" "wire.go");
 
 pub(crate) const RAFTDRIVER: &[(&str, &str)] = embedded!(
     concat!("../", env!("REPOSITORY"), "/model/driver/go/");

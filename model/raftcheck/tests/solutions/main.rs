@@ -53,6 +53,16 @@ fn a_late_snapshot_that_drops_acknowledged_entries_is_found() {
 }
 
 #[test]
+fn a_snapshot_that_entries_have_overtaken_is_found() {
+    is_found_and_explained("installs-a-snapshot-that-was-overtaken");
+}
+
+#[test]
+fn an_old_reply_that_does_damage_only_with_five_servers_is_found() {
+    is_found_and_explained("counts-an-old-reply-within-its-log");
+}
+
+#[test]
 fn a_cluster_that_is_stuck_is_shown_with_the_exchange_that_repeats() {
     is_found_and_explained("never-goes-back");
 }

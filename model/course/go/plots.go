@@ -1,0 +1,123 @@
+package harness
+
+import "slices"
+
+// plots returns the moves of a walk that take a whole history in which solutions often fail.
+func (w walker) plots() []func() {
+	if w.Snapshots {
+		return []func(){w.relapse, w.heir, w.overtake}
+	} else if len(w.servers) > 3 {
+		return []func(){w.figure8, w.comeback, w.comeback}
+	}
+	return []func(){w.figure8, w.relapse}
+}
+
+// figure8 takes the paper's Figure 8. Two rivals append an entry each, and then win the same voters in turn.
+func (w walker) figure8() {
+	first := w.leader()
+	others := w.others(first)
+	second, voters := others[len(others)-1], others[:len(w.servers)/2]
+	w.heldBack = 0
+	w.do(first, "start")
+	w.elect(second, voters, 3)
+	w.do(second, "start")
+	for _, rival := range []int{first, second} {
+		w.elect(rival, voters, 3)
+		w.level(rival, voters...)
+	}
+}
+
+// comeback lets a leader lose its office while only one follower has its last entries, and win it again. Replies to
+// its earlier leadership arrive then. If it counts them, its rival overwrites what it commits.
+func (w walker) comeback() {
+	w.heldBack = 0
+	leader, half := w.someLeader(), len(w.servers)/2
+	others := w.others(leader)
+	witness, rival, voters := others[0], others[len(others)-1], others[half-1:2*half-1]
+	w.level(leader, others...)
+	// Some leaders believe a reply only if its request begins at their nextIndex, or ends within their log.
+	answered, open := w.IntN(2), 1+w.IntN(2)
+	for range answered {
+		w.do(leader, "start")
+		w.level(leader, witness)
+	}
+	w.unanswered(leader, witness, open)
+	if w.elect(rival, voters, 3); w.IntN(4) > 0 {
+		w.do(rival, "start")
+		w.level(rival, leader)
+	}
+	w.elect(leader, voters, 3)
+	for range answered + open - 1 {
+		w.do(leader, "start")
+	}
+	w.arrive(witness, leader, "reply")
+	if w.IntN(4) > 0 {
+		w.level(leader, voters[1:]...)
+		w.elect(rival, []int{voters[0], witness}, 3)
+		w.do(rival, "start")
+		w.level(rival, others[:half]...)
+	}
+}
+
+// overtake lets a follower apply more than a snapshot has that is on its way to it.
+func (w walker) overtake() {
+	w.heldBack = 0
+	leader := w.someLeader()
+	others := w.others(leader)
+	w.level(leader, others[0])
+	w.unanswered(leader, others[0], 1)
+	w.level(leader, others[1:]...)
+	w.do(leader, "snapshot")
+	w.do(leader, "heartbeat")
+	w.arrive(others[0], leader, "reply")
+	w.do(leader, "start")
+	w.level(leader, slices.Concat(others, others[:1])...)
+	w.arrive(leader, others[0], "request")
+}
+
+// heir lets a follower lead that has just got all its state from a snapshot, or from its disk.
+func (w walker) heir() {
+	leader := w.leader()
+	others := w.others(leader)
+	heir := others[len(others)-1]
+	w.heldBack = 0
+	w.sendSnapshot(leader, others[:len(w.servers)/2], heir, false)
+	if w.Crashes && w.IntN(3) == 0 {
+		w.do(heir, "crash")
+	}
+	w.elect(heir, w.others(heir), 2)
+	w.commit()
+}
+
+// sendSnapshot lets a leader commit without a follower, and bring that one up to date by a snapshot. Further requests
+// may stay on their way.
+func (w walker) sendSnapshot(leader int, majority []int, behind int, repeats bool) {
+	w.do(leader, "start")
+	w.level(leader, majority...)
+	w.do(leader, "snapshot")
+	for left := 4; left > 0 && w.servers[behind].service.snapshot < w.servers[leader].service.snapshot; left-- {
+		if repeats {
+			w.do(leader, "heartbeat")
+		}
+		w.round(leader, behind, w.now)
+	}
+}
+
+// relapse gives a follower older requests after it has helped to commit. Then a server without the command asks for
+// its vote.
+func (w walker) relapse() {
+	leader, half := w.leader(), len(w.servers)/2
+	others := w.others(leader)
+	w.heldBack = 0
+	if w.Snapshots && w.IntN(2) == 0 {
+		w.sendSnapshot(leader, others[half:], others[0], true)
+	} else {
+		w.do(leader, "heartbeat")
+	}
+	w.do(leader, "start")
+	for _, follower := range others[:half] {
+		w.replicate(leader, follower)
+	}
+	w.catchUp(others[0], "request")
+	w.campaign(others[half], slices.Concat(others[:1], others[half+1:]))
+}
