@@ -117,7 +117,7 @@ func (c *cluster) open(made *call) chan reflect.Value {
 		}
 	}
 	if c.calls = append(c.calls, made); len(c.calls) > mostCalls || c.now > mostTaken {
-		c.failure = cmp.Or(c.failure, &failure{Property: abandoned})
+		c.failure = cmp.Or(c.failure, &failure{abandoned, fmt.Sprintf("S%d floods the network with calls of %s.", made.from, made.method)})
 	}
 	c.listener.calls(made)
 	return made.result

@@ -3,7 +3,9 @@ package harness
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -91,4 +93,22 @@ func misreadSnapshots(c *cluster) *obstacle {
 			"does not find it. The testers since 2022 read it there too: save it as it was given."}
 	}
 	return nil
+}
+
+var isReplay = matcher(`replay|reapply|resend|^get\w*(logs?|entries)$`)
+
+// ownReplay says why a server that restarts may be right to send no earlier command on applyCh.
+func ownReplay(c *cluster) *obstacle {
+	methods := slices.Sorted(maps.Keys(methodsOf(reflect.TypeOf(c.servers[0].raft))))
+	i := slices.IndexFunc(methods, isReplay)
+	if c.take(Step{Do: "agree"}); i < 0 || c.failure != nil {
+		return nil
+	}
+	c.take(Step{Do: "agree"}) // saves that the first command is applied
+	c.take(Step{Do: "crash"})
+	if c.take(Step{Do: "agree"}); c.failure == nil || c.failure.Property != "applied-in-order" {
+		return nil
+	}
+	return &obstacle{"3C", "After a restart, " + c.failure.Text + " That is a mistake, unless your service asks for the " +
+		"earlier commands by " + methods[i] + ". raftcheck's service does not. Figure 2 does not save lastApplied."}
 }

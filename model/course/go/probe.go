@@ -93,8 +93,11 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 		p.probeSnapshot(c, leader)
 	}
 	report(p)
-	if p.Pauses = goesOnWithoutService(fresh(p.Solution)); p.Snapshots {
-		report(p)
+	p.Pauses = goesOnWithoutService(fresh(p.Solution))
+	if report(p); p.Crashes {
+		p.Obstacle = ownReplay(fresh(p.Solution))
+	}
+	if p.Snapshots && p.Obstacle == nil {
 		p.Obstacle = misreadSnapshots(fresh(p.Solution))
 	}
 	return nil

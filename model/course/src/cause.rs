@@ -16,7 +16,7 @@ use raft_view::{Progress, Role};
 use serde::Serialize;
 
 use crate::damage::Damage;
-use crate::observer::{Observed, Observer, Server, id, natural};
+use crate::observer::{Observed, Observer, Server, can_observe, id, natural};
 use crate::record::{Change, Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
@@ -86,14 +86,8 @@ impl fmt::Display for Cause {
 /// Returns the broken obligations up to the first that is not harmless, as far as the solution's names can be understood.
 pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
     let mut causes: Vec<Cause> = Vec::new();
-    // The obligations count terms from 0, and say nothing about locks and loops.
-    let stands_still = matches!(damage, Damage::Deadlock | Damage::BusyLoop);
-    let mut requests = played.steps.iter().flat_map(|it| &it.1).flat_map(|it| &it.sent);
-    let lacks_terms = requests.any(|it| it.is_vote() && it.term.is_none());
-    // An empty reply to a request for a vote means that answers are calls of their own.
-    let mut replies = played.steps.iter().filter_map(|it| it.1.as_ref()?.reply.as_ref());
-    let lacks_replies = replies.any(|it| it.is_vote() && it.text == "{}");
-    if stands_still || lacks_terms || lacks_replies || played.start.iter().any(|it| it.term < 0) {
+    // The obligations say nothing about locks and loops.
+    if matches!(damage, Damage::Deadlock | Damage::BusyLoop) || !can_observe(played) {
         return causes;
     }
     let founders = &Membership::of_voters((0..played.start.len()).map(id).collect());

@@ -12,13 +12,19 @@ const STAND_INS: [(&str, &str); 2] = [
     ("natefinch/lumberjack", include_str!("../go/lumberjack.go.txt")),
 ];
 
+/// The calls whose first argument is the duration of a timer.
+const TIMERS: [&str; 5] =
+    ["time.Sleep(", "time.After(", "time.AfterFunc(", "time.NewTimer(", "time.NewTicker("];
+const RESET: &str = ".Reset(";
+
 const END: &str = "type ClientEnd struct {";
 const CALL: &str = "func (e *ClientEnd) Call(";
 
-/// Returns the files with a short way through labrpc, and if wanted with the harness's locks and sleeps.
+/// Returns the files with a short way through labrpc, and if wanted with the harness's locks and timers.
 pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
     // A panic that is recovered would hide an exit.
     let recovers = files.values().any(|text| text.contains("recover()"));
+    let has_own_reset = files.values().any(|text| text.contains(") Reset("));
     let instrument = |(path, text): (&String, &String)| {
         let text = if has_plain_call(text) {
             let signature = "method string, args, reply interface{}) bool";
@@ -29,7 +35,7 @@ pub(crate) fn instrumented(files: &Files, with_locks: bool) -> Files {
             text.clone()
         } else {
             let text = if recovers { text.clone() } else { without_exits(text) };
-            GoHeader::of(&without_ties(&text)).with_imports(|path| {
+            GoHeader::of(&with_late_timers(&text, has_own_reset)).with_imports(|path| {
                 let stand_in = STAND_INS.iter().find(|it| path.contains(it.0));
                 let stand_in = stand_in.map(|it| format!("course/{}", it.0));
                 stand_in.or_else(|| (path == "sync").then(|| "harness/locks".to_owned()))
@@ -55,11 +61,25 @@ fn without_exits(text: &str) -> String {
     if is_standard { text.replace("\tlog.Fatal", "\tlog.Panic") } else { text }
 }
 
-/// Makes each sleep longer by the number of its line, in nanoseconds. Timers that run out together do so in a random
-/// order, and a search needs the same one every time.
-fn without_ties(text: &str) -> String {
-    let lines = text.split_inclusive('\n').enumerate();
-    lines
-        .map(|(number, line)| line.replace("time.Sleep(", &format!("time.Sleep({number} + ")))
-        .collect()
+/// Makes each timer late by the number of its line, in nanoseconds. A real one is always late, and some solutions test
+/// for that. And timers that run out together do so in a random order, where a search needs the same one every time.
+fn with_late_timers(text: &str, has_own_reset: bool) -> String {
+    let late = |(number, line): (usize, &str)| {
+        let is_of_a_timer = line.split_once(RESET).is_some_and(|(receiver, rest)| {
+            let receiver = receiver.to_lowercase();
+            !rest.starts_with(')') && ["time", "tick"].iter().any(|it| receiver.contains(it))
+        });
+        let calls = TIMERS.into_iter().chain((is_of_a_timer && !has_own_reset).then_some(RESET));
+        calls.fold(line.to_owned(), |line, call| {
+            // In `rf.last_time.After(now)`, `time` is not the package.
+            let is_method = |it: &str| {
+                call != RESET && it.ends_with(|it: char| it.is_alphanumeric() || "._".contains(it))
+            };
+            match line.split_once(call).filter(|it| !is_method(it.0)) {
+                Some((before, rest)) => format!("{before}{call}{number} + {rest}"),
+                None => line,
+            }
+        })
+    };
+    text.split_inclusive('\n').enumerate().map(late).collect()
 }

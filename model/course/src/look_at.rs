@@ -47,8 +47,8 @@ fn of_second_leader(played: &RunRecord) -> Vec<Change> {
 /// Returns the first statement that frees a vote within its term, or the one whose vote a crash finds unsaved.
 fn of_lost_vote(played: &RunRecord) -> Option<Vec<Change>> {
     let mut voters = BTreeMap::new();
-    played.steps.iter().find_map(|(step, record)| {
-        let (record, key) = record.as_ref().map(|it| (it, (step.server, it.term)))?;
+    played.recorded().find_map(|(step, record)| {
+        let key = (step.server, record.term);
         if record.voted_for? >= 0 {
             voters.entry(key).or_insert((step, record));
             return None;
@@ -82,8 +82,7 @@ fn of_kept_next_index(played: &RunRecord) -> Option<Vec<Change>> {
         .steps
         .last()
         .filter(|it| it.0.what == StepKind::Reply && it.0.method.to_lowercase().contains("vote"))?;
-    let own = played.steps.iter().rev().filter(|it| it.0.server == last.server);
-    let own = own.filter_map(|it| Some((&it.0, it.1.as_ref()?)));
+    let own = played.recorded().rev().filter(|it| it.0.server == last.server);
     let (_, former) = own.clone().next().filter(|it| !it.1.leads)?;
     let end = former.last_index()?;
     let ((step, won), _) =
@@ -107,14 +106,13 @@ fn of_panic(played: &RunRecord, text: &str) -> Vec<Change> {
 /// moved the log away from it.
 fn of_index_below_log(played: &RunRecord, panic: &str) -> Option<Vec<Change>> {
     let server = played.steps.last().filter(|_| panic.contains("[-"))?.0.server;
-    let own = played.steps.iter().rev().filter(|it| it.0.server == server);
+    let own = played.recorded().rev().filter(|it| it.0.server == server);
     let is_below = |it: &StepRecord| {
         [it.commit, it.last_applied]
             .iter()
             .flatten()
             .any(|index| *index < it.snapshot.index.cast_signed())
     };
-    let own = own.filter_map(|it| Some((&it.0, it.1.as_ref()?)));
     let (step, record) = own.take_while(|it| is_below(it.1)).last()?;
     Some(record.places(step, &["base"]))
 }

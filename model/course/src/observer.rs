@@ -10,7 +10,7 @@ use raft_view::obligations::whole_log::up_to;
 use raft_view::obligations::{Body, Cause, Offer, Outgoing, State};
 use raft_view::{LogView, Progress, Role, View};
 
-use crate::record::{Message, StepRecord};
+use crate::record::{Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// No log of a run is longer. A request may name any index.
@@ -47,6 +47,18 @@ pub(crate) fn id(server: usize) -> NodeId {
 
 pub(crate) fn natural(number: Option<i64>) -> u64 {
     number.unwrap_or(0).max(0).unsigned_abs()
+}
+
+/// Returns whether terms and votes have the paper's form in a run. A mark could be on correct code otherwise.
+pub(crate) fn can_observe(played: &RunRecord) -> bool {
+    let is_usual = |(step, record): (&ScriptStep, &StepRecord)| {
+        let has_own_vote = record.voted_for.is_some_and(|it| it >= 0);
+        let mut votes = record.sent.iter().filter(|it| it.is_vote());
+        // An empty reply means that answers are calls of their own.
+        !record.reply.as_ref().is_some_and(|it| it.is_vote() && it.text == "{}")
+            && votes.all(|it| it.term.is_some() && (it.to != step.server || has_own_vote))
+    };
+    played.start.iter().all(|it| it.term >= 0) && played.recorded().all(is_usual)
 }
 
 fn entries(shown: &[raft_driver::Entry]) -> impl Iterator<Item = Entry> {

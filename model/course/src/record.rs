@@ -9,6 +9,8 @@ use serde::Deserialize;
 use crate::damage::{Damage, Failure};
 use crate::script::{ScriptStep, StepKind};
 
+pub(crate) type Recorded<'r> = (&'r ScriptStep, &'r StepRecord);
+
 /// A run that real servers have taken.
 #[derive(Debug, Default)]
 pub(crate) struct RunRecord {
@@ -22,6 +24,11 @@ pub(crate) struct RunRecord {
 impl RunRecord {
     pub(crate) fn damage(&self) -> Option<Damage> {
         self.failure.as_ref().map(|it| it.damage).filter(|it| *it != Damage::Abandoned)
+    }
+
+    /// Returns the steps that have ended, with their records.
+    pub(crate) fn recorded(&self) -> impl DoubleEndedIterator<Item = Recorded<'_>> + Clone {
+        self.steps.iter().filter_map(|(step, record)| Some((step, record.as_ref()?)))
     }
 
     /// Returns the steps that repeat the run: a healing is one step.

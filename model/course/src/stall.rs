@@ -3,13 +3,11 @@
 use itertools::Itertools as _;
 
 use crate::observer::natural;
-use crate::record::{Change, Message, RunRecord, StepRecord};
+use crate::record::{Change, Message, Recorded, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// The last steps of a healing, in which an exchange is looked for.
 const LAST_STEPS: usize = 200;
-
-type Recorded<'r> = (&'r ScriptStep, &'r StepRecord);
 
 /// The end of a healing that has failed.
 struct Stall<'r> {

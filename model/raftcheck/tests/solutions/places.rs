@@ -348,3 +348,15 @@ fn a_solution_that_never_applies_leads_to_make() {
     let course = Course::correct().edit(RAFT, "go rf.applier(applyCh)", "");
     assert_eq!(look_at(&course, "3B", "what Make does with applyCh"), ["what"]);
 }
+
+#[test]
+fn a_candidate_that_asks_itself_for_its_vote_gets_no_mark() {
+    let course = Course::correct()
+        .edit(RAFT, "+1, rf.me\n", "+1, nobody\n")
+        .edit(RAFT, "peer != rf.me &&", "(peer != rf.me || method == \"Raft.RequestVote\") &&")
+        .edit(RAFT, "rf.termAt(rf.last())}, 1", "rf.termAt(rf.last())}, 0")
+        .edit(RAFT, "\trf.role = leader\n", "\trf.role = leader\n\trf.votedFor = nobody\n");
+    let said = course.check(&["--stage", "3A", "--time-limit", "5m"]);
+    said.expect(1, &["Look at lead"]);
+    assert!(!said.text.contains("(>)"), "{}", said.text);
+}

@@ -205,6 +205,42 @@ fn the_time_since_the_start_of_the_package_is_positive() {
 }
 
 #[test]
+fn every_kind_of_timer_runs_out_after_its_duration() {
+    let code =
+        "import \"time\"\nfunc hook() { go wait(time.Millisecond) }\nfunc wait(d time.Duration) {
+        last_time := time.Now()
+        isLate := func() {
+            if last_time.After(time.Now()) || time.Since(last_time) <= d { panic(d) }
+            last_time = time.Now()
+        }
+        <-time.After(d); isLate()
+        timer := time.NewTimer(d); <-timer.C; isLate()
+        timer.Reset(d); <-timer.C; isLate()
+        <-time.NewTicker(d).C; isLate()
+        time.AfterFunc(d, isLate)
+    }";
+    Course::correct().with_hook(code).is_checked("3A");
+}
+
+#[test]
+fn a_saved_last_applied_is_no_verdict_if_a_service_can_ask_for_earlier_commands() {
+    let method =
+        "package raft\nfunc (rf *Raft) Replay() []Entry { return rf.log[1 : rf.lastApplied+1] }\n";
+    Course::with_mistake("saves-last-applied")
+        .with("src/raft/replay.go", method)
+        .check(&["--stage", "3C"])
+        .expect(6, &[NO_VERDICT, "earlier commands by Replay"]);
+}
+
+#[test]
+fn a_flood_without_faults_is_named() {
+    Course::correct()
+        .edit(RAFT, "100 * time.Millisecond", "10 * time.Microsecond")
+        .check(&["--stage", "3B", "--time-limit", "1s"])
+        .expect(6, &["floods the network with calls of AppendEntries"]);
+}
+
+#[test]
 fn a_snapshot_that_is_saved_inside_of_other_data_is_no_verdict() {
     let save = "rf.persister.Save(data, slices.Concat(make([]byte, min(2, len(rf.snapshot))), rf.snapshot))";
     Course::correct()
