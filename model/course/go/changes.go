@@ -52,6 +52,13 @@ func (all changes) note(s *server, statement string, frames stack) {
 	}
 }
 
+// assigns reports whether the target of a statement is a field, or a struct that has it.
+func assigns(statement, field string) bool {
+	words := wordPattern.FindAllString(targetPattern.FindString(statement), -1)
+	return !isReturn(statement) && (slices.Contains(words, shortName(field)) ||
+		(len(words) == 2 && strings.HasPrefix(field, words[1]+".")))
+}
+
 // take returns the statements of a server by what they have changed. "saved vote" is a write after that of the vote.
 // "set next" is the last one that assigns to nextIndex, even its old value.
 func (all changes) take(s *server) map[string][]change {
@@ -59,9 +66,9 @@ func (all changes) take(s *server) map[string][]change {
 	defer changesLock.Unlock()
 	sorted, own := map[string][]change{}, slices.Concat(all[nil], all[s])
 	for name, m := range changeable {
-		field, after, saved := shortName(m(reflect.TypeOf(s.raft)).name), values(s)[name], ""
+		field, after, saved := m(reflect.TypeOf(s.raft)).name, values(s)[name], ""
 		for _, it := range slices.Backward(own) {
-			isTarget := !isReturn(it.Statement) && slices.Contains(wordPattern.FindAllString(targetPattern.FindString(it.Statement), -1), field)
+			isTarget := assigns(it.Statement, field)
 			// An atomic store may go through a pointer of any name.
 			isKnown := it.before[name] != "" // nothing is known while Make runs
 			if isTarget && name == "next" && sorted["set next"] == nil {

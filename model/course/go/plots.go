@@ -7,7 +7,7 @@ func (w walker) plots() []func() {
 	if w.Snapshots {
 		return []func(){w.relapse, w.heir, w.overtake}
 	} else if len(w.servers) > 3 {
-		return []func(){w.figure8, w.comeback, w.comeback}
+		return []func(){w.figure8, w.comeback}
 	}
 	return []func(){w.figure8, w.relapse}
 }
@@ -21,10 +21,14 @@ func (w walker) figure8() {
 	w.do(first, "start")
 	w.elect(second, voters, 3)
 	w.do(second, "start")
-	for _, rival := range []int{first, second} {
-		w.elect(rival, voters, 3)
-		w.level(rival, voters...)
+	if w.elect(first, voters, 3); w.IntN(3) > 0 {
+		w.level(first, voters...)
+	} else { // nor may a new entry on a minority commit the old one
+		w.do(first, "start")
+		w.level(first, others[len(voters):len(others)-1]...)
 	}
+	w.elect(second, voters, 3)
+	w.level(second, voters...)
 }
 
 // comeback lets a leader lose its office while only one follower has its last entries, and win it again. Replies to

@@ -20,8 +20,9 @@ pub(crate) fn look_at(
     let marked = cause.map(|it| it.places.clone()).filter(|it| !it.is_empty());
     let places = marked.or(stall).unwrap_or_else(|| match failure.damage {
         Damage::Deadlock | Damage::BusyLoop => of_standstill(&failure.text),
-        Damage::AppliedOutOfOrder | Damage::WrongSnapshot | Damage::SnapshotGoesBack => {
-            of_sends(played, failure.damage)
+        Damage::AppliedOutOfOrder | Damage::WrongSnapshot => of_sends(played, failure.damage),
+        Damage::SnapshotGoesBack => {
+            of_old_snapshot(played).unwrap_or_else(|| of_sends(played, failure.damage))
         }
         Damage::Panic => of_panic(played, &failure.text),
         Damage::WrongResultOfStart => Change::at("Start"),
@@ -136,6 +137,17 @@ fn of_standstill(text: &str) -> Vec<Change> {
             .flat_map(Change::at)
             .collect(),
     }
+}
+
+/// Returns the statement by which a handler takes a snapshot that ends before what its service has.
+fn of_old_snapshot(played: &RunRecord) -> Option<Vec<Change>> {
+    let server = played.steps.last()?.0.server;
+    let own = played.recorded().rev().filter(|it| it.0.server == server);
+    let ((step, taken), (_, before)) = own.tuple_windows().find(|((step, it), _)| {
+        step.what == StepKind::Request && it.request.as_ref().is_some_and(Message::is_snapshot)
+    })?;
+    let is_old = natural(taken.request.as_ref()?.index) < before.commands.len() as u64;
+    (is_old && taken.changes.contains_key("base")).then(|| taken.places(step, &["base"]))
 }
 
 /// Returns the statement that has sent a wrong message on `applyCh`, and what may have put it out of order.

@@ -136,6 +136,14 @@ impl StepRecord {
             }
     }
 
+    /// Returns whether a follower refuses a request that begins within its snapshot, and asks for the same one again.
+    pub(crate) fn refuses_what_it_has(&self) -> bool {
+        let asked = self.request.as_ref().filter(|it| it.entries.is_some()).and_then(|it| it.index);
+        let hint = self.reply.as_ref().and_then(|it| it.hint);
+        let is_within = |it: &i64| *it < self.snapshot.index.cast_signed();
+        self.is_refused() && asked.filter(is_within).is_some_and(|it| hint == Some(it + 1))
+    }
+
     /// Returns the last statement that has changed the first of some things which the step has
     /// changed; or else the function that takes the step.
     pub(crate) fn places(&self, step: &ScriptStep, things: &[&str]) -> Vec<Change> {

@@ -162,6 +162,14 @@ impl Stall<'_> {
         leading.filter_map(|it| it.changes.get("commit")?.last()).next_back()
     }
 
+    /// Returns whether a leader has gone back to its snapshot in vain, for a server whose log ends below that.
+    fn needs_snapshot(&self, leader: &StepRecord) -> bool {
+        let (start, asked) = (leader.snapshot.index, leader.request.as_ref());
+        leader.is_refused()
+            && asked.is_some_and(|it| it.entries.is_some() && natural(it.index) == start)
+            && self.behind.and_then(|it| it.1.last_index()).is_some_and(|last| last < start)
+    }
+
     /// Returns the ends of an exchange that may be at fault, from the step that takes its reply.
     fn ends(&self, step: &ScriptStep, record: &StepRecord) -> Vec<Change> {
         let ScriptStep { server, peer, method, .. } = step;
@@ -217,6 +225,9 @@ impl Stall<'_> {
             {
                 handler(&["decision"])
             }
+            _ if follower.is_some_and(StepRecord::refuses_what_it_has) => handler(&["decision"]),
+            // It does not send its snapshot, which alone can help.
+            _ if self.needs_snapshot(record) => caller,
             // It does not follow a hint.
             _ if record.is_refused() && hint.is_some() && hint <= asked.index => caller,
             _ if follower.is_some_and(StepRecord::answers_rightly) => caller,

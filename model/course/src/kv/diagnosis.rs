@@ -54,12 +54,7 @@ impl Evidence<'_> {
         let is_missing = self.run.calls.iter().any(|it| it.key == MISSING_KEY);
         let (side, mistake) = match property {
             Property::Linearizable | Property::CallsEnd if is_missing => {
-                let call = self.run.conflict.last().or(self.run.calls.last());
-                let is_read = call.is_some_and(|it| it.operation == Operation::Get);
-                // A clerk may repeat a call for ever whose reply it does not expect.
-                let side = if *property == Property::CallsEnd { "" } else { "Server" };
-                let handler = self.code.places(&[&format!("{side}) {}", if is_read { "Get(" } else { "Put" })]);
-                let places = [handler, self.code.places(&[DO_OP])].concat();
+                let places = self.missing_key_places(*property);
                 (NO_SUCH_KEY.to_owned(), Some(Mistake { text: String::new(), places }))
             }
             Property::NoPanic if text.contains("\n  in ") && !self.code.is_first_in(text) => {
@@ -440,6 +435,20 @@ impl Evidence<'_> {
             |it: &&Event| it.kind == Kind::Snapshot || (it.kind == Kind::Boot && it.number > 0);
         let between = self.run.events.get(from..to).filter(|_| self.needs_snapshots)?;
         between.iter().rfind(restores).map(|it| it.server)
+    }
+
+    fn missing_key_places(&self, property: Property) -> Vec<String> {
+        let call = self.run.conflict.last().or(self.run.calls.last());
+        let is_read = call.is_some_and(|it| it.operation == Operation::Get);
+        // A clerk may repeat a call for ever whose reply it does not expect.
+        let side = if property == Property::CallsEnd { "" } else { "Server" };
+        let mut handlers =
+            self.code.places(&[&format!("{side}) {}", if is_read { "Get(" } else { "Put" })]);
+        let executor = self.code.places(&[DO_OP]);
+        // A handler that hides the refusal of a Put would have failed earlier, at an old version.
+        let is_right = !is_read && property == Property::Linearizable && !executor.is_empty();
+        handlers.retain(|it| !is_right || it.starts_with(char::is_lowercase));
+        [handlers, executor].concat()
     }
 
     fn snapshot_places(&self) -> Vec<String> {

@@ -160,7 +160,7 @@ fn a_put_with_a_version_must_not_create_a_key() {
     let course = with_versions()
         .edit(SERVER_1, "(!op.Writes || op.Version > 0)", "!op.Writes")
         .edit(SERVER_1, "case op.Version !=", "case exists && op.Version !=");
-    is_found(&course, &["version 1) -> OK", "a key that does not exist"]);
+    is_found(&course, &["version 1) -> OK", "is refused. Look at DoOp"]);
 }
 
 #[test]
@@ -334,4 +334,13 @@ fn a_service_that_does_not_build_leaves_raft_its_report() {
     course
         .check(&["--time-limit", "1s"])
         .expect(6, &["3A elections", "key/value INCOMPLETE", "undefined: unknown"]);
+}
+
+#[test]
+fn a_service_may_take_its_ids_from_the_tester() {
+    let ids = "package kvraft\nimport \"6.5840/tester1\"\n\
+        func init() { if id := tester.Randstring(20); len(id) != 20 || id == tester.Randstring(20) { panic(id) } }\n";
+    let course = with_versions().with("src/kvraft1/ids.go", ids);
+    let text = check(&course, &["--time-limit", "1s"]).text;
+    assert!(text.contains("one call in trouble"), "{text}");
 }

@@ -360,3 +360,59 @@ fn a_candidate_that_asks_itself_for_its_vote_gets_no_mark() {
     said.expect(1, &["Look at lead"]);
     assert!(!said.text.contains("(>)"), "{}", said.text);
 }
+
+#[test]
+fn a_follower_that_asks_again_for_what_it_refuses_is_blamed_alone() {
+    let course = Course::correct()
+        .edit(RAFT, "\tSuccess bool", "Success bool; ConflictIndex int")
+        .edit(
+            RAFT,
+            "\tprev := args.PrevLogIndex",
+            "prev := args.PrevLogIndex; reply.ConflictIndex = max(rf.base, 1)",
+        )
+        .edit(
+            RAFT,
+            "|| prev > rf.last() ||",
+            "|| prev > rf.last() || (0 < prev && prev < rf.base) ||",
+        )
+        .edit(RAFT, "max(prev, rf.matchIndex[peer]+1)", "reply.ConflictIndex");
+    assert_eq!(look_at(&course, "3D", "can-recover"), ["AppendEntries"]);
+}
+
+#[test]
+fn a_leader_that_never_sends_its_snapshot_is_blamed_alone() {
+    let course = Course::correct().edit(RAFT, "\tSuccess bool", "Success bool; XLen int").edit(
+        RAFT,
+        "max(prev, rf.matchIndex[peer]+1)",
+        "max(prev, rf.base+1)",
+    );
+    assert_eq!(look_at(&course, "3D", "can-recover"), ["replicate"]);
+}
+
+#[test]
+fn an_old_snapshot_leads_to_the_handler_that_takes_it_and_not_to_the_applier() {
+    let course = Course::with_mistake("installs-a-snapshot-that-was-overtaken").edit(
+        RAFT,
+        "lastApplied",
+        "sent",
+    );
+    assert_eq!(look_at(&course, "3D", "snapshot-only-advances"), ["compact"]);
+}
+
+#[test]
+fn a_vote_that_is_read_with_its_struct_and_then_overwritten_leads_to_that_statement_alone() {
+    let reads = "package raft\ntype hardState struct{ votedFor int }\n\
+        func (rf *Raft) readPersist(s stored) {\nrf.hard = hardState{s.Vote}\n}\n";
+    let course = Course::correct()
+        .edit(RAFT, "role, currentTerm, votedFor int", "role, currentTerm int; hard hardState")
+        .edit(RAFT, " votedFor: nobody,", "")
+        .edit(
+            RAFT,
+            "rf.currentTerm, rf.votedFor, rf.base, rf.log =",
+            "rf.readPersist(s)\nrf.currentTerm, _, rf.base, rf.log =",
+        )
+        .edit(RAFT, "\tgo rf.ticker()", "rf.votedFor = nobody\ngo rf.ticker()")
+        .edit(RAFT, "rf.votedFor", "rf.hard.votedFor")
+        .with("src/raft/read.go", reads);
+    assert_eq!(look_at(&course, "3C", "rf.hard.votedFor = nobody"), ["Make"]);
+}
