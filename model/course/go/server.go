@@ -15,6 +15,7 @@ const (
 	patience         = 5 * time.Second        // for an election timeout, and for a method to return
 	longestHeartbeat = 400 * time.Millisecond // between two heartbeats
 	moment           = 200 * time.Microsecond // between timers that are meant to run out together
+	lateness         = 5 * time.Microsecond   // more than a few timers of the copy are late together
 	longestPoll      = 200 * time.Millisecond // until a loop that sleeps notices a change
 )
 
@@ -55,7 +56,8 @@ type server struct {
 	leads   bool
 	stuck   bool
 	// heals says that all clocks run together. A server that went ahead would miss replies that come at once.
-	heals bool
+	heals      bool
+	heartbeats int
 
 	made        chan struct{} // closed when Make has returned
 	activity    chan struct{} // wakes passTime
@@ -201,7 +203,10 @@ func (s *server) electionTimeout() {
 func (s *server) heartbeat() {
 	s.called.Store(0)
 	s.passTime(longestHeartbeat, func() bool { return s.called.Load()&s.others == s.others })
-	time.Sleep(moment)
+	// A timer that began at the end of an earlier heartbeat must not run out just at the end of this one. It is a
+	// little late in the checker's copy, and exact in a test, which would then take another run.
+	s.heartbeats++
+	time.Sleep(moment + time.Duration(s.heartbeats)*lateness)
 }
 
 var methodsOf = memoized(func(t reflect.Type) map[string]reflect.Method {

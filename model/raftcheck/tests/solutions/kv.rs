@@ -159,7 +159,9 @@ fn a_get_of_a_missing_key_needs_err_no_key() {
 fn a_put_with_a_version_must_not_create_a_key() {
     let course = with_versions()
         .edit(SERVER_1, "(!op.Writes || op.Version > 0)", "!op.Writes")
-        .edit(SERVER_1, "case op.Version !=", "case exists && op.Version !=");
+        .edit(SERVER_1, "case op.Version !=", "case exists && op.Version !=")
+        .edit(SERVER_1, ") Do(", ") Put(")
+        .edit(CLERK_1, "KVServer.Do", "KVServer.Put");
     is_found(&course, &["version 1) -> OK", "is refused. Look at DoOp"]);
 }
 
