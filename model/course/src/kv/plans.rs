@@ -50,6 +50,8 @@ enum Fate {
     FollowerMissesIt,
     /// The followers get its entry, and the next leader commits that.
     CommittedByNextLeader,
+    /// The same, but its server refuses it first. No message of its clerk is lost.
+    RefusedAndCommitted,
     /// Its entry stays with a leader that is cut off.
     Stranded,
     /// Its entry is removed, and the same server later gives the index to another call.
@@ -89,6 +91,7 @@ impl Features {
             Fate::Overwritten,
             Fate::FollowerMissesIt,
             Fate::CommittedByNextLeader,
+            Fate::RefusedAndCommitted,
             Fate::Stranded,
             Fate::IndexUsedAgain,
             Fate::AtNewLeader,
@@ -149,6 +152,11 @@ impl Features {
                 vec![Deafen.at(Leader), send, Pause.of(SHORT / 2), Cut.at(Apart)],
                 vec![Call.by(OTHER, Get)],
             ),
+            Fate::RefusedAndCommitted => {
+                let waits = [Deafen.at(Leader), DelayReply.by(TROUBLED, op).at(Apart)];
+                let deposed = [Cut.at(Apart), Pause.of(LONG), Heal.step(), Pause.of(SHORT)];
+                ([&waits[..], &deposed, &[Call.by(OTHER, Get)]].concat(), vec![])
+            }
             Fate::Stranded => (vec![cut, send, write], vec![]),
             Fate::IndexUsedAgain => {
                 (vec![cut, write], vec![first, second, Rejoin.at(Leader), Elect.at(Apart), write])
@@ -281,7 +289,7 @@ mod tests {
         let all = Features { versions: false, restarts: true, snapshots: true };
         let runs =
             (0..all.family_size(1)).map(|number| format!("{:?}", all.of_family(1, number).steps));
-        assert_eq!(runs.unique().count(), 3 * 11 * 7);
+        assert_eq!(runs.unique().count(), 3 * 12 * 7);
     }
 
     #[test]

@@ -291,7 +291,7 @@ fn correct_services_get_no_alarm() {
                 text.contains("key/value HOLDS") || text.contains("A longer --time-limit"),
                 "{text}"
             );
-            text.contains("11 fates): all 33 runs") && text.contains("does not exist: 1 run")
+            text.contains("12 fates): all 36 runs") && text.contains("does not exist: 1 run")
         };
         assert!(["1s", "4s", "30s", "10m"].iter().any(has_ended));
     }
@@ -300,7 +300,7 @@ fn correct_services_get_no_alarm() {
 #[test]
 #[ignore = "takes minutes"]
 fn correct_services_hold_with_their_bounds() {
-    let bounds = ["key/value HOLDS", "1 incident (7 kinds): all 231 runs", "within 8 times"];
+    let bounds = ["key/value HOLDS", "1 incident (7 kinds): all 252 runs", "within 8 times"];
     for course in [with_append(), with_versions()] {
         check(&course, &["--time-limit", "90s"]).expect(0, &bounds);
     }
@@ -345,4 +345,18 @@ fn a_service_may_take_its_ids_from_the_tester() {
     let course = with_versions().with("src/kvraft1/ids.go", ids);
     let text = check(&course, &["--time-limit", "1s"]).text;
     assert!(text.contains("one call in trouble"), "{text}");
+}
+
+#[test]
+fn a_table_that_is_missed_only_after_a_refusal_is_found() {
+    let course = with_versions()
+        .edit(SERVER_1, "// the last write of each clerk", "`json:\"-\"`")
+        .edit(CLERK_1, "; ; isRetry = true", "; ;")
+        .edit(CLERK_1, "if ck.clnt.Call", "if !ck.clnt.Call")
+        .edit(
+            CLERK_1,
+            " && reply.Err != \"\" {",
+            " { isRetry = true } else if reply.Err != \"\" {",
+        );
+    is_found(&course, &["-> ErrVersion", "not in the snapshot"]);
 }
