@@ -4,30 +4,49 @@ import "slices"
 
 // plots returns the moves of a walk that take a whole history in which solutions often fail.
 func (w walker) plots() []func() {
-	if w.Snapshots {
+	switch {
+	case !w.Commands:
+		return []func(){w.lateVotes}
+	case w.Snapshots:
 		return []func(){w.relapse, w.heir, w.overtake}
-	} else if len(w.servers) > 3 {
+	case len(w.servers) > 3:
 		return []func(){w.figure8, w.comeback}
 	}
 	return []func(){w.figure8, w.relapse}
 }
 
-// figure8 takes the paper's Figure 8. Two rivals append an entry each, and then win the same voters in turn.
+// lateVotes gives a candidate the votes of its last term in the next one, which one of its voters has won.
+func (w walker) lateVotes() {
+	candidate, half := w.anybody(), len(w.servers)/2
+	others := w.others(candidate)
+	w.heldBack = 8
+	w.elect(candidate, others[:half], 1)
+	w.heldBack = 0
+	w.elect(others[0], others[half:], 1)
+	w.do(candidate, "timeout")
+	for _, voter := range others[:half] {
+		w.arrive(voter, candidate, "reply")
+	}
+}
+
+// figure8 takes the paper's Figure 8. Two rivals append an entry each, and then win in turn.
 func (w walker) figure8() {
-	first := w.leader()
+	first, half := w.leader(), len(w.servers)/2
 	others := w.others(first)
-	second, voters := others[len(others)-1], others[:len(w.servers)/2]
+	voters, witnesses, second := others[:half], others[half:2*half-1], others[2*half-1]
 	w.heldBack = 0
 	w.do(first, "start")
+	w.level(first, witnesses...)
 	w.elect(second, voters, 3)
 	w.do(second, "start")
-	if w.elect(first, voters, 3); w.IntN(3) > 0 {
-		w.level(first, voters...)
-	} else { // nor may a new entry on a minority commit the old one
-		w.do(first, "start")
-		w.level(first, others[len(voters):len(others)-1]...)
+	w.elect(first, voters, 3)
+	if w.level(first, witnesses...); half > 1 && w.IntN(2) == 0 {
+		w.do(first, "start") // some leaders send or count old entries only with a new one
 	}
-	w.elect(second, voters, 3)
+	w.level(first, voters[half-1])
+	if w.elect(second, slices.Concat(voters[:1], witnesses), 3); w.IntN(2) == 0 {
+		w.do(second, "start")
+	}
 	w.level(second, voters...)
 }
 

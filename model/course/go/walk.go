@@ -65,8 +65,10 @@ func walk(c *cluster, with features) {
 	add(with.Pauses, -3, 2, w.slowFollower)
 	left := w.IntN(1+w.IntN(mostMoves)) + w.IntN(8)
 	// A plot goes as planned only in a cluster that other moves have not yet upset.
-	if plots := w.plots(); c.now == 0 && with.Commands && w.IntN(4) == 0 {
-		w.someLeader()
+	if plots := w.plots(); c.now == 0 && w.IntN(4) == 0 {
+		if with.Commands {
+			w.someLeader()
+		}
 		plots[w.IntN(len(plots))]()
 		left = w.IntN(4)
 	}
@@ -238,8 +240,12 @@ func (w walker) someLeader() int {
 
 // level gives each of some followers enough rounds to get the log of a leader, mostly.
 func (w walker) level(leader int, followers ...int) {
+	before := w.now - 1
 	for _, follower := range slices.Repeat(followers, 2) {
 		w.replicate(leader, follower)
+		// Some leaders send their entries apart from their heartbeats.
+		for left := mostAtOnce; left > 0 && w.exchange(leader, follower, before); left-- {
+		}
 	}
 }
 
@@ -253,11 +259,16 @@ func (w walker) unanswered(leader, follower, commands int) {
 	if after := w.now; !w.round(leader, follower, after) {
 		w.round(leader, follower, after)
 	}
+	w.arrive(leader, follower, "request")
 }
 
-// arrive delivers all requests or replies that are on their way between two servers.
+// arrive delivers all requests or replies that are on their way between two servers, mostly the newest first.
 func (w walker) arrive(from, to int, do string) {
-	for _, it := range slices.Clone(w.calls) {
+	calls := slices.Clone(w.calls)
+	if w.IntN(4) > 0 {
+		slices.Reverse(calls)
+	}
+	for _, it := range calls {
 		if step, _ := it.step(do); step.Peer == from && step.Server == to {
 			w.advance(it, do)
 		}

@@ -63,6 +63,17 @@ fn an_old_reply_that_does_damage_only_with_five_servers_is_found() {
 }
 
 #[test]
+fn figure_8_is_found_in_a_leader_that_sends_old_entries_only_with_a_new_one() {
+    let empty = "if rf.termAt(rf.last()) < term { entries = nil }\n\t\tmethod, args, covered = ";
+    Course::correct()
+        .edit(RAFT, " && rf.termAt(n) == rf.currentTerm", "")
+        .edit(RAFT, "\t\tmethod, args, covered = ", empty)
+        .edit(RAFT, "entries}, rf.last()", "entries}, prev + len(entries)")
+        .check(&["--stage", "3B", "--time-limit", "5m"])
+        .expect(1, &["VIOLATED state-machine-safety", "from countReplicas"]);
+}
+
+#[test]
 fn a_cluster_that_is_stuck_is_shown_with_the_exchange_that_repeats() {
     is_found_and_explained("never-goes-back");
 }
