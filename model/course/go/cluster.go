@@ -117,7 +117,7 @@ func (c *cluster) open(made *call) chan reflect.Value {
 		}
 	}
 	if c.calls = append(c.calls, made); len(c.calls) > mostCalls || c.now > mostTaken {
-		c.failure = cmp.Or(c.failure, &failure{abandoned, fmt.Sprintf("S%d floods the network with calls of %s.", made.from, made.method)})
+		c.failure = cmp.Or(c.failure, &failure{abandoned, fmt.Sprintf("The servers flood the network. The last call is %s from S%d.", made.method, made.from)})
 	}
 	c.listener.calls(made)
 	return made.result

@@ -95,7 +95,7 @@ func misreadSnapshots(c *cluster) *obstacle {
 	return nil
 }
 
-var isReplay = matcher(`replay|reapply|resend|^get\w*(logs?|entries)$`)
+var isReplay = matcher(`replay|reapply|^get(all|applied|committed)?(logs?|(log)?entries)$`)
 
 // ownReplay says why a server that restarts may be right to send no earlier command on applyCh.
 func ownReplay(c *cluster) *obstacle {

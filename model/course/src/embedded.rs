@@ -10,8 +10,8 @@ pub(crate) const IN_TESTS: &[(&str, &str)] = embedded!("../go/";
     "replay.go" "arguments.go" "cluster.go" "heal.go" "server.go" "service.go" "message.go" "clock.go" "labrpc.go" "fields.go");
 
 pub(crate) const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
-    "go.mod" "changes.go" "conventions.go" "inspect.go" "jobs.go" "locks/locks.go" "locks/notes.go" "locks/once.go" "main.go"
-    "recorder.go" "plots.go" "probe.go" "race.go" "search.go" "stacks.go" "walk.go" "wire.go");
+    "go.mod" "changes.go" "conventions.go" "inspect.go" "jobs.go" "locks/locks.go" "locks/notes.go" "locks/once.go"
+    "locks/late.go" "main.go" "recorder.go" "plots.go" "probe.go" "race.go" "search.go" "stacks.go" "walk.go" "wire.go");
 
 pub(crate) const RAFTDRIVER: &[(&str, &str)] = embedded!(
     concat!("../", env!("REPOSITORY"), "/model/driver/go/");

@@ -4,6 +4,7 @@ use itertools::Itertools as _;
 
 use crate::exit_cause::EXIT;
 use crate::go_imports::GoHeader;
+use crate::notes::IMPORT;
 use crate::sources::{DEADLOCK, Files};
 
 /// Libraries that do not work in virtual time: a part of their path, and the package that takes their place.
@@ -13,8 +14,7 @@ const STAND_INS: [(&str, &str); 2] = [
 ];
 
 /// The calls whose first argument is the duration of a timer.
-const TIMERS: [&str; 5] =
-    ["time.Sleep(", "time.After(", "time.AfterFunc(", "time.NewTimer(", "time.NewTicker("];
+const TIMERS: [&str; 4] = ["time.After(", "time.AfterFunc(", "time.NewTimer(", "time.NewTicker("];
 const RESET: &str = ".Reset(";
 
 const END: &str = "type ClientEnd struct {";
@@ -64,22 +64,32 @@ fn without_exits(text: &str) -> String {
 /// Makes each timer late by the number of its line, in nanoseconds. A real one is always late, and some solutions test
 /// for that. And timers that run out together do so in a random order, where a search needs the same one every time.
 fn with_late_timers(text: &str, has_own_reset: bool) -> String {
+    // Only a file with notes imports `Late`. So there is a copy without it, in case this one does not build.
+    let has_import = text.contains(IMPORT);
+    let calls = TIMERS.into_iter().chain((!has_own_reset).then_some(RESET)).filter(|_| has_import);
     let late = |(number, line): (usize, &str)| {
-        let is_of_a_timer = line.split_once(RESET).is_some_and(|(receiver, rest)| {
-            let receiver = receiver.to_lowercase();
-            !rest.starts_with(')') && ["time", "tick"].iter().any(|it| receiver.contains(it))
-        });
-        let calls = TIMERS.into_iter().chain((is_of_a_timer && !has_own_reset).then_some(RESET));
-        calls.fold(line.to_owned(), |line, call| {
-            // In `rf.last_time.After(now)`, `time` is not the package.
-            let is_method = |it: &str| {
-                call != RESET && it.ends_with(|it: char| it.is_alphanumeric() || "._".contains(it))
-            };
-            match line.split_once(call).filter(|it| !is_method(it.0)) {
-                Some((before, rest)) => format!("{before}{call}{number} + {rest}"),
-                None => line,
-            }
-        })
+        let line = line.replace("time.Sleep(", &format!("time.Sleep({number} + "));
+        calls.clone().fold(line, |line, call| with_late_call(&line, call, number).unwrap_or(line))
     };
     text.split_inclusive('\n').enumerate().map(late).collect()
+}
+
+/// Returns a line with `Late` around the duration of a call; none if it starts no timer. The last call is taken, because
+/// a note before the statement repeats it.
+fn with_late_call(line: &str, call: &str, nanoseconds: usize) -> Option<String> {
+    let (before, rest) = line.rsplit_once(call)?;
+    let is_of_a_path = |it: char| it.is_alphanumeric() || "._[]".contains(it);
+    let receiver = before[before.trim_end_matches(is_of_a_path).len()..].to_lowercase();
+    // In `rf.last_time.After(now)`, `time` is not the package.
+    let is_timer = match call {
+        RESET => receiver.contains("time") || receiver.contains("tick"),
+        _ => receiver.is_empty(),
+    };
+    let mut depth = 0;
+    let (duration, after) = rest.split_at(rest.find(|it| {
+        depth += i32::from(it == '(') - i32::from(it == ')');
+        depth < 0 || (depth == 0 && it == ',')
+    })?);
+    (is_timer && !duration.is_empty())
+        .then(|| format!("{before}{call}raftcheck.Late({duration}, {nanoseconds}){after}"))
 }

@@ -2,6 +2,8 @@
 
 use itertools::Itertools as _;
 
+pub(crate) const IMPORT: &str = "import raftcheck \"harness/locks\"";
+
 /// Returns a file of Go in which each such statement is preceded by a note, on the same line.
 pub(crate) fn with_notes(text: &str) -> String {
     let (mut is_imported, mut may_begin, mut open) = (false, false, None);
@@ -28,7 +30,7 @@ pub(crate) fn with_notes(text: &str) -> String {
         }
         match code.split_once(' ') {
             Some(("package", _)) if is_plain && !std::mem::replace(&mut is_imported, true) => {
-                format!("{code}; import raftcheck \"harness/locks\"")
+                format!("{code}; {IMPORT}")
             }
             Some(("case", _)) if is_noted && code.ends_with(':') && !code.contains('=') => {
                 format!("{code} {note}")

@@ -50,7 +50,7 @@ enum Fate {
     FollowerMissesIt,
     /// The followers get its entry, and the next leader commits that.
     CommittedByNextLeader,
-    /// The same, but its server refuses it first. No message of its clerk is lost.
+    /// The same, but its server refuses it first. A clerk that waits for that loses no message.
     RefusedAndCommitted,
     /// Its entry stays with a leader that is cut off.
     Stranded,

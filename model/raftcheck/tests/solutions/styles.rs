@@ -223,6 +223,16 @@ fn every_kind_of_timer_runs_out_after_its_duration() {
 }
 
 #[test]
+fn a_timer_for_now_and_one_for_never_stay_as_they_are() {
+    let code = "import \"time\"\nvar never = time.Duration(1<<63 - 1)\nfunc hook() {
+        began := time.Now()
+        if <-time.After(0); time.Since(began) > 0 { panic(began) }
+        time.AfterFunc(never, func() { panic(never) })
+    }";
+    Course::correct().with_hook(code).is_checked("3A");
+}
+
+#[test]
 fn a_saved_last_applied_is_no_verdict_if_a_service_can_ask_for_earlier_commands() {
     let method =
         "package raft\nfunc (rf *Raft) Replay() []Entry { return rf.log[1 : rf.lastApplied+1] }\n";
@@ -237,7 +247,7 @@ fn a_flood_without_faults_is_named() {
     Course::correct()
         .edit(RAFT, "100 * time.Millisecond", "10 * time.Microsecond")
         .check(&["--stage", "3B", "--time-limit", "1s"])
-        .expect(6, &["floods the network with calls of AppendEntries"]);
+        .expect(6, &["flood the network. The last call is AppendEntries"]);
 }
 
 #[test]
