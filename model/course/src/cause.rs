@@ -518,6 +518,16 @@ impl Judged<'_> {
         self.at(O::StateIsWritten, rule, &clause, places)
     }
 
+    fn lowers_commit(&self) -> bool {
+        self.step.what != StepKind::Crash
+            && self.seen.after.view.commit < self.seen.before.view.commit
+    }
+
+    fn fallen_commit(&self) -> Cause {
+        let places = self.places(&["commit"]);
+        self.at(O::FollowerLearnsCommit, "follower-commit", "its commit index falls", places)
+    }
+
     /// Judges `lastApplied`, and what the service has got.
     fn applied(&self, past: &[Judged<'_>]) -> Option<Cause> {
         // Some solutions have the field, and count elsewhere.
@@ -538,19 +548,19 @@ impl Judged<'_> {
                     && self.step.what != StepKind::Crash
                     && shown < natural(former?.last_applied) =>
             {
+                // A handler is right to rely on a commit index that covers what is applied.
+                let own = past.iter().rev().filter(|it| it.step.server == self.step.server);
+                let fall = own.take_while(|it| it.record.commit < it.record.last_applied).last();
+                if let Some(fall) = fall.filter(|it| it.lowers_commit()) {
+                    return Some(fall.fallen_commit());
+                }
                 format!("its lastApplied falls to {shown}")
             }
             None if is_disorder
                 && self.step.what != StepKind::Crash
                 && self.record.commit < former?.commit =>
             {
-                let clause = "its commit index falls";
-                return Some(self.at(
-                    O::FollowerLearnsCommit,
-                    "follower-commit",
-                    clause,
-                    self.places(&["commit"]),
-                ));
+                return Some(self.fallen_commit());
             }
             _ if self.sees_logs
                 && has > committed.0

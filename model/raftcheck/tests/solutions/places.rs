@@ -416,3 +416,11 @@ fn a_vote_that_is_read_with_its_struct_and_then_overwritten_leads_to_that_statem
         .with("src/raft/read.go", reads);
     assert_eq!(look_at(&course, "3C", "rf.hard.votedFor = nobody"), ["Make"]);
 }
+
+#[test]
+fn a_commit_index_that_falls_is_marked_and_not_the_handler_that_relies_on_it() {
+    let course = Course::correct()
+        .edit(RAFT, "max(rf.commitIndex, index)", "max(rf.base, index)")
+        .edit(RAFT, "\t\trf.commit(rf.base)", "rf.lastApplied = rf.base - 1\nrf.commit(rf.base)");
+    assert_eq!(look_at(&course, "3D", "'s commit index falls"), ["commit"]);
+}
