@@ -6,7 +6,7 @@ import "slices"
 func (w walker) plots() []func() {
 	switch {
 	case !w.Commands:
-		return []func(){w.lateVotes}
+		return []func(){w.lateVotes, w.secondLeaderships}
 	case w.Snapshots:
 		return []func(){w.relapse, w.heir, w.overtake}
 	case len(w.servers) > 3:
@@ -26,6 +26,15 @@ func (w walker) lateVotes() {
 	w.do(candidate, "timeout")
 	for _, voter := range others[:half] {
 		w.arrive(voter, candidate, "reply")
+	}
+}
+
+// secondLeaderships lets two servers win twice each. A timer that has run out in between may not start again.
+func (w walker) secondLeaderships() {
+	servers := w.Perm(len(w.servers))
+	w.heldBack = 0
+	for _, candidate := range slices.Repeat(servers[:2], 2) {
+		w.elect(candidate, servers[2:], 3)
 	}
 }
 

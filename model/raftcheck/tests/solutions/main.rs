@@ -74,6 +74,11 @@ fn figure_8_is_found_in_a_leader_that_sends_old_entries_only_with_a_new_one() {
 }
 
 #[test]
+fn a_second_leadership_without_heartbeats_is_found() {
+    is_found_and_explained("does-not-restart-its-heartbeats");
+}
+
+#[test]
 fn a_cluster_that_is_stuck_is_shown_with_the_exchange_that_repeats() {
     is_found_and_explained("never-goes-back");
 }

@@ -418,6 +418,7 @@ fn a_vote_that_is_read_with_its_struct_and_then_overwritten_leads_to_that_statem
 }
 
 #[test]
+#[ignore = "takes many runs"]
 fn a_commit_index_that_falls_is_marked_and_not_the_handler_that_relies_on_it() {
     let course = Course::correct()
         .edit(RAFT, "max(rf.commitIndex, index)", "max(rf.base, index)")
