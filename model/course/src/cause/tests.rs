@@ -19,7 +19,7 @@ impl Run {
 
     /// Lets a server win a term with the vote of S2, and append a command. Its requests show `shown` as their term.
     fn elect(&mut self, leader: usize, term: u64, shown: Option<u64>) {
-        let request = message("RequestVote", json!({"term": shown, "index": 0}));
+        let request = message("RequestVote", json!({"to": 2, "term": shown, "index": 0}));
         let reply = message("RequestVote", json!({"term": term, "success": 1}));
         let exchange = |leads| json!({"term": term, "log": [], "leads": leads, "request": request, "reply": reply});
         self.step(

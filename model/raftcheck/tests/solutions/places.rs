@@ -327,6 +327,8 @@ fn a_candidate_that_never_waits_leads_to_its_new_term() {
         "follower, term, nobody\n",
         "follower, term, nobody\nrf.timer.Reset(electionTimeout())\n",
     );
+    // A stall counts only if it comes with every seed, so the candidate has to be the first to time out.
+    let course = course.edit(RAFT, "())\n\targs, votes", "() / 4)\n\targs, votes");
     assert_eq!(look_at(&course, "3B", "without a timeout")[0], "campaign");
 }
 
