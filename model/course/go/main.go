@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -61,7 +62,7 @@ func Main(makeRaft any) {
 func (j job) run(t *testing.T) *failure {
 	stepsBegun.Add(1)
 	locks.Tracing.Store(j.WithRecords)
-	locks.Contended.Store(0)
+	locks.Contended.Store(nil)
 	n := &recorder{job: j, places: map[*call]string{}, changes: changes{}}
 	locks.Noted = n.note
 	fresh := func(solution Solution) *cluster { return newCluster(t, solution, j.Servers, j.Seed, n) }
@@ -84,15 +85,27 @@ func (j job) run(t *testing.T) *failure {
 		walk(c, *j.Walk)
 	}
 	if j.WithRecords && c.failure != nil && c.failure.Property == "comes-to-rest" {
-		taken := placeOf(stack{locks.Contended.Load()})
-		if taken != "" {
-			c.failure.Text += "\nThe lock was taken in " + taken + "."
-		}
+		c.failure.Text += showHolder(locks.Contended.Load())
 		if i := slices.IndexFunc(c.servers, func(s *server) bool { return s.stuck }); i >= 0 {
-			c.clocks[i].run(func() { c.failure.Text += waitingGoroutines() + receivers(taken) })
+			c.clocks[i].run(func() { c.failure.Text += waitingGoroutines() })
 		}
 	}
 	return c.failure
+}
+
+// showHolder says where a lock was taken, and where that goroutine is now.
+func showHolder(holder *locks.Holder) string {
+	if holder == nil || placeOf(holder.TakenAt) == "" {
+		return ""
+	}
+	text := "\nThe lock was taken in " + placeOf(holder.TakenAt) + "."
+	for _, stack := range stacks() {
+		stack, _, _ = strings.Cut(stack, "\ncreated by ")
+		if strings.HasPrefix(stack, holder.Goroutine) && placeIn(stack) != "" {
+			return text + "\nIts holder waits in " + placeIn(stack) + "."
+		}
+	}
+	return text + " That function has returned."
 }
 
 // watch ends the process if a step does not end. It counts its own turns, so that a busy machine is no reason.

@@ -130,7 +130,10 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 	}
 	raft, p := reflect.ValueOf(s.raft), &n.Profile
 	now = stepRecord{Fields: p.fields(s), Term: s.term, Leads: s.leads, Role: p.Roles[s.roleText()]}
-	now.Changes, now.Contended = n.changes.take(s), placeOf(stack{locks.Contended.Load()})
+	now.Changes = n.changes.take(s)
+	if holder := locks.Contended.Load(); holder != nil {
+		now.Contended = placeOf(holder.TakenAt)
+	}
 	now.Applied = p.number(appliedField, raft)
 	if base, _ := baseField.number(raft); p.ShowsBase {
 		now.Base = []any{baseField(raft.Type()).name, base}

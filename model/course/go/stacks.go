@@ -45,15 +45,6 @@ func waitingGoroutines() string {
 		whereabouts(all, "(*lock).wait(", "waits for a lock")
 }
 
-// receivers says where the function of a place waits to receive. Others do that without a lock, and are left out.
-func receivers(place string) string {
-	function, _, _ := strings.Cut(place, " ")
-	all := slices.DeleteFunc(ownStacks(), func(stack string) bool {
-		return place == "" || !strings.Contains(stack, "."+function+"(") || strings.Contains(stack, "(*ClientEnd).Call(")
-	})
-	return whereabouts(all, "[chan receive", "waits to receive") + whereabouts(all, "[select", "waits to receive")
-}
-
 // standstill says why a step does not end. Only a goroutine that keeps running is a mistake of the solution. One that
 // waits for something outside of its virtual time stops the clock as well, but that is a rule of synctest.
 func standstill() failure {

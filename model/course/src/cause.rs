@@ -15,9 +15,10 @@ use raft_view::obligations::{Body, Obligation as O, Outgoing, ServerStep};
 use raft_view::{Progress, Role};
 use serde::Serialize;
 
+use crate::change::{Change, one_of, unsure};
 use crate::damage::Damage;
 use crate::observer::{Observed, Observer, Server, can_observe, id, natural};
-use crate::record::{Change, Message, RunRecord, StepRecord};
+use crate::record::{Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// The most steps of a healing that are judged.
@@ -171,7 +172,7 @@ impl Judged<'_> {
                 .and_then(|it| it.last())
                 .filter(|_| self.step.what == StepKind::Reply);
             let call = Change::at(&format!("what comes before the call in {place}"));
-            let places = call.into_iter().chain(next.cloned()).collect();
+            let places = [call, unsure(next.cloned())].concat();
             Some(Cause { places, place: place.clone(), ..cause })
         };
         (self.stays_behind())
@@ -244,7 +245,7 @@ impl Judged<'_> {
             && let Some(first) =
                 past.iter().filter(|it| it.step.server == self.step.server).find(overstates)
         {
-            cause.places.splice(..0, first.places(OF_A_MATCH));
+            cause.places = [first.places(OF_A_MATCH), unsure(cause.places)].concat();
             cause.place = cause.places.first().map(|it| it.place.clone()).unwrap_or_default();
         }
         cause
@@ -370,7 +371,7 @@ impl Judged<'_> {
 
     /// A leader is right to go on where a refusal of its term tells it to. Returns the step that has refused.
     fn wrong_hint(&self, past: &[Judged<'_>], next: u64) -> Option<Cause> {
-        let Change { statement, place } = self.record.changes.get("next")?.last()?;
+        let Change { statement, place, .. } = self.record.changes.get("next")?.last()?;
         let (request, refusal) = (self.record.request.as_ref()?, self.record.reply.as_ref()?);
         let is_current = request.term == Some(self.record.term) && refusal.term <= request.term;
         let handler = self.request(past).filter(|_| self.record.is_refused() && is_current)?;
@@ -416,7 +417,7 @@ impl Judged<'_> {
             past.iter().flat_map(|it| &it.record.sent).any(|it| it.is_snapshot() && !it.lacks_data);
         let sender =
             Change::at(&sent.place).into_iter().filter(|_| !has_sent && !is_crash(&writer));
-        let places = writer.places(&[]).into_iter().chain(sender).collect();
+        let places = one_of(writer.places(&[]).into_iter().chain(sender).collect());
         Some(writer.at(O::StateIsWritten, "persist-log", &clause, places))
     }
 
@@ -485,7 +486,7 @@ impl Judged<'_> {
         }
         let saved = own.find_map(|it| it.record.changes.get("saved log")).cloned();
         let clause = format!("it restarts with {name} {has}, and had {had}");
-        let places = [saved.unwrap_or_default(), self.places(&["base"])].concat();
+        let places = one_of([saved.unwrap_or_default(), self.places(&["base"])].concat());
         Some(self.at(O::StateIsWritten, "persist-log", &clause, places))
     }
 
@@ -515,7 +516,7 @@ impl Judged<'_> {
             None if all.is_empty() => [writer.places(&[&saved]), self.places(&[])].concat(),
             None => writer.places(&[&saved]).into_iter().chain(all.last().cloned()).collect(),
         };
-        self.at(O::StateIsWritten, rule, &clause, places)
+        self.at(O::StateIsWritten, rule, &clause, one_of(places))
     }
 
     fn lowers_commit(&self) -> bool {

@@ -11,12 +11,13 @@
 //! | find and build a solution | `solution`, `sources`, `package_layout`, `go*`, `instrument`, `notes`, `embedded`, `build_folder` |
 //! | run it | `process`, `harness`, `script`, `record`, `damage`, `exit_cause` |
 //! | look for damage | `check`, `options`, `stage`, `tasks`, `random_runs`, `hunt`, `search`, `script_of_run` |
-//! | explain a run | `shrink_script`, `counterexample`, `observer`, `cause`, `stall`, `look_at`, `run_table`, `test_file` |
+//! | explain a run | `shrink_script`, `counterexample`, `observer`, `cause`, `stall`, `look_at`, `change`, `run_table`, `test_file` |
 //! | the other labs | `kv`, `tinykv`, `part` |
 //! | show results | `verdict`, `report`, `results_page`, [`columns`] |
 
 mod build_folder;
 mod cause;
+mod change;
 mod check;
 pub mod columns;
 mod counterexample;

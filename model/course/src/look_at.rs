@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools as _;
 
 use crate::cause::Cause;
+use crate::change::{Change, one_of, sentences, unsure};
 use crate::damage::{Damage, Failure};
 use crate::observer::natural;
-use crate::record::{Change, Message, RunRecord, StepRecord};
+use crate::record::{Message, RunRecord, StepRecord};
 use crate::script::StepKind;
 
-/// Returns the lines that begin with "Look at". `stall` has the places of a cluster that does not recover.
+/// Returns the sentences that name places. `stall` has the places of a cluster that does not recover.
 pub(crate) fn look_at(
     played: &RunRecord,
     failure: &Failure,
@@ -18,7 +19,7 @@ pub(crate) fn look_at(
     stall: Option<Vec<Change>>,
 ) -> Vec<String> {
     let marked = cause.map(|it| it.places.clone()).filter(|it| !it.is_empty());
-    let places = marked.or(stall).unwrap_or_else(|| match failure.damage {
+    let of_damage = stall.unwrap_or_else(|| match failure.damage {
         Damage::Deadlock | Damage::BusyLoop => of_standstill(&failure.text),
         Damage::AppliedOutOfOrder | Damage::WrongSnapshot => of_sends(played, failure.damage),
         Damage::SnapshotGoesBack => {
@@ -29,15 +30,12 @@ pub(crate) fn look_at(
         Damage::TwoLeaders => of_lost_vote(played).unwrap_or_else(|| of_second_leader(played)),
         _ => of_lost_entry(played).unwrap_or_default(),
     });
-    let has_statement = |of: &Change| {
-        places.iter().any(|it| !it.statement.is_empty() && it.function() == of.function())
-    };
-    let line = |Change { statement, place }: &Change| match statement.as_str() {
-        "" => format!("Look at {place}."),
-        _ => format!("Look at {place}:\n    {statement}"),
-    };
-    let telling = places.iter().filter(|it| !it.statement.is_empty() || !has_statement(it));
-    telling.unique().map(line).collect()
+    sentences(&match marked {
+        Some(marked) if cause.is_some_and(|it| it.is_harmless) => {
+            [marked, unsure(of_damage)].concat()
+        }
+        marked => marked.unwrap_or(of_damage),
+    })
 }
 
 fn of_second_leader(played: &RunRecord) -> Vec<Change> {
@@ -100,7 +98,7 @@ fn of_panic(played: &RunRecord, text: &str) -> Vec<Change> {
     let handler = Change::at(handler.map_or("", |it| &it.method));
     (of_kept_next_index(played).or_else(|| of_index_below_log(played, text)))
         .or_else(|| of_lost_entry(played))
-        .unwrap_or_else(|| [Change::at(stack), handler].concat())
+        .unwrap_or_else(|| one_of([Change::at(stack), handler].concat()))
 }
 
 /// A server that reads below its log may have left `commitIndex` or `lastApplied` there. Returns the function that has
@@ -118,36 +116,35 @@ fn of_index_below_log(played: &RunRecord, panic: &str) -> Option<Vec<Change>> {
     Some(record.places(step, &["base"]))
 }
 
-/// The goroutines that wait for a lock are victims of the one that holds it; see `stacks.go`.
+/// The goroutines that wait for a lock are victims of the one that holds it; see `main.go`.
 fn of_standstill(text: &str) -> Vec<Change> {
-    let running = text.lines().find_map(|it| it.trim().strip_suffix(" runs"));
-    let taken = text.lines().find_map(|it| it.strip_prefix("The lock was taken in "));
-    let taken = taken.map(|it| it.trim_end_matches('.'));
-    let function = taken.and_then(|it| it.split(" (").next());
-    let waiting = |end| text.lines().filter_map(move |it| it.trim().split_once(end)).map(|it| it.0);
-    let mut blocked =
-        [" waits to send", " waits for a reply", " waits to receive"].into_iter().flat_map(waiting);
-    let holder = blocked.find(|it| function.is_some_and(|name| it.contains(&format!("{name} ("))));
-    // A lock may be taken by a function that has returned.
-    match running.or(holder) {
-        Some(place) => Change::at(place),
-        None => taken
-            .into_iter()
-            .chain(waiting(" waits to send").take(1))
-            .flat_map(Change::at)
-            .collect(),
-    }
+    let after = |start| {
+        let rest = text.lines().find_map(|it| it.strip_prefix(start))?;
+        Change::at(rest.trim_end_matches('.')).pop()
+    };
+    let before = |end| Change::at(text.lines().find_map(|it| it.trim().strip_suffix(end))?).pop();
+    let taken = after("The lock was taken in ");
+    // A function may have returned without giving its lock back.
+    let holder = after("Its holder waits in ")
+        .filter(|it| taken.as_ref().is_some_and(|of| it.functions().contains(&of.function())));
+    let place = before(" runs").or(holder).or(taken);
+    Vec::from_iter(place.or_else(|| before(" waits to send on a channel")))
 }
 
-/// Returns the statement by which a handler takes a snapshot that ends before what its service has.
+/// Returns the function that takes a snapshot which ends before what its service has.
 fn of_old_snapshot(played: &RunRecord) -> Option<Vec<Change>> {
     let server = played.steps.last()?.0.server;
     let own = played.recorded().rev().filter(|it| it.0.server == server);
+    // A CondInstallSnapshot that changes nothing has left the decision to the handler.
+    let (_, last) = own.clone().next()?;
+    if last.changes.values().flatten().any(|it| it.functions().contains(&"CondInstallSnapshot")) {
+        return Some(Change::at(&last.installer)).filter(|it| !it.is_empty());
+    }
     let ((step, taken), (_, before)) = own.tuple_windows().find(|((step, it), _)| {
         step.what == StepKind::Request && it.request.as_ref().is_some_and(Message::is_snapshot)
     })?;
     let is_old = natural(taken.request.as_ref()?.index) < before.commands.len() as u64;
-    (is_old && taken.changes.contains_key("base")).then(|| taken.places(step, &["base"]))
+    is_old.then(|| taken.places(step, &["base"]))
 }
 
 /// Returns the statement that has sent a wrong message on `applyCh`, and what may have put it out of order.
@@ -190,6 +187,11 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
     let requests = own.iter().filter(|it| it.0.what == StepKind::Request);
     let mut requests = requests.filter_map(|it| Some((&it.0, it.1.as_ref()?)));
     let is_snapshot = |it: &StepRecord| it.request.as_ref().is_some_and(Message::is_snapshot);
+    // A snapshot that is sent beside the applier cannot keep its place among the commands.
+    let is_beside = |it: &&Change| {
+        it.statement.contains("<-") && it.place.to_lowercase().contains("installsnap")
+    };
+    let beside = places.iter().find(is_beside).cloned();
     if let Some((step, handler)) = requests.find(|it| is_snapshot(it.1)) {
         let handler = handler.places(step, &["base"]).into_iter();
         let is_named =
@@ -197,6 +199,16 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
         let handler = handler.filter(|it| !is_named(it)).collect_vec();
         places.extend(handler);
         places.extend(records().flat_map(|it| Change::at(&it.installer)).take(1));
+        return match beside {
+            Some(sender) => [vec![sender], unsure(places)].concat(),
+            None => one_of(places),
+        };
     }
-    places
+    // An applier is right to go on after the lastApplied with which it has restarted.
+    match own.last() {
+        Some((step, Some(start))) if step.what == StepKind::Crash && lags(&start) => {
+            one_of([start.places(step, &["applied"]), places].concat())
+        }
+        _ => places,
+    }
 }

@@ -6,6 +6,7 @@ use itertools::Itertools as _;
 use raft_driver::{Entry, Position, Role};
 use serde::Deserialize;
 
+use crate::change::{Change, one_of, unsure};
 use crate::damage::{Damage, Failure};
 use crate::script::{ScriptStep, StepKind};
 
@@ -88,13 +89,6 @@ pub(crate) struct StepRecord {
     pub(crate) place: String,
 }
 
-/// A statement that has changed a field, sent on a channel, or returned a decision.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
-pub(crate) struct Change {
-    pub(crate) statement: String,
-    pub(crate) place: String,
-}
-
 impl StepRecord {
     pub(crate) fn is_refused(&self) -> bool {
         self.reply.as_ref().is_some_and(|it| it.success == Some(0))
@@ -136,12 +130,25 @@ impl StepRecord {
             }
     }
 
-    /// Returns whether a follower refuses a request that begins within its snapshot, and asks for the same one again.
+    /// Returns whether a follower refuses a request that begins within its snapshot, and names no index beyond that.
     pub(crate) fn refuses_what_it_has(&self) -> bool {
         let asked = self.request.as_ref().filter(|it| it.entries.is_some()).and_then(|it| it.index);
-        let hint = self.reply.as_ref().and_then(|it| it.hint);
-        let is_within = |it: &i64| *it < self.snapshot.index.cast_signed();
-        self.is_refused() && asked.filter(is_within).is_some_and(|it| hint == Some(it + 1))
+        let end = self.snapshot.index;
+        let leads_on = |(name, it): (&str, u64)| it > end && !name.to_lowercase().contains("term");
+        self.is_refused()
+            && asked.is_some_and(|it| (0..end.cast_signed()).contains(&it))
+            && !self.reply.iter().flat_map(Message::numbers).any(leads_on)
+    }
+
+    /// Returns whether a server refuses a vote that it has not given away, to a log that is as up-to-date as its own.
+    pub(crate) fn refuses_a_due_vote(&self) -> bool {
+        let (Some(request), Some(log)) = (&self.request, &self.log) else { return false };
+        let last_term = log.last().map_or(self.snapshot.term, |it| it.term).cast_signed();
+        let own = (Some(last_term), self.last_index().map(u64::cast_signed));
+        (request.is_vote() && self.is_refused())
+            && request.term == Some(self.term)
+            && self.voted_for.is_some_and(|it| it < 0)
+            && (request.log_term, request.index) >= own
     }
 
     /// Returns the last statement that has changed the first of some things which the step has
@@ -169,7 +176,7 @@ impl StepRecord {
         };
         // A log is cut by one statement, and filled by another.
         let first = all.first().filter(|_| thing == "log");
-        let mut places = first.into_iter().chain(all.last()).unique().cloned().collect_vec();
+        let places = first.into_iter().chain(all.last()).unique().cloned().collect_vec();
         if !["role", "leads", "term"].contains(&thing.as_str()) {
             return places;
         }
@@ -179,8 +186,14 @@ impl StepRecord {
         let own = Change { place: own.clone(), ..Change::default() };
         let is_apart =
             places.iter().flat_map(Change::functions).all(|it| !own.functions().contains(&it));
-        places.extend(Change::at(&place).into_iter().filter(|_| is_apart && !own.place.is_empty()));
-        places
+        let caller = Change::at(if is_apart && !own.place.is_empty() { &place } else { "" });
+        // Only the goroutine of the call knows the term of its request.
+        let is_late = self.request.as_ref().and_then(|it| it.term).is_some_and(|it| it < self.term);
+        if is_late && !caller.is_empty() {
+            [caller, unsure(places)].concat()
+        } else {
+            one_of([places, caller].concat())
+        }
     }
 
     /// Returns the last decision about logs that the handler of a request has left to another function, or else the
@@ -192,24 +205,6 @@ impl StepRecord {
         let refusal = all("refusal").find(is_apart).filter(|_| self.is_refused());
         let last = all("decision").rfind(is_asked).or(refusal)?;
         (step.what == StepKind::Request).then(|| vec![last.clone()])
-    }
-}
-
-impl Change {
-    /// Returns the functions of the place, the innermost first. A closure counts as its function.
-    pub(crate) fn functions(&self) -> Vec<&str> {
-        let names = self.place.split(", from ").map(|it| it.split(" (").next().unwrap_or(it));
-        names.map(|it| it.split(".func").next().unwrap_or(it)).collect()
-    }
-
-    pub(crate) fn function(&self) -> &str {
-        self.functions()[0]
-    }
-
-    /// Returns a place without its statement; nothing if the place is not known.
-    pub(crate) fn at(place: &str) -> Vec<Change> {
-        let is_known = !place.is_empty() && !place.ends_with(" in ");
-        Vec::from_iter(is_known.then(|| Change { place: place.to_owned(), ..Change::default() }))
     }
 }
 

@@ -2,8 +2,9 @@
 
 use itertools::Itertools as _;
 
+use crate::change::{Change, one_of, unsure};
 use crate::observer::natural;
-use crate::record::{Change, Message, Recorded, RunRecord, StepRecord};
+use crate::record::{Message, Recorded, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// The last steps of a healing, in which an exchange is looked for.
@@ -59,7 +60,10 @@ pub(crate) fn stall(played: &RunRecord, usual: &RunRecord) -> (String, Vec<Chang
     if leader.is_none() && !exchange.is_empty() && !replies.any(|it| it.1.is_refused()) {
         role.clear();
     }
-    (format!("{states}{silence}{exchange}"), [role, ends].concat())
+    (
+        format!("{states}{silence}{exchange}"),
+        if role.is_empty() { ends } else { [role, unsure(ends)].concat() },
+    )
 }
 
 impl Stall<'_> {
@@ -176,12 +180,21 @@ impl Stall<'_> {
         let is_handler = |it: &&Recorded<'_>| {
             (it.0.what, it.0.server, &it.0.method) == (StepKind::Request, *peer, method)
         };
-        let handler = self.all.iter().rfind(is_handler);
+        // Several requests may take turns, of which only one is refused wrongly.
+        let refuser = self.last.iter().rfind(|it| match self.leader {
+            Some(_) => is_handler(it) && it.1.refuses_what_it_has(),
+            None => it.0.what == StepKind::Request && it.1.refuses_a_due_vote(),
+        });
+        let handler = refuser.or_else(|| self.all.iter().rfind(is_handler));
         let follower = handler.map(|it| it.1);
         let handler = |things| handler.map_or_else(Vec::new, |it| it.1.places(it.0, things));
         let (asked, answer) = (record.request.clone().unwrap_or_default(), &record.reply);
         let last = record.last_index();
         let hint = answer.as_ref().and_then(|it| it.hint).filter(|it| *it > 0);
+        let skips_its_snapshot = |it: &StepRecord| {
+            let end = it.snapshot.index;
+            it.is_refused() && natural(asked.index) < end && natural(hint) == end + 1
+        };
         let missed_commit = Vec::from_iter(self.missed_commit().cloned());
         // The goroutine of a call may hand its reply to another one.
         let refusals = self.all.iter().filter(|it| it.0.server == *server && it.1.is_refused());
@@ -225,13 +238,14 @@ impl Stall<'_> {
             {
                 handler(&["decision"])
             }
-            _ if follower.is_some_and(StepRecord::refuses_what_it_has) => handler(&["decision"]),
+            _ if refuser.is_some() => [handler(&["decision"]), unsure(caller)].concat(),
             // It does not send its snapshot, which alone can help.
             _ if self.needs_snapshot(record) => caller,
             // It does not follow a hint.
             _ if record.is_refused() && hint.is_some() && hint <= asked.index => caller,
+            _ if follower.is_some_and(skips_its_snapshot) => caller,
             _ if follower.is_some_and(StepRecord::answers_rightly) => caller,
-            _ => [handler(&["decision"]), caller].concat(),
+            _ => one_of([handler(&["decision"]), caller].concat()),
         }
     }
 }

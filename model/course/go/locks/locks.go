@@ -6,6 +6,7 @@ package sync
 
 import (
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,8 +27,14 @@ func NewCond(l Locker) *Cond { return sync.NewCond(l) }
 // Tracing makes locks remember where they were taken.
 var Tracing atomic.Bool
 
-// Contended is the place that has taken the last lock for which a goroutine had to wait. It needs [Tracing].
-var Contended atomic.Uintptr
+// Holder is the goroutine that has taken a lock.
+type Holder struct {
+	Goroutine string // as its stack begins: "goroutine 7 "
+	TakenAt   [12]uintptr
+}
+
+// Contended is the holder of the last lock for which a goroutine had to wait; nil without [Tracing].
+var Contended atomic.Pointer[Holder]
 
 // Turn is the number of the virtual time that passes at present.
 var Turn = new(atomic.Int64)
@@ -46,8 +53,8 @@ type lock struct {
 	waiting  int
 	writers  int       // among those that wait; they keep new readers out
 	since    time.Time // when the last one began to wait
-	takenAt  [1]uintptr
-	takenIn  int64 // the Turn
+	holder   *Holder   // of several readers, the first
+	takenIn  int64     // the Turn
 }
 
 func (l *lock) Lock() {
@@ -129,8 +136,11 @@ func (r reader) Lock()   { r.of.RLock() }
 func (r reader) Unlock() { r.of.RUnlock() }
 
 func (l *lock) trace() {
-	if l.takenIn = Turn.Load(); Tracing.Load() {
-		runtime.Callers(3, l.takenAt[:])
+	if l.takenIn = Turn.Load(); Tracing.Load() && l.readers <= 1 {
+		head := make([]byte, 32)
+		goroutine, _, _ := strings.Cut(string(head[:runtime.Stack(head, false)]), "[")
+		l.holder = &Holder{Goroutine: goroutine}
+		runtime.Callers(3, l.holder.TakenAt[:])
 	}
 }
 
@@ -141,7 +151,7 @@ func (l *lock) wait() {
 	if l.since = time.Now(); l.released == nil {
 		l.released = sync.NewCond(&l.guard)
 	}
-	Contended.Store(l.takenAt[0])
+	Contended.Store(l.holder)
 	l.waiting++
 	l.released.Wait()
 	if l.waiting--; l.waiting == 0 {

@@ -8,6 +8,7 @@ use super::history::{Call, Event, Kind, Operation};
 use super::runner::{Property, Run};
 use super::script::MISSING_KEY;
 use super::service::Code;
+use crate::change::{Change, one_of, sentences};
 
 const RAFT_IS_RIGHT: &str =
     "The service is at fault: Raft has sent the same commands on each applyCh.";
@@ -87,7 +88,8 @@ impl Evidence<'_> {
         let stack = text.split_once("\n  in ").filter(|_| *property == Property::NoPanic);
         let Mistake { text, mut places } = mistake.unwrap_or_default();
         places.splice(..0, stack.map(|it| it.1.to_owned()));
-        let look = places.iter().unique().map(|it| format!("\nLook at {it}.")).join("");
+        let places = one_of(places.iter().flat_map(|it| Change::at(it)).collect());
+        let look = sentences(&places).iter().map(|it| format!("\n{it}")).join("");
         vec![format!("{side} {text}").trim_end().to_owned() + &look]
     }
 
@@ -367,7 +369,11 @@ impl Evidence<'_> {
                 "It looks like a retry that runs twice. {twice} Each server has to recognise the second one when it \
                  applies it, so a retry needs the same id as the first request."
             );
-            (text, [self.applier_places(), self.code.places(&["Clerk) Put"])].concat())
+            // A clerk that repeats its request as it was has done its part.
+            let is_same =
+                self.starts(call).iter().map(|it| &self.run.events[it.0].text).all_equal();
+            let clerk = self.code.places(&["Clerk) Put"]).into_iter().filter(|_| !is_same);
+            (text, self.applier_places().into_iter().chain(clerk).collect())
         };
         Some(Mistake { text, places })
     }

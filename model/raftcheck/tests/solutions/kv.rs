@@ -87,7 +87,7 @@ fn a_retry_that_runs_twice_is_drawn_with_the_answer_that_cannot_be() {
 #[test]
 fn an_answer_that_is_matched_by_its_index_alone_is_found() {
     let course = with_append().edit(SERVER, "got.ticket == ticket", "true");
-    is_found(&course, &["matched by its index alone", "Look at (*KVServer).Do (server.go:"]);
+    is_found(&course, &["matched by its index alone", "may be in (*KVServer).Do (server.go:"]);
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn a_read_that_bypasses_the_log_is_found() {
 #[test]
 fn a_table_of_duplicates_that_is_not_in_the_snapshot_is_found() {
     let course = with_append().edit(SERVER, "// by clerk", "`json:\"-\"`");
-    is_found(&course, &["not in the snapshot", "Look at snapshot (server.go:"]);
+    is_found(&course, &["not in the snapshot", "may be in snapshot (server.go:", "Or in restore"]);
 }
 
 #[test]

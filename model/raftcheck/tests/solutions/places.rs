@@ -81,8 +81,8 @@ fn a_wrong_comparison_of_logs_leads_to_the_function_that_makes_it() {
 #[test]
 fn a_restart_that_forgets_where_the_log_begins_is_marked() {
     let course = Course::correct().edit(RAFT, "s.Vote, s.Base, s.Log", "s.Vote, 0, s.Log");
-    let functions = look_at(&course, "3D", "restarts with base 0");
-    assert_eq!(functions, ["persist", "Make"]);
+    let said = course.check(&["--stage", "3D", "--time-limit", "5m"]);
+    said.expect(1, &["restarts with base 0", "may be in persist", "Or in Make"]);
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn a_commit_leads_to_the_match_index_that_a_new_leader_has_made_up() {
         .edit(RAFT, "make([]int, len(rf.peers))", "slices.Repeat([]int{rf.last()}, len(rf.peers))")
         .edit(RAFT, "max(prev, rf.matchIndex[peer]+1)", "max(prev, 1)")
         .edit(RAFT, "max(rf.matchIndex[peer], covered)", "covered");
-    assert_eq!(look_at(&course, "3B", "slices.Repeat([]int{rf.last()}"), ["lead", "commit"]);
+    assert_eq!(look_at(&course, "3B", "slices.Repeat([]int{rf.last()}"), ["lead"]);
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn a_deadlock_leads_to_the_holder_that_waits_to_receive() {
             "src/raft/wait.go",
             "package raft\nfunc (rf *Raft) awaitVotes() {\n<-make(chan bool)\n}\n",
         );
-    assert_eq!(look_at(&course, "3A", "waits to receive"), ["awaitVotes"]);
+    assert_eq!(look_at(&course, "3A", "Its holder waits in awaitVotes"), ["awaitVotes"]);
 }
 
 #[test]
@@ -426,4 +426,39 @@ fn a_commit_index_that_falls_is_marked_and_not_the_handler_that_relies_on_it() {
         .edit(RAFT, "max(rf.commitIndex, index)", "max(rf.base, index)")
         .edit(RAFT, "\t\trf.commit(rf.base)", "rf.lastApplied = rf.base - 1\nrf.commit(rf.base)");
     assert_eq!(look_at(&course, "3D", "'s commit index falls"), ["commit"]);
+}
+
+#[test]
+fn a_return_without_an_unlock_leads_to_its_function_and_not_to_another_caller_of_it() {
+    let leaks = "package raft\nfunc (rf *Raft) round(leaks bool) {\nrf.mu.Lock()\nif leaks { return }\n\
+        rf.mu.Unlock()\nrf.pause()\n}\nfunc (rf *Raft) pause() {\n<-make(chan bool)\n}\n";
+    let course = Course::correct()
+        .edit(RAFT, "\trf.role = leader\n", "\trf.role = leader\ngo rf.round(true)\n")
+        .edit(RAFT, "\tgo rf.ticker()", "go rf.round(false)\ngo rf.ticker()")
+        .with("src/raft/round.go", leaks);
+    assert_eq!(look_at(&course, "3A", "That function has returned"), ["round"]);
+}
+
+#[test]
+fn an_exchange_that_shows_no_wrong_end_gets_no_look_at() {
+    let course = Course::with_mistake("never-goes-back").edit(
+        RAFT,
+        "\tSuccess bool",
+        "Success bool; Why int",
+    );
+    assert_eq!(look_at(&course, "3B", "Or in replicate"), [""; 0]);
+}
+
+#[test]
+fn a_cond_install_snapshot_that_only_agrees_is_not_blamed() {
+    let agrees = "package raft\nfunc (rf *Raft) CondInstallSnapshot(int, int, []byte) bool { return true }\n";
+    let sends = "if args.LastIncludedIndex < rf.lastApplied { go func() {\n\
+        rf.out <- ApplyMsg{SnapshotValid: true, Snapshot: args.Data, SnapshotIndex: args.LastIncludedIndex}\n\
+        }() }\nif reply.Success = rf.follows";
+    let course = Course::correct()
+        .edit(RAFT, "\ttimer     *time.Timer", "timer *time.Timer; out chan ApplyMsg")
+        .edit(RAFT, "me: me,", "me: me, out: applyCh,")
+        .edit(RAFT, "if reply.Success = rf.follows", sends)
+        .with("src/raft/agrees.go", agrees);
+    assert_eq!(look_at(&course, "3D", "snapshot-only-advances"), ["InstallSnapshot"]);
 }

@@ -1,0 +1,101 @@
+//! A place in a solution, and how a report sends its reader there.
+//!
+//! "Look at" is for a place that the run singles out. A place that only takes part is named apart, as one that may be
+//! right.
+
+use itertools::Itertools as _;
+use serde::Deserialize;
+
+/// A statement that has changed a field, sent on a channel, or returned a decision.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+pub(crate) struct Change {
+    pub(crate) statement: String,
+    pub(crate) place: String,
+    /// Whether the run leaves open that it is right.
+    #[serde(skip)]
+    pub(crate) is_unsure: bool,
+}
+
+impl Change {
+    /// Returns the functions of the place, the innermost first. A closure counts as its function.
+    pub(crate) fn functions(&self) -> Vec<&str> {
+        let names = self.place.split(", from ").map(|it| it.split(" (").next().unwrap_or(it));
+        names.map(|it| it.split(".func").next().unwrap_or(it)).collect()
+    }
+
+    pub(crate) fn function(&self) -> &str {
+        self.functions()[0]
+    }
+
+    /// Returns a place without its statement; nothing if the place is not known.
+    pub(crate) fn at(place: &str) -> Vec<Change> {
+        let is_known = !place.is_empty() && !place.ends_with(" in ");
+        Vec::from_iter(is_known.then(|| Change { place: place.to_owned(), ..Change::default() }))
+    }
+}
+
+/// Returns places as ones that take part in a run, and may be right.
+pub(crate) fn unsure(places: impl IntoIterator<Item = Change>) -> Vec<Change> {
+    places.into_iter().map(|it| Change { is_unsure: true, ..it }).collect()
+}
+
+/// Returns places of which at least one is wrong. They are unsure, unless all are in one function or in its callees.
+pub(crate) fn one_of(places: Vec<Change>) -> Vec<Change> {
+    let has_all = |of: &Change| places.iter().all(|it| it.functions().contains(&of.function()));
+    if places.iter().any(has_all) { places } else { unsure(places) }
+}
+
+/// Returns a sentence for each place, the sure ones first.
+pub(crate) fn sentences(places: &[Change]) -> Vec<String> {
+    let has_statement = |of: &Change| {
+        places.iter().any(|it| {
+            !it.statement.is_empty()
+                && it.function() == of.function()
+                && it.is_unsure <= of.is_unsure
+        })
+    };
+    let is_open = places.iter().all(|it| it.is_unsure);
+    let sentence = |(nth, Change { statement, place, is_unsure }): (usize, &Change)| {
+        let start = match (is_unsure, is_open, nth) {
+            (false, ..) => "Look at",
+            (_, false, _) => "This takes part too, and may be right:",
+            (.., 0) => "The run does not single out a function. The mistake may be in",
+            _ => "Or in",
+        };
+        match statement.as_str() {
+            "" => format!("{start} {place}."),
+            _ => format!("{start} {place}:\n    {statement}"),
+        }
+    };
+    let telling = places.iter().filter(|it| !it.statement.is_empty() || !has_statement(it));
+    let telling =
+        telling.sorted_by_key(|it| it.is_unsure).unique_by(|it| (&it.place, &it.statement));
+    telling.enumerate().map(sentence).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Change, one_of, sentences, unsure};
+
+    fn of_two(first: &str, second: &str) -> String {
+        sentences(&one_of([Change::at(first), Change::at(second)].concat())).join(" ")
+    }
+
+    #[test]
+    fn of_two_functions_neither_gets_a_look_at() {
+        let text = "The run does not single out a function. The mistake may be in a. Or in b.";
+        assert_eq!(of_two("a", "b"), text);
+    }
+
+    #[test]
+    fn a_function_and_its_callee_are_one_suspect() {
+        assert_eq!(of_two("a", "b, from a.func1"), "Look at a. Look at b, from a.func1.");
+    }
+
+    #[test]
+    fn a_sure_place_comes_first_and_once() {
+        let [a, b] = ["a", "b"].map(Change::at);
+        let said = sentences(&[unsure(a), unsure(b.clone()), b].concat());
+        assert_eq!(said, ["Look at b.", "This takes part too, and may be right: a."]);
+    }
+}
