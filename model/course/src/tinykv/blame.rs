@@ -30,7 +30,9 @@ pub(super) fn blame(finding: &Finding, story: &Story<'_>, files: &[(String, Stri
     let cause = finding.cause.step.checked_sub(1).min(last);
     let earlier = cause.and_then(|cause| {
         let forgotten = || blamer.forgotten_vote(cause).filter(|_| name == "one-vote-per-term");
-        blamer.unsaved(cause).or_else(forgotten)
+        let misled =
+            || blamer.overstated_log(cause).filter(|_| name == "vote-needs-up-to-date-log");
+        blamer.unsaved(cause).or_else(forgotten).or_else(misled)
     });
     earlier.unwrap_or_else(|| match (finding.cause.check.harm(), cause, story.panic()) {
         (Harm::Halt, _, Some(panic)) => blamer.panic(panic, last),
@@ -154,6 +156,27 @@ impl Blamer<'_> {
                 (format!("n{server} campaigns, but its Vote is {now}."), self.look_at(state))
             };
             Some(Blame { step: Some(place), wrong: Some(wrong), look })
+        })
+    }
+
+    /// A voter has to believe a request. Finds the step of a candidate that has named more than its log has.
+    fn overstated_log(&self, vote: usize) -> Option<Blame> {
+        let (place, (sent, _)) = (self.story.origin(vote)?, self.origin(vote)?);
+        let RunStep { action, after, .. } = self.story.steps[place].0;
+        let number = |name| {
+            let mut fields = sent.value.split([' ', '{', '}']);
+            fields.find_map(|it| it.strip_prefix(name)?.parse::<u64>().ok())
+        };
+        let (term, index) = (number("LogTerm:")?, number("Index:")?);
+        let last_term = after.log.last().map_or(after.snapshot.term, |it| it.term);
+        let last = after.snapshot.index + after.log.len() as u64;
+        ((term, index) > (last_term, last)).then(|| Blame {
+            step: Some(place),
+            wrong: Some(format!(
+                "n{} asks for votes with {index}@{term}, but its log ends at {last}@{last_term}.",
+                action.server
+            )),
+            look: format!("Look at {}.", self.culprit(&sent.stack)),
         })
     }
 

@@ -130,3 +130,13 @@ fn every_mistake_is_found_in_its_function() {
         is_violated(&subject().edit(file, old, new), &[&format!("Look at {function} (")]);
     }
 }
+
+#[test]
+fn a_candidate_that_overstates_its_log_is_blamed_and_not_its_voter() {
+    let course = subject().edit(
+        RAFT,
+        "Index: last,\n\t\t\t\tLogTerm: r.RaftLog.term(last)",
+        "Index: last,\nLogTerm: r.Term",
+    );
+    is_violated(&course, &["asks for votes with", "Look at campaign ("]);
+}
