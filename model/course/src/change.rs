@@ -20,6 +20,7 @@ impl Change {
     /// Returns the functions of the place, the innermost first. A closure counts as its function.
     pub(crate) fn functions(&self) -> Vec<&str> {
         let names = self.place.split(", from ").map(|it| it.split(" (").next().unwrap_or(it));
+        let names = names.map(|it| it.rsplit(" the call in ").next().unwrap_or(it));
         names.map(|it| it.split(".func").next().unwrap_or(it)).collect()
     }
 

@@ -124,27 +124,34 @@ fn of_standstill(text: &str) -> Vec<Change> {
     };
     let before = |end| Change::at(text.lines().find_map(|it| it.trim().strip_suffix(end))?).pop();
     let taken = after("The lock was taken in ");
-    // A function may have returned without giving its lock back.
+    // A function may have returned without giving its lock back. One with a name like `lock` is meant to.
+    let takers = taken.iter().flat_map(Change::functions);
+    let takers = takers.take_while_inclusive(|it| it.to_lowercase().contains("lock")).collect_vec();
     let holder = after("Its holder waits in ")
-        .filter(|it| taken.as_ref().is_some_and(|of| it.functions().contains(&of.function())));
+        .filter(|it| it.functions().iter().any(|it| takers.contains(it)));
     let place = before(" runs").or(holder).or(taken);
     Vec::from_iter(place.or_else(|| before(" waits to send on a channel")))
+}
+
+/// Returns whether `CondInstallSnapshot` changes something in a step. One that never does leaves all to the handler.
+fn installs_on_request(record: &StepRecord) -> bool {
+    record.changes.values().flatten().any(|it| it.functions().contains(&"CondInstallSnapshot"))
 }
 
 /// Returns the function that takes a snapshot which ends before what its service has.
 fn of_old_snapshot(played: &RunRecord) -> Option<Vec<Change>> {
     let server = played.steps.last()?.0.server;
     let own = played.recorded().rev().filter(|it| it.0.server == server);
-    // A CondInstallSnapshot that changes nothing has left the decision to the handler.
     let (_, last) = own.clone().next()?;
-    if last.changes.values().flatten().any(|it| it.functions().contains(&"CondInstallSnapshot")) {
+    if installs_on_request(last) {
         return Some(Change::at(&last.installer)).filter(|it| !it.is_empty());
     }
     let ((step, taken), (_, before)) = own.tuple_windows().find(|((step, it), _)| {
         step.what == StepKind::Request && it.request.as_ref().is_some_and(Message::is_snapshot)
     })?;
     let is_old = natural(taken.request.as_ref()?.index) < before.commands.len() as u64;
-    is_old.then(|| taken.places(step, &["base"]))
+    let is_taken = taken.fields != before.fields || taken.changes.contains_key("applyCh");
+    (is_old && is_taken).then(|| taken.places(step, &["base"]))
 }
 
 /// Returns the statement that has sent a wrong message on `applyCh`, and what may have put it out of order.
@@ -176,9 +183,9 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
         it.last_applied.is_some_and(|at| natural(Some(at)) < it.commands.len() as u64)
     };
     let earlier = records().skip(1).find(|it| !sends(it).is_empty()).filter(lags);
-    places.extend(
-        earlier.and_then(|it| sends(it).pop()).filter(|_| damage == Damage::AppliedOutOfOrder),
-    );
+    let earlier =
+        earlier.and_then(|it| sends(it).pop()).filter(|_| damage == Damage::AppliedOutOfOrder);
+    places.extend(earlier.clone());
     // Another function may have set lastApplied back.
     let written = records().next().and_then(|it| it.changes.get("applied")).into_iter().flatten();
     let is_other = |it: &&Change| places.iter().all(|of| !of.functions().contains(&it.function()));
@@ -191,7 +198,8 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
     let is_beside = |it: &&Change| {
         it.statement.contains("<-") && it.place.to_lowercase().contains("installsnap")
     };
-    let beside = places.iter().find(is_beside).cloned();
+    let is_meant = damage == Damage::WrongSnapshot || records().any(installs_on_request);
+    let beside = places.iter().find(is_beside).filter(|_| !is_meant).cloned();
     if let Some((step, handler)) = requests.find(|it| is_snapshot(it.1)) {
         let handler = handler.places(step, &["base"]).into_iter();
         let is_named =
@@ -209,6 +217,9 @@ fn of_sends(played: &RunRecord, damage: Damage) -> Vec<Change> {
         Some((step, Some(start))) if step.what == StepKind::Crash && lags(&start) => {
             one_of([start.places(step, &["applied"]), places].concat())
         }
-        _ => places,
+        _ if paused.is_none() && earlier.is_some() => {
+            earlier.into_iter().chain(unsure(places)).collect()
+        }
+        _ => one_of(places),
     }
 }

@@ -203,10 +203,8 @@ impl Observer {
             (Term(natural(Some(it.term?))), Index(natural(it.index).min(LONGEST_LOG)));
         let log_term = Term(if index == Index::ZERO { 0 } else { natural(it.log_term) });
         if it.is_vote() {
-            let words = format!("{} {}", it.method, it.text).to_lowercase().replace('_', "");
-            let is_real = !words.contains("prevote") || words.contains("prevote:false");
             let body = Body::RequestVote(LogPosition { index, term: log_term });
-            return is_real.then_some(Outgoing { term, body, waits: 0 });
+            return (!it.is_pre_vote()).then_some(Outgoing { term, body, waits: 0 });
         }
         let mut log =
             up_to(self.leaders.get(&(sender, term)).map_or(&[], Vec::as_slice), index).to_vec();

@@ -136,6 +136,7 @@ impl StepRecord {
         let end = self.snapshot.index;
         let leads_on = |(name, it): (&str, u64)| it > end && !name.to_lowercase().contains("term");
         self.is_refused()
+            && self.request.as_ref().is_some_and(|it| it.term == Some(self.term))
             && asked.is_some_and(|it| (0..end.cast_signed()).contains(&it))
             && !self.reply.iter().flat_map(Message::numbers).any(leads_on)
     }
@@ -145,7 +146,7 @@ impl StepRecord {
         let (Some(request), Some(log)) = (&self.request, &self.log) else { return false };
         let last_term = log.last().map_or(self.snapshot.term, |it| it.term).cast_signed();
         let own = (Some(last_term), self.last_index().map(u64::cast_signed));
-        (request.is_vote() && self.is_refused())
+        (request.is_vote() && !request.is_pre_vote() && self.is_refused())
             && request.term == Some(self.term)
             && self.voted_for.is_some_and(|it| it < 0)
             && (request.log_term, request.index) >= own
@@ -235,6 +236,11 @@ pub(crate) struct Message {
 impl Message {
     pub(crate) fn is_vote(&self) -> bool {
         self.method.to_lowercase().contains("vote")
+    }
+
+    pub(crate) fn is_pre_vote(&self) -> bool {
+        let words = format!("{} {}", self.method, self.text).to_lowercase().replace('_', "");
+        words.contains("prevote") && !words.contains("prevote:false")
     }
 
     /// Returns the fields that are natural numbers, with the solution's names.

@@ -123,7 +123,9 @@ func (l *RWMutex) RUnlock() {
 	if l.readers == 0 {
 		panic("sync: RUnlock of unlocked RWMutex")
 	}
-	l.readers--
+	if l.readers--; l.holder != nil && l.holder.Goroutine == goroutine() {
+		l.holder = nil
+	}
 	l.wake()
 }
 
@@ -135,11 +137,15 @@ type reader struct{ of *RWMutex }
 func (r reader) Lock()   { r.of.RLock() }
 func (r reader) Unlock() { r.of.RUnlock() }
 
+func goroutine() string {
+	head := make([]byte, 32)
+	name, _, _ := strings.Cut(string(head[:runtime.Stack(head, false)]), "[")
+	return name
+}
+
 func (l *lock) trace() {
 	if l.takenIn = Turn.Load(); Tracing.Load() && l.readers <= 1 {
-		head := make([]byte, 32)
-		goroutine, _, _ := strings.Cut(string(head[:runtime.Stack(head, false)]), "[")
-		l.holder = &Holder{Goroutine: goroutine}
+		l.holder = &Holder{Goroutine: goroutine()}
 		runtime.Callers(3, l.holder.TakenAt[:])
 	}
 }

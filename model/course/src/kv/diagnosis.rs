@@ -8,7 +8,7 @@ use super::history::{Call, Event, Kind, Operation};
 use super::runner::{Property, Run};
 use super::script::MISSING_KEY;
 use super::service::Code;
-use crate::change::{Change, one_of, sentences};
+use crate::change::{Change, one_of, sentences, unsure};
 
 const RAFT_IS_RIGHT: &str =
     "The service is at fault: Raft has sent the same commands on each applyCh.";
@@ -86,9 +86,12 @@ impl Evidence<'_> {
             },
         };
         let stack = text.split_once("\n  in ").filter(|_| *property == Property::NoPanic);
-        let Mistake { text, mut places } = mistake.unwrap_or_default();
-        places.splice(..0, stack.map(|it| it.1.to_owned()));
-        let places = one_of(places.iter().flat_map(|it| Change::at(it)).collect());
+        let Mistake { text, places } = mistake.unwrap_or_default();
+        let guesses = places.iter().flat_map(|it| Change::at(it));
+        let places = match stack {
+            Some((_, stack)) => [Change::at(stack), unsure(guesses)].concat(),
+            None => one_of(guesses.collect()),
+        };
         let look = sentences(&places).iter().map(|it| format!("\n{it}")).join("");
         vec![format!("{side} {text}").trim_end().to_owned() + &look]
     }

@@ -462,3 +462,11 @@ fn a_cond_install_snapshot_that_only_agrees_is_not_blamed() {
         .with("src/raft/agrees.go", agrees);
     assert_eq!(look_at(&course, "3D", "snapshot-only-advances"), ["InstallSnapshot"]);
 }
+
+#[test]
+fn a_function_that_only_takes_the_lock_is_not_blamed_for_a_deadlock() {
+    let course = Course::with_mistake("applies-with-its-lock")
+        .edit(RAFT, "rf.mu.Lock()", "rf.lock()")
+        .with("src/raft/lock.go", "package raft\nfunc (rf *Raft) lock() { rf.mu.Lock() }\n");
+    assert_eq!(look_at(&course, "3D", "The lock was taken in lock"), ["applier"]);
+}
