@@ -12,13 +12,16 @@ const MOST_CALLERS: usize = 3;
 /// The most statements of a helper: a method of `Raft`, or of another type.
 const HELPER_LINES: [usize; 2] = [3, 8];
 
+const WRONG_READY: &str = "The run does not single out a function. The mistake may be in nextEnts, unstableEntries or \
+    Advance. Or handleSnapshot or handleAppendEntries may have left entries, stabled and applied at odds.";
+
 /// Where to begin.
 pub(super) struct Blame {
     /// The place of the first wrong step, if the run has one.
     pub(super) step: Option<usize>,
     /// What is wrong there, if that is not the obligation of the finding.
     pub(super) wrong: Option<String>,
-    /// The sentences that begin with "Look at".
+    /// The sentences that name places.
     pub(super) look: String,
 }
 
@@ -183,8 +186,9 @@ impl Blamer<'_> {
     fn panic(&self, panic: &Change, step: Option<usize>) -> Blame {
         let record = step.map(|it| &self.story.steps[it].1);
         let look = match (panic.field.as_str(), &panic.stack[..]) {
-            ("applied-in-order", _) => {
-                format!("{}, and at what sets applied.", self.function("nextEnts"))
+            // Ready only shows what some earlier step has left in the log.
+            ("applied-in-order" | "log-has-no-gap", _) => {
+                return Blame { step: None, wrong: None, look: WRONG_READY.to_owned() };
             }
             ("snapshot-only-advances", _) => format!("{}.", self.function("handleSnapshot")),
             (_, []) => match record.and_then(|it| it.change("entries")) {
@@ -301,11 +305,8 @@ impl Blamer<'_> {
         let leader = steps.iter().rfind(|it| it.0.action.input == Input::Heartbeat);
         let waits = leader.filter(|it| it.1.field("leadTransferee").is_some_and(|it| it != "0"));
         if let Some((step, _)) = waits {
-            let is_begin = |it: &(&RunStep, Record)| {
-                it.0.action.server == step.action.server && it.1.change("leadTransferee").is_some()
-            };
             return Blame {
-                step: steps[..self.story.length].iter().rposition(is_begin),
+                step: None,
                 wrong: Some(format!(
                     "n{} sets leadTransferee, and keeps it for ever if no new leader comes.",
                     step.action.server

@@ -140,3 +140,13 @@ fn a_candidate_that_overstates_its_log_is_blamed_and_not_its_voter() {
     );
     is_violated(&course, &["asks for votes with", "Look at campaign ("]);
 }
+
+#[test]
+fn a_ready_that_lacks_entries_gets_no_mark_on_the_step_that_only_shows_it() {
+    let course = subject().edit(NODE, "stabled: last}", "stabled: last + 1}");
+    let course =
+        course.edit(NODE, "l.between(l.stabled,", "l.between(min(l.stabled, l.LastIndex()),");
+    let said = course.check(&[]);
+    said.expect(1, &["the stored log ends at", "does not single out a function"]);
+    assert!(!said.text.contains("> Step"), "{}", said.text);
+}
