@@ -26,6 +26,9 @@ func unknownMake(solution Solution) *obstacle {
 	if t := reflect.TypeOf(solution.Make); t.NumIn() != 4 && (t.NumIn() != 5 || !t.IsVariadic()) || t.In(3).Kind() != reflect.Chan {
 		return &obstacle{"3A", fmt.Sprintf("Make is a %v. The course's takes peers, me, persister and applyCh. "+
 			"For a further parameter, the tester beside it has to give a literal, such as 0 or nil.", t)}
+	} else if peers := t.In(0); peers.Kind() != reflect.Slice || peers.Elem().Kind() != reflect.Pointer {
+		return &obstacle{"3A", fmt.Sprintf("Make takes its peers as %v. raftcheck can connect only the course's "+
+			"[]*labrpc.ClientEnd.", peers)}
 	}
 	return nil
 }

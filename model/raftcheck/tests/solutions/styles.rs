@@ -687,3 +687,12 @@ fn a_repository_of_tinykv_is_one_solution() {
         );
     assert_eq!([".", "raft"].map(|it| found(&course, it)), [["raft"], ["raft"]]);
 }
+
+#[test]
+fn peers_of_another_type_are_named_as_the_obstacle() {
+    Course::correct()
+        .edit(RAFT, "[]*labrpc.ClientEnd", "[]Caller")
+        .edit(RAFT, "const nobody", "type Caller interface{ Call(string, any, any) bool }\nvar _ Caller = &labrpc.ClientEnd{}\nconst nobody")
+        .check(&["--stage", "3A"])
+        .expect(6, &["Make takes its peers as []raft.Caller"]);
+}
