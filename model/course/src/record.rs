@@ -146,9 +146,10 @@ impl StepRecord {
         let (Some(request), Some(log)) = (&self.request, &self.log) else { return false };
         let last_term = log.last().map_or(self.snapshot.term, |it| it.term).cast_signed();
         let own = (Some(last_term), self.last_index().map(u64::cast_signed));
+        let is_new_term = self.changes.contains_key("term") && self.sent.is_empty();
         (request.is_vote() && !request.is_pre_vote() && self.is_refused())
             && request.term == Some(self.term)
-            && self.voted_for.is_some_and(|it| it < 0)
+            && (is_new_term || self.voted_for.is_some_and(|it| it < 0))
             && (request.log_term, request.index) >= own
     }
 

@@ -135,6 +135,7 @@ impl Stall<'_> {
         let ScriptStep { server, peer, method, .. } = step;
         let times = replies
             .filter(|it| (it.0.server, it.0.peer, &it.0.method) == (*server, *peer, method))
+            .filter(|it| it.1.is_refused() == record.is_refused())
             .count();
         let [request, reply] =
             [&record.request, &record.reply].map(|it| it.as_ref().map_or("", |it| &it.text));
@@ -241,6 +242,10 @@ impl Stall<'_> {
             _ if refuser.is_some() => [handler(&["decision"]), unsure(caller)].concat(),
             // It does not send its snapshot, which alone can help.
             _ if self.needs_snapshot(record) => caller,
+            // Its hint asks for the request that it has just refused.
+            _ if record.is_refused() && hint.is_some_and(|it| Some(it - 1) == asked.index) => {
+                [handler(&[]), unsure(caller)].concat()
+            }
             // It does not follow a hint.
             _ if record.is_refused() && hint.is_some() && hint <= asked.index => caller,
             _ if follower.is_some_and(skips_its_snapshot) => caller,

@@ -470,3 +470,26 @@ fn a_function_that_only_takes_the_lock_is_not_blamed_for_a_deadlock() {
         .with("src/raft/lock.go", "package raft\nfunc (rf *Raft) lock() { rf.mu.Lock() }\n");
     assert_eq!(look_at(&course, "3D", "The lock was taken in lock"), ["applier"]);
 }
+
+#[test]
+fn a_hint_that_asks_for_the_refused_request_leads_to_the_follower() {
+    let course = Course::correct()
+        .edit(RAFT, "\tSuccess bool", "Success bool; ConflictIndex int")
+        .edit(
+            RAFT,
+            "\tprev := args.PrevLogIndex",
+            "prev := args.PrevLogIndex; reply.ConflictIndex = prev + 1",
+        )
+        .edit(RAFT, "max(prev, rf.matchIndex[peer]+1)", "reply.ConflictIndex");
+    assert_eq!(look_at(&course, "3B", "can-recover"), ["AppendEntries"]);
+}
+
+#[test]
+fn a_vote_that_is_kept_into_a_new_term_leads_to_the_voter() {
+    let course = Course::correct().edit(
+        RAFT,
+        "reply.Term = rf.see(args.Term)\n",
+        "kept := rf.votedFor\nreply.Term = rf.see(args.Term)\nrf.votedFor = kept\n",
+    );
+    assert_eq!(look_at(&course, "3A", "can-recover"), ["RequestVote"]);
+}
