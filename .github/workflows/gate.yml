@@ -111,10 +111,10 @@ jobs:
           persist-credentials: false
       - run: NIGHTLY=1 cargo test --locked --profile gate -p raft-checker --test library no_gap -- --include-ignored
 
-  # Every mistake that is planted in the subjects of `raftcheck lab`.
+  # All tests of `raftcheck lab`, with every mistake that is planted in its subjects.
   solutions:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     if: ${{ github.event_name == 'schedule' }}
     steps:
       - uses: actions/checkout@v6
@@ -124,7 +124,7 @@ jobs:
         with:
           go-version: "1.26"
           cache: false
-      - run: cargo test --locked --profile gate --test solutions -- --ignored
+      - run: cargo test --locked --profile gate --test solutions -- --include-ignored
 
   # The hunt on published bugs, in shards.
   benchmark:
