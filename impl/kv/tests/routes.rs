@@ -76,3 +76,24 @@ async fn what_a_silent_node_was_asked_to_do_has_an_unknown_outcome() {
         assert_eq!(failure.outcome, Outcome::Unknown, "{method} {path}: {}", failure.message);
     }
 }
+
+#[tokio::test]
+async fn a_parameter_that_means_something_to_etcd_or_consul_is_refused_and_others_are_ignored() {
+    let directory = tempfile::tempdir().unwrap();
+    let (service, mut inbox) = routes(directory.path());
+    for (method, path, is_refused) in [
+        ("PUT", "key?ttl=1", true),
+        ("PUT", "key?_=17&prevExist=false", true),
+        ("PUT", "key?%63as=0", true),
+        ("POST", "key/append?TTL=1", true),
+        ("DELETE", "key?recurse", true),
+        ("GET", "key?wait=true", true),
+        ("PUT", "key?_=17&nocache", false),
+        ("GET", "key?recursive=false&quorum=true&raw", false),
+    ] {
+        let request = Request::builder().method(method).uri(format!("/v1/kv/{path}"));
+        let answer = service.call(request.header(HOST, SERVER).body(Body::empty()).unwrap());
+        assert_eq!(answer.await.unwrap().status() == 400, is_refused, "{method} {path}");
+        assert_eq!(inbox.try_recv().is_err(), is_refused, "{method} {path}");
+    }
+}

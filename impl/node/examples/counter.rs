@@ -28,8 +28,10 @@ impl StateMachine for Counter {
     }
 
     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
+        let answers = entries.iter().map(|entry| self.add(entry)).collect();
+        // Last, when the entries are applied.
         self.applied = first.prev().plus(entries.len());
-        Ok(entries.iter().map(|entry| self.add(entry)).collect())
+        Ok(answers)
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
@@ -40,8 +42,8 @@ impl StateMachine for Counter {
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
         let mut total = [0; 8];
         data.read_exact(&mut total)?;
-        self.applied = index;
         self.total.store(u64::from_le_bytes(total), Ordering::Relaxed);
+        self.applied = index;
         Ok(())
     }
 

@@ -4,6 +4,7 @@ use std::time::Instant;
 
 use raft_core::{Bytes, Index};
 
+use crate::fuse::{Blown, Fuse};
 use crate::metrics::SnapshotOperation;
 use crate::node_stepper::Task;
 use crate::state_machine::{SnapshotView, StateMachine, StateMachineError};
@@ -42,21 +43,36 @@ pub enum ApplyError {
     },
 }
 
+impl ApplyError {
+    /// Returns whether this only follows from an earlier failure, which has been reported elsewhere.
+    pub(crate) fn is_consequence(&self) -> bool {
+        matches!(self, ApplyError::StateMachine(error) if error.is::<Blown>())
+    }
+}
+
 /// A state machine, and the store of the snapshots that it can restore.
+///
+/// After a call of the state machine has failed or panicked, or one of its views has panicked, the state machine is
+/// not called again, its views write nothing, and every method fails.
 pub struct Applier {
     machine: Box<dyn StateMachine>,
     snapshots: SnapshotStore,
+    fuse: Fuse,
 }
 
 impl Applier {
     /// Creates an applier for a state machine and the store of its snapshots.
     pub fn new(machine: Box<dyn StateMachine>, snapshots: SnapshotStore) -> Applier {
-        Applier { machine, snapshots }
+        Applier { machine, snapshots, fuse: Fuse::default() }
     }
 
-    /// Returns the last index that the state machine reflects.
+    pub(crate) fn fuse(&self) -> &Fuse {
+        &self.fuse
+    }
+
+    /// Returns the last index that the state machine reflects. One that has failed reflects nothing.
     pub fn applied(&self) -> Index {
-        self.machine.applied()
+        self.fuse.pass(|| self.machine.applied()).unwrap_or(Index::ZERO)
     }
 
     /// Runs one task.
@@ -67,10 +83,11 @@ impl Applier {
     pub fn run(&mut self, task: Task) -> Result<Done, ApplyError> {
         match task {
             Task::Apply { first, entries } => {
-                let answers =
-                    self.machine.apply(first, &entries).map_err(ApplyError::StateMachine)?;
-                let (index, applied) = (first.prev().plus(entries.len()), self.machine.applied());
+                let answers = call(&self.fuse, || self.machine.apply(first, &entries))?;
+                let index = first.prev().plus(entries.len());
+                let applied = call(&self.fuse, || Ok(self.machine.applied()))?;
                 if answers.len() != entries.len() || applied != index {
+                    self.fuse.blow();
                     let (answers, entries) = (answers.len(), entries.len());
                     return Err(ApplyError::Contract { answers, entries, applied });
                 }
@@ -100,7 +117,7 @@ impl Applier {
         let data = self.snapshots.read(name)?;
         let mut data = if paced { data.paced(&self.snapshots) } else { data };
         let index = name.last_included.index;
-        self.machine.restore(index, &mut data).map_err(ApplyError::StateMachine)?;
+        call(&self.fuse, || self.machine.restore(index, &mut data))?;
         SnapshotOperation::RESTORE.done(began, name.length);
         Ok(())
     }
@@ -111,7 +128,7 @@ impl Applier {
     ///
     /// The state machine fails.
     pub fn view(&self) -> Result<Box<dyn SnapshotView>, ApplyError> {
-        self.machine.snapshot().map_err(ApplyError::StateMachine)
+        call(&self.fuse, || Ok(self.fuse.guard(self.machine.snapshot()?)))
     }
 
     /// Makes the state durable.
@@ -120,8 +137,17 @@ impl Applier {
     ///
     /// The state machine fails.
     pub fn sync(&mut self) -> Result<(), ApplyError> {
-        self.machine.sync().map_err(ApplyError::StateMachine)
+        call(&self.fuse, || self.machine.sync())
     }
+}
+
+/// Makes a call of the state machine, which is the last one if it fails.
+fn call<T>(
+    fuse: &Fuse,
+    call: impl FnOnce() -> Result<T, StateMachineError>,
+) -> Result<T, ApplyError> {
+    let result = fuse.pass(call).unwrap_or_else(|blown| Err(blown.into()));
+    result.inspect_err(|_| fuse.blow()).map_err(ApplyError::StateMachine)
 }
 
 /// Appends the entries of `later` to `earlier`, if both tasks apply entries and the result is not

@@ -1,6 +1,7 @@
 //! The interface through which a program uses a running node.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -205,24 +206,35 @@ pub enum Request {
     Shutdown,
 }
 
-/// A handle for using a running node. Cheap to clone.
+/// A handle for using a running node. Cheap to clone. The node stops when its last handle and its
+/// [`RunningNode`](crate::RunningNode) are dropped.
 #[derive(Clone, Debug)]
 pub struct NodeHandle {
     requests: mpsc::Sender<Request>,
     members: watch::Receiver<Members>,
     pub(crate) monitor: SharedMonitor,
+    /// What waits for the end of the node when it is dropped. That has to be after `requests`.
+    pub(crate) owner: Option<Arc<dyn Debug + Send + Sync>>,
 }
 
 impl NodeHandle {
     /// Creates a handle for a node that takes its requests from the other end of the first channel, and
     /// sends its members on the second one.
     pub fn new(requests: mpsc::Sender<Request>, members: watch::Receiver<Members>) -> NodeHandle {
-        NodeHandle { requests, members, monitor: SharedMonitor::default() }
+        NodeHandle { requests, members, monitor: SharedMonitor::default(), owner: None }
     }
 
     /// Returns the members of the cluster, as the latest configuration in the log of this server says.
+    ///
+    /// A server that is removed may never get the entry that says so. It learns of its removal from the first member
+    /// that refuses it, and then [`Members::have_removed`] is true of it, whatever the configuration.
     pub fn members(&self) -> Members {
-        self.members.borrow().clone()
+        let mut members = self.members.borrow().clone();
+        if let Some(own) = self.monitor.lock().removed {
+            members.book.removed.insert(own);
+            members.are_changing = false;
+        }
+        members
     }
 
     /// Changes a member of the cluster. This server must lead. Returns when the change is committed. A
@@ -409,7 +421,8 @@ impl NodeHandle {
         let _ = self.requests.send(Request::Drain(draining)).await;
     }
 
-    /// Waits until the node has stopped.
+    /// Waits until the node takes no more requests. [`RunningNode::join`](crate::RunningNode::join) also waits for
+    /// its threads.
     pub async fn ended(&self) {
         self.requests.closed().await;
     }

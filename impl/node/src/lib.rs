@@ -18,6 +18,7 @@
 //! | [`protocol`] | the frames between servers, and the transfer of snapshots | trust received bytes |
 //! | [`storage`] | the write-ahead log and the snapshot files | report a write before it is durable |
 //! | [`node_stepper`] | stepping raft-core, and queueing its effects | send a message before its write is durable |
+//! | `fuse` | the end of all calls after a state machine has failed | let half a command become durable |
 //! | `threads`, `state_machine` | locks and panics; the trait [`StateMachine`] | |
 //!
 //! The public modules need no threads. A test can run them itself, and stop between any two steps.
@@ -34,17 +35,16 @@
 //!
 //! # Example
 //!
-//! One server, whose state is the number of commands. `examples/counter.rs` has three servers, and
-//! snapshots.
+//! One server, whose state is the number of commands. `examples/counter.rs` has three servers.
 //!
 //! ```
 //! use std::collections::BTreeMap;
-//! use std::io::Read;
+//! use std::io::{Read, Write};
 //!
 //! use raft_core::{Bytes, Entry, Index, NodeId, Payload};
 //! use raft_node::{Options, RunningNode, SnapshotView, StateMachine, StateMachineError};
 //!
-//! #[derive(Default)]
+//! #[derive(Clone, Default)]
 //! struct Commands {
 //!     applied: Index,
 //!     count: u64,
@@ -56,24 +56,42 @@
 //!     }
 //!
 //!     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
+//!         let mut answers = Vec::new();
+//!         for entry in entries {
+//!             if let Payload::Command(_) = entry.payload {
+//!                 self.count += 1;
+//!             }
+//!             answers.push(Bytes::from(self.count.to_string().as_str()));
+//!         }
+//!         // Last, when the entries are applied.
 //!         self.applied = first.prev().plus(entries.len());
-//!         let mut answer = |entry: &Entry| {
-//!             self.count += u64::from(entry.payload != Payload::Noop);
-//!             Bytes::from(self.count.to_string().as_str())
-//!         };
-//!         Ok(entries.iter().map(&mut answer).collect())
+//!         Ok(answers)
 //!     }
 //!
 //!     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-//!         Err("this example is too short for snapshots".into())
+//!         Ok(Box::new(self.clone()))
 //!     }
 //!
-//!     fn restore(&mut self, _: Index, _: &mut dyn Read) -> Result<(), StateMachineError> {
-//!         Err("this example is too short for snapshots".into())
+//!     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
+//!         let mut count = [0; 8];
+//!         data.read_exact(&mut count)?;
+//!         *self = Commands { applied: index, count: u64::from_le_bytes(count) };
+//!         Ok(())
 //!     }
 //!
+//!     // The state is in memory only. A start restores it from the snapshot and the log.
 //!     fn sync(&mut self) -> Result<(), StateMachineError> {
 //!         Ok(())
+//!     }
+//! }
+//!
+//! impl SnapshotView for Commands {
+//!     fn index(&self) -> Index {
+//!         self.applied
+//!     }
+//!
+//!     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+//!         Ok(out.write_all(&self.count.to_le_bytes())?)
 //!     }
 //! }
 //!
@@ -105,7 +123,9 @@
 //!
 //! A failed write or sync stops the node permanently, because the contents of the disk after a
 //! failed sync are unknown until they are read again. A damaged log is not opened. A panic in a
-//! thread also stops the node, and the error contains the reason. A message that no correct server
+//! thread also stops the node, and the error contains the reason. So does an error of the state
+//! machine, which is not called again. A snapshot that its view fails to write is tried again, with
+//! an [`Alarm`]. A message that no correct server
 //! can have sent is counted and ignored. A full queue of messages drops further messages, as a
 //! network may drop them. A full queue of requests refuses further requests, with an error which
 //! says that nothing was done.
@@ -114,6 +134,7 @@ pub mod applier;
 mod disaster_recovery;
 mod error;
 mod former_paths;
+mod fuse;
 mod handle;
 mod health;
 mod membership;

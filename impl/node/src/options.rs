@@ -3,12 +3,17 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, NodeId};
 
 use crate::net::Security;
+use crate::protocol::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
 use crate::replica::Bounds;
 use crate::replica::timers::Timing;
+
+/// A limit on election timeouts, so that their multiples can be added to a clock.
+const LONGEST_ELECTION: Duration = Duration::from_hours(365 * 24);
 
 /// How a server is set up. [`Options::new`] has defaults for everything that need not be said.
 #[derive(Clone, Debug)]
@@ -66,5 +71,38 @@ impl Options {
             security: None,
             trace_log: None,
         }
+    }
+
+    /// Returns what is wrong with the first setting with which a server could not work.
+    pub(crate) fn complaint(&self) -> Option<String> {
+        let Options { cluster, founders, timing, limits, bounds, .. } = self;
+        let zeros = [
+            ("limits.batch", limits.batch == 0),
+            ("limits.window", limits.window == 0),
+            ("limits.reads", limits.reads == 0),
+            ("bounds.snapshot_rate", bounds.snapshot_rate == 0),
+            ("bounds.log_bytes", bounds.log_bytes == 0),
+            ("bounds.unanswered", bounds.unanswered == 0),
+            ("bounds.request_timeout", bounds.request_timeout.is_zero()),
+            ("bounds.disk_timeout", bounds.disk_timeout.is_zero()),
+        ];
+        Some(if cluster.is_empty() || cluster.len() > MAX_CLUSTER_NAME {
+            format!("the cluster's name must have 1 to {MAX_CLUSTER_NAME} bytes")
+        } else if !(1..=MAX_VOTERS).contains(&founders.len()) {
+            format!("1 to {MAX_VOTERS} servers form a cluster, not {}", founders.len())
+        } else if timing.heartbeat.is_zero() || timing.heartbeat > timing.election_min / 2 {
+            "the heartbeat must be above 0 and at most half of the shortest election timeout \
+             (`timing.heartbeat`, `timing.election_min`)"
+                .to_owned()
+        } else if timing.election_min >= timing.election_max {
+            "the longest election timeout must be above the shortest \
+             (`timing.election_max`, `timing.election_min`)"
+                .to_owned()
+        } else if timing.election_max > LONGEST_ELECTION {
+            "`timing.election_max` must be at most a year".to_owned()
+        } else {
+            let (name, _) = zeros.into_iter().find(|(_, is_zero)| *is_zero)?;
+            format!("`{name}` must be above 0")
+        })
     }
 }

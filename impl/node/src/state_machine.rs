@@ -14,6 +14,10 @@ pub type StateMachineError = Box<dyn std::error::Error + Send + Sync>;
 /// call at a time, in log order, without gaps or repetitions. The state on the disk may be older:
 /// after a crash the node asks for [`applied`](StateMachine::applied), and applies the entries
 /// after that index again.
+///
+/// After a call has failed or panicked, the node makes no further call and stops. So it never asks
+/// for a half-applied state to be stored. The state machine must not store one by itself either, in
+/// `apply` or when it is dropped: what is on its disk has to be the state at `applied`.
 pub trait StateMachine: Send + 'static {
     /// Returns the last index that the state reflects. After a restart, this is the last index that
     /// survived.
@@ -22,7 +26,9 @@ pub trait StateMachine: Send + 'static {
     /// Applies consecutive entries and returns one answer for each. The first entry has index
     /// `first`, which is the one after [`applied`](StateMachine::applied). A blank entry
     /// ([`Payload::Noop`](raft_core::Payload::Noop)) changes nothing but `applied`, and its answer
-    /// is ignored.
+    /// is ignored. The same holds for a change of the members
+    /// ([`Payload::Membership`](raft_core::Payload::Membership)). Raise `applied` only when an entry
+    /// is applied.
     ///
     /// An invalid command is *not* an error. Every server applies it without a change of the state,
     /// and the answer reports that. But a command that another release may understand has to be an
@@ -68,6 +74,8 @@ pub trait SnapshotView: Send {
     ///
     /// # Errors
     ///
-    /// Any error of `out` or of the storage of the state.
+    /// Any error of `out` or of the storage of the state. The node drops this view with all that it has
+    /// written, raises [`Alarm::SnapshotFailed`](crate::Alarm::SnapshotFailed), and takes another view
+    /// after a pause of 2 to 32 s. A panic stops the node.
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError>;
 }

@@ -1,5 +1,6 @@
 //! The tests of raft-node, as one program. They need no other process.
 
+mod embedded;
 mod log_store;
 mod node_stepper;
 mod panics;

@@ -108,5 +108,6 @@ fn a_panic_while_the_state_is_frozen_ends_the_server() {
 
 #[test]
 fn a_panic_of_the_state_machine_ends_the_server() {
-    assert_eq!(end(PanicsIn::Apply), "raft-apply panicked (the state is inconsistent)");
+    let reason = end(PanicsIn::Apply);
+    assert!(reason.starts_with("raft-apply panicked (the state is inconsistent) at "), "{reason}");
 }

@@ -1,11 +1,13 @@
-//! What the tests of several crates need: the size of a sweep, files of the repository, and the output of programs.
+//! What the tests of several crates need: the size of a sweep, files of the repository, ports, and the output of programs.
 
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a test fails")]
 
 mod files;
+mod ports;
 mod process;
 
 pub use files::{corpus, json, parse_json, repository};
+pub use ports::Ports;
 pub use process::{assert_exit, end_with, stderr, stdout, wait_for};
 
 /// Chooses the size of a sweep: `small` for plain `cargo test`, and `full` for a run that includes the ignored

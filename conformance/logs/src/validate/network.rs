@@ -8,7 +8,7 @@
 //! A transport may split an AppendEntries with many bytes into several messages. Each of these is a
 //! message that the sender could have sent under a smaller batch limit. For an AppendEntries that
 //! is large enough for this, the hash of each entry is kept, so that any contiguous part of it is
-//! recognised.
+//! recognised. An empty part is a heartbeat between two others.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -71,7 +71,7 @@ fn is_divisible(append: &AppendEntries) -> bool {
         Payload::Noop | Payload::Membership(_) => 0,
         Payload::Command(command) => command.as_slice().len(),
     };
-    append.entries.len() > 1 && append.entries.iter().map(bytes).sum::<usize>() >= DIVISIBLE
+    append.entries.iter().map(bytes).sum::<usize>() >= DIVISIBLE
 }
 
 /// A large AppendEntries.
@@ -108,7 +108,6 @@ impl Divisible {
         };
         let rest = self.entries.get(offset..).unwrap_or(&[]);
         alike
-            && !part.entries.is_empty()
             && before == Some(part.prev_log.term)
             && part.entries.len() <= rest.len()
             && part.entries.iter().zip(rest).all(|(entry, (_, known))| hash(entry) == *known)
@@ -247,12 +246,12 @@ mod tests {
     fn any_contiguous_part_of_a_large_message_may_arrive() {
         let size = DIVISIBLE / 4;
         let mut network = sent(&Message::AppendEntries(append(size)));
-        for (term, index, count) in [(1, 7, 2), (1, 8, 3), (1, 9, 1), (2, 10, 1)] {
+        for (term, index, count) in [(1, 7, 2), (1, 8, 3), (1, 9, 1), (2, 10, 1), (3, 11, 0)] {
             assert!(receives(&mut network, &part(size, term, index, count)), "{index}");
         }
         assert!(receives(&mut network, &append(size)));
         let counts = network.counts();
-        assert_eq!((counts.sent, counts.parts, counts.lost), (1, 4, 0));
+        assert_eq!((counts.sent, counts.parts, counts.lost), (1, 5, 0));
     }
 
     #[test]
@@ -270,7 +269,7 @@ mod tests {
             AppendEntries { prev_log: LogPosition::default(), ..good.clone() },
             AppendEntries { leader_commit: Index(8), ..good.clone() },
             AppendEntries { read_round: ReadRound(5), ..good.clone() },
-            AppendEntries { entries: Vec::new(), ..good.clone() },
+            AppendEntries { prev_log: beyond, entries: Vec::new(), ..good.clone() },
             AppendEntries { entries: append(size + 1).entries[1..3].to_vec(), ..good },
             skips,
         ] {

@@ -9,7 +9,7 @@ use raft_simulation::cluster::{Cluster, Options, Span};
 use tokio::sync::{mpsc, watch};
 
 use crate::snapshots::write_for;
-use crate::support::{SECOND, put};
+use crate::support::{SECOND, propose, put};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -115,6 +115,25 @@ fn a_leader_whose_state_machine_stalls_hands_over() {
     cluster.set_machine_stalls(ONE, true);
     write_for(&mut cluster, 2 * SECOND);
     assert!(matches!(cluster.leaders()[..], [TWO | THREE]));
+}
+
+#[test]
+fn a_leader_stays_if_a_command_is_slow_on_every_server() {
+    let mut cluster = cluster();
+    let elections = cluster.checks().elections;
+    for id in [ONE, TWO, THREE] {
+        cluster.set_machine_stalls(id, true);
+    }
+    propose(&mut cluster, &put("key", "value"));
+    // The followers are twice as fast, which may be chance.
+    for slow in [&[TWO, THREE][..], &[ONE]] {
+        cluster.run_for(SECOND * 3 / 2).unwrap();
+        for id in slow {
+            cluster.set_machine_stalls(*id, false);
+        }
+    }
+    cluster.run_for(SECOND).unwrap();
+    assert_eq!((cluster.leaders(), cluster.checks().elections), (vec![ONE], elections));
 }
 
 #[test]

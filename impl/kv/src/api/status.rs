@@ -75,6 +75,8 @@ pub enum AlarmKind {
     LowSpace,
     /// It applies entries too slowly, and takes no further ones for now.
     Slow,
+    /// Its latest snapshot could not be written. It tries again.
+    SnapshotFailed,
     /// A kind of a later release.
     #[serde(other)]
     Other,

@@ -32,4 +32,7 @@ pub enum Alarm {
     LowSpace(Space),
     /// Its state machine is so far behind that it takes no entries for now.
     Slow,
+    /// Its latest snapshot could not be written, for this reason of its state machine. It tries again, and its log
+    /// grows meanwhile.
+    SnapshotFailed(String),
 }

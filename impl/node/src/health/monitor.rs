@@ -46,6 +46,8 @@ pub(crate) struct Monitor {
     pub(crate) suggested: BTreeMap<NodeId, String>,
     /// The members that are elsewhere than the log says.
     pub(crate) moved: BTreeMap<NodeId, Address>,
+    /// This server, if another one has told it that it was removed.
+    pub(crate) removed: Option<NodeId>,
     /// The alarms of the latest status.
     pub(crate) alarms: Vec<(NodeId, Alarm)>,
     /// The health of other servers that the replica has not been given yet.

@@ -130,6 +130,10 @@ impl Dialler {
             Err(NetError::Refused(reason)) => {
                 self.refusals.note(self.hello.to, By::Them, Instant::now(), reason);
             }
+            Err(NetError::Removed(reason)) => {
+                self.refusals.note(self.hello.to, By::Them, Instant::now(), reason);
+                self.refusals.note_removal(self.hello.to);
+            }
             Err(error @ NetError::Wire(WireError::Version(_))) => {
                 let why = error.to_string();
                 self.refusals.note(self.hello.to, By::Them, Instant::now(), &why);
@@ -220,7 +224,7 @@ async fn keep_connected(
             Err(error) => error,
         };
         complain(peer, &dialler.address, &error, &mut last_error);
-        let refused = matches!(error, NetError::Refused(_));
+        let refused = matches!(error, NetError::Refused(_) | NetError::Removed(_));
         tokio::time::sleep(if refused { REFUSED_RETRY } else { wait }).await;
         wait = (wait * 2).min(LONGEST_RETRY);
         // The messages in the queue are out of date by now.
@@ -247,8 +251,13 @@ async fn pass_on(
     let mut batch = Vec::new();
     let mut frames = Vec::new();
     loop {
-        if messages.recv_many(&mut batch, 64).await == 0 {
-            return Ok(());
+        tokio::select! {
+            biased;
+            count = messages.recv_many(&mut batch, 64) => if count == 0 {
+                return Ok(());
+            },
+            // A learner that is removed sends nothing more, and would never greet again to learn of it.
+            error = connection.closed() => return Err(error),
         }
         for outgoing in batch.drain(..) {
             match outgoing {
@@ -257,10 +266,7 @@ async fn pass_on(
                 Outgoing::HealthReport(report) => connection.send_report(&report).await?,
             }
         }
-        // A long batch is sent in parts, so that only a small part of it is in memory twice.
-        for part in frames.chunks(16) {
-            connection.send_all(part).await?;
-        }
+        connection.send_all(&frames).await?;
         frames.clear();
     }
 }

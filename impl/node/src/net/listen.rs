@@ -166,7 +166,7 @@ impl Listener {
                 // A server of this version reads the reason. A server of another version sees in the
                 // first byte of the answer which version this is.
                 warn!(%error, "a server was refused");
-                connection.send(&Frame::Refused(error.to_string())).await?;
+                connection.refuse(error.to_string(), false).await?;
                 connection.finish().await;
                 return Err(error);
             }
@@ -178,7 +178,7 @@ impl Listener {
         if let Err(objection) = examined.await? {
             let why = objection.to_string();
             warn!(from = %hello.from, address = hello.address, %ip, why, "a server was refused");
-            connection.send(&Frame::Refused(why)).await?;
+            connection.refuse(why, matches!(objection, GreetingError::Removed(_))).await?;
             return Err(objection.into());
         }
         connection.send(&Frame::Welcome).await?;
@@ -284,8 +284,18 @@ impl Listener {
         }
     }
 
-    async fn messages(&self, mut connection: Connection, from: NodeId) -> Result<(), NetError> {
+    /// Passes on the messages of a server until it is removed. It learns of that when it greets again.
+    async fn messages(&self, connection: Connection, from: NodeId) -> Result<(), NetError> {
         let mut members = self.members.clone();
+        let removed = async { members.wait_for(|it| it.have_removed(from)).await.is_ok() };
+        tokio::select! {
+            biased;
+            true = removed => Err(GreetingError::Removed(from).into()),
+            end = self.pass_on(connection, from) => end,
+        }
+    }
+
+    async fn pass_on(&self, mut connection: Connection, from: NodeId) -> Result<(), NetError> {
         let connected = self.monitor.connected(from);
         loop {
             let frame = match connection.receive(MAX_BODY).await {
@@ -302,12 +312,6 @@ impl Listener {
                 }
                 frame => frame?,
             };
-            // A server that is removed while it is connected learns of it when it greets again.
-            if members.has_changed().unwrap_or(false)
-                && members.borrow_and_update().have_removed(from)
-            {
-                return Err(GreetingError::Removed(from).into());
-            }
             let message = PeerMessage::of(frame).ok_or(NetError::OutOfTurn)?;
             // A full inbox slows the sender down.
             if self.inbox.send(FromPeer { from, message }).await.is_err() {

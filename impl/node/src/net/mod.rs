@@ -43,6 +43,9 @@ const UNACKNOWLEDGED: Duration = Duration::from_secs(2);
 /// The maximum length of the body of a frame in a greeting, in bytes.
 const MAX_GREETING: usize = 4096;
 
+/// The number of bytes from which on a frame is large: its task then lets the others of its thread take their turn.
+const LARGE: usize = 256 << 10;
+
 /// Certificates for the connections between servers. Both sides present one, which has to be signed
 /// by an authority that the other side trusts, and has to name the server: `node-1`, `node-2`, ..
 #[derive(Clone, Debug)]
@@ -74,6 +77,9 @@ pub(crate) enum NetError {
     Greeting(#[from] listen::GreetingError),
     #[error("it refuses: {0}")]
     Refused(String),
+    /// A refusal because this server was removed from the cluster.
+    #[error("it refuses: {0}")]
+    Removed(String),
     #[error("it says something out of turn")]
     OutOfTurn,
     #[error("{0}")]
@@ -88,7 +94,7 @@ impl NetError {
             NetError::Wire(error) => error.label(),
             NetError::Slow => "slow",
             NetError::Greeting(objection) => objection.label(),
-            NetError::Refused(_) => "refused",
+            NetError::Refused(_) | NetError::Removed(_) => "refused",
             NetError::OutOfTurn => "out_of_turn",
             NetError::Snapshot(_) => "snapshot",
         }
@@ -129,6 +135,9 @@ impl Connection {
             connection.send(&Frame::Hello(hello)).await?;
             match connection.receive(MAX_GREETING).await? {
                 Frame::Welcome => Ok(connection),
+                Frame::Refused(why) if connection.tells_of_removal().await => {
+                    Err(NetError::Removed(why))
+                }
                 Frame::Refused(why) => Err(NetError::Refused(why)),
                 _ => Err(NetError::OutOfTurn),
             }
@@ -136,16 +145,47 @@ impl Connection {
         tokio::time::timeout(GREETING, greeting).await.unwrap_or(Err(NetError::Slow))
     }
 
+    /// Reads what follows a refusal. The other side closes the connection after it.
+    async fn tells_of_removal(&mut self) -> bool {
+        let next = self.receive(MAX_GREETING).await;
+        matches!(next, Err(NetError::Wire(WireError::Body))) && self.buffer == wire::REMOVED
+    }
+
+    /// Refuses a greeting.
+    async fn refuse(&mut self, why: String, is_removed: bool) -> Result<(), NetError> {
+        self.buffer.clear();
+        wire::encode(&Frame::Refused(why), &mut self.buffer);
+        if is_removed {
+            wire::encode_body(&wire::REMOVED, &mut self.buffer);
+        }
+        self.send_buffer().await
+    }
+
+    /// Waits until the other side ends a connection on which it has nothing to say.
+    async fn closed(&mut self) -> NetError {
+        self.stream.read_u8().await.map_or_else(NetError::Io, |_| NetError::OutOfTurn)
+    }
+
     /// Sends one frame.
     async fn send(&mut self, frame: &Frame) -> Result<(), NetError> {
         self.send_all(std::slice::from_ref(frame)).await
     }
 
-    /// Sends several frames together.
+    /// Sends several frames together. Each large one leaves at once, with a heartbeat, so that only a small part of a
+    /// long batch is in memory twice, and neither its receiver nor any other server waits for all of it.
     async fn send_all(&mut self, frames: &[Frame]) -> Result<(), NetError> {
         self.buffer.clear();
         for frame in frames {
             wire::encode(frame, &mut self.buffer);
+            if let Frame::Raft(message) = frame
+                && self.buffer.len() >= LARGE
+            {
+                if let Some(heartbeat) = wire::heartbeat_after(message, LARGE) {
+                    wire::encode(&Frame::Raft(heartbeat), &mut self.buffer);
+                }
+                self.send_buffer().await?;
+                tokio::task::yield_now().await;
+            }
         }
         self.send_buffer().await
     }
@@ -160,7 +200,8 @@ impl Connection {
         self.stream.write_all(&self.buffer).await?;
         self.stream.flush().await?;
         // The memory for a large batch must not be kept forever.
-        self.buffer.shrink_to(256 << 10);
+        self.buffer.clear();
+        self.buffer.shrink_to(LARGE);
         Ok(())
     }
 
@@ -186,7 +227,10 @@ impl Connection {
         self.buffer.resize(header.length, 0);
         self.stream.read_exact(&mut self.buffer).await?;
         let frame = header.decode_body(&self.buffer)?;
-        self.buffer.shrink_to(256 << 10);
+        self.buffer.shrink_to(LARGE);
+        if header.length >= LARGE {
+            tokio::task::yield_now().await;
+        }
         Ok(frame)
     }
 }

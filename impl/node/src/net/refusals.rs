@@ -1,6 +1,6 @@
 //! The recent refusals of greetings, by this server and by its peers: for `status`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Mutex;
@@ -56,6 +56,8 @@ fn printable(text: &str) -> String {
 pub(crate) struct Refusals {
     reasons: Mutex<BTreeMap<(NodeId, By), (Instant, String)>>,
     origins: Mutex<BTreeMap<NodeId, Origin>>,
+    /// The peers that have refused this server as a removed one, and have not accepted it since.
+    removers: Mutex<BTreeSet<NodeId>>,
 }
 
 impl Refusals {
@@ -63,6 +65,16 @@ impl Refusals {
     /// If a sender fails to prove the id that it claims, its refusal must not be recorded.
     pub(crate) fn note(&self, peer: NodeId, by: By, now: Instant, reason: &str) {
         self.reasons.locked().insert((peer, by), (now, printable(reason)));
+    }
+
+    /// Records that a peer knows this server to be removed from the cluster.
+    pub(crate) fn note_removal(&self, peer: NodeId) {
+        self.removers.locked().insert(peer);
+    }
+
+    /// Returns whether a peer knows this server to be removed from the cluster.
+    pub(crate) fn tell_of_removal(&self) -> bool {
+        !self.removers.locked().is_empty()
     }
 
     /// Records who has sent the greeting that this server has refused last under the id of a peer.
@@ -78,6 +90,7 @@ impl Refusals {
     /// two servers use one id, this server accepts one of them while it still refuses the other.
     pub(crate) fn forget(&self, peer: NodeId, by: By) {
         self.reasons.locked().remove(&(peer, by));
+        self.removers.locked().remove(&peer);
     }
 
     /// Returns the reason of a recent refusal between this server and a peer, if there is one.

@@ -51,6 +51,10 @@ pub const MAX_VOTERS: usize = 32;
 /// contains the addresses of all members that joined.
 pub const MAX_ADDRESS: usize = 260;
 
+/// The body of the frame that follows the refusal of a server that was removed. It is no [`Frame`]: earlier releases
+/// read nothing after a refusal.
+pub(crate) const REMOVED: [u8; 1] = [0x7e];
+
 /// The contents of a frame.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Frame {
@@ -250,6 +254,22 @@ pub fn split(message: Message, batch: usize) -> Vec<Message> {
         parts.push(Message::AppendEntries(rest));
         rest = next;
     }
+}
+
+/// Returns the heartbeat that should follow a message with at least `bytes` of entries: its empty rest.
+///
+/// A follower answers entries when they are durable, and a heartbeat at once. The leader's own heartbeat cannot
+/// overtake the entries in a queue, because it names the last of them. Without one in between, a leader would hear
+/// nothing while a burst of large entries is under way, and step down.
+pub(crate) fn heartbeat_after(message: &Message, bytes: usize) -> Option<Message> {
+    let Message::AppendEntries(request) = message else { return None };
+    let AppendEntries { term, prev_log, ref entries, leader_commit, read_round } = *request;
+    let last =
+        LogPosition { term: entries.last()?.term, index: prev_log.index.plus(entries.len()) };
+    let rest =
+        AppendEntries { term, prev_log: last, entries: Vec::new(), leader_commit, read_round };
+    (entries.iter().map(entry_bytes).sum::<usize>() >= bytes)
+        .then_some(Message::AppendEntries(rest))
 }
 
 #[cfg(test)]

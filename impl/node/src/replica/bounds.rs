@@ -7,10 +7,10 @@ use std::time::Duration;
 pub struct Bounds {
     /// A snapshot is taken when the log after the last one takes this many bytes, or a quarter of
     /// that snapshot if that is more, but at most a quarter of `log_bytes`. Servers take turns, so it
-    /// may be a quarter less, or half as much more.
+    /// may be a quarter less, or half as much more. A value above half of `log_bytes` counts as that half.
     pub snapshot_log_bytes: u64,
     /// A leader that has stored a snapshot compacts its log when no follower needs the entries any
-    /// more, and in any case when the log takes this many bytes.
+    /// more, and in any case when the log takes this many bytes, or half of `log_bytes`.
     pub compaction_patience: u64,
     /// How many bytes per second of a snapshot are written, so that the log's writes get through.
     pub snapshot_rate: u64,
@@ -27,6 +27,9 @@ pub struct Bounds {
     /// A disk that has not finished a write for this time counts as one that hangs. A leader with such a disk
     /// can send heartbeats, but apply and answer nothing, so it hands over. Any other server with such a
     /// disk is silent.
+    ///
+    /// The same time applies to a call of the leader's state machine. The leader hands over after it only if another
+    /// server has applied the same entries three times as fast: a command may be slow everywhere.
     pub disk_timeout: Duration,
 }
 

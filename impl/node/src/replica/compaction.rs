@@ -14,7 +14,7 @@ const LOG_FACTOR_AFTER_SNAPSHOT: u64 = 8;
 /// The pause between two snapshots on a disk that is short of space.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
 
-/// How often that pause is doubled while snapshots do not fit.
+/// How often that pause is doubled while snapshots fail.
 const DOUBLINGS: u32 = 4;
 
 impl Replica {
@@ -49,17 +49,23 @@ impl Replica {
         let node = self.stepper.node();
         // Long before commands are refused because of the size of the log.
         let of_last = (self.metrics.snapshot_bytes / 4).min(self.bounds.log_bytes / 4);
-        let usual = self.bounds.snapshot_log_bytes.max(of_last);
+        let usual = self.bounds.snapshot_log_bytes.min(self.bounds.log_bytes / 2).max(of_last);
         let place = node.peers().filter(|id| *id < node.id()).count() as u64;
         let own = usual - usual / 4 / (node.peers().count() as u64 + 1) * place;
         let takes_one = |id| self.health_of(now, id).is_some_and(|it| it.takes_snapshot);
         let due = if node.peers().any(takes_one) { own.saturating_add(usual / 2) } else { own };
         // What was deleted takes space until the next snapshot.
-        now >= self.next_snapshot && (self.log_bytes >= due || self.is_short_of_space())
+        now >= self.next_snapshot
+            && (self.log_bytes >= due || self.is_short_of_space() || self.failed_snapshots > 0)
     }
 
     /// Reports that the disk had no space for a snapshot. Another one is taken later.
     pub fn snapshot_lacks_space(&mut self, now: Duration) {
+        self.snapshot_failed(now);
+    }
+
+    /// Reports that a snapshot was not stored. Another one is taken after a pause, which grows with each failure.
+    pub(crate) fn snapshot_failed(&mut self, now: Duration) {
         self.snapshotting = Snapshotting::Idle;
         self.next_snapshot = now + PAUSE * (1 << self.failed_snapshots);
         self.failed_snapshots = (self.failed_snapshots + 1).min(DOUBLINGS);
@@ -138,7 +144,7 @@ impl Replica {
             (false, true) => {
                 compaction_patience.saturating_mul(LOG_FACTOR_AFTER_SNAPSHOT).min(log_bytes / 2)
             }
-            (false, false) => compaction_patience,
+            (false, false) => compaction_patience.min(log_bytes / 2),
         };
         !(needed || sending) || self.log_bytes >= limit
     }

@@ -19,6 +19,9 @@ const FRESH: Duration = Duration::from_secs(3);
 /// this.
 const BACKLOG_SHARE: u64 = 8;
 
+/// The factor by which another server has to be faster than a leader whose state machine is slow.
+const SPEED_UP: u32 = 3;
+
 impl Replica {
     /// Returns whether this server has applied what the leader had committed when it was first heard after the
     /// start. That stays so.
@@ -56,6 +59,9 @@ impl Replica {
 
     /// Takes the health of another server. One that reports none is judged by its log alone.
     pub fn note_health(&mut self, now: Duration, from: NodeId, health: ServerHealth) {
+        if self.applies.is_some_and(|last| health.applied >= last) {
+            self.applied_elsewhere_in.get_or_insert(now.saturating_sub(self.applied_at));
+        }
         // The entries that the latest one names may still be on their way.
         if let Some((_, former)) = self.peer_health.insert(from, (now, health)) {
             self.applied_elsewhere = self.applied_elsewhere.max(former.applied);
@@ -109,8 +115,24 @@ impl Replica {
     }
 
     pub(super) fn fitness(&self, now: Duration) -> Fitness {
-        let machine_hangs =
-            self.applies && now.saturating_sub(self.applied_at) >= self.bounds.disk_timeout;
+        self.fitness_if(now, self.machine_hangs(now))
+    }
+
+    fn machine_hangs(&self, now: Duration) -> bool {
+        self.applies.is_some() && now.saturating_sub(self.applied_at) >= self.bounds.disk_timeout
+    }
+
+    /// Returns whether the state machine hangs at a task that takes another server much less time. A successor of a
+    /// release without health reports is believed to be faster.
+    fn is_outrun(&self, now: Duration) -> bool {
+        let is_fast = |time: Duration| now.saturating_sub(self.applied_at) >= time * SPEED_UP;
+        let is_untold = |(id, _)| self.health_of(now, id).is_none();
+        self.machine_hangs(now)
+            && (self.applied_elsewhere_in.is_some_and(is_fast)
+                || self.successor(now).is_some_and(is_untold))
+    }
+
+    fn fitness_if(&self, now: Duration, machine_hangs: bool) -> Fitness {
         if self.cannot_serve(now) || machine_hangs || self.is_backlogged() {
             Fitness::Unable
         } else if self.draining {
@@ -164,7 +186,7 @@ impl Replica {
     /// Returns whether the clients gain if this leader hands over now.
     pub(super) fn has_better_successor(&self, now: Duration) -> bool {
         let is_at_least = |least| self.successor(now).is_some_and(|(_, fitness)| fitness >= least);
-        match self.fitness(now) {
+        match self.fitness_if(now, self.is_outrun(now)) {
             _ if self.cannot_serve(now) => is_at_least(Fitness::Drains),
             // Under a load that is too much for all, another leader would do no better.
             Fitness::Unable | Fitness::Drains | Fitness::Behind => {

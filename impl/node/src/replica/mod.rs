@@ -36,7 +36,7 @@ use crate::handle::TransferError;
 use crate::health::{ServerHealth, Space};
 use crate::membership::{MemberChange, MemberChangeError, QueuedChange};
 use crate::metrics::{NodeMetrics, RoleSummary, log_bytes, rejected_message};
-use crate::node_stepper::{NodeStepper, Observe, ProposalId};
+use crate::node_stepper::{NodeStepper, Observe, ProposalId, Task};
 use crate::protocol::peer_message::PeerMessage;
 use crate::state_machine::SnapshotView;
 use crate::storage::log_store::Durable;
@@ -145,14 +145,16 @@ pub struct Replica {
     catching_up: BTreeSet<NodeId>,
     /// The time at which the state machine was last given a task.
     applied_at: Duration,
-    /// Whether it still works on that task.
-    applies: bool,
+    /// The last index of that task, while the state machine works on it.
+    applies: Option<Index>,
+    /// The time from the beginning of that task until another server has first reported that index as applied.
+    applied_elsewhere_in: Option<Duration>,
     /// The time that it took for the task before.
     apply_time: Duration,
     snapshotting: Snapshotting,
     /// The earliest time for another snapshot on a disk that is short of space.
     next_snapshot: Duration,
-    /// The number of snapshots in a row that had no space.
+    /// The number of snapshots in a row that have failed.
     failed_snapshots: u32,
     wants_view: bool,
     wants_sync: bool,
@@ -216,7 +218,8 @@ impl Replica {
             writing_since: None,
             catching_up: BTreeSet::new(),
             applied_at: now,
-            applies: false,
+            applies: None,
+            applied_elsewhere_in: None,
             apply_time: Duration::ZERO,
             snapshotting: Snapshotting::Idle,
             next_snapshot: now,
@@ -374,7 +377,7 @@ impl Replica {
 
     /// Reports that the state machine has completed its task.
     pub fn applied(&mut self, now: Duration, done: Done) {
-        (self.applies, self.apply_time) = (false, now.saturating_sub(self.applied_at));
+        (self.applies, self.apply_time) = (None, now.saturating_sub(self.applied_at));
         self.stepper.answer_applied(done.index, done.answers);
         self.input(now, Input::Applied { index: done.index });
     }
@@ -558,7 +561,11 @@ impl Replica {
                 break;
             }
         }
-        (self.applied_at, self.applies) = (now, true);
+        let last = match &task {
+            Task::Apply { first, entries } => first.prev().plus(entries.len()),
+            Task::Restore(snapshot) => snapshot.last_included_index,
+        };
+        (self.applied_at, self.applies, self.applied_elsewhere_in) = (now, Some(last), None);
         Some(ReplicaEffect::Apply { task, alone: self.stepper.unanswered() <= 1 })
     }
 

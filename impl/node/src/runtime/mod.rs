@@ -4,6 +4,7 @@ mod busy_poll;
 mod disk_maintenance;
 mod event_loop;
 mod follower_batching;
+mod node_thread;
 pub(crate) mod running_node;
 mod standby;
 mod trace_log;

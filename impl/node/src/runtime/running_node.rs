@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 
 use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
 
 use raft_core::Config;
 use tokio::sync::{mpsc, watch};
 
 use super::disk_maintenance::DiskMaintenance;
 use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
+use super::node_thread::NodeThread;
 use super::trace_log::TraceLog;
 use super::workers::{Disk, Machine};
 use crate::error::NodeError;
@@ -18,26 +18,29 @@ use crate::health::{StoredAlarms, stored_alarms};
 use crate::membership::Members;
 use crate::net::{DialContext, KnownPeers, Listener, Reception, Refusals};
 use crate::options::Options;
-use crate::protocol::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
 use crate::startup::{self, Started, Startup, start};
 use crate::state_machine::StateMachine;
 use crate::storage::directory::{Directory, OsDirectory};
 use crate::storage::index_gap;
 use crate::storage::log_store::{Identity, Sizes};
-use crate::threads::panic_supervisor::{self, Supervisor};
+use crate::threads::panic_supervisor::Supervisor;
 
 /// The lengths of the event loop's queues: for messages of other servers, and for requests of clients.
 const INBOX: usize = 128;
 const REQUESTS: usize = 8192;
 
 /// A node that runs on its own threads.
+///
+/// It runs until it fails, until [`NodeHandle::shutdown`], or until this value and all clones of its handle are
+/// dropped. The last drop stops it as `shutdown` does, and blocks as [`join`](RunningNode::join) does, but for 30 s at
+/// most. A handle that the state machine keeps counts too.
 #[derive(Debug)]
 pub struct RunningNode {
     /// The handle for using the node.
     pub handle: NodeHandle,
     /// The address on which the node listens for other servers.
     pub address: SocketAddr,
-    thread: JoinHandle<Result<(), NodeError>>,
+    thread: Arc<NodeThread>,
 }
 
 impl RunningNode {
@@ -126,7 +129,7 @@ impl RunningNode {
 
         let (requests, request_queue) = mpsc::channel(REQUESTS);
         let (members, known_members) = watch::channel(Members::of(&node));
-        let handle = NodeHandle::new(requests, known_members.clone());
+        let mut handle = NodeHandle::new(requests.clone(), known_members.clone());
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
         monitor.lock().stored_alarms = StoredAlarms::read(&**directory)
             .map_err(NodeError::file(directory.path(stored_alarms::FILE)))?;
@@ -158,33 +161,30 @@ impl RunningNode {
             supervisor.task("raft-listener", listener.run(socket));
             let disk = Disk::start(log, &supervisor, events.clone());
             let machine = Machine::start(applier, &supervisor, events.clone());
-            let _maintenance =
+            let maintenance =
                 DiskMaintenance::start(data, snapshots.clone(), monitor.clone(), &supervisor);
-            let workers = Workers { disk, machine, snapshots, supervisor, events };
+            let workers = Workers { disk, machine, maintenance, snapshots, supervisor, events };
             let (address, security) = (options.address.clone(), options.security.clone());
             let dial_context = DialContext { identity, address, security, refusals };
             let others = OtherServers { dial_context, known_peers, members, monitor };
             let event_loop = EventLoop::new(&options, node, others, workers, trace);
             let inboxes = Inboxes { panics, from_workers, from_peers, requests: request_queue };
             drop(entered);
-            event_loop.run(&runtime, inboxes)
+            event_loop.run(runtime, inboxes)
         };
-        let thread = std::thread::Builder::new()
-            .name("raft-event-loop".to_owned())
-            .spawn(run)
-            .map_err(NodeError::file("thread"))?;
+        let thread = Arc::new(NodeThread::start(requests, run).map_err(NodeError::file("thread"))?);
+        handle.owner = Some(thread.clone());
         Ok(RunningNode { handle, address, thread })
     }
 
-    /// Waits until the node has stopped, on request or because of an error.
+    /// Waits until the node has stopped, on request or because of an error. After that, none of its threads
+    /// lives, it has dropped the state machine and all views, and its data can be opened again.
     ///
     /// # Errors
     ///
     /// The error that stopped the node.
     pub fn join(self) -> Result<(), NodeError> {
-        drop(self.handle);
-        let describe = |panic: Box<_>| panic_supervisor::describe("raft-event-loop", &*panic);
-        self.thread.join().map_err(describe).map_err(NodeError::Panicked)?
+        self.thread.join()
     }
 }
 
@@ -219,17 +219,5 @@ pub(crate) fn identity(options: &Options) -> Identity {
 }
 
 pub(crate) fn check(options: &Options) -> Result<(), NodeError> {
-    let Options { cluster, founders, timing, .. } = options;
-    let complaint = if cluster.is_empty() || cluster.len() > MAX_CLUSTER_NAME {
-        format!("the cluster's name must have 1 to {MAX_CLUSTER_NAME} bytes")
-    } else if !(1..=MAX_VOTERS).contains(&founders.len()) {
-        format!("1 to {MAX_VOTERS} servers form a cluster, not {}", founders.len())
-    } else if timing.heartbeat.is_zero() || timing.heartbeat * 2 > timing.election_min {
-        "the heartbeat must be above 0 and at most half of the shortest election timeout".to_owned()
-    } else if timing.election_min >= timing.election_max {
-        "the longest election timeout must be above the shortest".to_owned()
-    } else {
-        return Ok(());
-    };
-    Err(NodeError::Config(complaint))
+    options.complaint().map_or(Ok(()), |complaint| Err(NodeError::Config(complaint)))
 }

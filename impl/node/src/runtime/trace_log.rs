@@ -4,6 +4,7 @@
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use raft_core::{Config, Effect, Index, Input, Node, PersistentState};
@@ -15,6 +16,9 @@ use crate::storage::directory::for_the_owner_alone;
 /// The time for which the node waits for a write. After that the file lags behind, until the disk has caught up.
 const PATIENCE: Duration = Duration::from_millis(100);
 
+/// The time for which the end of a node waits for a write. A pipe that nobody reads must not prevent that end.
+const LAST_PATIENCE: Duration = Duration::from_secs(5);
+
 /// The number of bytes that may wait for the disk. The file ends if there are more.
 const BACKLOG: usize = 64 << 20;
 
@@ -25,6 +29,7 @@ pub(crate) struct TraceLog {
     out: Vec<u8>,
     writes: SyncSender<Vec<u8>>,
     written: Receiver<io::Result<()>>,
+    thread: Option<JoinHandle<()>>,
     is_writing: bool,
     next: u64,
     failed: bool,
@@ -54,9 +59,11 @@ impl TraceLog {
 
     fn to(mut file: impl Write + Send + 'static) -> io::Result<TraceLog> {
         let ((writes, jobs), (results, written)) = (sync_channel::<Vec<u8>>(1), sync_channel(1));
-        let write = move || jobs.iter().try_for_each(|job| results.send(file.write_all(&job)));
-        std::thread::Builder::new().name("raft-trace".to_owned()).spawn(write)?;
-        Ok(TraceLog { out: Vec::new(), writes, written, is_writing: false, next: 1, failed: false })
+        let write =
+            move || drop(jobs.iter().try_for_each(|job| results.send(file.write_all(&job))));
+        let thread = Some(std::thread::Builder::new().name("raft-trace".to_owned()).spawn(write)?);
+        let out = Vec::new();
+        Ok(TraceLog { out, writes, written, thread, is_writing: false, next: 1, failed: false })
     }
 
     /// Writes the buffered records to the file. Must be called before any effect of their steps is
@@ -93,8 +100,16 @@ impl TraceLog {
 
 impl Drop for TraceLog {
     fn drop(&mut self) {
-        self.await_write(PATIENCE);
-        self.flush();
+        self.await_write(LAST_PATIENCE);
+        if !self.is_writing {
+            self.flush();
+            self.await_write(LAST_PATIENCE);
+        }
+        // Without its sender, the thread ends.
+        self.writes = sync_channel(0).0;
+        if let Some(thread) = self.thread.take().filter(|_| !self.is_writing) {
+            let _ = thread.join();
+        }
     }
 }
 
@@ -121,12 +136,13 @@ mod tests {
 
     #[test]
     fn a_file_that_takes_nothing_stops_no_node_and_fills_no_memory() {
-        let (_unread, pipe) = io::pipe().unwrap();
+        let (unread, pipe) = io::pipe().unwrap();
         let mut log = TraceLog::to(pipe).unwrap();
         for fails in [false, true] {
             log.out = vec![0; BACKLOG + 1];
             log.flush();
             assert_eq!(log.failed, fails);
         }
+        drop(unread);
     }
 }

@@ -3,7 +3,6 @@
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use metrics::Histogram;
@@ -12,15 +11,16 @@ use tokio::sync::mpsc;
 
 use crate::applier::{Applier, ApplyError, Done};
 use crate::error::NodeError;
+use crate::fuse::{Blown, Fuse};
 use crate::health::ComparisonId;
 use crate::metrics::{SnapshotOperation, disk_commits};
 use crate::node_stepper::Task;
 use crate::replica::effect::MemberChangeId;
 use crate::state_machine::SnapshotView;
 use crate::storage::log_store::{Durable, LogStore};
-use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 use crate::threads::lock::Locked as _;
-use crate::threads::panic_supervisor::Supervisor;
+use crate::threads::panic_supervisor::{Supervisor, during};
 
 /// A result that a worker thread sends to the event loop.
 pub(crate) enum WorkerEvent {
@@ -31,6 +31,8 @@ pub(crate) enum WorkerEvent {
     ViewFor(ComparisonId, Option<Box<dyn SnapshotView>>),
     SnapshotStored(SnapshotName),
     SnapshotLacksSpace,
+    /// The view could not write itself, for this reason.
+    SnapshotFailed(String),
     /// Whether the right server answers at the new address of a member, or why not.
     AddressChecked(MemberChangeId, Result<(), String>),
     Failed(NodeError),
@@ -61,7 +63,6 @@ struct DueView {
 /// and ends.
 pub(crate) struct Worker<Job> {
     jobs: SyncSender<Job>,
-    thread: JoinHandle<()>,
 }
 
 impl<Job: Send + 'static> Worker<Job> {
@@ -72,21 +73,14 @@ impl<Job: Send + 'static> Worker<Job> {
     ) -> Worker<Job> {
         // The event loop has at most one unfinished job of each kind.
         let (jobs, inbox) = sync_channel(8);
-        let thread = supervisor.thread(name, || run(inbox));
-        let thread = thread.expect("the system has room for a thread");
-        Worker { jobs, thread }
+        supervisor.thread(name, || run(inbox)).expect("the system has room for a thread");
+        Worker { jobs }
     }
 
     /// Sends a job to the thread. A thread that has failed has reported its failure, and takes
     /// no more jobs.
     pub(crate) fn submit(&self, job: Job) {
         let _ = self.jobs.send(job);
-    }
-
-    /// Waits until the thread has executed all of its jobs.
-    pub(crate) fn finish(self) {
-        drop(self.jobs);
-        let _ = self.thread.join();
     }
 }
 
@@ -170,8 +164,9 @@ impl Disk {
         move || drop(events.blocking_send(log.commit(mark, writes)))
     }
 
-    pub(crate) fn finish(self) {
-        self.worker.finish();
+    /// Lets the thread end after its jobs. The files of the log stay locked until the result is dropped.
+    pub(crate) fn finish(self) -> impl Sized {
+        self.log
     }
 }
 
@@ -187,7 +182,10 @@ const UNSYNCED: u64 = 5_000_000;
 /// The state machine, and a thread that runs its tasks.
 pub(crate) struct Machine {
     applier: Arc<Mutex<Applier>>,
+    fuse: Fuse,
     worker: Worker<MachineJob>,
+    /// Is disconnected when the thread has ended.
+    ended: Receiver<()>,
     due: Arc<Mutex<DueView>>,
     syncs: Arc<()>,
 }
@@ -198,13 +196,16 @@ impl Machine {
         supervisor: &Supervisor,
         events: mpsc::Sender<WorkerEvent>,
     ) -> Machine {
+        let fuse = applier.fuse().clone();
         let applier = Arc::new(Mutex::new(applier));
         let due = Arc::new(Mutex::default());
         let (shared, awaited) = (applier.clone(), due.clone());
+        let (runs, ended) = sync_channel(0);
         let worker = Worker::start("raft-apply", supervisor, move |jobs| {
+            let _runs: SyncSender<()> = runs;
             do_tasks(&shared, &awaited, &jobs, &events);
         });
-        Machine { applier, worker, due, syncs: Arc::default() }
+        Machine { applier, fuse, worker, ended, due, syncs: Arc::default() }
     }
 
     /// Has the thread report a view of the state at the index of a comparison, in the place of an earlier one.
@@ -247,8 +248,13 @@ impl Machine {
         }
     }
 
-    pub(crate) fn finish(self) {
-        self.worker.finish();
+    /// Waits until the thread has executed its jobs and the last sync, and then ends the writing of all views. The
+    /// state machine is dropped with the result.
+    pub(crate) fn finish(self) -> impl Sized {
+        drop(self.worker);
+        let _ = self.ended.recv();
+        self.fuse.blow();
+        self.applier
     }
 }
 
@@ -266,26 +272,45 @@ fn run_task(
         && (1..entries.len()).contains(&before)
     {
         let entries = entries.drain(..before).collect();
-        answers = applier.run(Task::Apply { first: *first, entries })?.answers;
+        answers = run_named(applier, Task::Apply { first: *first, entries })?.answers;
         *first = first.plus(before);
     }
-    report_due_view(applier, due, events);
-    let mut done = applier.run(task)?;
-    report_due_view(applier, due, events);
+    report_due_view(applier, due, events)?;
+    let mut done = run_named(applier, task)?;
+    report_due_view(applier, due, events)?;
     done.answers.splice(..0, answers);
     Ok(done)
 }
 
-/// Reports a view if the state has reached the index of a comparison, and none if it has passed it.
-fn report_due_view(applier: &Applier, due: &Mutex<DueView>, events: &mpsc::Sender<WorkerEvent>) {
-    let reached = applier.applied();
-    let Some(round) = due.locked().round.take_if(|round| round.index <= reached) else { return };
-    let view = (round.index == reached).then(|| applier.view());
-    let view = view.and_then(|view| {
-        view.inspect_err(|error| tracing::warn!(%error, "the state is not compared")).ok()
+/// Runs a task. A failure names its indexes: a command that fails does so on every server, and at every start.
+fn run_named(applier: &mut Applier, task: Task) -> Result<Done, ApplyError> {
+    let (first, count) = match &task {
+        Task::Apply { first, entries } => (*first, Some(entries.len())),
+        Task::Restore(snapshot) => (snapshot.last_included_index, None),
+    };
+    let place = std::fmt::from_fn(|f| match count {
+        None => write!(f, "at the snapshot of index {first}"),
+        Some(1) => write!(f, "at the entry of index {first}"),
+        Some(count) => write!(f, "at an entry of index {first} to {}", first.prev().plus(count)),
     });
-    // The send fails only if the node has stopped.
-    let _ = events.blocking_send(WorkerEvent::ViewFor(round, view));
+    during(&place, || applier.run(task))
+        .inspect_err(|error| tracing::error!(%error, "the state machine has stopped {place}"))
+}
+
+/// Reports a view if the state has reached the index of a comparison, and none if it has passed it.
+fn report_due_view(
+    applier: &Applier,
+    due: &Mutex<DueView>,
+    events: &mpsc::Sender<WorkerEvent>,
+) -> Result<(), ApplyError> {
+    let reached = applier.applied();
+    let due = due.locked().round.take_if(|round| round.index <= reached);
+    if let Some(round) = due {
+        let view = (round.index == reached).then(|| applier.view()).transpose()?;
+        // The send fails only if the node has stopped.
+        let _ = events.blocking_send(WorkerEvent::ViewFor(round, view));
+    }
+    Ok(())
 }
 
 fn do_tasks(
@@ -308,8 +333,7 @@ fn do_tasks(
             }
             Ok(MachineJob::Compare) => {
                 due.locked().is_queued = false;
-                report_due_view(&lock(), due, events);
-                Ok(None)
+                report_due_view(&lock(), due, events).map(|()| None)
             }
             Ok(MachineJob::View) => lock().view().map(WorkerEvent::View).map(Some),
             Ok(MachineJob::SyncAnyway { _unfinished }) => lock().sync().map(|()| None),
@@ -353,6 +377,7 @@ fn deliver(
             let _ = events.blocking_send(event);
             true
         }
+        Err(error) if error.is_consequence() => false,
         Err(error) => {
             let _ = events.blocking_send(WorkerEvent::Failed(NodeError::Apply(error)));
             false
@@ -378,6 +403,10 @@ pub(crate) fn store_snapshot(
             Err(error) if error.is_lack_of_space() => {
                 tracing::warn!(%error, "the disk has no space for a snapshot; it is tried again");
                 WorkerEvent::SnapshotLacksSpace
+            }
+            Err(SnapshotError::StateMachine(error)) if error.is::<Blown>() => return,
+            Err(SnapshotError::StateMachine(error)) => {
+                WorkerEvent::SnapshotFailed(error.to_string())
             }
             Err(error) => WorkerEvent::Failed(NodeError::Snapshot(error)),
         };

@@ -1,18 +1,23 @@
 //! Threads and tasks whose panics stop the node, so that the node never continues without one of
-//! them.
+//! them. The end of the node waits for all of these threads.
 
 use std::any::Any;
+use std::fmt::Display;
 use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 
+use super::lock::Locked as _;
+
 /// Starts threads and tasks, and reports those that panic.
 #[derive(Clone, Debug)]
 pub(crate) struct Supervisor {
     panics: mpsc::Sender<String>,
+    threads: Arc<Mutex<Vec<JoinHandle<()>>>>,
 }
 
 impl Supervisor {
@@ -21,7 +26,7 @@ impl Supervisor {
     /// enough.
     pub(crate) fn new() -> (Supervisor, mpsc::Receiver<String>) {
         let (panics, reports) = mpsc::channel(1);
-        (Supervisor { panics }, reports)
+        (Supervisor { panics, threads: Arc::default() }, reports)
     }
 
     /// Starts a thread.
@@ -33,8 +38,22 @@ impl Supervisor {
         &self,
         name: &'static str,
         work: impl FnOnce() + Send + 'static,
-    ) -> io::Result<JoinHandle<()>> {
-        thread::Builder::new().name(name.to_owned()).spawn(self.guarded(name, work))
+    ) -> io::Result<()> {
+        let thread =
+            thread::Builder::new().name(name.to_owned()).spawn(self.guarded(name, work))?;
+        let mut threads = self.threads.locked();
+        threads.retain(|thread| !thread.is_finished());
+        threads.push(thread);
+        Ok(())
+    }
+
+    /// Waits until all threads that were started so far have ended.
+    pub(crate) fn join_threads(&self) {
+        let threads = std::mem::take(&mut *self.threads.locked());
+        for thread in threads {
+            // It has reported its panic.
+            let _ = thread.join();
+        }
     }
 
     /// Returns the work, with a report in the place of a panic.
@@ -45,7 +64,7 @@ impl Supervisor {
     ) -> impl FnOnce() + Send + use<Work> {
         let supervisor = self.clone();
         move || {
-            // The node stops, so nothing that the closure touched is used again.
+            // The node stops, and a state machine that has panicked is not called again.
             if let Err(panic) = catch_unwind(AssertUnwindSafe(work)) {
                 supervisor.report(name, &*panic);
             }
@@ -77,8 +96,20 @@ impl Supervisor {
     }
 }
 
+/// A panic, and the work during which it has happened.
+struct During(Box<dyn Any + Send>, String);
+
+/// Does the work. The report of a panic says `what` that was.
+pub(crate) fn during<T>(what: &dyn Display, work: impl FnOnce() -> T) -> T {
+    catch_unwind(AssertUnwindSafe(work))
+        .unwrap_or_else(|panic| resume_unwind(Box::new(During(panic, what.to_string()))))
+}
+
 /// Describes a panic, with the name of the thread or task and the panic message.
 pub(crate) fn describe(name: &str, panic: &(dyn Any + Send)) -> String {
+    if let Some(During(panic, what)) = panic.downcast_ref() {
+        return format!("{} {what}", describe(name, &**panic));
+    }
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
     format!("{name} panicked ({})", text.unwrap_or("without a message"))
@@ -91,8 +122,8 @@ mod tests {
     #[test]
     fn the_panic_of_a_thread_is_reported_with_its_reason() {
         let (supervisor, mut reports) = Supervisor::new();
-        let thread = supervisor.thread("some-thread", || panic!("entry {} is missing", 7));
-        thread.unwrap().join().unwrap();
+        supervisor.thread("some-thread", || panic!("entry {} is missing", 7)).unwrap();
+        supervisor.join_threads();
         assert_eq!(reports.try_recv().unwrap(), "some-thread panicked (entry 7 is missing)");
     }
 

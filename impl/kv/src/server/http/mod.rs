@@ -8,6 +8,7 @@ mod headers;
 pub(super) mod health;
 pub(super) mod listener;
 pub(super) mod origin_check;
+mod parameters;
 mod read_pool;
 mod reply;
 pub(super) mod routes;

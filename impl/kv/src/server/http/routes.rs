@@ -27,7 +27,7 @@ use super::origin_check::{self, Allowlist, SessionOwner};
 use super::read_pool::ReadPool;
 use super::reply::{self, Refusal};
 use super::status::{alarm, describe};
-use super::{backup, version_gate};
+use super::{backup, parameters, version_gate};
 use crate::api::{
     ComparisonStarted, Drained, LeadershipTransferred, Members, NewMember, SnapshotStarted,
     StatusReport,
@@ -451,8 +451,10 @@ async fn not_like_this(uri: Uri) -> Refusal {
     Refusal::new(StatusCode::METHOD_NOT_ALLOWED, "no_such_method", message)
 }
 
-/// Returns the percent-decoded key in a path `/v1/kv/{key}` or `/v1/kv/{key}/..`.
+/// Returns the percent-decoded key in a path `/v1/kv/{key}` or `/v1/kv/{key}/..`. Refuses the parameters
+/// of other systems.
 fn key(uri: &Uri) -> Result<Bytes, Refusal> {
+    parameters::refuse_foreign(uri)?;
     let rest = uri.path().strip_prefix("/v1/kv/").unwrap_or_default();
     let encoded = rest.split('/').next().unwrap_or_default();
     let escapes = encoded.split('%').skip(1);

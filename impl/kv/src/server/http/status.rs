@@ -130,6 +130,10 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
             AlarmKind::Slow,
             format!("{id} applies entries too slowly, and gets no more for now. Look at its disk."),
         ),
+        Alarm::SnapshotFailed(why) => (
+            AlarmKind::SnapshotFailed,
+            format!("{id} could not write a snapshot ({why}). It tries again, and its log grows."),
+        ),
         _ => return None,
     };
     Some(api::Alarm { server: id.0, kind, message })

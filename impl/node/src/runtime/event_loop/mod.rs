@@ -15,6 +15,7 @@ use tokio::time::Sleep;
 use tracing::{info, warn};
 
 use super::busy_poll::BusyPoll;
+use super::disk_maintenance::DiskMaintenance;
 use super::follower_batching::FollowerBatching;
 use super::standby::{self, InlineJob};
 use super::trace_log::TraceLog;
@@ -71,6 +72,7 @@ pub(crate) struct OtherServers {
 pub(crate) struct Workers {
     pub(crate) disk: Disk,
     pub(crate) machine: Machine,
+    pub(crate) maintenance: DiskMaintenance,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) supervisor: Supervisor,
     /// The channel for events, for threads that are started later.
@@ -104,6 +106,8 @@ pub(crate) struct EventLoop {
     /// The time at which the latest comparison began here.
     round_began: Duration,
     snapshot_rate: u64,
+    /// The reason why the latest snapshot has failed, if it has.
+    snapshot_failure: Option<String>,
     /// The servers that were reported to belong to the cluster before a restore.
     of_former_cluster: BTreeSet<NodeId>,
     workers: Workers,
@@ -148,6 +152,7 @@ impl EventLoop {
             next_report: Duration::ZERO,
             round_began: Duration::ZERO,
             snapshot_rate: bounds.snapshot_rate,
+            snapshot_failure: None,
             of_former_cluster: BTreeSet::new(),
             workers,
             trace,
@@ -209,20 +214,28 @@ impl EventLoop {
         Ok(())
     }
 
-    /// Runs until it is asked to stop, or has to stop because of an error.
-    pub(crate) fn run(self, runtime: &Runtime, inboxes: Inboxes) -> Result<(), NodeError> {
-        let (event_loop, end) =
+    /// Runs until it is asked to stop, or has to stop because of an error. Returns when all threads have ended.
+    pub(crate) fn run(self, runtime: Runtime, inboxes: Inboxes) -> Result<(), NodeError> {
+        let (event_loop, mut panics, end) =
             standby::run((Box::new(self), inboxes), |(mut this, mut inboxes)| {
                 match runtime.block_on(this.serve(&mut inboxes)) {
                     Ok(Some(job)) => ControlFlow::Continue(((this, inboxes), job)),
                     // Without the inboxes the threads can no longer report, and they end.
-                    end => ControlFlow::Break((this, end.map(drop))),
+                    end => ControlFlow::Break((this, inboxes.panics, end.map(drop))),
                 }
             });
-        event_loop.monitor.lock().own.digest = None;
-        event_loop.workers.disk.finish();
-        event_loop.workers.machine.finish();
-        end
+        let EventLoop { monitor, workers, .. } = *event_loop;
+        monitor.lock().own.digest = None;
+        drop(workers.maintenance);
+        // No other process may open the data while a thread can still write to them.
+        let log = workers.disk.finish();
+        let machine = workers.machine.finish();
+        drop(runtime);
+        workers.supervisor.join_threads();
+        // The handles outlive the node, and must not keep anything of the program.
+        let adjustment = monitor.lock().adjustment.take();
+        drop((adjustment, machine, log));
+        end.and(panics.try_recv().map_or(Ok(()), |panic| Err(NodeError::Panicked(panic))))
     }
 
     /// Runs until there is an inline job. Returns none if the node may stop.
@@ -256,6 +269,10 @@ impl EventLoop {
             for _ in 0..DRAIN {
                 let Ok(request) = requests.try_recv() else { break };
                 self.request(request);
+            }
+            if requests.is_closed() {
+                // Nobody can reach this node any more, so it must not lead on.
+                self.begin_to_stop();
             }
             if self.replica.silence_is_over(self.now()) {
                 // On a busy machine, a message may have arrived and may not be read yet.
@@ -348,7 +365,15 @@ impl EventLoop {
                 }
             }
             WorkerEvent::ViewFor(round, view) => self.digest(round, view),
-            WorkerEvent::SnapshotStored(name) => self.replica.snapshot_stored(name),
+            WorkerEvent::SnapshotStored(name) => {
+                self.snapshot_failure = None;
+                self.replica.snapshot_stored(name);
+            }
+            WorkerEvent::SnapshotFailed(error) => {
+                tracing::error!(error, "the state machine wrote no snapshot; it is tried again");
+                self.snapshot_failure = Some(error);
+                self.replica.snapshot_failed(self.now());
+            }
             WorkerEvent::SnapshotLacksSpace => self.replica.snapshot_lacks_space(self.now()),
             WorkerEvent::AddressChecked(change, found) => {
                 self.replica.address_checked(self.now(), change, found);

@@ -9,7 +9,7 @@ use super::EventLoop;
 use crate::handle::{NodeStatus, PeerStatus, Replication};
 use crate::health::{Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, consistency_check};
 use crate::membership::Address;
-use crate::net::By;
+use crate::net::{By, DialContext};
 use crate::state_machine::SnapshotView;
 use crate::threads::lock::Locked as _;
 
@@ -41,6 +41,8 @@ impl EventLoop {
             monitor.stored_alarms.note_went_back(server);
         }
         self.follow_moves(monitor);
+        let DialContext { identity, refusals, .. } = &self.dial_context;
+        monitor.removed = refusals.tell_of_removal().then_some(identity.node);
         monitor.own.restores = self.replica.restores();
         for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.wants_reports(**id)) {
             peer.link.send_report(monitor.own.clone());
@@ -107,7 +109,7 @@ impl EventLoop {
                 monitor.lock().digested(round, digest);
             })
         });
-        if !matches!(thread, Some(Ok(_))) {
+        if !matches!(thread, Some(Ok(()))) {
             self.monitor.lock().digested(round, Digest::Missing);
         }
     }
@@ -157,6 +159,8 @@ impl EventLoop {
         alarms
             .extend(monitor.moved.iter().map(|(id, address)| (*id, Alarm::Moved(address.clone()))));
         alarms.extend(self.shortages(&monitor));
+        let own = self.dial_context.identity.node;
+        alarms.extend(self.snapshot_failure.clone().map(|why| (own, Alarm::SnapshotFailed(why))));
         for (&id, peer) in &mut status.peers {
             if monitor.stored_alarms.went_back(id) {
                 alarms.push((id, Alarm::WentBack));

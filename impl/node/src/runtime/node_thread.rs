@@ -1,0 +1,76 @@
+//! The thread of a node, which ends when nobody can reach the node any more.
+
+use std::io;
+use std::sync::Mutex;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+
+use crate::error::NodeError;
+use crate::handle::Request;
+use crate::threads::lock::Locked as _;
+use crate::threads::panic_supervisor::describe;
+
+const NAME: &str = "raft-event-loop";
+
+/// The time for which a drop waits for the node. Without a limit, a state machine that waits for the dropping thread
+/// would cause a deadlock.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// The first thread of a node, which outlives all others. The [`RunningNode`](crate::RunningNode) and its handles
+/// share it, and the last of them stops the node.
+#[derive(Debug)]
+pub(crate) struct NodeThread(Mutex<Option<Running>>);
+
+#[derive(Debug)]
+struct Running {
+    thread: JoinHandle<Result<(), NodeError>>,
+    /// Is disconnected when the thread is about to end.
+    ended: Receiver<()>,
+    /// The node stops when this channel has no sender.
+    requests: mpsc::Sender<Request>,
+}
+
+impl NodeThread {
+    pub(crate) fn start(
+        requests: mpsc::Sender<Request>,
+        run: impl FnOnce() -> Result<(), NodeError> + Send + 'static,
+    ) -> io::Result<NodeThread> {
+        let (runs, ended) = sync_channel(0);
+        let thread = thread::Builder::new().name(NAME.to_owned()).spawn(move || {
+            let _runs = runs;
+            run()
+        })?;
+        Ok(NodeThread(Mutex::new(Some(Running { thread, ended, requests }))))
+    }
+
+    /// Waits until the node has stopped, and does not ask it to.
+    pub(crate) fn join(&self) -> Result<(), NodeError> {
+        let Some(running) = self.0.locked().take() else { return Ok(()) };
+        join(running.thread)
+    }
+}
+
+impl Drop for NodeThread {
+    fn drop(&mut self) {
+        let Some(Running { thread, ended, requests }) = self.0.locked().take() else { return };
+        drop(requests);
+        // The state machine may have had the last handle.
+        if thread.thread().id() == thread::current().id() {
+            return;
+        }
+        if ended.recv_timeout(PATIENCE) == Err(RecvTimeoutError::Timeout) {
+            tracing::error!(
+                "a node was dropped, and still waits for its disk or its state machine"
+            );
+        } else if let Err(error) = join(thread) {
+            tracing::error!(%error, "a node that was dropped had failed");
+        }
+    }
+}
+
+fn join(thread: JoinHandle<Result<(), NodeError>>) -> Result<(), NodeError> {
+    thread.join().map_err(|panic| NodeError::Panicked(describe(NAME, &*panic)))?
+}
