@@ -51,7 +51,11 @@ pub enum Input {
         #[serde(default)]
         context: Bytes,
     },
-    /// A message arrived. The caller guarantees that `from` has really sent it.
+    /// A message arrived. The caller guarantees that `from` has really sent it, and has sent it to this server.
+    ///
+    /// Safety depends on the addressee: a [`RequestVoteReply`](crate::RequestVoteReply) names no candidate, so
+    /// one vote that reaches two candidates of a term can elect both. If addresses can be reused or mixed up,
+    /// send the addressee's id with each message or connection, and drop what is meant for another server.
     Receive {
         /// The sender.
         from: NodeId,

@@ -10,7 +10,8 @@ brackets are those of the assumptions in `specs/obligations.md`. The data are fr
 * `State` adds what is only in memory, such as `role` and `commit`. Its `machine` is the entries
   that it has handed to its state machine. By default it is an empty follower in term 0.
 * A `Message` is a sender, a term and a body: a request for votes, a vote, a leader's request or
-  an acknowledgement (2, 7). A `Send` is one that leaves when `waits` more writes are durable.
+  an acknowledgement (2, 7). A vote names its candidate. Where it does not, as in raft-core, the
+  host must deliver it to its addressee alone (2). A `Send` is one that leaves when `waits` more writes are durable.
 * An `Input` is the cause of a step: a message, a read, or `other`, such as a timeout or a proposal.
 * A `Reaction` is the state `after` a step, at most one `write` (3), what it `sends`, and the reads
   that it `serves` (8). Only the obligations restrict it. -/
