@@ -35,6 +35,11 @@ impl Output {
         Output { stream: Stream::Stderr, failed: None }
     }
 
+    /// Returns whether it writes to standard output.
+    pub fn is_stdout(&self) -> bool {
+        matches!(self.stream, Stream::Stdout)
+    }
+
     /// Prints a text as it is.
     pub fn print(&mut self, text: &str) {
         self.print_bytes(text.as_bytes());

@@ -29,8 +29,10 @@ pub fn style_sheet(style: &str) -> String {
     [COMMON_STYLE, style].concat()
 }
 
-/// Escapes a text for an element of HTML or SVG, or for an attribute in double quotes.
+/// Escapes a text for an element of HTML or SVG, or for an attribute in double quotes. XML has no way to write
+/// the last two characters of the first plane, so they are replaced.
 pub fn escape(text: &str) -> String {
+    let text = text.replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 

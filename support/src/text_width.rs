@@ -65,6 +65,18 @@ pub fn cut(text: &str, width: usize) -> String {
     text.chars().take(width.saturating_sub(2)).chain("..".chars()).collect()
 }
 
+/// Shortens somebody's text, such as that of a panic, to what a reader takes in. Its beginning and its end stay:
+/// languages differ in where they put the cause.
+pub fn abridged(text: &str) -> String {
+    const EACH_END: usize = 2000;
+    if text.len() <= 3 * EACH_END {
+        return text.to_owned();
+    }
+    let head = text.floor_char_boundary(EACH_END);
+    let tail = text.ceil_char_boundary(text.len() - EACH_END);
+    format!("{}\n({} bytes are left out)\n{}", &text[..head], tail - head, &text[tail..])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -72,5 +84,11 @@ mod tests {
     #[test]
     fn only_a_text_that_is_too_long_is_cut() {
         assert_eq!([5, 4].map(|width| cut("größe", width)), ["größe", "gr.."]);
+    }
+
+    #[test]
+    fn a_long_text_keeps_both_its_ends() {
+        let short = abridged(&format!("first{}last!", "ö".repeat(1 << 20)));
+        assert!(short.starts_with("first") && short.ends_with("last!") && short.len() < 5000);
     }
 }

@@ -6,6 +6,7 @@ mod protocol_error;
 mod stderr_tail;
 
 use std::process::ExitStatus;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use raft_explore::control::{Control, StopReason};
@@ -32,17 +33,25 @@ const TIMEOUTS_OF_A_BUILD: u32 = 60;
 pub struct Pipe {
     command: String,
     timeout: Duration,
+    /// Is set when a process has greeted late, and with its input open. So the command is slow, and does flush.
+    starts_slowly: Arc<OnceLock<()>>,
 }
 
 impl Pipe {
     /// Returns the driver that `sh -c COMMAND` starts.
     pub fn new(command: &str) -> Pipe {
-        Pipe { command: command.to_owned(), timeout: Duration::from_secs(10) }
+        let (command, timeout) = (command.to_owned(), Duration::from_secs(10));
+        Pipe { command, timeout, starts_slowly: Arc::default() }
     }
 
     /// Sets the time that the driver has for an answer. The default is 10 s.
     pub fn timeout(self, timeout: Duration) -> Pipe {
         Pipe { timeout, ..self }
+    }
+
+    /// Returns this driver, with requests and starts that fail within a second when `control` is stopped.
+    pub fn stopped_by<'p>(&'p self, control: &'p Control) -> impl Driver + 'p {
+        Launcher { pipe: self, control: Some(control) }
     }
 
     /// Does what [`check_with`] does. In addition, `control` ends the wait for a driver that hangs or is
@@ -57,8 +66,7 @@ impl Pipe {
         options: &Options,
         control: &Control,
     ) -> Result<Report, CheckError> {
-        let launcher = Launcher { pipe: self, control: Some(control) };
-        let mut report = check_with(&launcher, bounds, options, control)?;
+        let mut report = check_with(&self.stopped_by(control), bounds, options, control)?;
         if let Some(Obstacle::Driver(error)) = &report.obstacle
             && error.problem.starts_with(STOPPED)
         {
@@ -108,11 +116,15 @@ impl<'p> Launcher<'p> {
     /// Both greet once their input is closed, but only the first is quick when it is started again.
     fn await_greeting(self, process: &mut Process<'p>) -> Result<(), ProtocolError> {
         let timeout = self.pipe.timeout;
+        let build = timeout.saturating_mul(TIMEOUTS_OF_A_BUILD);
+        if self.pipe.starts_slowly.get().is_some() {
+            return process.read(build).map_err(|no_line| explain(no_line, process, build));
+        }
         match process.read(timeout) {
             Err(NoLine::Late) if !process.is_in_line() => process.close_input(),
             read => return read.map_err(|no_line| explain(no_line, process, timeout)),
         }
-        let (closed, build) = (Instant::now(), timeout.saturating_mul(TIMEOUTS_OF_A_BUILD));
+        let closed = Instant::now();
         let progress = self.control.map(|control| &control.progress);
         progress.inspect(|progress| progress.wait_for("the driver's greeting".to_owned()));
         let read = process.read(build);
@@ -120,7 +132,9 @@ impl<'p> Launcher<'p> {
         read.map_err(|no_line| explain(no_line, process, build))?;
         let patience = timeout + 2 * closed.elapsed() + GRACE;
         *process = self.start()?;
-        process.read(patience).map_err(|no_line| explain(no_line, process, patience))
+        process.read(patience).map_err(|no_line| explain(no_line, process, patience))?;
+        self.pipe.starts_slowly.get_or_init(|| ());
+        Ok(())
     }
 }
 

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
-
-use raft_driver::Control;
+use std::time::Duration;
 
 use crate::check::{Breach, Harm};
+use crate::clock::Clock;
 use crate::finding::Finding;
 use crate::incident::Rank;
 use crate::options::Options;
@@ -23,11 +22,8 @@ pub type Listener<'l> = &'l (dyn Fn(&Finding) + Sync);
 
 pub(crate) struct Board<'b> {
     pub(crate) options: &'b Options,
-    pub(crate) control: &'b Control,
+    pub(crate) clock: Clock<'b>,
     listener: Listener<'b>,
-    began: Instant,
-    /// The time from the beginning to the end. A driver that is slow to start leaves at least half of it to the runs.
-    end: Duration,
     /// The runs of each cause, each better than the one before it.
     findings: Mutex<BTreeMap<String, Vec<Finding>>>,
     is_closed: AtomicBool,
@@ -36,39 +32,25 @@ pub(crate) struct Board<'b> {
 }
 
 impl<'b> Board<'b> {
-    pub(crate) fn new(
-        options: &'b Options,
-        control: &'b Control,
-        listener: Listener<'b>,
-        began: Instant,
-    ) -> Board<'b> {
+    pub(crate) fn new(options: &'b Options, clock: Clock<'b>, listener: Listener<'b>) -> Board<'b> {
         let (findings, is_closed, unconfirmed) = Default::default();
-        let end = options.time.max(began.elapsed() + options.time / 2);
-        Board { options, control, listener, began, end, findings, is_closed, unconfirmed }
-    }
-
-    pub(crate) fn elapsed(&self) -> Duration {
-        self.began.elapsed()
+        Board { options, clock, listener, findings, is_closed, unconfirmed }
     }
 
     /// Returns whether there is time for another run.
     pub(crate) fn is_open(&self) -> bool {
         let reserve = RESERVE.min(self.options.time / 20);
-        !self.is_closed.load(Ordering::Relaxed) && self.has_time(reserve)
+        !self.is_closed.load(Ordering::Relaxed) && self.clock.has_time(reserve)
     }
 
     /// Returns whether less than so many thirds of the time are over.
     pub(crate) fn is_before(&self, thirds: u32) -> bool {
-        self.elapsed() < (self.end / 3).saturating_mul(thirds)
+        self.clock.elapsed() < (self.options.time / 3).saturating_mul(thirds)
     }
 
     /// Returns whether there is time to shorten a run.
     pub(crate) fn may_shorten(&self) -> bool {
-        self.has_time(RESERVE.min(self.options.time / 20) / 2)
-    }
-
-    fn has_time(&self, reserve: Duration) -> bool {
-        self.control.stopped().is_none() && self.elapsed() + reserve < self.end
+        self.clock.has_time(RESERVE.min(self.options.time / 20) / 2)
     }
 
     /// Ends all runs and searches.
@@ -81,10 +63,11 @@ impl<'b> Board<'b> {
         self.findings().get(&cause.name())?.last().map(|finding| finding.rank)
     }
 
-    /// Returns whether a run would tell more than those so far. Of a known finding, one run is enough.
+    /// Returns whether a run would tell more than those so far. Of a known finding, one run is enough, and so
+    /// it is when the time is over.
     pub(crate) fn wants(&self, cause: &Breach, rank: Rank) -> bool {
         match self.rank(cause) {
-            Some(best) => rank < best && !self.options.knows(cause),
+            Some(best) => rank < best && !self.options.knows(cause) && !self.clock.is_over(),
             None => self.findings().len() < MOST_FINDINGS,
         }
     }
@@ -97,7 +80,7 @@ impl<'b> Board<'b> {
         if earlier.is_some_and(|earlier| worth(earlier) <= worth(&finding)) {
             return;
         }
-        finding.found_after = earlier.map_or_else(|| self.elapsed(), |it| it.found_after);
+        finding.found_after = earlier.map_or_else(|| self.clock.elapsed(), |it| it.found_after);
         finding.is_known = self.options.knows(&finding.cause);
         (self.listener)(&finding);
         runs.push(finding);

@@ -37,6 +37,8 @@ pub(crate) struct Cluster {
     pub(crate) steps: usize,
     /// What the run has broken, in its order: each slip once, the first obligation, and what has ended the run.
     pub(crate) breaches: Vec<Arc<Breach>>,
+    /// The other obligations that were broken in steps after the first one, each once.
+    pub(crate) later_breaches: Vec<Arc<Breach>>,
     /// The check that the last step has broken, even if it is not the first.
     pub(crate) last_fault: Option<Check>,
     /// Whether no step can follow: after damage or a panic, or where the judge cannot see.
@@ -89,6 +91,7 @@ impl Cluster {
             events: Vec::new(),
             steps: 0,
             breaches: Vec::new(),
+            later_breaches: Vec::new(),
             last_fault: None,
             is_over: false,
             story: None,
@@ -244,7 +247,7 @@ impl Cluster {
             let beside =
                 self.network.between(packet.from, packet.to).map(|it| self.network.packet(it));
             let alike = beside
-                .filter(|it| it.words == packet.words)
+                .filter(|it| it.has_letters_of(&packet.words))
                 .map(|it| &it.arrival)
                 .unique()
                 .collect_vec();
@@ -267,7 +270,7 @@ impl Cluster {
         };
         let has_left =
             |packet: &&Arc<Packet>| crash_after.is_none_or(|done| packet.after_writes <= done);
-        let sent = sent.iter().filter(has_left).collect_vec();
+        let (all, sent) = (sent, sent.iter().filter(has_left).collect_vec());
         if is_restart(input) {
             self.network.crash(server, self.size());
         }
@@ -280,28 +283,36 @@ impl Cluster {
             && (view != self.view(server)
                 || !sent.is_empty()
                 || (view.log.is_empty() && view.commit == 0));
-        if view.role != Role::Stopped || (!sent.is_empty() && view.term > 0) {
-            self.judge(taken, view, output, &sent);
+        let shows_disk =
+            view.term > 0 && (view.last_index() > 0 || self.view(server).last_index() == 0);
+        if view.role != Role::Stopped || (!sent.is_empty() && shows_disk) {
+            self.judge(taken, view, output, all);
         } else {
             // Nothing shows what the last messages of this server stand for.
             self.is_over |= !sent.is_empty();
         }
         self.servers[place(server)] = (taken.path.clone(), Arc::clone(view));
         if let Some(broken) = output.broken.as_ref().filter(|_| crash_after.is_none()) {
-            self.note(match broken.check() {
+            let breach = match broken.check() {
                 Some((name, text)) => Breach::new(Check::Own(name.to_owned()), text.to_owned()),
                 None => Breach::new(broken.property, broken.text.clone()),
-            });
+            };
+            self.note_later(&breach);
+            self.note(breach);
         }
     }
 
-    fn judge(&mut self, taken: &Taken<'_>, view: &View, output: &Output, sent: &[&Arc<Packet>]) {
+    /// Judges a step that would send these messages if no crash cut it off.
+    fn judge(&mut self, taken: &Taken<'_>, view: &View, output: &Output, sent: &[Arc<Packet>]) {
         let Taken { server, input, packet, crash_after, .. } = *taken;
         let before = self.view(server);
         let is_new = (before.term, before.voted_for) != (view.term, view.voted_for);
         let is_granted = |request: &&Packet| {
+            // Nothing says which of several messages to the candidate is the vote. So all of them have to leave.
+            let answers = sent.iter().filter(|answer| request.may_be_answered_by(answer));
+            let writes = answers.map(|answer| answer.after_writes).max();
             (request.term, Some(request.from), server) == (view.term, view.voted_for, request.to)
-                && sent.iter().any(|answer| request.may_be_answered_by(answer))
+                && writes.is_some_and(|writes| crash_after.is_none_or(|done| writes <= done))
         };
         let vote = packet
             .filter(|it| is_new && is_granted(it))
@@ -313,12 +324,26 @@ impl Cluster {
         let shown = Shown { server, view, output, restarts, is_torn, sender, is_in_order, vote };
         let judgement = judge::judge(&mut self.ledger, &shown);
         self.last_fault = judgement.breaches.first().map(|breach| breach.check.clone());
+        for breach in judgement.breaches.iter().chain(&judgement.further) {
+            self.note_later(breach);
+        }
         judgement.breaches.into_iter().for_each(|breach| self.note(breach));
         self.is_over |= judgement.is_blind;
     }
 
+    /// Notes a broken obligation if an earlier step has broken another one. Either may be the cause of what follows.
+    fn note_later(&mut self, breach: &Breach) {
+        let is_other = |earlier: &Arc<Breach>| !earlier.is_like(breach);
+        if breach.harm() == Harm::Danger
+            && self.cause().is_some_and(is_other)
+            && self.later_breaches.iter().all(is_other)
+        {
+            self.later_breaches.push(Arc::new(Breach { step: self.steps, ..breach.clone() }));
+        }
+    }
+
     /// Notes a breach, unless it follows from an earlier one and tells nothing new.
-    pub(crate) fn note(&mut self, breach: Breach) {
+    fn note(&mut self, breach: Breach) {
         let is_new = match breach.harm() {
             Harm::Slip => {
                 self.cause().is_none() && !self.breaches.iter().any(|it| it.is_like(&breach))

@@ -16,8 +16,11 @@ use crate::script::Script;
 pub struct Finding {
     /// The first wrong step. Its [name](Breach::name) is that of the finding.
     pub cause: Breach,
-    /// What a broken obligation leads to, if the hunt has found that: damage, or else a panic or a stall.
+    /// What follows on a broken obligation, if the hunt has found that: damage, or else a panic or a stall.
     pub effect: Option<Breach>,
+    /// The other obligations that are broken after the cause and up to the effect. If there are any, the effect may be
+    /// due to one of them.
+    pub between: Vec<Breach>,
     /// What the run needs that TCP does not do.
     pub disorder: Disorder,
     /// The inputs of the run.
@@ -26,7 +29,7 @@ pub struct Finding {
     pub run: Run,
     /// Whether the user has listed it as known.
     pub is_known: bool,
-    /// The time from the driver's greeting until the cause was first seen.
+    /// The time from the beginning of the hunt until the cause was first seen.
     pub found_after: Duration,
     pub(crate) rank: Rank,
 }
@@ -44,9 +47,12 @@ impl Finding {
         };
         let mut run = incident.run(hosts, claim.capabilities)?;
         run.contradicted = cause.step.checked_sub(1).filter(|place| place + 1 < run.steps.len());
+        let effect = incident.effect(cause).map(|effect| Breach::clone(effect));
+        let between = incident.cluster.later_breaches.iter().filter(|_| effect.is_some());
         let finding = Finding {
             cause: Breach::clone(cause),
-            effect: incident.effect(cause).map(|effect| Breach::clone(effect)),
+            between: between.map(|it| Breach::clone(it)).collect(),
+            effect,
             disorder: incident.cluster.network.disorder,
             script: incident.script(),
             run,
@@ -55,6 +61,11 @@ impl Finding {
             rank: incident.rank(cause),
         };
         Ok(Some((finding, incident)))
+    }
+
+    /// Returns the steps of its run, from 0 on, that break the obligations [between](Finding::between).
+    pub fn steps_between(&self) -> Vec<usize> {
+        self.between.iter().filter_map(|it| it.step.checked_sub(1)).collect()
     }
 
     /// Returns the worst that its run shows.

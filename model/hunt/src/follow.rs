@@ -113,13 +113,14 @@ fn choose(
     let first =
         |fits: &dyn Fn(&Packet) -> bool| possible.iter().copied().find(|it| fits(packet(it)));
     let numbered = || {
-        let alike = sent.iter().map(packet).filter(|it| it.words == mention.words);
+        let alike = sent.iter().map(packet).filter(|it| it.has_letters_of(&mention.words));
         alike.map(|it| &it.arrival).unique().nth(mention.number?.checked_sub(1)?)
     };
     let exact = match mention.exactly.as_ref().or_else(numbered) {
         Some(arrival) => first(&|it| it.arrival == *arrival),
         None => first(&|it| it.words == mention.words)
-            .or_else(|| first(&|it| !it.is_break() && it.words.starts_with(&*mention.words))),
+            .or_else(|| first(&|it| !it.is_break() && it.words.starts_with(&*mention.words)))
+            .or_else(|| first(&|it| it.has_letters_of(&mention.words))),
     };
     let is_fresh = |letter: &&usize| cluster.network.letters[**letter].fate != Fate::Arrived;
     let similar = || {

@@ -10,6 +10,7 @@ use raft_driver::parts::{Age, normalise};
 use raft_driver::{Answer, Connection, Driver, DriverError, Input, Output, Request, Start, View};
 use rustc_hash::FxHashMap;
 
+use crate::clock::{Clock, out_of_time};
 use crate::network::Packet;
 
 /// The most servers of a cluster.
@@ -104,6 +105,11 @@ pub(crate) struct Hosts<'d> {
     driver: &'d dyn Driver,
     slots: [Host<'d>; MOST_SERVERS],
     answers: FxHashMap<u64, Arc<Reaction>>,
+    pub(crate) clock: Option<Clock<'d>>,
+    /// Whether steps fail as soon as the time is over. Otherwise they fail when it is overdue.
+    pub(crate) explores: bool,
+    /// Whether the last step has failed for one of these reasons.
+    pub(crate) is_cut_off: bool,
     /// The number of steps, also of those that the cache has answered. So it is the same in every hunt with one seed.
     pub(crate) steps: u64,
     /// The number of requests to the driver.
@@ -113,7 +119,18 @@ pub(crate) struct Hosts<'d> {
 impl<'d> Hosts<'d> {
     pub(crate) fn new(driver: &'d dyn Driver) -> Hosts<'d> {
         let (slots, answers) = Default::default();
-        Hosts { driver, slots, answers, steps: 0, requests: 0 }
+        let (explores, is_cut_off) = (false, false);
+        Hosts { driver, slots, answers, clock: None, explores, is_cut_off, steps: 0, requests: 0 }
+    }
+
+    /// Takes connections in the place of its own, which it returns.
+    pub(crate) fn exchange(
+        &mut self,
+        connections: impl IntoIterator<Item = Box<dyn Connection + 'd>>,
+    ) -> Vec<Box<dyn Connection + 'd>> {
+        let mut new = connections.into_iter();
+        let replace = |host| std::mem::replace(host, Host { connection: new.next(), at: None });
+        self.slots.iter_mut().map(replace).filter_map(|host| host.connection).collect()
     }
 
     /// Forgets all answers and servers, so that the next run is taken by new ones.
@@ -130,6 +147,13 @@ impl<'d> Hosts<'d> {
     }
 
     pub(crate) fn reaction(&mut self, path: &Path) -> Result<Arc<Reaction>, DriverError> {
+        if let Some(clock) = self.clock {
+            self.is_cut_off = if self.explores { clock.is_over() } else { clock.is_overdue() };
+            if self.is_cut_off {
+                return Err(out_of_time());
+            }
+            clock.control.progress.add(0, 1);
+        }
         self.steps += 1;
         if let Some(known) = self.answers.get(&path.0.key) {
             return Ok(Arc::clone(known));

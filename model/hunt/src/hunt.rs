@@ -1,26 +1,30 @@
 //! A hunt from its beginning to its report, and the replay of one script.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
-use raft_driver::{Control, Driver, DriverError, Run};
+use raft_driver::{About, Control, Driver, DriverError, Run};
 use raft_support::quantity::counted;
 
 use crate::board::{Board, Listener};
 use crate::capabilities::Capabilities;
+use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::finding::Finding;
 use crate::follow::{self, Fit};
-use crate::hosts::{Hosts, MOST_SERVERS};
+use crate::hosts::{Hosts, MOST_SERVERS, place};
 use crate::hunter::Hunter;
 use crate::incident::{self, Claim, Incident};
-use crate::options::{Method, Options};
+use crate::options::{Method, Options, names};
 use crate::reach::Reach;
-use crate::report::Report;
+use crate::report::{FEWEST_STEPS, Report};
 use crate::script::Script;
 use crate::searches::{self, Search};
 use crate::survey::survey;
 use crate::walk::Goal;
+
+/// A start of the drivers that takes longer is mentioned in the report.
+const SLOW_START: Duration = Duration::from_secs(2);
 
 /// The reason why a hunt cannot begin, or a script cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -80,46 +84,144 @@ pub fn hunt_with(
     if sizes.is_empty() || !sizes.iter().all(|size| is_size(*size)) {
         return Err(Error::Servers);
     }
-    let mut hosts = Hosts::new(driver);
-    // The greeting may wait for a build.
-    hosts.connection(1)?;
-    let began = Instant::now();
-    let mut capabilities = survey(&mut hosts, &sizes.into_iter().unique().collect_vec())?;
+    let (sizes, began) = (sizes.into_iter().unique().collect_vec(), Instant::now());
+    let started = start_drivers(driver, options.threads, sizes.iter().copied().fold(1, u64::max));
+    let (start, clock) = (began.elapsed(), Clock::start(options.time, control));
+    let board = Board::new(options, clock, listener);
+    let hunted =
+        started.map_err(Error::from).and_then(|hosts| hunt_on(driver, hosts, &sizes, &board));
+    // A driver that is stopped while it starts has not failed.
+    let mut report = hunted.or_else(|error| match error {
+        Error::Driver(_) if control.stopped().is_some() => Ok(nothing_yet(&board)),
+        error => Err(error),
+    })?;
+    if start > SLOW_START {
+        let seconds = start.as_secs_f64();
+        report
+            .notes
+            .push(format!("The drivers took {seconds:.0} s to start, which does not count."));
+    }
+    Ok(report)
+}
+
+/// Returns the servers of each thread, with a connection for each of so many.
+fn start_drivers(
+    driver: &dyn Driver,
+    threads: usize,
+    servers: u64,
+) -> Result<Vec<Hosts<'_>>, DriverError> {
+    // The first one starts alone: its command may build a program.
+    let first = driver.connect()?;
+    let each = place(servers) + 1;
+    let others = std::thread::scope(|scope| {
+        let starts = (1..threads.max(1) * each).map(|_| scope.spawn(|| driver.connect()));
+        starts.collect_vec().into_iter().map(joined).collect::<Result<Vec<_>, _>>()
+    })?;
+    let connections = std::iter::once(first).chain(others).chunks(each);
+    let hosts = connections.into_iter().map(|connections| {
+        let mut hosts = Hosts::new(driver);
+        hosts.exchange(connections);
+        hosts
+    });
+    Ok(hosts.collect())
+}
+
+fn joined<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Returns the report of a hunt that has not taken a step.
+fn nothing_yet(board: &Board<'_>) -> Report {
+    let options = board.options;
+    Report {
+        about: About::default(),
+        is_ordered: false,
+        features: Vec::new(),
+        findings: Vec::new(),
+        known_not_found: Vec::new(),
+        searches: Vec::new(),
+        reach: Reach::default(),
+        requests: 0,
+        without_effect: Vec::new(),
+        notes: Vec::new(),
+        error: None,
+        is_vacuous: false,
+        is_too_short: true,
+        was_stopped: board.clock.control.stopped().is_some(),
+        seed: options.seed,
+        threads: options.threads.max(1),
+        shard: options.shard,
+        time: board.clock.elapsed(),
+    }
+}
+
+/// Hunts with a thread for each of these hosts.
+fn hunt_on<'h>(
+    driver: &'h dyn Driver,
+    mut hosts: Vec<Hosts<'h>>,
+    sizes: &[u64],
+    board: &Board<'h>,
+) -> Result<Report, Error> {
+    let options = board.options;
+    for hosts in &mut hosts {
+        hosts.clock = Some(board.clock);
+    }
+    let first = &mut hosts[0];
+    first.explores = true;
+    let surveyed = survey(first, sizes);
+    first.explores = false;
+    if first.is_cut_off {
+        let about = first.connection(1)?.about();
+        return Ok(Report { about, requests: first.requests, ..nothing_yet(board) });
+    }
+    let mut capabilities = surveyed?;
     capabilities.conventions.never_crashes = !options.crashes;
     capabilities.conventions.never_repeats = !options.repeats;
-    let board = Board::new(options, control, listener, began);
     let firsts = match &options.from {
-        Some(script) => vec![follow_exactly(&mut hosts, &capabilities, script, false)?],
+        Some(script) => vec![follow_exactly(first, &capabilities, script, false)?],
         None => capabilities
             .sizes
             .iter()
-            .map(|size| Cluster::start(&mut hosts, *size, capabilities.conventions))
+            .map(|size| Cluster::start(first, *size, capabilities.conventions))
             .try_collect()?,
     };
-    let (mut first, mut notes) =
-        (Hunter::new(hosts, &capabilities, &board, 0), capabilities.notes.clone());
-    notes.extend(take_stored(&mut first, &capabilities, options)?);
-    let Work { reach, requests, searches, error } =
-        run_threads(driver, first, &firsts, (&capabilities, &board));
+    let hunters = hosts.into_iter().enumerate();
+    let mut hunters =
+        hunters.map(|(it, hosts)| Hunter::new(hosts, &capabilities, board, it)).collect_vec();
+    let mut notes = capabilities.notes.clone();
+    match take_stored(&mut hunters[0], &capabilities, options) {
+        Err(_) if hunters[0].hosts.is_cut_off => {
+            notes.push("The time was over before all stored runs were taken.".to_owned());
+        }
+        taken => notes.extend(taken?),
+    }
+    let Work { reach, requests, searches, error, is_unfinished } =
+        run_threads(driver, hunters, &firsts, (&capabilities, board));
+    let error = error.filter(|_| board.clock.control.stopped().is_none());
     let error = error.or_else(|| board.never_confirmed().map(|name| not_repeated(&name)));
     let findings = board.take_findings();
+    if is_unfinished && board.clock.control.stopped().is_none() {
+        notes.push(
+            "The time was over before a run that seems to break a check was repeated.".to_owned(),
+        );
+    }
+    let is_unused = |line: &&String| !findings.iter().any(|it| names(line, &it.cause));
     Ok(Report {
         is_vacuous: reach.leaders == 0 || firsts.iter().all(|first| Goal::Cause.ends(first)),
+        is_too_short: is_unfinished
+            || reach.steps < FEWEST_STEPS.min(options.most_steps.unwrap_or(u64::MAX)),
         without_effect: without_effect(&capabilities, &reach),
         about: capabilities.about.clone(),
         is_ordered: capabilities.conventions.is_ordered,
         features: capabilities.features.clone(),
+        known_not_found: options.known.iter().filter(is_unused).cloned().collect(),
         findings,
         searches,
         reach,
         requests,
         notes,
         error,
-        was_stopped: control.stopped().is_some(),
-        seed: options.seed,
-        threads: options.threads.max(1),
-        shard: options.shard,
-        time: board.elapsed(),
+        ..nothing_yet(board)
     })
 }
 
@@ -127,12 +229,12 @@ fn is_size(servers: u64) -> bool {
     (1..=MOST_SERVERS as u64).contains(&servers)
 }
 
-/// Takes the stored runs, and the one at whose end the hunt begins. Returns a sentence about the former.
+/// Takes the stored runs, and the one at whose end the hunt begins. Returns sentences about the former.
 fn take_stored(
     hunter: &mut Hunter<'_>,
     capabilities: &Capabilities,
     options: &Options,
-) -> Result<Option<String>, DriverError> {
+) -> Result<Vec<String>, DriverError> {
     options.from.iter().try_for_each(|script| hunter.examine(script).map(drop))?;
     let is_possible = |it: &&Script| {
         capabilities.sizes.contains(&it.servers)
@@ -142,8 +244,15 @@ fn take_stored(
     let breaks: Vec<bool> = possible.map(|script| hunter.examine(script)).try_collect()?;
     let (all, still) =
         (counted(breaks.len() as u64, "stored run"), breaks.iter().filter(|it| **it).count());
-    Ok((!breaks.is_empty())
-        .then(|| format!("Taken first: {all}, of which {still} still break a check.")))
+    let others = (options.stored.len() - breaks.len()) as u64;
+    let notes = [
+        (!breaks.is_empty())
+            .then(|| format!("Taken first: {all}, of which {still} still break a check.")),
+        (others > 0).then(|| {
+            format!("Not taken: {} with another number of servers.", counted(others, "stored run"))
+        }),
+    ];
+    Ok(notes.into_iter().flatten().collect())
 }
 
 /// What one thread, or all of them, have done.
@@ -154,12 +263,14 @@ struct Work {
     searches: Vec<Search>,
     /// The first failure of the driver.
     error: Option<DriverError>,
+    /// Whether the time was over in the middle of a confirmation.
+    is_unfinished: bool,
 }
 
 /// Runs the hunters. The first one searches in the last third: long runs find more in the same time, so they go first.
 fn run_threads<'h>(
     driver: &'h dyn Driver,
-    first: Hunter<'h>,
+    hunters: Vec<Hunter<'h>>,
     firsts: &[Cluster],
     (capabilities, board): (&'h Capabilities, &'h Board<'h>),
 ) -> Work {
@@ -175,19 +286,21 @@ fn run_threads<'h>(
             hunter.run(&mut runs, 3)
         };
         let error = work().inspect_err(|_| board.close()).err();
-        Work { reach: hunter.reach, requests: hunter.hosts.requests, searches, error }
+        let is_unfinished = error.is_some() && hunter.hosts.is_cut_off;
+        let (error, requests) = (error.filter(|_| !is_unfinished), hunter.hosts.requests);
+        Work { reach: hunter.reach, requests, searches, error, is_unfinished }
     };
-    let new = |thread| Hunter::new(Hosts::new(driver), capabilities, board, thread);
-    let hunters = std::iter::once(first).chain((1..options.threads).map(new));
+    let hunters = hunters.into_iter();
     std::thread::scope(|scope| {
         let threads = hunters.enumerate().map(|(it, hunter)| scope.spawn(move || hunt(it, hunter)));
         threads.collect_vec().into_iter().fold(Work::default(), |all, thread| {
-            let own = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            let own = joined(thread);
             Work {
                 reach: all.reach.and(own.reach),
                 requests: all.requests + own.requests,
                 searches: [all.searches, own.searches].concat(),
                 error: all.error.or(own.error),
+                is_unfinished: all.is_unfinished || own.is_unfinished,
             }
         })
     })

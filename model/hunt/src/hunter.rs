@@ -101,7 +101,6 @@ impl<'h> Hunter<'h> {
             // A cluster in which nothing can happen must not take for ever either.
             self.reach.steps = self.reach.steps.max(began + 1);
             self.pursue(self.reach.steps - began)?;
-            self.board.control.progress.add(0, self.reach.steps - began);
         }
         Ok(())
     }
@@ -163,8 +162,9 @@ impl<'h> Hunter<'h> {
             return Ok(());
         }
         let script = claim.shorten(&mut self.hosts, &incident, || board.may_shorten());
-        if let Some((shorter, _)) = Finding::confirmed(&mut self.hosts, &claim, &script)? {
-            board.post(shorter);
+        match Finding::confirmed(&mut self.hosts, &claim, &script) {
+            Err(_) if self.hosts.is_cut_off => {}
+            shorter => shorter?.into_iter().for_each(|(shorter, _)| board.post(shorter)),
         }
         if board.options.until_first && rank.harm != Harm::Danger {
             board.close();
@@ -197,7 +197,7 @@ impl<'h> Hunter<'h> {
         }
         let pursuit = &mut self.pursuits[place];
         let due = &mut pursuit.next_short_incident[hosts::place(incident.cluster.size())];
-        if pursuit.steps >= *due {
+        if pursuit.steps >= *due && self.board.is_open() {
             *due = 2 * pursuit.steps + EAGER_STEPS / 4;
             let claim = Claim::of(incident, cause, self.capabilities);
             let script = claim.shorten(&mut self.hosts, incident, || self.board.may_shorten());

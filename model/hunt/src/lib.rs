@@ -6,17 +6,18 @@
 //!
 //! | layer | modules |
 //! | --- | --- |
-//! | real servers and their network | `hosts`, `network` |
+//! | real servers and their network | `clock`, `hosts`, `network` |
 //! | what a step breaks | `check`, `judge` |
-//! | one run | `script`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
+//! | one run | `script_text`, `script`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
 //! | long runs | `mix`, `shapes`, `situations`, `relations`, `walk`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
 //! | findings | `incident`, `finding`, `board` |
-//! | the hunt | `options`, `hunter`, `searches`, `hunt`, `report`, `show` |
+//! | the hunt | `options`, `hunter`, `lender`, `searches`, `hunt`, `report`, `show` |
 
 mod absence;
 mod board;
 mod capabilities;
 mod check;
+mod clock;
 mod cluster;
 mod finding;
 mod follow;
@@ -25,6 +26,7 @@ mod hunt;
 mod hunter;
 mod incident;
 mod judge;
+mod lender;
 mod long_run;
 mod long_runs;
 mod mix;
@@ -36,6 +38,7 @@ mod recovery;
 mod relations;
 mod report;
 mod script;
+mod script_text;
 mod searches;
 mod shapes;
 mod show;

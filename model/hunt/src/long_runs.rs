@@ -164,6 +164,7 @@ impl LongRuns {
             Kind::Moves => Mix::draw(rng, capabilities, theme),
         };
         let (began, longest, goal) = (hosts.steps, shapes.longest(), *goal);
+        hosts.explores = true;
         let walk = Walk {
             cluster: &mut cluster,
             hosts,
@@ -192,6 +193,7 @@ impl LongRuns {
             None => run.moves(2..=4),
         };
         let (mut incidents, in_recovery) = (run.incidents, run.in_recovery);
+        hosts.explores = false;
         let steps = hosts.steps - began;
         ground.steps += steps + 1;
         ground.steps_in_recovery +=
@@ -199,7 +201,7 @@ impl LongRuns {
         ground.steps_by_kind[kind as usize] += steps + 1;
         reach.steps += steps;
         reach.count(&cluster);
-        if let Err(Stop::Driver(error)) = walked {
+        if let (Err(Stop::Driver(error)), false) = (walked, hosts.is_cut_off) {
             return Err(error);
         }
         incidents.push(Incident::new(cluster, None));

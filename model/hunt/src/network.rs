@@ -7,6 +7,7 @@
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
 
+use itertools::Itertools as _;
 use raft_core::{Index, LogPosition, Term};
 use raft_driver::{Input, Role, Sent, View};
 use raft_support::printable::printable_line;
@@ -23,6 +24,8 @@ pub(crate) struct Packet {
     pub(crate) kind: u64,
     /// The term of the sender.
     pub(crate) term: u64,
+    /// Whether it names a term that the sender has left since.
+    is_of_former_term: bool,
     /// The end of the sender's log, if the sender is a candidate.
     pub(crate) candidate: Option<LogPosition>,
     pub(crate) after_writes: u64,
@@ -43,9 +46,10 @@ impl Packet {
         Arc::new(Packet {
             from,
             to: sent.to,
-            words: printable_line(sent.words()).trim().into(),
+            words: printable_line(sent.words()).split_whitespace().join(" ").into(),
             kind: FxBuildHasher.hash_one(kind(sent.words()).collect::<String>()),
             term: sender.term,
+            is_of_former_term: sent.term.is_some_and(|term| term < sender.term),
             candidate: (sender.role == Role::Candidate).then_some(last),
             after_writes: sent.after_writes,
             is_call: sender.calls.iter().any(|it| it.to == sent.to && it.message == sent.message),
@@ -57,16 +61,23 @@ impl Packet {
         })
     }
 
+    /// Returns whether its words are these, wherever the blanks are: a narrow table breaks a long word.
+    pub(crate) fn has_letters_of(&self, words: &str) -> bool {
+        let is_letter = |letter: &char| *letter != ' ';
+        self.words.chars().filter(is_letter).eq(words.chars().filter(is_letter))
+    }
+
     pub(crate) fn is_break(&self) -> bool {
         self.arrival.breaks_connection_to().is_some()
     }
 
-    /// Returns whether this may be a request, and another packet its answer. Only calls say so for sure.
+    /// Returns whether this may be a request, and another packet its answer in the present term of the server that
+    /// answers. Only calls say so for sure.
     pub(crate) fn may_be_answered_by(&self, other: &Packet) -> bool {
         let Input::Receive { message, answers: None, .. } = &*self.arrival else { return false };
         let is_named =
             matches!(&*other.arrival, Input::Receive { answers: Some(it), .. } if it == message);
-        other.to == self.from && (is_named || !self.is_call)
+        other.to == self.from && !other.is_of_former_term && (is_named || !self.is_call)
     }
 
     /// Returns whether a server with this view takes it. An answer needs an open call.
@@ -198,6 +209,7 @@ impl Network {
             words,
             kind: 0,
             term: 0,
+            is_of_former_term: false,
             candidate: None,
             after_writes: 0,
             is_call: false,

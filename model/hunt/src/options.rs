@@ -12,7 +12,8 @@ use crate::script::Script;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Options {
-    /// The time from the driver's greeting to the end of the hunt; 60 s by default.
+    /// The time of the hunt, from the moment at which all drivers have started; 60 s by default. The confirmation of a
+    /// finding may take a tenth more, or 2 s.
     pub time: Duration,
     /// The most steps of the long runs of each thread. With this limit, a slow machine takes the same runs as a fast one.
     /// The searches of [`Method::Whole`] then have the rest of the time.
@@ -26,6 +27,7 @@ pub struct Options {
     /// The numbers of servers that clusters may have; 1 to 5 by default.
     pub servers: Vec<u64>,
     /// The [names](Breach::name) of findings that do not count. The name of a check stands for all its varieties.
+    /// Capital letters make no difference, and a comment may follow after a blank and `#`.
     pub known: Vec<String>,
     /// The runs of earlier findings. They are taken first, as far as they are still possible.
     pub stored: Vec<Script>,
@@ -76,6 +78,17 @@ impl Default for Options {
 
 impl Options {
     pub(crate) fn knows(&self, cause: &Breach) -> bool {
-        self.known.iter().any(|name| *name == cause.name() || name == cause.check.name())
+        self.known.iter().any(|line| names(line, cause))
     }
+}
+
+/// Returns whether a line of [`Options::known`] stands for a cause.
+pub(crate) fn names(line: &str, cause: &Breach) -> bool {
+    let is_named = |name: &str| {
+        line.split_at_checked(name.len()).is_some_and(|(head, rest)| {
+            let is_comment = rest.starts_with([' ', '\t']) && rest.trim_start().starts_with('#');
+            head.eq_ignore_ascii_case(name) && (rest.is_empty() || is_comment)
+        })
+    };
+    is_named(cause.check.name()) || is_named(&cause.name())
 }

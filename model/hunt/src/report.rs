@@ -11,6 +11,9 @@ use crate::finding::Finding;
 use crate::reach::Reach;
 use crate::searches::Search;
 
+/// The steps of long runs below which a hunt has tried next to nothing.
+pub(crate) const FEWEST_STEPS: u64 = 1000;
+
 /// The result of a hunt. Its [`Display`](std::fmt::Display) is what `raftcheck hunt` prints.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -23,6 +26,8 @@ pub struct Report {
     pub features: Vec<Feature>,
     /// The findings: the new ones first, and of those the worst.
     pub findings: Vec<Finding>,
+    /// The lines of [`Options::known`](crate::Options::known) that stand for none of the findings.
+    pub known_not_found: Vec<String>,
     /// The exhaustive searches that were begun.
     pub searches: Vec<Search>,
     /// How far the long runs have come.
@@ -37,6 +42,9 @@ pub struct Report {
     pub error: Option<DriverError>,
     /// Whether no run could get anywhere: nobody ever led, or the script at whose end they began was broken already.
     pub is_vacuous: bool,
+    /// Whether the time was over before the long runs had taken 1,000 steps, or all that
+    /// [`Options::most_steps`](crate::Options::most_steps) allows if that is less; or before a run was confirmed.
+    pub is_too_short: bool,
     /// Whether the hunt was stopped from outside.
     pub was_stopped: bool,
     /// The seed.
@@ -45,7 +53,7 @@ pub struct Report {
     pub threads: usize,
     /// Its part of a larger hunt.
     pub shard: Shard,
-    /// The time that it took.
+    /// The time that it took, without the start of the drivers.
     pub time: Duration,
 }
 
@@ -68,7 +76,7 @@ impl Report {
             Exit::Violated
         } else if self.error.is_some() {
             Exit::Usage
-        } else if self.was_stopped {
+        } else if self.was_stopped || self.is_too_short {
             Exit::Incomplete
         } else if self.is_vacuous {
             Exit::Vacuous

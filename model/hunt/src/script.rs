@@ -7,8 +7,10 @@ use itertools::Itertools as _;
 use raft_driver::parts::describe;
 use raft_driver::{Input, Trace};
 use raft_support::printable::printable_line;
+use raft_support::text_width::cut;
 
 use crate::hosts::MOST_SERVERS;
+use crate::script_text::{Paragraph, Statement, paragraphs, without_comment};
 
 /// The most steps of a script.
 const LONGEST: usize = 2000;
@@ -94,30 +96,44 @@ const PLAIN: [Input; 7] = [
     Input::EndTransfer,
 ];
 
+/// All actions of a script, for an error.
+const ACTIONS: &str = "`election timeout`, `heartbeat`, `<- n2 MESSAGE`, `<- client: COMMAND`, `<- client: read 1`, \
+    `<- operator: members 1,2+3`, `CRASH and restart`, `CRASH and restart, keeps 1`, `takes a snapshot`, \
+    `hands over to n2`, `ends the transfer`, `check quorum`, `leader silent`, `call to n2 fails: MESSAGE`, \
+    `connection to n2 breaks`";
+
 impl Script {
-    /// Reads a script, or the table of a run. Without a line `servers N`, the cluster has all servers that take a step,
-    /// and at least three.
+    /// Reads a script. It may contain tables of runs, with the title before them and the sentences after them. Without a
+    /// line `servers N`, the cluster has all servers that take a step, and at least three.
     ///
     /// # Errors
     ///
-    /// At the first line that is not a step.
+    /// At the first line that is not a step, or if there are only comments.
     pub fn parse(text: &str) -> Result<Script, ScriptError> {
         let (mut script, mut servers) = (Script { servers: 3, events: Vec::new() }, None);
-        let is_table = text.lines().any(|line| row(line).is_some());
-        for (line, text) in (1..).zip(text.lines()) {
-            let wrong = |reason: String| ScriptError { line, reason };
-            let whole = text.trim();
-            if let Some(number) = whole.strip_prefix("servers ") {
-                servers = Some(server(number.trim()).map_err(wrong)?);
-            } else if let Some(step) = if is_table { row(text) } else { Some(whole) }
-                && !step.is_empty()
-                && !step.starts_with('#')
-            {
-                script.read(step).map_err(wrong)?;
+        let paragraphs = paragraphs(text);
+        let table = paragraphs.iter().position(|it| it.has_table);
+        let is_read = |(place, it): &(usize, &Paragraph)| {
+            table.is_none_or(|table| !is_prose(it, *place < table))
+        };
+        let read = paragraphs.iter().enumerate().filter(is_read);
+        for Statement { line, text } in read.flat_map(|(_, it)| &it.statements) {
+            let wrong = |reason: String| ScriptError { line: *line, reason };
+            if let Some(number) = after(without_comment(text, false), "servers ") {
+                let number = server(number).map_err(wrong)?;
+                if let Some(other) = servers.replace(number).filter(|other| *other != number) {
+                    return Err(wrong(format!("an earlier line says `servers {other}`")));
+                }
+            } else {
+                script.read(text).map_err(wrong)?;
             }
             if let Some(servers) = servers.filter(|it| script.named().any(|id| id > *it)) {
                 return Err(wrong(format!("the cluster has only {servers} servers")));
             }
+        }
+        if script.events.is_empty() && servers.is_none() && !text.trim().is_empty() {
+            let reason = "the script ends, and has no step".to_owned();
+            return Err(ScriptError { line: text.lines().count(), reason });
         }
         script.servers = servers.unwrap_or_else(|| script.named().fold(3, u64::max));
         Ok(script)
@@ -154,18 +170,27 @@ impl Script {
     }
 
     fn read(&mut self, step: &str) -> Result<(), String> {
-        let (first, rest) = step.split_once(char::is_whitespace).unwrap_or((step, ""));
+        let (first, rest) = step.split_once(' ').unwrap_or((step, ""));
         // A message is lost if no step lets it arrive.
         if first == "lost" {
             return Ok(());
         }
-        let Some(name) = first.strip_prefix('n') else {
-            return Err("a step begins with its server, as in `n1 election timeout`".to_owned());
+        if first == "repeated" {
+            return Err(format!(
+                "{} is no action: to repeat a message, let it arrive again. A server's actions are {ACTIONS}",
+                quoted(step)
+            ));
+        }
+        let Some(name) = server_name(step) else {
+            return Err(format!(
+                "a step begins with its server, as in `n1 election timeout`, and this is {}",
+                quoted(step)
+            ));
         };
         if self.events.len() == LONGEST {
             return Err(format!("a script has at most {LONGEST} steps"));
         }
-        self.push(server(name)?, trigger(rest.trim())?);
+        self.push(server(name)?, trigger(rest)?);
         let is_unique = self.events.iter().filter_map(Event::read).all_unique();
         is_unique.then_some(()).ok_or_else(|| "each read needs a number of its own".to_owned())
     }
@@ -200,53 +225,78 @@ impl Script {
     }
 }
 
-/// Returns the action in a row of a table: after the mark and the number, and before the columns of the servers.
-fn row(line: &str) -> Option<&str> {
-    let numbered = line.trim_start_matches(['X', '>', ' ']);
-    let action = numbered.trim_start_matches(|letter: char| letter.is_ascii_digit());
-    let is_row = action.len() < numbered.len() && action.trim_start().starts_with('n');
-    action.split(" |").next().filter(|_| is_row).map(str::trim)
+/// Returns whether a paragraph beside a table is what a report says about it: a title before it, or sentences after it.
+/// One with anything like a step is not, so that no step is skipped for a slip of the pen.
+fn is_prose(paragraph: &Paragraph, is_before_table: bool) -> bool {
+    let mut lines = paragraph.statements.iter().map(|it| it.text.as_str());
+    let is_like_step = |text: &str| {
+        let rest = text.split_once(' ').map_or("", |(_, rest)| rest);
+        text.contains("<-") || [text, rest].into_iter().any(|it| trigger(it).is_ok())
+    };
+    let (Some(first), Some(last)) = (lines.clone().next(), lines.clone().next_back()) else {
+        return false;
+    };
+    !paragraph.has_table
+        && (is_before_table || last.ends_with('.'))
+        && server_name(first).is_none()
+        && after(first, "servers").is_none()
+        && !lines.any(is_like_step)
+}
+
+/// Returns what follows on a beginning, in small or capital letters.
+fn after<'t>(text: &'t str, beginning: &str) -> Option<&'t str> {
+    let (head, rest) = text.split_at_checked(beginning.len())?;
+    head.eq_ignore_ascii_case(beginning).then_some(rest)
+}
+
+/// Returns the number in the first word, if that looks like a server.
+fn server_name(step: &str) -> Option<&str> {
+    let name = after(step.split(' ').next()?, "n")?;
+    name.starts_with(|letter: char| letter.is_ascii_digit()).then_some(name)
+}
+
+fn quoted(text: &str) -> String {
+    format!("{:?}", printable_line(&cut(text, 60)))
 }
 
 fn server(number: &str) -> Result<u64, String> {
     let id = number.parse().ok().filter(|id| (1..=MOST_SERVERS as u64).contains(id));
-    id.ok_or_else(|| {
-        format!("{:?} is not a number from 1 to {MOST_SERVERS}", printable_line(number))
-    })
+    id.ok_or_else(|| format!("{} is not a number from 1 to {MOST_SERVERS}", quoted(number)))
 }
 
 fn trigger(text: &str) -> Result<Trigger, String> {
-    let number =
-        |text: &str| text.parse().map_err(|_| format!("{:?} is no number", printable_line(text)));
-    let between = |before: &str, after: &str| text.strip_prefix(before)?.split_once(after);
-    let input = if let Some(rest) = text.strip_prefix("<- n") {
+    let number = |text: &str| text.parse().map_err(|_| format!("{} is no number", quoted(text)));
+    let text = without_comment(text, after(text, "<- n").or(after(text, "call ")).is_some());
+    let between = |before: &str, end: &str| after(text, before)?.split_once(end);
+    let input = if let Some(rest) = after(text, "<- n") {
         let (peer, words) = rest.split_once(' ').unwrap_or((rest, ""));
         return mention(peer, words).map(Trigger::Arrival);
     } else if let Some((peer, words)) = between("call to n", " fails") {
         return mention(peer, words.trim_start_matches(':')).map(Trigger::Failure);
     } else if let Some((peer, "")) = between("connection to n", " breaks") {
         Input::broken_connection(server(peer)?)
-    } else if let Some(id) = text.strip_prefix("<- client: read ") {
+    } else if after(text, "<- client: read") == Some("") {
+        return Err("a read needs a number, as in `n1 <- client: read 1`".to_owned());
+    } else if let Some(id) = after(text, "<- client: read ") {
         Input::Read { id: number(id)? }
-    } else if let Some(command) = text.strip_prefix("<- client: ") {
+    } else if let Some(command) = after(text, "<- client: ") {
         Input::Propose { command: command.to_owned() }
-    } else if let Some(members) = text.strip_prefix("<- operator: members ") {
+    } else if let Some(members) = after(text, "<- operator: members ") {
         let ids = |list: &str| {
             list.split(',').filter(|it| !it.is_empty()).map(|it| server(it.trim())).try_collect()
         };
         let (voters, learners) = members.split_once('+').unwrap_or((members, ""));
         Input::ChangeMembers { voters: ids(voters)?, learners: ids(learners)? }
-    } else if let Some(to) = text.strip_prefix("hands over to n") {
+    } else if let Some(to) = after(text, "hands over to n") {
         Input::Transfer { to: server(to)? }
-    } else if let Some(rest) = text.strip_prefix("CRASH and restart, keeps ") {
+    } else if let Some(rest) = after(text, "CRASH and restart, keeps ") {
         Input::Restart { writes: Some(number(rest.split(' ').next().unwrap_or_default())?) }
     } else {
         let begins = |input: &Input| {
             let words = describe(1, input, None).to_lowercase();
             !text.is_empty() && words["n1 ".len()..].starts_with(&text.to_lowercase())
         };
-        let unknown =
-            || format!("{:?} is no action; docs/notation.md has them", printable_line(text));
+        let unknown = || format!("{} is no action. A server's actions are {ACTIONS}", quoted(text));
         PLAIN.into_iter().filter(begins).exactly_one().map_err(|_| unknown())?
     };
     Ok(Trigger::Local(Arc::new(input)))

@@ -1,7 +1,6 @@
 //! The exhaustive searches of a hunt, from small to large. They prove what long runs cannot, and propose runs to the
 //! same judge.
 
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
@@ -21,6 +20,7 @@ use crate::capabilities::{Capabilities, Feature};
 use crate::hunter::Hunter;
 use crate::judge::ledger::agreement;
 use crate::judge::members::{changes, fault};
+use crate::lender::Lender;
 use crate::script::Script;
 
 /// A search is stopped when this process holds so many bytes. The drivers need the rest of 2 GB.
@@ -99,9 +99,9 @@ fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
 }
 
 /// Searches until the hunt ends, or all searches have.
-pub(crate) fn run(
-    driver: &dyn Driver,
-    hunter: &mut Hunter<'_>,
+pub(crate) fn run<'h>(
+    driver: &'h dyn Driver,
+    hunter: &mut Hunter<'h>,
     capabilities: &Capabilities,
     board: &Board<'_>,
     searches: &mut Vec<Search>,
@@ -112,17 +112,12 @@ pub(crate) fn run(
     let mut plan = board.options.shard.take(plan(capabilities)).peekable();
     while let Some(bounds) = plan.peek().filter(|_| board.is_open()).cloned() {
         let (control, began) = (Control::default(), Instant::now());
-        let mut shown = 0;
-        let look = || {
-            let steps = control.progress.transitions.load(Ordering::Relaxed);
-            board.control.progress.add(0, steps.saturating_sub(shown));
-            shown = shown.max(steps);
-            stop_at_limit(&control, board, began.elapsed());
-        };
-        let search = || check_suspecting(driver, &bounds, &options, &control, suspicion);
-        let Ok((report, suspect)) = watched(Duration::from_millis(50), look, search) else {
-            break;
-        };
+        let look = || stop_at_limit(&control, board, began.elapsed());
+        let lender = Lender::new(driver, board, hunter.hosts.exchange([]));
+        let search = || check_suspecting(&lender, &bounds, &options, &control, suspicion);
+        let searched = watched(Duration::from_millis(50), look, search);
+        hunter.hosts.exchange(lender.end());
+        let Ok((report, suspect)) = searched else { break };
         hunter.hosts.requests += report.requests;
         let except = options.except.iter().collect();
         let was_suspect = suspect.is_some();

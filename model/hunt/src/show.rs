@@ -6,21 +6,29 @@ use itertools::Itertools as _;
 use raft_driver::{Obstacle, Property, Run, Style};
 use raft_support::printable::{printable, printable_line};
 use raft_support::quantity::{count, counted, counted_as};
-use raft_support::text_width::{wrap_to, wrapped};
+use raft_support::text_width::{abridged, wrap_to, wrapped};
 use raft_view::exit_code::Exit;
 use raft_view::notation::describe_server;
 use raft_view::table::table;
 
 use crate::check::{Breach, Harm};
 use crate::finding::Finding;
-use crate::report::Report;
+use crate::report::{FEWEST_STEPS, Report};
 use crate::searches::{End, Search};
+
+/// The steps within which nearly all hunts find the vote that a starter does not store (docs/hunt.md, "Limits").
+const SHORT: u64 = 50_000;
 
 impl Finding {
     /// Returns its name and what it leads to, in one line.
     pub fn headline(&self) -> String {
         let name = printable_line(&self.cause.name());
         match (&self.effect, self.harm()) {
+            (Some(effect), _) if !self.between.is_empty() => {
+                let between = self.between.iter().map(Breach::name);
+                let all = between.chain([effect.check.name().to_owned()]);
+                format!("{name}, then {}", printable_line(&all.format(", then ").to_string()))
+            }
             (Some(effect), _) => {
                 format!("{name}, which breaks {}", printable_line(effect.check.name()))
             }
@@ -31,7 +39,8 @@ impl Finding {
 
     /// Returns the table of its run, and the [explanation](Finding::explanation).
     pub fn show(&self, style: Style) -> String {
-        let common = raft_view::run::Run::from(&self.run);
+        let mut common = raft_view::run::Run::from(&self.run);
+        common.also_wrong = self.steps_between();
         let has_begun = common.start.iter().any(|it| it.term.0 > 0 || it.log.last().index.0 > 0);
         let start =
             common.start.iter().map(|it| format!("{} {}", it.id, describe_server(it))).join(", ");
@@ -49,6 +58,7 @@ impl Finding {
     pub fn explanation(&self, style: Style) -> String {
         let mark = if self.run.contradicted.is_some() { '>' } else { 'X' };
         let mut lines = breach(mark, &self.cause, style);
+        lines.extend(self.between.iter().flat_map(|other| breach('>', other, style)));
         lines.extend(self.effect.iter().flat_map(|effect| breach('X', effect, style)));
         lines.extend(
             [self.outlook(), Some(self.network())]
@@ -65,6 +75,9 @@ impl Finding {
 
     fn outlook(&self) -> Option<&'static str> {
         match self.harm() {
+            _ if !self.between.is_empty() => Some(
+                "Several obligations are broken, and the run does not tell which of them the end is due to.",
+            ),
             Harm::Danger => Some(
                 "No damage was found after it. The proof of Raft's safety does not cover this step, but your Raft \
                  may be safe for a reason of its own.",
@@ -95,7 +108,8 @@ fn breach(mark: char, breach: &Breach, style: Style) -> Vec<String> {
         wrap_to(&breach.check.sentence(), "    ", style.width),
     ];
     // The attempt to recover has the reason of a stall in its title.
-    let detail = printable(if breach.harm() == Harm::Stall { "" } else { &breach.detail });
+    let detail = abridged(if breach.harm() == Harm::Stall { "" } else { &breach.detail });
+    let detail = printable(&detail);
     let parts = detail.lines().flat_map(|line| wrapped(line, style.width.saturating_sub(4)));
     lines.extend(parts.map(|part| format!("    {part}")));
     lines
@@ -122,6 +136,10 @@ impl Report {
         lines.extend(
             (!known.is_empty()).then(|| wrap(&format!("Known, and found again: {known}."), "")),
         );
+        if !self.known_not_found.is_empty() {
+            lines.push("Listed as known, and the name of no finding of this hunt:".to_owned());
+            lines.extend(self.known_not_found.iter().map(|line| wrap(line, "    ")));
+        }
         lines.push(wrap(&self.result(), ""));
         lines.extend(self.new_findings().map(|finding| wrap(&finding.headline(), "    ")));
         lines.join("\n") + "\n"
@@ -169,6 +187,11 @@ impl Report {
             Exit::Violated => {
                 format!("FOUND {} {hunt}:", counted(self.new_findings().count() as u64, "cause"))
             }
+            Exit::Fine if self.reach.steps < SHORT => format!(
+                "{nothing} {hunt}. So short a hunt can miss even a vote that is not stored: give it \
+                 the time for {} steps or more.",
+                count(SHORT)
+            ),
             Exit::Fine => format!(
                 "{nothing} {hunt}. Long runs prove nothing, and a longer hunt goes further."
             ),
@@ -176,6 +199,16 @@ impl Report {
                 "VACUOUS: nobody ever leads, or the script is broken before its end, {hunt}."
             ),
             Exit::Usage => format!("INCOMPLETE: the driver has failed, {hunt}."),
+            _ if !self.was_stopped && self.reach.steps >= FEWEST_STEPS => {
+                format!("INCOMPLETE: a run is not confirmed, {hunt}. Give the hunt more time.")
+            }
+            _ if !self.was_stopped => format!(
+                "INCOMPLETE: next to nothing was tried {hunt}. The driver has answered {}, and the long runs have \
+                 taken {} of at least {}. Give the hunt more time, or make the driver faster.",
+                counted(self.requests, "request"),
+                counted(self.reach.steps, "step"),
+                count(FEWEST_STEPS)
+            ),
             _ => format!("INCOMPLETE: the hunt was stopped early, {hunt}."),
         }
     }

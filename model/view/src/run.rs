@@ -17,6 +17,8 @@ pub struct Run {
     pub violation: Option<(usize, PropertySet)>,
     /// The earlier step that the violation contradicts.
     pub contradicted: Option<usize>,
+    /// Further steps that break an obligation. They are marked like the one that is contradicted.
+    pub also_wrong: Vec<usize>,
 }
 
 /// A step of a run.
@@ -69,7 +71,13 @@ pub struct Departure {
 impl Run {
     /// Returns a run of these servers, without a step.
     pub fn new(start: Vec<View<'static>>) -> Run {
-        Run { start, steps: Vec::new(), violation: None, contradicted: None }
+        Run {
+            start,
+            steps: Vec::new(),
+            violation: None,
+            contradicted: None,
+            also_wrong: Vec::new(),
+        }
     }
 
     /// Adds a [`Step`].

@@ -33,7 +33,7 @@ pub fn table(run: impl Into<Run>, width: usize, colours: bool) -> String {
 /// A step in a table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Row {
-    /// `X` if it breaks a property, and `>` if a later step contradicts it.
+    /// `X` if it breaks a property, and `>` if a later step contradicts it, or if it breaks an obligation.
     pub mark: Option<char>,
     /// Its number.
     pub number: usize,
@@ -50,7 +50,8 @@ pub fn rows(run: &Run, colours: bool) -> Vec<Row> {
         _ if colours => describe_server_in_colour(after),
         text => text,
     };
-    let marks = [(run.violation.map(|(place, _)| place), 'X'), (run.contradicted, '>')];
+    let mut marks = vec![(run.violation.map(|(place, _)| place), 'X'), (run.contradicted, '>')];
+    marks.extend(run.also_wrong.iter().map(|place| (Some(*place), '>')));
     let rows = run.steps.iter().enumerate().map(|(place, step)| Row {
         mark: marks.iter().find(|(marked, _)| *marked == Some(place)).map(|(_, mark)| *mark),
         number: place + 1,

@@ -94,7 +94,8 @@ impl ProtocolError {
         };
         let one_line =
             "write one JSON object for each request, in one line, with a newline at its end";
-        let see_page = "docs/driver-protocol.md describes every field";
+        let see_page =
+            "docs/driver-protocol.md describes every field; `raftcheck init` writes a copy";
         match self {
             ProtocolError::NotStarted(error) => (
                 format!("the driver cannot be started: {error}"),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use itertools::Itertools as _;
 use raft_support::printable::printable;
-use raft_support::text_width::{WIDTH, wrap_to, wrapped};
+use raft_support::text_width::{WIDTH, abridged, wrap_to, wrapped};
 use raft_view::notation::describe_server;
 use raft_view::properties::{Property, PropertySet};
 use raft_view::table::{rows, table, table_of_rows};
@@ -73,7 +73,8 @@ impl Run {
             lines.push(format!("> It contradicts what happened at step {}.", earlier + 1));
         }
         for (number, step) in (1..).zip(&self.steps) {
-            let Some(detail) = step.detail.as_deref().map(printable) else { continue };
+            let Some(detail) = step.detail.as_deref().map(abridged) else { continue };
+            let detail = printable(&detail);
             lines.push(format!("At step {number}:"));
             let parts =
                 detail.lines().flat_map(|line| wrapped(line, style.width.saturating_sub(4)));

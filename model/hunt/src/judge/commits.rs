@@ -36,6 +36,19 @@ pub(crate) fn commit(ledger: &Ledger, step: &Step<'_>) -> Result<Option<Commit>,
     }
 }
 
+/// Returns the most that a leader may have committed, and told the others, in the step in which it stops. Only its
+/// disk is shown then. One that removes itself commits by members that its followers may have left behind.
+pub(crate) fn of_stopped_leader(ledger: &Ledger, step: &Step<'_>) -> Option<Commit> {
+    let reign = ledger.reign(step.after.term).filter(|_| step.leads())?;
+    let mut after = step.after.clone();
+    let mut indexes = (step.before.commit.0 + 1..=end(log(step.after)).0).rev().map(Index);
+    let index = indexes.find(|index| {
+        after.applied = *index;
+        is_committed(ledger, &Step { after: &after, ..*step }, reign, *index)
+    })?;
+    Some(Commit { term: reign.term, index })
+}
+
 /// An entry of an earlier term is committed by counting only if every voter has it (paper, 5.4.2).
 fn is_committed(ledger: &Ledger, step: &Step<'_>, reign: &Reign, index: Index) -> bool {
     let entries = log(step.after);

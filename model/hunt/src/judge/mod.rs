@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use raft_core::{Entry, Index, LogPosition, NodeId};
 use raft_driver::parts::{History, common_view};
-use raft_driver::{Output, View};
+use raft_driver::{Output, Role, View};
 use raft_view::LogView;
 use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
@@ -49,6 +49,8 @@ pub(crate) struct Shown<'s> {
 pub(crate) struct Judgement {
     /// At most one obligation, the slips, and at most one property, in this order.
     pub(crate) breaches: Vec<Breach>,
+    /// The other obligations that it breaks.
+    pub(crate) further: Vec<Breach>,
     /// Whether a snapshot hides entries that no view has shown. Then nothing further can be judged.
     pub(crate) is_blind: bool,
 }
@@ -102,7 +104,8 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
     }
     let Some(replaced) = replaced(ledger, folded.log.base) else {
         let breaches = unknown_snapshot(ledger, &before, &folded).filter(|_| !shown.is_torn);
-        return Judgement { breaches: breaches.into_iter().collect(), is_blind: true };
+        let breaches = breaches.into_iter().collect();
+        return Judgement { breaches, is_blind: true, ..Judgement::default() };
     };
     let after = Arc::new(unfold(&replaced, folded));
     let step = Step { before: &before, after: &after, shown: view, restarts, vote };
@@ -115,7 +118,8 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
     ledger.note(&step, shown.is_torn);
     let commit = commits::commit(ledger, &step);
     let new = commit.as_ref().ok().copied().flatten();
-    if let Some(Commit { term, index }) = new {
+    let last = (view.role == Role::Stopped).then(|| commits::of_stopped_leader(ledger, &step));
+    if let Some(Commit { term, index }) = last.flatten().or(new) {
         ledger
             .reigns
             .iter_mut()
@@ -123,37 +127,44 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
             .for_each(|it| it.commit = it.commit.max(index));
     }
     if shown.is_torn {
-        return Judgement { breaches: voted.err().into_iter().collect(), is_blind: false };
+        return Judgement { breaches: voted.err().into_iter().collect(), ..Judgement::default() };
     }
     ledger.servers[place(server)] = Arc::clone(&after);
-    let kept = voted.and_then(|()| obligations(ledger, &step, wins)).and(commit);
-    let kept = kept.and_then(|_| members::appended(ledger, &step));
+    let kept = std::iter::once(voted).chain(obligations(ledger, &step, wins));
+    let kept = kept.chain([commit.map(drop), members::appended(ledger, &step)]);
+    let mut broken = kept.filter_map(Result::err).collect::<Vec<_>>().into_iter();
     let safe = damage::record(ledger, &step, wins, new)
         .and_then(|()| damage::logs(ledger, &step))
         .and_then(|()| damage::reads(ledger, shown.output));
-    let breaches = kept
-        .err()
+    let breaches = broken
+        .next()
         .into_iter()
         .chain(numbers::slips(&step, shown.is_in_order, shown.sender))
         .chain(safe.err());
-    Judgement { breaches: breaches.collect(), is_blind: false }
+    Judgement { breaches: breaches.collect(), further: broken.collect(), is_blind: false }
 }
 
 /// Judges by the obligations that come before a commit, causes before their effects.
-fn obligations(ledger: &Ledger, step: &Step<'_>, wins: bool) -> Result<(), Breach> {
-    elections::term(ledger, step)?;
-    if wins {
-        elections::election(ledger, step)?;
-        members::candidate_knows_them(ledger, step)?;
-    }
-    if log(step.before) != log(step.after) {
-        logs::leader_appends(step)?;
-        logs::keeps_what_agrees(ledger, step)?;
-        logs::takes_from_leader(ledger, step)?;
-        logs::crash_keeps_commits(ledger, step)?;
-    }
-    members::snapshot_has_them(ledger, step)?;
-    ledger.servers.iter().try_for_each(|leader| logs::matches_are_facts(ledger, leader))
+fn obligations(
+    ledger: &Ledger,
+    step: &Step<'_>,
+    wins: bool,
+) -> impl Iterator<Item = Result<(), Breach>> {
+    let of_winner = wins
+        .then(|| [elections::election(ledger, step), members::candidate_knows_them(ledger, step)]);
+    let of_log = (log(step.before) != log(step.after)).then(|| {
+        [
+            logs::leader_appends(step),
+            logs::keeps_what_agrees(ledger, step),
+            logs::takes_from_leader(ledger, step),
+            logs::crash_keeps_commits(ledger, step),
+        ]
+    });
+    std::iter::once(elections::term(ledger, step))
+        .chain(of_winner.into_iter().flatten())
+        .chain(of_log.into_iter().flatten())
+        .chain([members::snapshot_has_them(ledger, step)])
+        .chain(ledger.servers.iter().map(|leader| logs::matches_are_facts(ledger, leader)))
 }
 
 /// Judges a snapshot whose last entry no log has had. A leader that decides alone can create, commit and replace an

@@ -20,6 +20,7 @@ fn view(id: u64, text: &str) -> View {
             ("L", term) => {
                 (view.role, view.term, view.voted_for) = (Role::Leader, number(term), Some(id));
             }
+            ("S", term) => (view.role, view.term) = (Role::Stopped, number(term)),
             ("v", candidate) => view.voted_for = Some(number(candidate)),
             ("c", index) => (view.commit, view.applied) = (number(index), number(index)),
             ("s", voters) => view.set_snapshot_voters(&ids(voters), &[]),
@@ -104,6 +105,20 @@ fn assert_breaks(beginning: &str, steps: &str, names: &[&str]) {
 fn a_removed_leader_may_commit_and_step_down_in_one_step() {
     let removal = "n1 L1 [-1 {2,3}1] c1; n2 F1 v1 [-1 {2,3}1]; n3 F1 [-1 {2,3}1]";
     assert_breaks(COMMITS, &format!("{removal}; n1 F1 v1 [-1 {{2,3}}1] c2"), &[]);
+}
+
+#[test]
+fn a_removed_leader_may_commit_by_its_former_members_and_stop() {
+    let log = "[-1 {2,3!}1 -1]";
+    let sent = format!("n1 L1 {log} c1; n2 F1 v1 {log} c2");
+    assert_breaks(COMMITS, &format!("{sent}; n2 F1 v1 {log} c3"), &["follower-learns-commit"]);
+    assert_breaks(COMMITS, &format!("{sent}; torn n1 S1 v1 {log}; n2 F1 v1 {log} c3"), &[]);
+}
+
+#[test]
+fn a_leader_that_stops_commits_nothing_that_no_majority_has() {
+    let steps = "n1 L1 [-1 -1] c1; torn n1 S1 v1 [-1 -1]; restarts n1 F1 v1 [-1 -1] c2";
+    assert_breaks(COMMITS, steps, &["follower-learns-commit"]);
 }
 
 #[test]

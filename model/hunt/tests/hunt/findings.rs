@@ -110,6 +110,17 @@ fn a_known_finding_is_listed_and_does_not_count() {
 }
 
 #[test]
+fn a_known_name_may_have_capitals_and_a_comment_and_one_that_fits_nothing_is_named() {
+    let mut options = steps(3_000);
+    let lines = ["Vote-Needs-Up-To-Date-Log  # issue 12", "vote-needs", "reads"];
+    options.known = lines.map(str::to_owned).into();
+    let report = hunt(&mutant("EL-04"), &options);
+    assert!(report.found_nothing(), "{report}");
+    assert_eq!(report.known_not_found, lines[1..]);
+    assert!(report.to_string().contains("\n    vote-needs\n"), "{report}");
+}
+
+#[test]
 fn a_stored_run_is_taken_before_any_other() {
     let mut options = steps(100);
     options.stored = vec![hunt(&mutant("EL-04"), &until_first()).findings.remove(0).script];

@@ -5,3 +5,4 @@ mod findings;
 mod hosts;
 mod scripts;
 mod subjects;
+mod time;

@@ -63,6 +63,11 @@ fn a_line_that_is_no_step_is_named() {
         ("servers 2\nn1 <- n3 vote", "line 2: the cluster has only 2 servers"),
         ("n1 <- client: read 1\nn2 <- client: read 1", "line 2: each read needs"),
         ("n1 e", "line 1: \"e\" is no action"),
+        ("n1 restart", "line 1: \"restart\" is no action. A server's actions are `election"),
+        ("repeated n1->n2 vote?", "line 1: \"repeated n1->n2 vote?\" is no action"),
+        ("n1 <- client: read", "line 1: a read needs a number"),
+        ("servers 3\nservers 4", "line 2: an earlier line says"),
+        ("# nothing yet", "line 1: the script ends, and has no step"),
     ] {
         let error = Script::parse(text).unwrap_err().to_string();
         assert!(error.starts_with(reason), "{error}");
@@ -78,6 +83,63 @@ fn the_table_of_a_run_is_a_script_of_that_run() {
     let again = replay(&raft, &Script::parse(&narrow).unwrap()).unwrap();
     assert_eq!(again.run.to_string(), run.to_string());
     assert!(again.findings.is_empty() && run.steps.len() == 4);
+}
+
+#[test]
+fn blanks_capitals_and_comments_make_no_difference() {
+    let typed = ALL_KINDS.replace('\n', "  # why\n").replace("servers", "Servers");
+    for typed in [typed.replace(' ', "\t"), typed.replace(' ', "  "), typed.replace("\nn", "\n N")]
+    {
+        assert_eq!(Script::parse(&typed).unwrap().to_string(), ALL_KINDS);
+    }
+}
+
+#[test]
+fn a_number_sign_within_a_message_is_no_comment() {
+    let text = "servers 3\nn2 <- n1 probe #3 (no. 2)\n";
+    assert_eq!(Script::parse(text).unwrap().to_string(), text);
+}
+
+const TABLE: &str = "  step  action              | n1          | n2
+     1  n1 election timeout | C1 [] c0    |
+>    2  n2 <- n1 vote? t1 | |             | F1 v1 [] c0
+          2 log start       |             |
+X    3  n2 CRASH and        |             | F1 []
+          restart, keeps 1  |             |   c0
+                            |             |   a0
+";
+
+#[test]
+fn a_wrapped_row_is_read_whole_and_so_are_the_steps_around_its_table() {
+    let rows =
+        "n1 election timeout\nn2 <- n1 vote? t1 | 2 log start\nn2 CRASH and restart, keeps 1\n";
+    for gap in ["", "\n"] {
+        let around = |it| Script::parse(&format!("n3 heartbeat\n{gap}{it}{gap}n2 heartbeat\n"));
+        assert_eq!(around(TABLE).unwrap(), around(rows).unwrap());
+    }
+}
+
+#[test]
+fn a_line_beside_a_table_that_is_no_step_is_refused() {
+    for (line, gap) in
+        itertools::iproduct!(["n2 dances.", "2 <- n1 vote.", "heartbeat", "oops"], ["", "\n"])
+    {
+        let error = Script::parse(&format!("{TABLE}{gap}{line}\n")).unwrap_err();
+        assert_eq!(error.line, 8 + gap.len(), "{error}");
+    }
+    let error = Script::parse(&TABLE.replace('\n', "\nE ")).unwrap_err().to_string();
+    assert!(error.starts_with("line 2") && error.contains("\"E 1 n1 election timeout"), "{error}");
+}
+
+#[test]
+fn a_finding_is_a_script_of_its_run_at_any_width() {
+    let raft = mutant("EL-04");
+    let finding = hunt(&raft, &until_first()).findings.remove(0);
+    for width in [40, 60, 80, 100] {
+        let shown = finding.show(raft_driver::Style { width, colours: false });
+        let script = Script::parse(&format!("{}\n\n{shown}", finding.headline())).unwrap();
+        assert_eq!(replay(&raft, &script).unwrap().findings[0].script, finding.script, "{shown}");
+    }
 }
 
 #[test]

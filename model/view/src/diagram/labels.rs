@@ -152,6 +152,9 @@ pub(super) fn rows(run: &Run) -> Vec<Row> {
             let style = TextStyle::Marked(Mark::Contradicted);
             mark = Some(Mark::Contradicted);
             labels.extend(text(&format!("step {} contradicts this", violation + 1), style));
+        } else if run.also_wrong.contains(&place) {
+            mark = Some(Mark::Contradicted);
+            labels.extend(text("breaks another obligation", TextStyle::Marked(Mark::Contradicted)));
         }
         rows.push(Row { lane, on_lifeline, labels, mark });
     }

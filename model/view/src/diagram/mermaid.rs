@@ -66,6 +66,9 @@ fn write_marks(out: &mut String, run: &Run, place: usize) {
         let step = violation + 1;
         let _ = writeln!(out, "    Note over {at}: > step {step} contradicts this");
     }
+    if run.also_wrong.contains(&place) {
+        let _ = writeln!(out, "    Note over {at}: > breaks another obligation");
+    }
 }
 
 /// Escapes a text for Mermaid. Mermaid ends a text at a semicolon or a line break, and interprets character codes

@@ -1,0 +1,46 @@
+//! The time of a hunt. It begins when all drivers have started.
+
+use std::time::{Duration, Instant};
+
+use raft_driver::{Control, DriverError};
+
+/// The least time beyond the end in which what a run has shown may still be confirmed.
+const GRACE: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy)]
+pub(crate) struct Clock<'c> {
+    pub(crate) control: &'c Control,
+    began: Instant,
+    time: Duration,
+}
+
+impl<'c> Clock<'c> {
+    pub(crate) fn start(time: Duration, control: &'c Control) -> Clock<'c> {
+        Clock { control, began: Instant::now(), time }
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    /// Returns whether more than `reserve` is left, and the hunt was not stopped.
+    pub(crate) fn has_time(&self, reserve: Duration) -> bool {
+        self.control.stopped().is_none() && self.elapsed() + reserve < self.time
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        !self.has_time(Duration::ZERO)
+    }
+
+    /// Returns whether it is too late even to confirm a finding.
+    pub(crate) fn is_overdue(&self) -> bool {
+        let grace = GRACE.max(self.time / 10);
+        self.control.stopped().is_some() || self.elapsed() > self.time.saturating_add(grace)
+    }
+}
+
+/// Returns what a request gets in the place of its answer when the time is over.
+pub(crate) fn out_of_time() -> DriverError {
+    let problem = "the time of the hunt is over".to_owned();
+    DriverError { problem, request: None, advice: "give it more time".to_owned() }
+}

@@ -1,0 +1,78 @@
+//! The text of a script as people type and paste it: lines with comments, and tables of runs, whose rows may be wrapped.
+//!
+//! It knows nothing of actions. Each line becomes a part of a statement, or is blank, a comment or the head of a table.
+
+use itertools::Itertools as _;
+
+/// A line, or the action of a row, with single blanks.
+pub(crate) struct Statement {
+    /// Its first line, from 1 on.
+    pub(crate) line: usize,
+    pub(crate) text: String,
+}
+
+/// The statements between two blank lines.
+#[derive(Default)]
+pub(crate) struct Paragraph {
+    pub(crate) statements: Vec<Statement>,
+    pub(crate) has_table: bool,
+}
+
+pub(crate) fn paragraphs(text: &str) -> Vec<Paragraph> {
+    let (mut all, mut open) = (Vec::new(), Paragraph::default());
+    // The number of bars in the latest head of a table, and whether the line before belongs to a row.
+    let (mut bars, mut is_in_row) = (None, false);
+    for (line, whole) in (1..).zip(text.lines()) {
+        let follows_row = std::mem::take(&mut is_in_row);
+        let mut add = |text| open.statements.push(Statement { line, text });
+        if whole.trim().is_empty() {
+            all.push(std::mem::take(&mut open));
+        } else if whole.split_whitespace().take(2).eq(["step", "action"]) {
+            (bars, open.has_table) = (Some(whole.matches('|').count()), true);
+        } else if let Some(row) = row(whole) {
+            add(action(row, bars));
+            (is_in_row, open.has_table) = (true, true);
+        } else if follows_row && whole.starts_with(char::is_whitespace) && whole.contains(" |") {
+            let (rest, row) = (action(whole, bars), open.statements.last_mut());
+            row.into_iter()
+                .for_each(|row| row.text = single_blanks(&format!("{} {rest}", row.text)));
+            is_in_row = true;
+        } else if !whole.trim_start().starts_with('#') {
+            add(single_blanks(whole));
+        }
+    }
+    all.push(open);
+    all
+}
+
+/// Returns a row of a table without its mark and its number. The rest of a wrapped row can begin with a number too,
+/// but no action follows on that.
+fn row(line: &str) -> Option<&str> {
+    let numbered = line.trim_start_matches(['X', '>', ' ', '\t']);
+    let rest = numbered.trim_start_matches(|letter: char| letter.is_ascii_digit());
+    let first = rest.split_whitespace().next()?;
+    let is_server = first.strip_prefix('n').is_some_and(|id| id.parse::<u64>().is_ok());
+    let is_action = is_server || first == "lost" || first == "repeated";
+    (rest.len() < numbered.len() && rest.starts_with(char::is_whitespace) && is_action)
+        .then_some(rest)
+}
+
+/// Returns the first column of a row. A message may have a bar itself, so they are counted from the right.
+fn action(row: &str, bars: Option<usize>) -> String {
+    let from_right = bars.and_then(|bars| row.rmatch_indices(" |").nth(bars.checked_sub(1)?));
+    let end = from_right.map(|(place, _)| place).or_else(|| row.find(" |"));
+    single_blanks(&row[..end.unwrap_or(row.len())])
+}
+
+fn single_blanks(text: &str) -> String {
+    text.split_whitespace().join(" ")
+}
+
+/// Returns a statement without the comment at its end. A message may have words like `#3`, so a comment after one
+/// needs a blank behind its `#`.
+pub(crate) fn without_comment(text: &str, has_message: bool) -> &str {
+    let is_comment = |place: &usize| {
+        !has_message || matches!(text[place + 2..].chars().next(), None | Some(' '))
+    };
+    &text[..text.match_indices(" #").map(|(place, _)| place).find(is_comment).unwrap_or(text.len())]
+}
