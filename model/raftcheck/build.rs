@@ -23,6 +23,10 @@ const STARTERS: [(&str, &str, &str); 11] = [
     ("C", "languages/c/raftdriver.h", "raftdriver.h"),
 ];
 
+/// The pages that `init` writes for every language, at their paths in the repository. Messages name them.
+const PAGES: [&str; 4] =
+    ["docs/driver-protocol.md", "docs/hunt.md", "docs/notation.md", "docs/your-own-raft.md"];
+
 /// The endings of sources. Other files in those folders come from a build.
 const SOURCES: [&str; 12] = [
     ".rs",
@@ -59,6 +63,12 @@ fn main() -> io::Result<()> {
         }
     }
     let out = PathBuf::from(std::env::var_os("OUT_DIR").unwrap_or_default());
+    let mut pages = String::new();
+    for page in PAGES {
+        let file = std::path::absolute(Path::new(repository).join(page))?.display().to_string();
+        let _ = writeln!(pages, "({page:?}, include_str!({file:?})),");
+    }
+    std::fs::write(out.join("pages.rs"), format!("&[\n{pages}]"))?;
     std::fs::write(out.join("starters.rs"), format!("&[\n{list}]"))
 }
 

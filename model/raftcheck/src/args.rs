@@ -43,7 +43,9 @@ const EXAMPLES: &str = "\
 Examples:
   raftcheck                    Check raft-core: its steps, and small clusters
   raftcheck hunt ./my-driver   Find the bugs of your own Raft (docs/your-own-raft.md)
-  raftcheck lab ~/6.5840       Check your solution of MIT's Raft lab";
+  raftcheck lab ~/6.5840       Check your solution of MIT's Raft lab
+
+Pages such as docs/hunt.md are in the repository. `raftcheck init` writes those about your own Raft.";
 
 const EXIT_CODES: &str = "\
 Exit codes:

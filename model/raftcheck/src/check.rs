@@ -78,8 +78,8 @@ pub(crate) fn run_watched(
     }
     let mut comparison = Comparison::open(args)?;
     refuse_without_effect(is_simulation && comparison.is_some(), "--baseline", "with random runs")?;
-    let (mut out, json) = args.json.open()?;
-    let (traces, junit) = (Traces::open(args.traces.as_deref())?, args.junit.open()?);
+    let (mut out, json, junit) = args.junit.open_with(&args.json)?;
+    let traces = Traces::open(args.traces.as_deref())?;
 
     let mut reports = Vec::new();
     let mut not_kept = None;

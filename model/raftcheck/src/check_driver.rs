@@ -42,8 +42,8 @@ pub(crate) fn run(
         ..Options::default()
     };
     let reached_limit = ReachedLimit::open(options.checkpoints.as_ref(), None, &args.search)?;
-    let (mut out, json) = args.json.open()?;
-    let (traces, junit) = (Traces::open(args.traces.as_deref())?, args.junit.open()?);
+    let (mut out, json, junit) = args.junit.open_with(&args.json)?;
+    let traces = Traces::open(args.traces.as_deref())?;
 
     let search = |control: &_| pipe.check(&bounds, &options, control);
     let (report, peak_bytes) = Watch::new(&args.search).with_drivers().run("driver", search);

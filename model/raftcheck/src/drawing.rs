@@ -8,6 +8,7 @@ use raft_cli::file::Destination;
 use raft_cli::output::Output;
 use raft_cli::text::printable;
 use raft_driver::{Run, Style};
+use raft_hunt::Finding;
 use raft_support::html;
 use raft_support::text_width::WIDTH;
 use raft_view::diagram::{self, Theme};
@@ -80,9 +81,10 @@ impl<'t> Drawing<'t> {
         Drawing { title, run: run.into(), states: run.states(), explanation, replay: None }
     }
 
-    /// Returns the drawing with another explanation.
-    pub(crate) fn explained(self, explanation: String) -> Drawing<'t> {
-        Drawing { explanation, ..self }
+    pub(crate) fn of_finding(finding: &Finding, title: &'t str) -> Drawing<'t> {
+        let mut drawing = Drawing::of_run(&finding.run, title);
+        drawing.run.also_wrong = finding.steps_between();
+        Drawing { explanation: finding.explanation(Style::default()), ..drawing }
     }
 
     /// Writes the files that were asked for.

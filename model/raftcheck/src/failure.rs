@@ -33,6 +33,8 @@ pub(crate) enum Failure {
     Bounds(String),
     #[error("the argument {name:?} has no effect with --driver")]
     ConfigWithDriver { name: String },
+    #[error("a driver is one argument, and these are several: {words}")]
+    UnquotedDriver { words: String },
     #[error(transparent)]
     Driver(DriverError),
     #[error("{} is a run of a driver's Raft", path.display())]
@@ -151,6 +153,9 @@ impl Failure {
             Failure::Bounds(_) => "`raftcheck check --help` lists the bounds; nothing was explored",
             Failure::ConfigWithDriver { .. } => {
                 "put the whole command in quotes, and name a file of bounds with --bounds"
+            }
+            Failure::UnquotedDriver { .. } => {
+                "put the whole command in quotes: raftcheck hunt \"python3 driver.py\""
             }
             Failure::NoDriver { .. } => "add --driver \"COMMAND\", as for the check that found it",
             Failure::OtherRun { .. } => {

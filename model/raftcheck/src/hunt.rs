@@ -21,15 +21,16 @@ use serde::Serialize;
 
 use crate::args::HuntArgs;
 use crate::counterexample::Traces;
-use crate::failure::{Failure, read};
-use crate::scripts;
+use crate::failure::Failure;
 use crate::suite::{Case, Suite, digest};
+use crate::{known, scripts};
 
 pub(crate) fn run(args: &HuntArgs) -> Result<Exit, Failure> {
+    let driver = args.driver()?;
     let traces = Traces::open(args.traces.as_deref())?;
-    let options = options(args, &traces)?;
-    let ((mut out, json), junit) = (args.json.open()?, args.part.junit.open()?);
-    let pipe = Pipe::new(&args.driver).timeout(args.driver_timeout);
+    let options = options(args, driver, &traces)?;
+    let (mut out, json, junit) = args.part.junit.open_with(&args.json)?;
+    let pipe = Pipe::new(driver).timeout(args.driver_timeout);
     let from = args.from.as_deref().unwrap_or(Path::new("--servers"));
     let report = watch(&pipe, &options).map_err(|error| scripts::failure(from, error))?;
 
@@ -41,7 +42,7 @@ pub(crate) fn run(args: &HuntArgs) -> Result<Exit, Failure> {
     let suite = suite(&report, &options);
     let results = suite.beside(Json::of(&report, &paths), args.part.shard);
     let written = json.write(&results).and(junit.write(&suite));
-    print(&mut out, &report, &paths, args);
+    print(&mut out, &report, &paths, driver);
     if let Some(excuse) = traces.excuse().filter(|_| report.exit() == Exit::Violated) {
         complain(excuse);
     }
@@ -51,7 +52,7 @@ pub(crate) fn run(args: &HuntArgs) -> Result<Exit, Failure> {
     Ok(report.exit())
 }
 
-fn options(args: &HuntArgs, traces: &Traces) -> Result<Options, Failure> {
+fn options(args: &HuntArgs, driver: &str, traces: &Traces) -> Result<Options, Failure> {
     let mut options = Options::default();
     options.time = args.time;
     options.seed = args.seed.unwrap_or_else(|| RandomState::new().hash_one(0) % 1_000_000);
@@ -63,9 +64,8 @@ fn options(args: &HuntArgs, traces: &Traces) -> Result<Options, Failure> {
     if !args.servers.is_empty() {
         options.servers.clone_from(&args.servers);
     }
-    let known = args.known.as_deref().map(read).transpose()?.unwrap_or_default();
-    let names = known.lines().map(str::trim).filter(|it| !it.is_empty() && !it.starts_with('#'));
-    options.known = names.map(str::to_owned).collect();
+    let known = args.known.as_deref().map(|path| known::read_for(path, driver));
+    options.known = known.transpose()?.unwrap_or_default();
     Ok(options)
 }
 
@@ -91,16 +91,23 @@ fn watch(pipe: &Pipe, options: &Options) -> Result<Report, raft_hunt::Error> {
         }
         let (steps, (progress, announced)) =
             (control.progress.transitions.load(Ordering::Relaxed), &mut *lock());
-        progress
-            .show(format_args!("hunt  {} steps  {} found", count(steps), announced.len()), None);
+        if steps == 0 {
+            progress.show("hunt  waits for the drivers to start", None);
+        } else {
+            progress.show(
+                format_args!("hunt  {} steps  {} found", count(steps), announced.len()),
+                None,
+            );
+        }
     };
+    let driver = pipe.stopped_by(&control);
     let report =
-        watched(INTERVAL, show, || raft_hunt::hunt_with(pipe, options, &control, &announce));
+        watched(INTERVAL, show, || raft_hunt::hunt_with(&driver, options, &control, &announce));
     lock().0.clear();
     report
 }
 
-fn print(out: &mut Output, report: &Report, paths: &[Option<&Path>], args: &HuntArgs) {
+fn print(out: &mut Output, report: &Report, paths: &[Option<&Path>], driver: &str) {
     let style = Style { width: terminal_width(), colours: out.has_colours() };
     if !report.about.name.is_empty() {
         writeln!(out, "{}\n", wrap(&report.about.name, ""));
@@ -113,7 +120,7 @@ fn print(out: &mut Output, report: &Report, paths: &[Option<&Path>], args: &Hunt
             finding.show(style)
         );
         if let Some(path) = path {
-            let (path, driver) = (shell_word(&path.to_string_lossy()), shell_word(&args.driver));
+            let (path, driver) = (shell_word(&path.to_string_lossy()), shell_word(driver));
             writeln!(out, "Go on with\n    raftcheck replay {path} --driver {driver}\n");
         }
     }
@@ -135,7 +142,8 @@ fn suite(report: &Report, options: &Options) -> Suite {
         _ if report.error.is_some() => (Exit::Incomplete, "the driver has failed"),
         Exit::Fine | Exit::Violated => (Exit::Fine, "it has come to its end"),
         Exit::Vacuous => (Exit::Vacuous, "no run got anywhere"),
-        other => (other, "it was stopped early"),
+        other if report.was_stopped => (other, "it was stopped early"),
+        other => (other, "its time was too short"),
     };
     let hunt = Case::new("the hunt", exit, message, report.conclusion(Style::default()));
     let complete = report.searches.iter().filter(|it| it.end == End::Complete).count() as u64;
@@ -170,6 +178,7 @@ struct Json<'r> {
     seconds: f64,
     requests: u64,
     findings: Vec<FindingJson<'r>>,
+    known_not_found: &'r [String],
     searches: &'r [Search],
     long_runs: &'r Reach,
     without_effect: &'r [&'static str],
@@ -184,6 +193,7 @@ struct FindingJson<'r> {
     harm: Harm,
     seconds: f64,
     cause: BreachJson<'r>,
+    between: Vec<BreachJson<'r>>,
     effect: Option<BreachJson<'r>>,
     needs: Disorder,
     script: String,
@@ -210,6 +220,7 @@ impl<'r> Json<'r> {
             harm: it.harm(),
             seconds: it.found_after.as_secs_f64(),
             cause: breach(&it.cause),
+            between: it.between.iter().map(breach).collect(),
             effect: it.effect.as_ref().map(breach),
             needs: it.disorder,
             script: it.script.to_string(),
@@ -225,6 +236,7 @@ impl<'r> Json<'r> {
             seconds: report.time.as_secs_f64(),
             requests: report.requests,
             findings: report.findings.iter().zip(paths.iter().copied()).map(finding).collect(),
+            known_not_found: &report.known_not_found,
             searches: &report.searches,
             long_runs: &report.reach,
             without_effect: &report.without_effect,

@@ -1,4 +1,4 @@
-//! `raftcheck init`: writes a driver with a toy Raft, the library of its language, and a test.
+//! `raftcheck init`: writes a driver with a toy Raft, the library of its language, a test, and the manual.
 
 use raft_cli::file::{FileError, write_new};
 use raft_cli::options::shell_word;
@@ -10,6 +10,9 @@ use crate::failure::{Failure, print};
 
 /// Each file: its language, its name, and its content. `build.rs` has their sources.
 const FILES: &[(Language, &str, &str)] = include!(concat!(env!("OUT_DIR"), "/starters.rs"));
+
+/// The pages of the manual, each with its name. Who has installed only the program has no other copy.
+const PAGES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 
 /// What a user needs to know of the files of a language.
 struct Starter {
@@ -50,12 +53,20 @@ fn starter(language: Language) -> Starter {
 }
 
 pub(crate) fn run(args: &InitArgs) -> Result<Exit, Failure> {
-    let files = FILES.iter().filter(|(language, ..)| *language == args.language);
-    let files = files.map(|(_, name, text)| (args.folder.join(name), text));
-    // Within a project of the user's, its own .gitignore stays.
+    let overview = overview(args.language);
+    let readme = format!(
+        "# A Raft under raftcheck\n\n{overview}\n\
+         Begin with [the guide](docs/your-own-raft.md). Links of the manual that leave `docs` lead into the repository\n\
+         of checked-raft. The files that `raftcheck init` has written are under the MIT licence or Apache-2.0, as you like.\n"
+    );
+    let sources = FILES.iter().filter(|it| it.0 == args.language).map(|it| (it.1, it.2));
+    // Within a project of the user's, its own .gitignore and its own pages stay.
     let is_there = |path: &std::path::Path| path.symlink_metadata().is_ok();
-    let files: Vec<_> =
-        files.filter(|(path, _)| !(path.ends_with(".gitignore") && is_there(path))).collect();
+    let pages = PAGES.iter().copied().chain([("README.md", readme.as_str())]);
+    let files = sources.map(|it| (it, it.0 == ".gitignore")).chain(pages.map(|it| (it, true)));
+    let files = files.map(|((name, text), gives_way)| (args.folder.join(name), text, gives_way));
+    let files = files.filter(|(path, _, gives_way)| !(*gives_way && is_there(path)));
+    let files: Vec<_> = files.map(|(path, text, _)| (path, text)).collect();
     let folders = files.iter().flat_map(|(path, _)| path.ancestors().skip(1));
     let mut needed =
         files.iter().map(|(path, _)| path.as_path()).chain(folders.filter(|it| !it.is_dir()));
@@ -68,24 +79,32 @@ pub(crate) fn run(args: &InitArgs) -> Result<Exit, Failure> {
             .map_err(|source| FileError::Write { path: folder.to_owned(), source })?;
         write_new(path, text.as_bytes())?;
     }
-    let Starter { toy, driver, library, test, hunt } = starter(args.language);
     let folder = printable_line(&shell_word(&args.folder.to_string_lossy()));
-    let width = [toy, driver, library].map(str::len).into_iter().max().unwrap_or(0);
+    let test = starter(args.language).test;
     print(&format!(
-        "\
-Written to {folder}:
+        "Written to {folder}:\n\n{overview}\nBegin with:\n\n    cd {folder} && {test}\n"
+    ))
+}
+
+/// Returns what the files are for. It reads well in a terminal and as Markdown.
+fn overview(language: Language) -> String {
+    let Starter { toy, driver, library, test, hunt } = starter(language);
+    let width = [toy, driver, library].map(str::len).into_iter().max().unwrap_or(0);
+    format!(
+        "    \
     {toy:width$}  a small Raft; put yours in its place
     {driver:width$}  its driver
     {library:width$}  the library for drivers
+    {docs:width$}  the manual
 
-Its test is a short hunt for bugs:
-    cd {folder} && {test}
+Its test, `{test}`, is a short hunt for bugs.
 To see it fail, delete the line with \"before the vote leaves\" in {toy}.
-
 A whole hunt takes a minute:
+
     {hunt}
-"
-    ))
+",
+        docs = "docs"
+    )
 }
 
 #[cfg(test)]

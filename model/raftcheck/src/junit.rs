@@ -6,10 +6,13 @@ use std::path::{Path, PathBuf};
 
 use itertools::Itertools as _;
 use raft_cli::file::{Destination, FileError};
+use raft_cli::json::{JsonArgs, JsonFile};
+use raft_cli::output::Output;
 use raft_support::html::escape;
 use raft_support::printable::{printable, printable_line};
 use raft_view::exit_code::Exit;
 
+use crate::failure::{Failure, refuse_without_effect};
 use crate::suite::{Case, Suite};
 
 /// The beginning of every file.
@@ -19,7 +22,7 @@ const HEAD: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=
 pub(crate) struct JunitArgs {
     #[arg(long = "junit", value_name = "FILE", id = "junit")]
     #[arg(
-        help = "Write the results to a file as JUnit XML; only an earlier file of this kind is replaced"
+        help = "Write the results to a file as JUnit XML; only an earlier file of this kind is replaced. - is standard output"
     )]
     path: Option<PathBuf>,
 }
@@ -28,9 +31,19 @@ pub(crate) struct JunitArgs {
 pub(crate) struct JunitFile(Option<Destination>);
 
 impl JunitArgs {
+    /// Opens this file and that of `--json`. Also returns the output for people.
+    pub(crate) fn open_with(
+        &self,
+        json: &JsonArgs,
+    ) -> Result<(Output, JsonFile, JunitFile), Failure> {
+        let (out, json) = json.open()?;
+        let (out, junit) = self.open(out)?;
+        Ok((out, json, junit))
+    }
+
     /// Checks before the work begins that the results can be written. It removes earlier ones, which a CI system
-    /// would show if this command failed.
-    pub(crate) fn open(&self) -> Result<JunitFile, FileError> {
+    /// would show if this command failed. If they go to standard output, the text for people leaves it.
+    pub(crate) fn open(&self, out: Output) -> Result<(Output, JunitFile), Failure> {
         let open = |path: &Path| {
             if is_earlier(path) {
                 let failed = |source| FileError::Write { path: path.to_owned(), source };
@@ -38,7 +51,16 @@ impl JunitArgs {
             }
             Destination::new(path, false)
         };
-        self.path.as_deref().map(open).transpose().map(JunitFile)
+        let file = self.path.as_deref().map(open).transpose()?;
+        if !file.as_ref().is_some_and(Destination::is_stdout) {
+            return Ok((out, JunitFile(file)));
+        }
+        refuse_without_effect(
+            !out.is_stdout(),
+            "--junit -",
+            "beside another file on standard output",
+        )?;
+        Ok((Output::stderr(), JunitFile(file)))
     }
 }
 
@@ -65,16 +87,14 @@ fn element(case: &Case) -> Option<&'static str> {
 }
 
 fn xml(suite: &Suite) -> String {
-    // XML has no way to write the last two characters of the first plane.
-    let text = |text: &str| escape(text).replace(['\u{fffe}', '\u{ffff}'], "\u{fffd}");
-    let line = |line: &str| text(&printable_line(line));
+    let line = |line: &str| escape(&printable_line(line));
     let command = line(&suite.command);
     let case = |case: &Case| {
         let (name, message) = (line(&case.name), line(&case.message));
         let inner = match element(case) {
             None => format!("<system-out>{message}</system-out>"),
             Some(it) => {
-                format!("<{it} message=\"{message}\">{}</{it}>", text(&printable(&case.details)))
+                format!("<{it} message=\"{message}\">{}</{it}>", escape(&printable(&case.details)))
             }
         };
         format!(

@@ -23,9 +23,9 @@ use crate::suite::{Case, Suite, digest};
 pub(crate) fn run(args: &LabArgs) -> Result<Exit, Failure> {
     let files = destinations(args)?;
     let has_stdout = files.iter().flatten().any(Destination::is_stdout);
-    let mut out = if has_stdout { Output::stderr() } else { Output::stdout() };
+    let out = if has_stdout { Output::stderr() } else { Output::stdout() };
     let [test, log, page, json] = files;
-    let (junit, began) = (args.part.junit.open()?, Instant::now());
+    let ((mut out, junit), began) = (args.part.junit.open(out)?, Instant::now());
     let class = args.skeleton.as_ref().map(|it| Class::new(&args.folder, it)).transpose()?;
     let (all, solutions) = if let Some(class) = &class {
         class.solutions().unzip()

@@ -19,7 +19,7 @@ use crate::suite::{Case, Part, Suite};
 const LARGEST: u64 = 256 << 20;
 
 pub(crate) fn run(args: &MergeArgs) -> Result<Exit, Failure> {
-    let ((mut out, json), junit) = (args.json.open()?, args.junit.open()?);
+    let (mut out, json, junit) = args.junit.open_with(&args.json)?;
     let suite = merge(&args.files)?;
     let mut results = serde_json::json!(suite);
     results["exit_code"] = suite.exit().code().into();
@@ -36,13 +36,11 @@ fn read(path: &Path) -> Result<(Shard, Suite), Failure> {
         shard: Part,
     }
     let failed = |source| Failure::Read { path: path.to_owned(), source };
-    if path.metadata().map_err(failed)?.len() > LARGEST {
-        return Err(Failure::unusable(path, &"the results of a shard have at most 256 MiB"));
-    }
+    let text = raft_cli::text::read_at_most(path, LARGEST).map_err(failed)?;
     let other = |reason: String| {
         Failure::unusable(path, &format!("this is not what --shard with --json writes: {reason}"))
     };
-    let results = serde_json::from_slice(&std::fs::read(path).map_err(failed)?);
+    let results = serde_json::from_str(&text);
     let Results { shard: Part { part, suite } } = results.map_err(|it| other(it.to_string()))?;
     // Only a class can have fewer cases than shards.
     if suite.cases.is_empty() && suite.command != "lab" {

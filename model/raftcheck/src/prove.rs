@@ -1,7 +1,8 @@
 //! `raftcheck prove`: lets Lean check the proof in `specs/proof`.
 //!
 //! Lean works on a copy of the sources, so that nothing of an earlier build counts. Its exit code is not enough: it
-//! accepts `sorry` and new axioms. So a second file states the theorems again, and asks what they rest on.
+//! accepts `sorry` and new axioms. So the [statement](crate::statement) of this program is put into the copy. It
+//! states the theorems again, and asks what they rest on.
 
 use std::fs::{self, File};
 use std::io;
@@ -21,7 +22,8 @@ use raft_view::exit_code::Exit;
 use raft_view::obligations::Obligation;
 
 use crate::args::ProveArgs;
-use crate::failure::Failure;
+use crate::failure::{Failure, print};
+use crate::statement;
 
 /// The theorems, and what each says.
 const THEOREMS: [(&str, &str); 3] = [
@@ -32,14 +34,6 @@ const THEOREMS: [(&str, &str); 3] = [
 
 /// The axioms of Lean's own logic.
 const AXIOMS: [&str; 3] = ["propext", "Classical.choice", "Quot.sound"];
-
-const STATEMENTS: &str = "\
-import Raft
-open Raft
-example : ∀ r : Run (fun _ => True), r.ElectionSafety ∧ r.LeaderAppendOnly ∧ r.LogMatching
-  ∧ r.LeaderCompleteness ∧ r.StateMachineSafety ∧ r.LinearizableReads ∧ r.CommitsAreReal := safe
-example : ∀ o : Obligation, ∃ r : Run (· ≠ o), ¬r.Safe := each_is_needed
-";
 
 /// The most lines of Lean's output that are shown.
 const MOST_LINES: usize = 60;
@@ -55,13 +49,15 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
     let toolchain = fs::read_to_string(args.proof.join("lean-toolchain"));
     let toolchain = toolchain.map_err(|_| Failure::NoProof { folder: args.proof.clone() })?;
     let version = toolchain.trim().rsplit(":v").next().unwrap_or_default();
+    let differences = statement::differences(&args.proof);
+    if !differences.is_empty() {
+        return another_statement(&args.proof, &differences);
+    }
     let failed = |source| FileError::Write { path: std::env::temp_dir(), source };
     let copy = tempfile::tempdir().map_err(failed)?;
-    let questions = THEOREMS.map(|(name, _)| format!("#print axioms Raft.{name}\n")).concat();
     copy_sources(&args.proof, copy.path())
         .map_err(|source| Failure::Read { path: args.proof.clone(), source })?;
-    fs::write(copy.path().join("Check.lean"), format!("{STATEMENTS}{questions}"))
-        .map_err(failed)?;
+    statement::write(copy.path()).map_err(failed)?;
 
     let (began, interrupt) = (Instant::now(), Interrupt::listen());
     let lean = Lean { args, folder: copy.path(), version, began, interrupt };
@@ -93,6 +89,17 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
     };
     out.finish()?;
     Ok(exit)
+}
+
+fn another_statement(folder: &Path, differences: &[&str]) -> Result<Exit, Failure> {
+    let sentence = format!(
+        "NOT PROVED: the statement in {} is not the one that this program was built with. These files are missing \
+         or differ: {}. If you have changed the statement, build the program from the same sources: \
+         `cargo run --release -- prove`.",
+        folder.display(),
+        differences.join(", ")
+    );
+    print(&format!("{}\n", wrap(&sentence, ""))).map(|_| Exit::Violated)
 }
 
 /// Copies a folder without its hidden files, which are what Lean has built.
@@ -155,7 +162,7 @@ impl Lean<'_> {
 /// Checks Lean's answers to `#print axioms`.
 fn only_usual_axioms(output: String) -> Result<(), NotProved> {
     let is_sound = |(name, _): &(&str, &str)| {
-        let answer = output.split_once(&format!("'Raft.{name}' depends on axioms: ["));
+        let answer = output.split_once(&format!("'Check.{name}' depends on axioms: ["));
         let axioms = answer.and_then(|(_, rest)| rest.split_once(']'));
         axioms.is_some_and(|(axioms, _)| axioms.split(',').all(|it| AXIOMS.contains(&it.trim())))
     };
@@ -188,7 +195,7 @@ mod tests {
     use super::*;
 
     fn answers(of_safe: &str) -> String {
-        let answer = |name, axioms| format!("'Raft.{name}' depends on axioms: [{axioms}]\n");
+        let answer = |name, axioms| format!("'Check.{name}' depends on axioms: [{axioms}]\n");
         answer("safe", of_safe)
             + &answer("not_vacuous", "propext")
             + &answer("each_is_needed", "propext")

@@ -121,10 +121,7 @@ fn by_script(
         writeln!(out, "{}", wrap(reason, ""));
         return Ok(Exit::Incomplete);
     };
-    let title = worst.headline();
-    Drawing::of_run(&worst.run, &title)
-        .explained(worst.explanation(Style::default()))
-        .write(files)?;
+    Drawing::of_finding(worst, &worst.headline()).write(files)?;
     let shown = replay
         .findings
         .iter()

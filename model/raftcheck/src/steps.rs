@@ -51,7 +51,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &StepsArgs) -> Result<Exit, Failu
     let all = mutants::all();
     let mutant = args.mutant.as_deref().map(|id| crate::mutants::find(&all, id)).transpose()?;
     let (catalog, traces) = (Catalog::open(folder)?, Traces::open(args.traces.as_deref())?);
-    let ((mut out, json), junit) = (args.json.open()?, args.part.junit.open()?);
+    let (mut out, json, junit) = args.part.junit.open_with(&args.json)?;
     let interrupt = Interrupt::listen();
     let steps = Steps::check(args, mutant, &interrupt)?;
     let suite = steps.suite(args, mutant)?;

@@ -7,17 +7,27 @@ use raft_cli::json::JsonArgs;
 use raft_cli::options::{ThreadsArgs, positive_duration};
 
 use super::shards::ShardArgs;
+use crate::failure::Failure;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 nothing new was found, 1 something was, 2 wrong usage or driver, 5 vacuous, 6 interrupted.
-docs/hunt.md is the manual.")]
+Exit codes: 0 nothing new was found, 1 something was, 2 wrong usage or driver, 5 vacuous,
+6 interrupted, or next to nothing was tried.
+docs/hunt.md is the manual; `raftcheck init` writes a copy.")]
 pub(crate) struct HuntArgs {
     /// A shell command that runs servers of your Raft, and speaks docs/driver-protocol.md
-    #[arg(value_name = "DRIVER")]
-    pub(crate) driver: String,
+    #[arg(value_name = "DRIVER", required_unless_present = "named_driver")]
+    driver: Option<String>,
 
-    /// The time for the hunt, for example 90s or 10m; a number alone is seconds
+    /// The words of a command without quotes
+    #[arg(hide = true, trailing_var_arg = true)]
+    unquoted: Vec<String>,
+
+    /// The same as DRIVER, as `check` and `replay` take it
+    #[arg(long = "driver", value_name = "COMMAND")]
+    named_driver: Option<String>,
+
+    /// The time for the hunt after the drivers have started, for example 90s or 10m; a number alone is seconds
     #[arg(long, alias = "time-limit", value_name = "TIME", value_parser = positive_duration, default_value = "60s")]
     pub(crate) time: Duration,
 
@@ -57,4 +67,15 @@ pub(crate) struct HuntArgs {
 
     #[command(flatten)]
     pub(crate) part: ShardArgs,
+}
+
+impl HuntArgs {
+    /// Returns the command of the driver.
+    pub(crate) fn driver(&self) -> Result<&str, Failure> {
+        let words = self.named_driver.iter().chain(&self.driver).chain(&self.unquoted);
+        match &words.map(String::as_str).collect::<Vec<_>>()[..] {
+            [command] => Ok(command),
+            words => Err(Failure::UnquotedDriver { words: words.join(" ") }),
+        }
+    }
 }

@@ -19,7 +19,7 @@ pub(crate) struct ShardArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct MergeArgs {
-    /// The --json files of all shards
+    /// The --json files of all shards; - is standard input
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<PathBuf>,
 

@@ -2,10 +2,10 @@
 
 use std::process::Output;
 
-use raft_testing::stdout;
+use raft_testing::{assert_exit, end_with, stdout};
 
 use crate::python::{DRIVER, Python, assert_says};
-use crate::support::raftcheck;
+use crate::support::{raftcheck, start};
 
 const STORED: &str = "raftcheck-traces/hunt-one-vote-per-term.txt";
 
@@ -29,9 +29,16 @@ fn forgetful() -> Python {
     python
 }
 
+/// Hunts in a Raft without a new mistake, for as long as this machine needs to try enough.
+fn hunt_enough(python: &Python, options: &str) -> Output {
+    let mut hunts =
+        [3, 12, 48].into_iter().map(|it| hunt(python, &format!("--time {it} {options}")));
+    hunts.find(|output| output.status.code() != Some(6)).expect("the machine is fast enough")
+}
+
 #[test]
 fn a_right_raft_ends_with_0_and_is_not_said_to_hold() {
-    let output = hunt(&Python::correct(), "--time 3s");
+    let output = hunt_enough(&Python::correct(), "");
     assert_says(&output, 0, &["Long runs:", "NOTHING FOUND in", "(--seed 1 --threads 1)"]);
     assert!(!stdout(&output).contains("HOLDS"));
 }
@@ -57,7 +64,7 @@ fn a_finding_is_announced_stored_replayed_and_can_be_listed_as_known() {
     python.write("known.txt", "# Reported.\r\none-vote-per-term\r\n");
     let known =
         ["1 stored run, of which 1", "Known, and found again: one-vote-per-term", "NOTHING NEW"];
-    assert_says(&hunt(&python, "--time 3s --known known.txt"), 0, &known);
+    assert_says(&hunt_enough(&python, "--known known.txt"), 0, &known);
 }
 
 #[test]
@@ -114,11 +121,83 @@ fn a_driver_can_ask_for_order_and_name_the_voters_of_its_snapshot() {
         r#""role": raft.role,"#,
         r#""role": raft.role, "snapshot": {"index": 0, "term": 0, "voters": self.servers},"#,
     );
-    assert_says(&hunt(&python, "--time 3s"), 0, &["The network keeps the order"]);
+    assert_says(&hunt_enough(&python, ""), 0, &["The network keeps the order"]);
 }
 
 #[test]
 fn a_driver_that_does_not_start_ends_the_hunt_with_2() {
     let output = raftcheck(&["hunt", "exit 3"], Python::correct().path());
     assert_says(&output, 2, &["the driver ended before its greeting"]);
+}
+
+#[test]
+fn a_hunt_that_is_too_short_ends_with_6() {
+    let output = hunt(&forgetful(), "--time 1ms");
+    assert_says(&output, 6, &["INCOMPLETE: next to nothing was tried"]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_signal_ends_the_wait_for_a_driver() {
+    let (output, _) = end_with("INT", start(&["hunt", "sleep 300"], Python::correct().path()));
+    assert_says(&output, 6, &["INCOMPLETE: the hunt was stopped early"]);
+}
+
+#[test]
+fn a_command_needs_quotes_and_may_be_named_as_for_a_check() {
+    let python = Python::correct();
+    let unquoted = raftcheck(&["hunt", "python3", "driver.py", "--bug", "x"], python.path());
+    assert_says(&unquoted, 2, &["python3 driver.py --bug x", "put the whole command in quotes"]);
+    assert_says(&python.run("hunt --time 1ms"), 6, &["next to nothing"]);
+}
+
+#[test]
+fn junit_on_standard_output_is_alone_there() {
+    let python = Python::correct();
+    let xml = stdout(&hunt(&python, "--time 1ms --junit -"));
+    assert!(xml.starts_with("<?xml") && xml.ends_with("</testsuite>\n"), "{xml}");
+    assert_exit(&hunt(&python, "--time 1ms --junit - --json -"), 2);
+}
+
+#[test]
+fn a_long_panic_is_cut_short_and_its_picture_is_well_formed() {
+    let python = Python::at_heartbeat(r#"raise Exception("\uffff" + "x " * 500_000)"#);
+    python.write("run.txt", "n1 election timeout\nn2 <- n1 vote?\nn1 <- n2 vote\n");
+    let output = python.run("replay run.txt --svg run.svg");
+    assert_says(&output, 1, &["bytes are left out"]);
+    assert!(output.stdout.len() < 10_000);
+    let svg = python.read("run.svg");
+    assert!(svg.contains('\u{fffd}') && !svg.contains('\u{ffff}'));
+}
+
+#[test]
+fn another_message_to_a_candidate_is_not_taken_for_a_vote() {
+    let early = "if message[\"term\"] > self.term:\n            self.tell(sender, \"stale\")";
+    let python = Python::with("if message[\"term\"] > self.term:", early);
+    python.write("run.txt", "n1 election timeout\nn2 <- n1 vote?\nn2 CRASH and restart, keeps 0\n");
+    assert_says(&python.run("replay run.txt"), 0, &["nothing is broken"]);
+    let python = python.and("self.tell(sender, \"stale\")\n            self.term,", "self.term,").and(
+        "self.term, self.voted_for = message[\"term\"], None",
+        "self.term, self.voted_for = message[\"term\"], None\n            if message[\"kind\"] == \"vote?\":\n                self.voted_for = sender\n                self.tell(sender, \"vote\")\n                return self.store()",
+    );
+    assert_says(&python.run("replay run.txt"), 1, &["promise-waits-for-disk: vote"]);
+}
+
+#[test]
+fn damage_after_two_mistakes_is_blamed_on_neither_and_both_are_marked() {
+    let python = Python::with(" and last >= self.last()", "")
+        .and("self.term = disk.get(\"term\", 0)", "self.term = 0");
+    let script = "n1 election timeout\nn3 <- n1 vote?\nn3 CRASH and restart\nn1 <- n3 vote\nn2 <- n1 append\n\
+        n1 <- n2 ack\nn3 election timeout\nn3 election timeout\nn2 <- n3 vote? t2\nn3 <- n2 vote\n";
+    python.write("run.txt", script);
+    let output = python.run("replay run.txt --mermaid run.mmd");
+    let headline =
+        "promise-waits-for-disk: vote, then vote-needs-up-to-date-log, then leader-completeness";
+    assert_says(
+        &output,
+        1,
+        &[headline, "> 3 n3 CRASH", "> 9 n2 <- n3 vote?", "X 10 n3 <- n2 vote"],
+    );
+    assert!(!stdout(&output).contains("which breaks"));
+    assert!(python.read("run.mmd").contains("n2: > breaks another obligation"));
 }

@@ -36,3 +36,17 @@ fn the_list_of_ignored_files_of_a_project_stays() {
     assert_says(&raftcheck(&["init", "go", "."], folder.path()), 0, &["go test"]);
     assert_eq!(std::fs::read_to_string(path).unwrap(), "mine");
 }
+
+#[test]
+fn the_pages_that_messages_name_are_written_and_those_of_a_project_stay() {
+    let (folder, path) = folder_with("README.md", "mine");
+    for name in [".", "new"] {
+        assert_says(&raftcheck(&["init", "c", name], folder.path()), 0, &["docs the manual"]);
+    }
+    assert_eq!(std::fs::read_to_string(path).unwrap(), "mine");
+    let read = |name| std::fs::read_to_string(folder.path().join("new").join(name)).unwrap();
+    assert!(read("README.md").contains("make test"));
+    assert!(
+        read("docs/driver-protocol.md").starts_with("# ") && read("docs/hunt.md").starts_with("# ")
+    );
+}

@@ -3,6 +3,7 @@
 use raft_testing::{assert_exit, parse_json, repository, stderr, stdout};
 use tempfile::TempDir;
 
+use crate::python::assert_says;
 use crate::support::raftcheck;
 
 fn run(line: &str) -> std::process::Output {
@@ -82,4 +83,24 @@ fn outside_a_clone_there_is_no_proof() {
     let output = run("prove");
     assert_exit(&output, 2);
     assert!(stderr(&output).contains("--proof"));
+}
+
+#[test]
+#[cfg(unix)]
+fn a_folder_with_another_statement_is_not_proved_and_one_with_other_comments_gets_to_lean() {
+    let says = |old: &str, new: &str| {
+        let folder = TempDir::new().unwrap();
+        let copy = std::process::Command::new("cp")
+            .arg("-R")
+            .args(["specs/proof/Raft", "specs/proof/lean-toolchain"].map(repository))
+            .arg(folder.path())
+            .status();
+        assert!(copy.unwrap().success());
+        let path = folder.path().join("Raft/Safety.lean");
+        std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace(old, new)).unwrap();
+        raftcheck(&["prove", "--proof", ".", "--lake", "no-such-lake"], folder.path())
+    };
+    let weaker = says("def LogMatching := ", "def LogMatching := r = r ∨ ");
+    assert_says(&weaker, 1, &["NOT PROVED", "built with", "differ: Raft/Safety.lean."]);
+    assert_says(&says("-- The five", "-- All five"), 2, &["no-such-lake cannot be started"]);
 }

@@ -7,7 +7,7 @@ use raft_testing::{json, stdout};
 use tempfile::TempDir;
 
 use crate::python::assert_says;
-use crate::support::{SMALL, folder_with, raftcheck};
+use crate::support::{SMALL, command, folder_with, raftcheck};
 
 const STEPS: &str = "steps follower --entries 2 --terms 2";
 
@@ -38,6 +38,19 @@ fn the_shards_of_steps_together_take_the_steps_of_the_whole() {
 #[test]
 fn nothing_holds_while_a_shard_is_missing() {
     assert_says(&run("merge 1.json", two_shards().path()), 6, &["INCOMPLETE", "missing: 2"]);
+}
+
+#[test]
+fn a_shard_is_read_as_windows_saves_it() {
+    let folder = two_shards();
+    let text =
+        |name| format!("\u{feff}{}", std::fs::read_to_string(folder.path().join(name)).unwrap());
+    let utf16: Vec<u8> = text("2.json").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(folder.path().join("1.json"), text("1.json")).unwrap();
+    std::fs::write(folder.path().join("2.json"), utf16).unwrap();
+    let first = std::fs::File::open(folder.path().join("1.json")).unwrap();
+    let merged = command(&["merge", "-", "2.json"], folder.path()).stdin(first).output().unwrap();
+    assert_says(&merged, 0, &["HOLDS"]);
 }
 
 #[test]

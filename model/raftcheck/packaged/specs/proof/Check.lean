@@ -1,0 +1,1 @@
+../../../../../specs/proof/Check.lean
