@@ -28,6 +28,8 @@ raftcheck check election-2 --json -
 raftcheck check no-such-configuration
 raftcheck ask split-vote --json -
 raftcheck check --terms 1 --commands 0 --driver $DRIVER --json -
+raftcheck hunt $FORGETFUL --first --time 5m --seed 1 --threads 1 --shard 1/1 --json -
+raftcheck steps votes --entries 2 --terms 2 --json -
 raftgate simulate --seeds 1 --json -
 raftgate validate no-such-file
 raftd config check node-1.toml
@@ -82,7 +84,16 @@ def fields(value, path):
         yield f"{path}: " + {bool: "boolean", str: "text"}.get(type(value), "number")
 
 
+def write_forgetful_raft(folder):
+    """Writes the Raft in Python without the write of its vote, so that a hunt has a finding to show."""
+    for name in ("driver.py", "raft.py"):
+        text = (HERE.parent / "model/driver/python" / name).read_text()
+        pathlib.Path(folder, name).write_text(re.sub(".*before the vote leaves", "", text))
+    os.environ["FORGETFUL"] = "python3 -B driver.py"
+
+
 def calls(programs, cluster):
+    write_forgetful_raft(cluster.folder)
     servers = ["--servers", ",".join(f"http://{cluster.client(server)}" for server in FOUNDERS)]
     wait_for("a good status", lambda: run(programs, ["raftctl", "status", *servers]).returncode == 0)
     for call in CALLS.splitlines():
