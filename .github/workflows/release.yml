@@ -1,4 +1,4 @@
-# Every night: the programs can be packaged and installed, and keep what the releases had. A tag such as v0.1.2 also
+# Every night: the programs can be packaged and installed, and keep what the releases had. A tag such as v0.1.3 also
 # makes a draft of a release, with the wheels and archives.
 name: release
 
@@ -22,11 +22,14 @@ jobs:
         step: [api, crates, install, mpi, packages, upgrade, wheel]
     env:
       STEP: ${{ matrix.step }}
+      # A later Rust has new warnings, which are errors here, and another format of rustdoc's JSON.
+      RUSTUP_TOOLCHAIN: 1.95.0
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
           persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy
       - if: ${{ matrix.step == 'packages' }}
         run: sudo apt-get update && sudo apt-get install --yes debootstrap systemd-container
       - if: ${{ matrix.step == 'mpi' }}

@@ -5,9 +5,11 @@ package raftdriver_test
 import (
 	"encoding/json"
 	"fmt"
+	"go/version"
 	"log"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -148,8 +150,11 @@ func first(inputs ...string) string {
 func expect(t *testing.T, mode, requests string, texts ...string) {
 	t.Helper()
 	driver := exec.CommandContext(t.Context(), os.Args[0])
-	// The timers are those of a module for an old version of Go.
-	driver.Env = append(os.Environ(), "PUPPET="+mode, "GODEBUG=asynctimerchan=1")
+	driver.Env = append(os.Environ(), "PUPPET="+mode)
+	// The timers are those of a module for an old version of Go, as long as Go has them.
+	if version.Compare(runtime.Version(), "go1.27") < 0 && version.IsValid(runtime.Version()) {
+		driver.Env = append(driver.Env, "GODEBUG=asynctimerchan=1")
+	}
 	driver.Stdin = strings.NewReader(requests)
 	out, err := driver.Output()
 	var got string
