@@ -17,6 +17,7 @@ pub(crate) const FEWEST_STEPS: u64 = 1000;
 /// The result of a hunt. Its [`Display`](std::fmt::Display) is what `raftcheck hunt` prints.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Report {
     /// What the driver says about itself.
     pub about: About,

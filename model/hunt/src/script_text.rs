@@ -33,9 +33,9 @@ pub(crate) fn paragraphs(text: &str) -> Vec<Paragraph> {
             add(action(row, bars));
             (is_in_row, open.has_table) = (true, true);
         } else if follows_row && whole.starts_with(char::is_whitespace) && whole.contains(" |") {
-            let (rest, row) = (action(whole, bars), open.statements.last_mut());
-            row.into_iter()
-                .for_each(|row| row.text = single_blanks(&format!("{} {rest}", row.text)));
+            if let Some(row) = open.statements.last_mut() {
+                row.text = single_blanks(&format!("{} {}", row.text, action(whole, bars)));
+            }
             is_in_row = true;
         } else if !whole.trim_start().starts_with('#') {
             add(single_blanks(whole));

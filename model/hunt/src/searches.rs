@@ -115,9 +115,9 @@ pub(crate) fn run<'h>(
         let look = || stop_at_limit(&control, board, began.elapsed());
         let lender = Lender::new(driver, board, hunter.hosts.exchange([]));
         let search = || check_suspecting(&lender, &bounds, &options, &control, suspicion);
-        let searched = watched(Duration::from_millis(50), look, search);
+        let result = watched(Duration::from_millis(50), look, search);
         hunter.hosts.exchange(lender.end());
-        let Ok((report, suspect)) = searched else { break };
+        let Ok((report, suspect)) = result else { break };
         hunter.hosts.requests += report.requests;
         let except = options.except.iter().collect();
         let was_suspect = suspect.is_some();

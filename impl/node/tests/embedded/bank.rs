@@ -62,7 +62,7 @@ impl Bank {
     }
 
     /// Returns the state machine of a server that starts: it has only what is on its disk.
-    pub(crate) fn reopened(&self) -> Box<Bank> {
+    pub(crate) fn reopened(&self) -> Box<dyn StateMachine> {
         let mut shared = self.lock();
         (shared.memory, shared.calls_after_failure) = (shared.disk, None);
         Box::new(self.clone())

@@ -90,7 +90,7 @@ fn a_failed_sync_is_not_repeated() {
     for failure in BOTH {
         let (cluster, leader) = warm(false);
         assert_survives(cluster, leader, (Call::Sync, failure), |it| {
-            it.handle(leader).sync_state()
+            it.handle(leader).sync_state();
         });
     }
 }
