@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -214,7 +215,7 @@ pub struct NodeHandle {
     members: watch::Receiver<Members>,
     pub(crate) monitor: SharedMonitor,
     /// What waits for the end of the node when it is dropped. That has to be after `requests`.
-    pub(crate) owner: Option<Arc<dyn Debug + Send + Sync>>,
+    pub(crate) owner: Option<Arc<dyn Debug + Send + Sync + RefUnwindSafe>>,
 }
 
 impl NodeHandle {
