@@ -18,8 +18,8 @@ const PROVED: &str = "Proved without bounds: servers that keep the obligations o
     have the five properties of Figure 3 and linearizable reads (`raftcheck prove` checks that, with Lean).";
 
 const TRUSTED: &str = "Trusted: that larger states and other mixes of features behave like these; that \
-    messages are not forged and a disk keeps its writes whole and in order; the code around raft-core; \
-    Lean, the compiler and this checker.";
+    messages are not forged, a vote reaches only its addressee, and a disk keeps its writes whole and in \
+    order; the code around raft-core; Lean, the compiler and this checker.";
 
 pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
     let (of_steps, of_clusters) = (StepsArgs::default(), CheckArgs::default());
