@@ -11,7 +11,7 @@ use std::fmt;
 use itertools::Itertools as _;
 use raft_core::{Entry, Index, Membership, Payload};
 use raft_view::obligations::whole_log::up_to;
-use raft_view::obligations::{Body, Obligation as O, Outgoing, ServerStep};
+use raft_view::obligations::{Body, Clause, Obligation as O, Outgoing, ServerStep};
 use raft_view::{Progress, Role};
 use serde::Serialize;
 
@@ -129,10 +129,12 @@ struct Judged<'j> {
 }
 
 impl Judged<'_> {
-    fn at(&self, obligation: O, rule: &'static str, clause: &str, places: Vec<Change>) -> Cause {
-        let text = clause
-            .replacen("its ", "it's ", usize::from(clause.starts_with("its ")))
-            .replacen("it", &format!("S{}", self.step.server), 1);
+    /// Returns the name of the server that takes the step.
+    fn name(&self) -> String {
+        format!("S{}", self.step.server)
+    }
+
+    fn at(&self, obligation: O, rule: &'static str, text: String, places: Vec<Change>) -> Cause {
         let sentence = raft_hunt::Check::from(obligation).sentence();
         let place = places.first().map(|it| it.place.clone()).unwrap_or_default();
         Cause {
@@ -194,10 +196,10 @@ impl Judged<'_> {
         JUDGED.iter().enumerate().find_map(|(place, &(obligation, rule, things))| {
             let is_apart = obligation == O::OneVotePerTerm && !self.minds_votes();
             let is_apart = is_apart || (obligation == O::CommitInOwnTerm && self.all_have_commit());
-            let clause = step.keeps(obligation).err().filter(|it| {
-                !is_apart && (self.sees_logs || place < 4 || it.contains("does not lead"))
+            let clause = step.judge(obligation).err().filter(|it| {
+                !is_apart && (self.sees_logs || place < 4 || *it == Clause::SendsWithoutLeading)
             })?;
-            let (rule, things) = if clause.contains("match index") {
+            let (rule, things) = if clause == Clause::OverstatesMatch {
                 ("match-index", OF_A_MATCH)
             } else {
                 (rule, things)
@@ -214,12 +216,12 @@ impl Judged<'_> {
                     .map(|term| format!(". The reply is to a request of term {term}"))
                     .unwrap_or_default(),
             };
-            let is_harmless = clause.contains("prefix neither") && self.keeps_stale_entries();
+            let is_harmless = clause == Clause::MixesLogs && self.keeps_stale_entries();
             // A timer may have cleared the vote, before a correct handler gives it again.
             let votes = self.record.changes.get("vote").filter(|_| obligation == O::OneVotePerTerm);
             let places = votes.map_or_else(|| self.places(things), |it| it[..1].to_vec());
-            let text = format!("{clause}{detail}");
-            Some(Cause { is_harmless, ..self.at(obligation, rule, &text, places) })
+            let text = clause.about(&self.name()) + &detail;
+            Some(Cause { is_harmless, ..self.at(obligation, rule, text, places) })
         })
     }
 
@@ -309,9 +311,10 @@ impl Judged<'_> {
 
     fn stays_behind(&self) -> Option<Cause> {
         let (of, term) = (self.record.request.as_ref()?.term?, self.record.term);
-        let clause = format!("it accepts a request of term {of}, and stays in term {term}");
+        let text =
+            format!("{} accepts a request of term {of}, and stays in term {term}", self.name());
         (self.seen.answer.is_some() && of > term)
-            .then(|| self.at(O::TermNeverFalls, "higher-term", &clause, self.places(&[])))
+            .then(|| self.at(O::TermNeverFalls, "higher-term", text, self.places(&[])))
     }
 
     /// A second vote in a term shows that the first was lost. Returns the step that has lost it.
@@ -336,9 +339,12 @@ impl Judged<'_> {
             return Some(loser.undoes(voter, "vote", "persist-vote"));
         }
         let (term, shown) = (loser.record.term, loser.record.voted_for?);
-        let clause =
-            format!("it has voted for S{} in term {term}, but votedFor is {shown}", first.0 - 1);
-        Some(loser.at(O::OneVotePerTerm, "keep-vote", &clause, loser.places(&["vote", "term"])))
+        let text = format!(
+            "{} has voted for S{} in term {term}, but votedFor is {shown}",
+            loser.name(),
+            first.0 - 1
+        );
+        Some(loser.at(O::OneVotePerTerm, "keep-vote", text, loser.places(&["vote", "term"])))
     }
 
     /// A leader reads its log at `nextIndex`. One that is wrong within the log only costs time.
@@ -351,8 +357,9 @@ impl Judged<'_> {
             u64::from(least && self.record.snapshot.index == 0 && self.damage == Damage::Panic);
         let (peer, next) = (self.record.next_index.iter().enumerate())
             .find(|it| it.0 != self.step.server && !(least..=end(self) + 1).contains(it.1))?;
-        let clause = format!(
-            "it leads with nextIndex {next} for S{peer}, and its log ends at index {}",
+        let text = format!(
+            "{} leads with nextIndex {next} for S{peer}, and its log ends at index {}",
+            self.name(),
             end(self)
         );
         let own = self.played.steps.iter().filter(|it| it.0.server == self.step.server);
@@ -364,7 +371,7 @@ impl Judged<'_> {
         (is_read && self.sees_logs && self.record.leads).then(|| {
             self.wrong_hint(past, *next).unwrap_or_else(|| {
                 let places = self.places(&["next", "role", "leads"]);
-                self.at(O::LeaderSendsItsLog, "send-from-log", &clause, places)
+                self.at(O::LeaderSendsItsLog, "send-from-log", text, places)
             })
         })
     }
@@ -387,10 +394,11 @@ impl Judged<'_> {
                 && (*hint..=hint.saturating_add(1)).contains(&next)
                 && !is_length(*hint)
         })?;
-        let clause = format!(
-            "it refuses with {name} {hint}. Its leader follows that out of its own log, in {place}"
+        let text = format!(
+            "{} refuses with {name} {hint}. Its leader follows that out of its own log, in {place}",
+            handler.name()
         );
-        Some(handler.at(O::LeaderSendsItsLog, "send-from-log", &clause, handler.places(&[])))
+        Some(handler.at(O::LeaderSendsItsLog, "send-from-log", text, handler.places(&[])))
     }
 
     /// Returns the step that has made the reply of this one.
@@ -410,15 +418,18 @@ impl Judged<'_> {
         let moves = |it: &&Judged<'_>| it.seen.before.snapshot != it.seen.after.snapshot;
         let is_crash = |it: &&Judged<'_>| it.step.what == StepKind::Crash;
         let writer = own.rev().find(|it| is_crash(it) || moves(it))?;
-        let clause =
-            format!("it keeps no data of its snapshot, and sends none at step {}", self.number);
+        let text = format!(
+            "{} keeps no data of its snapshot, and sends none at step {}",
+            writer.name(),
+            self.number
+        );
         // A sender that has had data before is right.
         let has_sent =
             past.iter().flat_map(|it| &it.record.sent).any(|it| it.is_snapshot() && !it.lacks_data);
         let sender =
             Change::at(&sent.place).into_iter().filter(|_| !has_sent && !is_crash(&writer));
         let places = one_of(writer.places(&[]).into_iter().chain(sender).collect());
-        Some(writer.at(O::StateIsWritten, "persist-log", &clause, places))
+        Some(writer.at(O::StateIsWritten, "persist-log", text, places))
     }
 
     /// Some solutions say yes to a request that they ignore. That counts only once the leader believes it.
@@ -445,14 +456,15 @@ impl Judged<'_> {
         let counts = self.step.what == StepKind::Reply
             && self.seen.before.view.leads().is_some()
             && self.record.leads;
-        let clause = format!(
-            "it leads term {}, and counts the reply to a request of term {of}",
+        let text = format!(
+            "{} leads term {}, and counts the reply to a request of term {of}",
+            self.name(),
             self.record.term
         );
         (counts
             && self.damage != Damage::TwoLeaders
             && things.iter().any(|it| self.record.changes.contains_key(*it)))
-        .then(|| self.at(O::MajorityCommits, "match-index", &clause, self.places(things)))
+        .then(|| self.at(O::MajorityCommits, "match-index", text, self.places(things)))
     }
 
     /// Returns the step whose change a crash has undone.
@@ -480,32 +492,35 @@ impl Judged<'_> {
         if has >= had || self.seen.before.snapshot == Index::ZERO {
             return None;
         } else if self.step.what != StepKind::Crash {
-            let clause = format!("it lowers {name}, the start of its log, from {had} to {has}");
+            let text =
+                format!("{} lowers {name}, the start of its log, from {had} to {has}", self.name());
             let places = self.places(&["base"]);
-            return Some(self.at(O::FollowerKeepsWhatAgrees, "conflict", &clause, places));
+            return Some(self.at(O::FollowerKeepsWhatAgrees, "conflict", text, places));
         }
         let saved = own.find_map(|it| it.record.changes.get("saved log")).cloned();
-        let clause = format!("it restarts with {name} {has}, and had {had}");
+        let text = format!("{} restarts with {name} {has}, and had {had}", self.name());
         let places = one_of([saved.unwrap_or_default(), self.places(&["base"])].concat());
-        Some(self.at(O::StateIsWritten, "persist-log", &clause, places))
+        Some(self.at(O::StateIsWritten, "persist-log", text, places))
     }
 
     /// Explains why this crash undoes the change of an earlier step.
     fn undoes(&self, writer: &Judged<'_>, thing: &str, rule: &'static str) -> Cause {
         let (saved, crash) = (format!("saved {thing}"), self.number);
         if !writer.record.changes.contains_key(&saved) {
-            let clause = format!(
-                "it changes its {thing}, and does not save it. The crash at step {crash} undoes that"
+            let text = format!(
+                "{} changes its {thing}, and does not save it. The crash at step {crash} undoes that",
+                writer.name()
             );
             return writer.at(
                 O::StateIsWritten,
                 rule,
-                &clause,
+                text,
                 writer.places(&[thing, "term", "saved"]),
             );
         }
-        let clause = format!(
-            "it restarts with another {thing} than it had when it saved its state at step {}",
+        let text = format!(
+            "{} restarts with another {thing} than it had when it saved its state at step {}",
+            self.name(),
             writer.number
         );
         // What is read is overwritten, or else it was saved or read wrongly.
@@ -516,7 +531,7 @@ impl Judged<'_> {
             None if all.is_empty() => [writer.places(&[&saved]), self.places(&[])].concat(),
             None => writer.places(&[&saved]).into_iter().chain(all.last().cloned()).collect(),
         };
-        self.at(O::StateIsWritten, rule, &clause, one_of(places))
+        self.at(O::StateIsWritten, rule, text, one_of(places))
     }
 
     fn lowers_commit(&self) -> bool {
@@ -526,7 +541,8 @@ impl Judged<'_> {
 
     fn fallen_commit(&self) -> Cause {
         let places = self.places(&["commit"]);
-        self.at(O::FollowerLearnsCommit, "follower-commit", "its commit index falls", places)
+        let text = Clause::CommitFalls.about(&self.name());
+        self.at(O::FollowerLearnsCommit, "follower-commit", text, places)
     }
 
     /// Judges `lastApplied`, and what the service has got.
@@ -540,9 +556,12 @@ impl Judged<'_> {
         let is_disorder =
             matches!(self.damage, Damage::AppliedOutOfOrder | Damage::SnapshotGoesBack);
         let committed = self.seen.after.view.commit.max(self.seen.before.view.commit);
-        let clause = match shown {
+        let text = match shown {
             Some(shown) if is_disorder && self.step.what == StepKind::Crash && shown > has => {
-                format!("it restarts with lastApplied {shown}, but its service has only {has}")
+                format!(
+                    "{} restarts with lastApplied {shown}, but its service has only {has}",
+                    self.name()
+                )
             }
             Some(shown)
                 if is_disorder
@@ -555,7 +574,7 @@ impl Judged<'_> {
                 if let Some(fall) = fall.filter(|it| it.lowers_commit()) {
                     return Some(fall.fallen_commit());
                 }
-                format!("its lastApplied falls to {shown}")
+                format!("{}'s lastApplied falls to {shown}", self.name())
             }
             None if is_disorder
                 && self.step.what != StepKind::Crash
@@ -567,14 +586,14 @@ impl Judged<'_> {
                 && has > committed.0
                 && up_to(&self.committed, Index(has)).len() as u64 != has =>
             {
-                format!("it applies index {has}, which is not committed")
+                format!("{} applies index {has}, which is not committed", self.name())
             }
             _ => return None,
         };
         Some(self.at(
             O::AppliesWhatIsCommitted,
             "apply",
-            &clause,
+            text,
             self.places(&["applied", "applyCh"]),
         ))
     }

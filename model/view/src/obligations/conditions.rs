@@ -5,15 +5,16 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 use raft_core::{Entry, Index, Membership, NodeId, PendingRead, ReadRound};
 
+use super::clause::Clause;
 use super::obligation::Obligation;
 use super::server_step::{Body, Cause, Offer, ServerStep, Stored};
 use super::whole_log::{common, configurations, last, up_to};
 use crate::view::{Progress, Role};
 
 /// Nothing, or what the server has done wrong.
-type Kept = Result<(), &'static str>;
+type Kept = Result<(), Clause>;
 
-fn need(holds: bool, otherwise: &'static str) -> Kept {
+fn need(holds: bool, otherwise: Clause) -> Kept {
     if holds { Ok(()) } else { Err(otherwise) }
 }
 
@@ -22,8 +23,8 @@ impl ServerStep<'_> {
     ///
     /// # Errors
     ///
-    /// What the server has done wrong, as a clause about "it".
-    pub fn keeps(&self, obligation: Obligation) -> Result<(), &'static str> {
+    /// The first clause of the obligation that the step breaks.
+    pub fn judge(&self, obligation: Obligation) -> Result<(), Clause> {
         match obligation {
             Obligation::TermNeverFalls => self.term_never_falls(),
             Obligation::OneVotePerTerm => self.one_vote_per_term(),
@@ -47,6 +48,15 @@ impl ServerStep<'_> {
         }
     }
 
+    /// Does what [`ServerStep::judge`] does, for a caller that only shows the result.
+    ///
+    /// # Errors
+    ///
+    /// The [text](Clause::text) of the clause.
+    pub fn keeps(&self, obligation: Obligation) -> Result<(), &'static str> {
+        self.judge(obligation).map_err(Clause::text)
+    }
+
     /// Returns the first obligation that the step breaks, and what the server has done wrong.
     pub fn first_broken(&self) -> Option<(Obligation, &'static str)> {
         Obligation::ALL.iter().find_map(|it| self.keeps(*it).err().map(|wrong| (*it, wrong)))
@@ -54,18 +64,16 @@ impl ServerStep<'_> {
 
     fn term_never_falls(&self) -> Kept {
         let term = self.after.view.term;
-        need(self.before.view.term <= term, "its term falls")?;
-        need(self.sends.iter().all(|it| it.term == term), "it sends a message of another term")
+        need(self.before.view.term <= term, Clause::TermFalls)?;
+        need(self.sends.iter().all(|it| it.term == term), Clause::SendsAnotherTerm)
     }
 
     fn one_vote_per_term(&self) -> Kept {
         let (before, after) = (self.before.view.voted_for, self.after.view.voted_for);
         let stays = !self.stays_in_term() || before.is_none() || after == before;
-        need(stays, "it changes or forgets its vote within a term")?;
+        need(stays, Clause::ChangesVote)?;
         self.each_send(|body| match body {
-            Body::Vote(candidate) => {
-                need(after == Some(*candidate), "it grants a vote that it does not remember")
-            }
+            Body::Vote(candidate) => need(after == Some(*candidate), Clause::ForgetsGrantedVote),
             _ => Ok(()),
         })
     }
@@ -73,14 +81,14 @@ impl ServerStep<'_> {
     fn candidate_shows_its_log(&self) -> Kept {
         let campaigns = self.after.view.role == Role::Candidate;
         if campaigns {
-            need(self.after.log() == self.before.log(), "its log changes while it campaigns")?;
+            need(self.after.log() == self.before.log(), Clause::CandidateChangesLog)?;
             let is_new = self.before.view.term < self.after.view.term;
-            need(is_new || self.was(Role::Candidate), "it campaigns without a new term")?;
+            need(is_new || self.was(Role::Candidate), Clause::CampaignsWithoutNewTerm)?;
         }
         self.each_send(|body| match body {
             Body::RequestVote(shown) => {
-                need(campaigns, "it asks for votes, and is no candidate")?;
-                need(*shown == last(self.after.log()), "its request names another end of its log")
+                need(campaigns, Clause::AsksWithoutCampaign)?;
+                need(*shown == last(self.after.log()), Clause::MisstatesLog)
             }
             _ => Ok(()),
         })
@@ -89,12 +97,12 @@ impl ServerStep<'_> {
     fn vote_needs_up_to_date_log(&self) -> Kept {
         self.each_send(|body| match (body, self.heard()) {
             (Body::Vote(candidate), Some((sender, Body::RequestVote(shown)))) => {
-                need(sender == *candidate, "it votes for a server that has not asked")?;
+                need(sender == *candidate, Clause::VotesForAnother)?;
                 let own = last(self.after.log());
                 let is_up_to_date = (own.term.0, own.index.0) <= (shown.term.0, shown.index.0);
-                need(is_up_to_date, "it votes for a log that is less up-to-date than its own")
+                need(is_up_to_date, Clause::VotesForOlderLog)
             }
-            (Body::Vote(_), _) => Err("it grants a vote without a request of its term"),
+            (Body::Vote(_), _) => Err(Clause::VotesWithoutRequest),
             _ => Ok(()),
         })
     }
@@ -103,12 +111,12 @@ impl ServerStep<'_> {
         match self.after.view.role {
             Role::Candidate => need(
                 self.after.votes.iter().all(|voter| self.has_vote(*voter)),
-                "it counts a vote that it has not got in this term, or its own before it is durable",
+                Clause::CountsMissingVote,
             ),
             Role::Leader if !self.was(Role::Leader) => {
-                need(self.was(Role::Candidate), "it leads a term in which it was no candidate")?;
+                need(self.was(Role::Candidate), Clause::LeadsWithoutCampaign)?;
                 let elected = is_quorum(self.members(self.before.log()), &|n| self.has_vote(n));
-                need(elected, "it leads without the votes of a majority")
+                need(elected, Clause::LeadsWithoutMajority)
             }
             _ => Ok(()),
         }
@@ -119,20 +127,20 @@ impl ServerStep<'_> {
             return Ok(());
         }
         let new = self.after.log().strip_prefix(self.before.log());
-        let new = new.ok_or("it removes or overwrites entries while it leads")?;
+        let new = new.ok_or(Clause::LeaderOverwrites)?;
         let is_own = |entry: &Entry| entry.term == self.after.view.term;
-        need(new.iter().all(is_own), "it appends an entry of another term")
+        need(new.iter().all(is_own), Clause::AppendsAnotherTerm)
     }
 
     fn leader_sends_its_log(&self) -> Kept {
         let after = self.after;
         self.each_send(|body| {
             let Body::Offer(offer) = body else { return Ok(()) };
-            need(self.leads(), "it sends a leader's request, and does not lead")?;
-            need(after.log().starts_with(&offer.log), "it sends what is no part of its log")?;
-            need(offer.commit <= after.view.commit, "it sends more than its commit index")?;
+            need(self.leads(), Clause::SendsWithoutLeading)?;
+            need(after.log().starts_with(&offer.log), Clause::SendsAnotherLog)?;
+            need(offer.commit <= after.view.commit, Clause::OverstatesCommit)?;
             let is_begun = after.view.role != Role::Leader || offer.round <= after.round;
-            need(is_begun, "it sends a round of reads that it has not begun")
+            need(is_begun, Clause::OverstatesRound)
         })
     }
 
@@ -141,53 +149,47 @@ impl ServerStep<'_> {
         if self.leads() || after == before {
             return Ok(());
         }
-        let offer = self.offer().ok_or("its log changes without a request of its term's leader")?;
-        need(!before.starts_with(&offer.log), "its log changes, though it had all of the request")?;
+        let offer = self.offer().ok_or(Clause::LogChangesWithoutRequest)?;
+        need(!before.starts_with(&offer.log), Clause::LogChangesNeedlessly)?;
         let is_known = offer.log.starts_with(after) || before.starts_with(after);
-        need(is_known, "its new log is a prefix neither of its leader's nor of its former one")?;
+        need(is_known, Clause::MixesLogs)?;
         let agreeing = common(before, &offer.log);
-        need(after.starts_with(agreeing), "it removes entries that agree with its leader's")?;
-        need(after.starts_with(self.before.committed()), "it removes committed entries")
+        need(after.starts_with(agreeing), Clause::RemovesAgreeing)?;
+        need(after.starts_with(self.before.committed()), Clause::RemovesCommitted)
     }
 
     fn acknowledgement_is_true(&self) -> Kept {
         let after = self.after;
         self.each_send(|body| {
             let Body::Ack(index, round) = *body else { return Ok(()) };
-            let offer = self.offer().ok_or("it acknowledges without a request of its term")?;
-            need(round <= offer.round, "it acknowledges a later round than that of the request")?;
-            need(index <= last(after.log()).index, "it acknowledges more entries than it has")?;
+            let offer = self.offer().ok_or(Clause::AcksWithoutRequest)?;
+            need(round <= offer.round, Clause::AcksLaterRound)?;
+            need(index <= last(after.log()).index, Clause::AcksMissingEntries)?;
             let held = up_to(after.log(), index);
             let agrees = offer.log.starts_with(held)
                 || index <= after.view.commit
                 || last(held).term == after.view.term;
-            need(agrees, "it acknowledges entries that need not be its leader's")
+            need(agrees, Clause::AcksUncheckedEntries)
         })
     }
 
     fn majority_commits(&self) -> Kept {
         for known in self.followers_after() {
             let is_acked = self.has_ack(known.follower, |ack| known.match_index <= ack.match_index);
-            need(
-                known.match_index == Index(0) || is_acked,
-                "its match index of a follower is more than that one has acknowledged in this term",
-            )?;
+            need(known.match_index == Index(0) || is_acked, Clause::OverstatesMatch)?;
         }
         let (before, after) = (self.before.view.commit, self.after.view.commit);
         if !self.leads() || after == before {
             return Ok(());
         }
-        need(before < after, "its commit index falls")?;
-        need(self.by_quorum(&|n| self.holds(after, n)), "it commits what no majority has on disk")
+        need(before < after, Clause::CommitFalls)?;
+        need(self.by_quorum(&|n| self.holds(after, n)), Clause::CommitsWithoutMajority)
     }
 
     fn commit_in_own_term(&self) -> Kept {
         let commit = self.after.view.commit;
         let commits = self.leads() && self.before.view.commit < commit;
-        need(
-            !commits || self.is_own_entry(commit),
-            "it commits by counting an entry of another term",
-        )
+        need(!commits || self.is_own_entry(commit), Clause::CommitsAnotherTerm)
     }
 
     fn follower_learns_commit(&self) -> Kept {
@@ -195,27 +197,24 @@ impl ServerStep<'_> {
         if self.leads() || after == before {
             return Ok(());
         }
-        need(before < after, "its commit index falls")?;
-        need(after <= last(self.after.log()).index, "its commit index is beyond its log")?;
+        need(before < after, Clause::CommitFalls)?;
+        need(after <= last(self.after.log()).index, Clause::CommitBeyondLog)?;
         let committed = self.after.committed();
         let is_told =
             self.offer().is_some_and(|it| up_to(&it.log, it.commit).starts_with(committed));
-        need(
-            is_told || self.before.machine.starts_with(committed),
-            "it takes entries for committed that it does not know to be its leader's committed ones",
-        )
+        need(is_told || self.before.machine.starts_with(committed), Clause::CommitsUncheckedEntries)
     }
 
     fn change_after_commit(&self) -> Kept {
         let before = self.before.log();
         let mut new = configurations(self.after.log().get(before.len()..).unwrap_or_default());
         let Some(next) = new.next().filter(|_| self.leads()) else { return Ok(()) };
-        need(new.next().is_none(), "it appends two configurations at once")?;
+        need(new.next().is_none(), Clause::TwoConfigurations)?;
         let former = self.members(before);
         if refines(next, former) {
             return Ok(());
         }
-        need(overlap(former, next), "the new configuration can decide without the former one")?;
+        need(overlap(former, next), Clause::DisjointQuorums)?;
         let settles = |count: usize| {
             let index = Index(count as u64);
             index <= self.after.view.commit
@@ -224,17 +223,11 @@ impl ServerStep<'_> {
                 && (index <= self.before.view.commit
                     || is_quorum(former, &|n| self.holds(index, n)))
         };
-        need(
-            (0..=before.len()).any(settles),
-            "it has not committed the former configuration together with an entry of its term",
-        )
+        need((0..=before.len()).any(settles), Clause::ChangesBeforeCommit)
     }
 
     fn snapshot_is_committed(&self) -> Kept {
-        need(
-            self.after.snapshot <= self.after.view.commit,
-            "its snapshot is beyond its commit index",
-        )
+        need(self.after.snapshot <= self.after.view.commit, Clause::SnapshotBeyondCommit)
     }
 
     fn applies_what_is_committed(&self) -> Kept {
@@ -242,32 +235,32 @@ impl ServerStep<'_> {
         if after == before {
             return Ok(());
         }
-        need(after.starts_with(before), "it takes entries back from its state machine")?;
-        need(self.after.committed().starts_with(after), "it applies what is not its committed log")
+        need(after.starts_with(before), Clause::UndoesApplied)?;
+        need(self.after.committed().starts_with(after), Clause::AppliesUncommitted)
     }
 
     fn state_is_written(&self) -> Kept {
         let newest = self.write.or(self.disk.last().copied());
-        need(newest == Some(self.after.stored()), "its writes give another state than it has")
+        need(newest == Some(self.after.stored()), Clause::WritesAnotherState)
     }
 
     fn promise_waits_for_disk(&self) -> Kept {
         let disks = || self.disk.iter().chain(&self.write);
         for send in self.sends {
-            need(send.waits < disks().count(), "a message waits for a write that nobody makes")?;
+            need(send.waits < disks().count(), Clause::WaitsForNoWrite)?;
             let has_term = |left: &Stored<'_>| left.term == send.term;
             for left in disks().skip(send.waits) {
                 match send.body {
                     Body::RequestVote(_) => {
-                        need(has_term(left), "it asks for votes before its term is durable")?;
+                        need(has_term(left), Clause::AsksBeforeDurable)?;
                     }
                     Body::Vote(candidate) => need(
                         has_term(left) && left.voted_for == Some(candidate),
-                        "it grants a vote before that vote is durable",
+                        Clause::VotesBeforeDurable,
                     )?,
                     Body::Ack(index, _) => need(
                         has_term(left) && left.log.starts_with(up_to(self.after.log(), index)),
-                        "it acknowledges before its term and these entries are durable",
+                        Clause::AcksBeforeDurable,
                     )?,
                     Body::Offer(_) => {}
                 }
@@ -281,13 +274,13 @@ impl ServerStep<'_> {
             return Ok(());
         }
         let falls = self.was(Role::Leader) && self.after.round < self.before.round;
-        need(!falls, "its round of reads falls")?;
+        need(!falls, Clause::RoundFalls)?;
         for read in &self.after.reads {
             let mut due = self.due_reads().filter(|due| due.id == read.id).peekable();
-            need(due.peek().is_some(), "it accepts a read before it has committed in its term")?;
+            need(due.peek().is_some(), Clause::AcceptsReadBeforeCommit)?;
             need(
                 due.any(|due| due.read_index <= read.read_index && due.round <= read.round),
-                "a read waits for less than the commit index, or for a round that began before it",
+                Clause::ReadWaitsTooLittle,
             )?;
         }
         Ok(())
@@ -298,17 +291,17 @@ impl ServerStep<'_> {
             need(
                 known.round == ReadRound(0)
                     || self.has_ack(known.follower, |it| known.round <= it.round),
-                "it credits a follower with a round that this one has not acknowledged in this term",
+                Clause::OverstatesAckedRound,
             )?;
         }
         for id in self.serves {
             let due = || self.due_reads().filter(|due| due.id == *id);
-            need(due().next().is_some(), "it serves a read without a commit in its term")?;
+            need(due().next().is_some(), Clause::ServesWithoutCommit)?;
             let applied = || due().filter(|due| due.read_index <= self.applied);
-            need(applied().next().is_some(), "it serves a read before its index is applied")?;
+            need(applied().next().is_some(), Clause::ServesBeforeApplied)?;
             need(
                 applied().any(|due| self.by_quorum(&|n| self.confirms(due.round, n))),
-                "it serves a read before a majority has acknowledged a round that began after it",
+                Clause::ServesWithoutMajority,
             )?;
         }
         Ok(())

@@ -9,19 +9,21 @@
 //!
 //! ```
 //! use raft_core::{Membership, NodeId, Term};
-//! use raft_view::obligations::{Obligation, ServerStep, State};
+//! use raft_view::obligations::{Clause, Obligation, ServerStep, State};
 //! use raft_view::{LogView, Role, View};
 //!
 //! let follower = |term| State::new(View::new(NodeId(1), Role::Follower, Term(term), LogView::default()));
 //! let (founders, before, after) = (Membership::default(), follower(2), follower(1));
 //! let step = ServerStep::new(&founders, &before, &after);
-//! assert!(step.keeps(Obligation::TermNeverFalls).is_err());
+//! assert_eq!(step.judge(Obligation::TermNeverFalls), Err(Clause::TermFalls));
 //! ```
 
+mod clause;
 mod conditions;
 mod obligation;
 mod server_step;
 pub mod whole_log;
 
+pub use clause::Clause;
 pub use obligation::Obligation;
 pub use server_step::{Body, Cause, Offer, Outgoing, ServerStep, State, Stored};
