@@ -7,18 +7,15 @@
 
 use std::sync::Arc;
 
-use itertools::Itertools as _;
 use raft_core::{Membership, NodeId};
 use raft_view::properties::liveness;
 
 use crate::interface::view::{Role, View};
 use crate::learning::event::{LAST_COMMAND, command};
+use crate::stall::{MOST_TIMEOUTS, Stall};
 
 /// A Raft gets this many times as many rounds as raft-core. Many Rafts repair one entry for each heartbeat.
 const PATIENCE: usize = 3;
-
-/// The most election timeouts of one server in a row.
-const MOST_TIMEOUTS: usize = 4;
 
 /// What the schedule does to a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,12 +82,21 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
         FairSchedule { rounds: PATIENCE * self.rounds, trusts_views: false, ..self }
     }
 
-    /// Returns the leader under which the servers have recovered, or the reason why they do not.
+    /// Does what [`FairSchedule::recover_or_stall`] does, for a caller that only shows the reason.
     ///
     /// # Errors
     ///
     /// Those of [`Majority::give`].
     pub fn recover(&mut self) -> Result<Result<usize, String>, M::Error> {
+        Ok(self.recover_or_stall()?.map_err(|stall| stall.to_string()))
+    }
+
+    /// Returns the leader under which the servers have recovered, or the reason why they do not.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Majority::give`].
+    pub fn recover_or_stall(&mut self) -> Result<Result<usize, Stall>, M::Error> {
         self.give_to(|view| view.role == Role::Leader, Prompt::EndTransfer)?;
         let (mut turn, mut accepted_in) = (0, None);
         for _ in 0..self.rounds {
@@ -125,7 +131,7 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
                 turn += 1;
             }
         }
-        Ok(Err(self.reason(accepted_in.is_some())))
+        Ok(Err(self.stall(accepted_in.is_some())))
     }
 
     /// Returns whether a leader that had this view has taken up the new command.
@@ -152,27 +158,19 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
         Ok(())
     }
 
-    fn reason(&self, accepted: bool) -> String {
-        let Some(leader) = self.leader() else {
-            return format!(
-                "No leader is elected and stays, with up to {MOST_TIMEOUTS} timeouts of each server in a row."
-            );
-        };
-        let (server, term) = (self.up.servers()[leader], self.up.view(leader).term);
-        let lacking = self.members_without_command(leader).into_iter();
-        let lacking = lacking.map(|place| format!("n{}", self.up.servers()[place])).join(" and ");
+    fn stall(&self, accepted: bool) -> Stall {
+        let Some(place) = self.leader() else { return Stall::NoLeader };
+        let (leader, term) = (self.up.servers()[place], self.up.view(place).term);
+        let lacking = self.members_without_command(place);
         if lacking.is_empty() {
-            format!("n{server} leads term {term}, but never leaves the joint configuration.")
-        } else if !self.members(leader, true).contains(&leader) {
-            format!(
-                "n{server} is removed and still leads. It commits nothing, and keeps the others from electing."
-            )
+            Stall::JointConfiguration { leader, term }
+        } else if !self.members(place, true).contains(&place) {
+            Stall::RemovedLeader { leader }
         } else if accepted {
-            format!(
-                "n{server} leads term {term}, but its new command is never applied by {lacking}."
-            )
+            let lacking = lacking.into_iter().map(|it| self.up.servers()[it]).collect();
+            Stall::NoProgress { leader, term, lacking }
         } else {
-            format!("n{server} leads term {term}, but accepts no command.")
+            Stall::NoCommand { leader, term }
         }
     }
 

@@ -22,6 +22,7 @@ mod report;
 mod run;
 mod search;
 mod show;
+mod stall;
 mod trace;
 mod verdict;
 
@@ -57,4 +58,5 @@ pub mod parts {
     pub use crate::run::describe;
     pub use crate::search::cluster::Suspicion;
     pub use crate::search::history::History;
+    pub use crate::stall::Stall;
 }

@@ -128,19 +128,8 @@ impl Attempt<'_, '_> {
     }
 
     fn recover(&mut self) -> Result<usize, End> {
-        self.schedule().recover()?.map_err(|reason| {
-            // The reasons of the schedule, by the words that only one of them has.
-            let varieties = [
-                ("No leader", "no leader"),
-                ("joint", "joint configuration"),
-                ("removed", "removed leader"),
-                ("accepts no", "no command"),
-            ];
-            let variety = varieties.iter().find(|(word, _)| reason.contains(word));
-            End::Stall(
-                Breach::new(Property::CanRecover, reason)
-                    .by(variety.map_or("no progress", |it| it.1)),
-            )
+        self.schedule().recover_or_stall()?.map_err(|stall| {
+            End::Stall(Breach::new(Property::CanRecover, stall.to_string()).by(stall.name()))
         })
     }
 
