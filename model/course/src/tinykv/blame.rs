@@ -2,7 +2,9 @@
 
 use itertools::Itertools as _;
 use raft_driver::{Input, Role, RunStep};
-use raft_hunt::{Finding, Harm};
+use raft_hunt::{Check, Finding, Harm};
+use raft_view::obligations::Obligation as O;
+use raft_view::properties::Property as P;
 
 use super::record::{Change, Frame, MOST_HEALING, Record, Story};
 
@@ -28,22 +30,45 @@ pub(super) struct Blame {
 /// `files` are those of the solution.
 pub(super) fn blame(finding: &Finding, story: &Story<'_>, files: &[(String, String)]) -> Blame {
     let blamer = Blamer { story, files };
-    let name = finding.cause.check.name();
+    let check = &finding.cause.check;
     let last = story.length.checked_sub(1);
     let cause = finding.cause.step.checked_sub(1).min(last);
     let earlier = cause.and_then(|cause| {
-        let forgotten = || blamer.forgotten_vote(cause).filter(|_| name == "one-vote-per-term");
+        let forgotten =
+            || blamer.forgotten_vote(cause).filter(|_| *check == O::OneVotePerTerm.into());
         let misled =
-            || blamer.overstated_log(cause).filter(|_| name == "vote-needs-up-to-date-log");
+            || blamer.overstated_log(cause).filter(|_| *check == O::VoteNeedsUpToDateLog.into());
         blamer.unsaved(cause).or_else(forgotten).or_else(misled)
     });
-    earlier.unwrap_or_else(|| match (finding.cause.check.harm(), cause, story.panic()) {
+    earlier.unwrap_or_else(|| match (check.harm(), cause, story.panic()) {
         (Harm::Halt, _, Some(panic)) => blamer.panic(panic, last),
         (Harm::Stall, ..) | (_, None, _) => blamer.stall(),
         (_, Some(cause), _) => {
-            Blame { step: Some(cause), wrong: None, look: blamer.obligation(name, cause) }
+            Blame { step: Some(cause), wrong: None, look: blamer.obligation(check, cause) }
         }
     })
+}
+
+/// Returns the field of TinyKV's Raft that a check is about. `role` is that of the server after the step.
+fn field_of(check: &Check, role: Role) -> &'static str {
+    match check {
+        Check::Obligation(O::TermNeverFalls) => "Term",
+        Check::Obligation(O::OneVotePerTerm | O::VoteNeedsUpToDateLog) if role != Role::Leader => {
+            "Vote"
+        }
+        Check::Obligation(O::OneVotePerTerm | O::VoteNeedsUpToDateLog | O::MajorityElects)
+        | Check::Property(P::ElectionSafety | P::LeaderCompleteness) => "State",
+        Check::Obligation(O::AcknowledgementIsTrue) => "Match",
+        Check::Obligation(
+            O::MajorityCommits
+            | O::CommitInOwnTerm
+            | O::FollowerLearnsCommit
+            | O::SnapshotIsCommitted
+            | O::AppliesWhatIsCommitted,
+        ) => "committed",
+        Check::SnapshotHasItsMembers => "Prs",
+        _ => "entries",
+    }
 }
 
 struct Blamer<'b> {
@@ -229,23 +254,9 @@ impl Blamer<'_> {
         Some((change, format!(" The message is from {}.", self.culprit(&change.stack))))
     }
 
-    fn obligation(&self, name: &str, cause: usize) -> String {
+    fn obligation(&self, check: &Check, cause: usize) -> String {
         let (step, record) = &self.story.steps[cause];
-        let field = match name {
-            "term-never-falls" => "Term",
-            "one-vote-per-term" | "vote-needs-up-to-date-log"
-                if step.after.role != Role::Leader =>
-            {
-                "Vote"
-            }
-            "acknowledgement-is-true" => "Match",
-            "snapshot-has-its-members" => "Prs",
-            _ if name.contains("commit") && !name.starts_with("change") => "committed",
-            _ if name.contains("elect") || name.contains("vote") || name.contains("complete") => {
-                "State"
-            }
-            _ => "entries",
-        };
+        let field = field_of(check, step.after.role);
         let origin = self.origin(cause);
         let text = step.message.as_ref().map_or("", |it| &it.text);
         let change = record.change(field).or(record.change("committed"));
