@@ -3,6 +3,7 @@
 mod absences;
 mod findings;
 mod hosts;
+mod obligations;
 mod scripts;
 mod subjects;
 mod time;

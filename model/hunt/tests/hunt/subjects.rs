@@ -5,14 +5,18 @@ use std::time::Duration;
 use raft_checker::config::Catalog;
 use raft_driver::{Control, Driver, Input, Output, Raft, RaftCore, RaftCoreServer, Server, View};
 use raft_hunt::{Method, Options, Report, hunt_with};
+use raft_view::protocol::Protocol;
 
 pub(crate) fn raft_core(config: &str) -> RaftCore {
     RaftCore::new(&Catalog::embedded().unwrap().find(config).unwrap().settings, raft_core::Paper)
 }
 
 pub(crate) fn mutant(id: &str) -> RaftCore {
-    let mutant = raft_checker::mutants::all().into_iter().find(|mutant| mutant.id == id).unwrap();
-    RaftCore::new(&Catalog::embedded().unwrap().find("replication-3").unwrap().settings, mutant)
+    of_protocol(raft_checker::mutants::all().into_iter().find(|mutant| mutant.id == id).unwrap())
+}
+
+pub(crate) fn of_protocol(protocol: impl Protocol + Send + Sync + 'static) -> RaftCore {
+    RaftCore::new(&Catalog::embedded().unwrap().find("replication-3").unwrap().settings, protocol)
 }
 
 /// Returns the options of long runs with so many steps, on one thread.
