@@ -59,7 +59,7 @@ def commands(programs, words):
         yield from (f"option {name} {it}{value}" for it in (short, option) if it)
         for values in re.findall(r"\[possible values: (.*?)]", " ".join(rest.split())):
             yield from (f"option {name} {option} {it}" for it in values.split(", "))
-    below = text.partition("\nCommands:")[2].partition("\n\n")[0]
+    below = "".join(re.findall(r"\nCommands.*:((?:\n.+)*)", text))
     for word in re.findall(r"\n  (?!help )(\S+)", below):
         yield from commands(programs, [*words, word])
 

@@ -11,6 +11,7 @@ mod shards;
 mod shared;
 mod suite;
 
+use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
@@ -30,6 +31,7 @@ pub(crate) use suite::{BenchArgs, BlessArgs, CoverageArgs, EngineArg, ListArgs, 
 /// of the paper hold. It checks raft-core, the transition functions that raftd runs, or your own Raft.
 #[derive(Debug, Parser)]
 #[command(name = "raftcheck", version, before_help = EXAMPLES, after_help = EXIT_CODES)]
+#[command(help_template = help_template())]
 pub(crate) struct Args {
     /// A folder with configurations [default: the built-in ones]
     #[arg(long, global = true, value_name = "DIR")]
@@ -59,15 +61,40 @@ Exit codes:
   70  internal error
 If several apply, the first of 70, 2, 1, 3, 6, 5, 4 counts.";
 
+/// The commands, by what a user has come for.
+const GROUPS: [(&str, &[&str]); 4] = [
+    (
+        "the checked Raft",
+        &["check", "steps", "prove", "list", "ask", "trace", "step-through", "graph"],
+    ),
+    ("your own Raft", &["init", "hunt", "replay", "merge"]),
+    ("your lab solution", &["lab", "columns"]),
+    ("changes of raft-core and of the checker", &["mutants", "coverage", "bless", "tla", "bench"]),
+];
+
+/// Returns the layout of the help. Clap has no groups of commands, so their lines are a part of it.
+fn help_template() -> String {
+    let commands = Command::augment_subcommands(clap::Command::new("raftcheck"));
+    let mut template = "{before-help}{about}\n\n{usage-heading} {usage}\n".to_owned();
+    for (purpose, names) in GROUPS {
+        let _ = writeln!(template, "\nCommands for {purpose}:");
+        for command in names.iter().filter_map(|name| commands.find_subcommand(name)) {
+            let about = command.get_about().unwrap_or_default();
+            let _ = writeln!(template, "  {:14}{about}", command.get_name());
+        }
+    }
+    template + "\nOptions:\n{options}{after-help}"
+}
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Write a driver for your own Raft in Rust, Go, Python, Java or C, with a toy and a test
+    /// Write a driver in Rust, Go, Python, Java or C, with a small Raft and a test
     Init(InitArgs),
-    /// Find the bugs of your own Raft in a minute: long runs and searches, held to the obligations
+    /// Find the bugs of your own Raft in a minute, by long runs and small searches
     Hunt(HuntArgs),
-    /// Check your own Raft with --driver, or raft-core in some configurations
+    /// Explore all states of small clusters: of raft-core, or with --driver of your Raft
     Check(Box<CheckArgs>),
-    /// Hold every step of raft-core, up to a size, to the obligations from which Figure 3 follows
+    /// Hold every step of raft-core, up to a size, to the obligations that give Figure 3
     Steps(StepsArgs),
     /// Check the proof that the obligations give Figure 3 without any bound; needs Lean
     Prove(ProveArgs),
@@ -119,6 +146,20 @@ mod tests {
     #[test]
     fn the_command_line_is_sound() {
         Args::command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_has_each_command_once() {
+        let help = help("--help");
+        for command in Args::command().get_subcommands() {
+            let name = command.get_name();
+            assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name} in\n{help}");
+        }
+    }
+
+    #[test]
+    fn the_help_fits_into_100_columns() {
+        assert_eq!(help("--help").lines().find(|line| line.len() > 100), None);
     }
 
     #[test]
