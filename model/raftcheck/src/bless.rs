@@ -51,7 +51,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failu
         }
         reports.push(report);
     }
-    out.print(&table::results(&reports));
+    out.print(&table::results(&reports, options.strategy));
     let exit = Total::new(&reports, &configs, &[]).exit();
     if exit == Exit::Fine {
         if args.names.is_empty() {

@@ -105,7 +105,7 @@ pub(crate) fn run_watched(
     let total = Total::new(&reports, &configs, changes);
     let written = json.write(&total.json()).and(junit.write(&total.suite()));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
-    out.print(&table::results(&reports));
+    out.print(&table::results(&reports, options.strategy));
     let is_first = args.scale.process.unwrap_or_default() == 0;
     if is_first {
         counterexample::print(&mut out, &reports, &traces, &|name| by_name(folder, args, name));

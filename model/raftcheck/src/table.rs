@@ -1,5 +1,6 @@
 //! Numbers and tables for people: at most 100 columns wide, without colour.
 
+use raft_checker::check::Strategy;
 use raft_checker::claim::claim;
 use raft_checker::config::BoundedConfig;
 use raft_checker::scenario::ask::{Answered, Answers};
@@ -10,7 +11,7 @@ use raft_support::columns::table;
 use raft_support::quantity::counted;
 use raft_support::text_width::{WIDTH, wrap, wrapped};
 use raft_view::properties::Property;
-use raft_view::verdict::Report;
+use raft_view::verdict::{Network, Report};
 
 use crate::measurement::Measurement;
 
@@ -21,14 +22,19 @@ pub(crate) fn rate(transitions: u64, seconds: f64) -> String {
     format!("{rate:.1} M/s")
 }
 
-/// Returns the table of what was explored, with a line for each configuration.
-pub(crate) fn results(reports: &[Report]) -> String {
+/// Returns the table of what was explored, with a line for each configuration. `strategy` is that
+/// of the searches over a bounded network.
+pub(crate) fn results(reports: &[Report], strategy: Strategy) -> String {
+    let engine = |report: &Report| match (report.network, strategy) {
+        (Network::Bounded, Strategy::Stateright(_)) => "stateright",
+        _ => "ours",
+    };
     let columns = [
         "configuration",
+        "engine",
         "network",
         "verdict",
         "states",
-        "unfolded",
         "transitions",
         "local",
         "depth",
@@ -37,17 +43,17 @@ pub(crate) fn results(reports: &[Report]) -> String {
     let row = |report: &Report| {
         [
             report.name.clone(),
+            engine(report).to_owned(),
             report.network.name().to_owned(),
             report.verdict.name().to_owned(),
             count(report.distinct_states),
-            count(report.orbit_states),
             count(report.transitions),
             count(report.local_transitions),
             report.depth.map_or("-".to_owned(), |depth| depth.to_string()),
             format!("{:.1} s", report.seconds),
         ]
     };
-    table(&columns, reports.iter().map(row), 3..)
+    table(&columns, reports.iter().map(row), 4..)
 }
 
 /// Returns the table of the engines.

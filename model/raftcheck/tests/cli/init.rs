@@ -1,5 +1,6 @@
 //! `raftcheck init`. `languages/check` runs what it writes, in every language.
 
+use raft_testing::repository;
 use tempfile::TempDir;
 
 use crate::python::assert_says;
@@ -49,4 +50,27 @@ fn the_pages_that_messages_name_are_written_and_those_of_a_project_stay() {
     assert!(
         read("docs/driver-protocol.md").starts_with("# ") && read("docs/hunt.md").starts_with("# ")
     );
+}
+
+#[test]
+fn the_picture_in_the_readme_is_what_the_program_draws_of_the_starter_that_forgets_its_vote() {
+    const RUN: &str = "servers 3\nn1 election timeout\nn2 <- n1 vote?\nn1 <- n2 vote\n\
+        n2 CRASH and restart\nn3 election timeout\nn2 <- n3 vote?\nn3 <- n2 vote\n";
+    let (folder, _) = folder_with("run.txt", RUN);
+    assert_says(&raftcheck(&["init", "python", "."], folder.path()), 0, &[]);
+    let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap();
+    let raft = read("raft.py");
+    let forgetful = raft.lines().filter(|line| !line.contains("before the vote leaves"));
+    std::fs::write(folder.path().join("raft.py"), forgetful.collect::<Vec<_>>().join("\n"))
+        .unwrap();
+
+    let replay = ["replay", "run.txt", "--driver", "python3 driver.py", "--svg", "run.svg"];
+    let headline = "one-vote-per-term, which breaks election-safety";
+    assert_says(&raftcheck(&replay, folder.path()), 1, &[headline]);
+    let kept = repository("docs/forgotten-vote.svg");
+    if std::env::var_os("BLESS").is_some() {
+        std::fs::write(&kept, read("run.svg")).unwrap();
+    }
+    let is_current = std::fs::read_to_string(kept).unwrap() == read("run.svg");
+    assert!(is_current, "write it again: BLESS=1 cargo test -p raftcheck --test cli picture");
 }

@@ -14,6 +14,20 @@ fn a_configuration_that_holds_exits_0_and_is_quiet_on_stderr() {
 }
 
 #[test]
+fn the_table_names_the_engine_that_has_explored() {
+    let (folder, _) = folder_with("small.toml", SMALL);
+    let cases = [
+        (&[][..], "small stateright bounded HOLDS"),
+        (&["--strategy", "level"], "small ours bounded HOLDS"),
+        (&["--network", "any"], "small ours any HOLDS"),
+    ];
+    for (options, row) in cases {
+        let text = stdout(&raftcheck(&[&["check", "small.toml"], options].concat(), folder.path()));
+        assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(row), "{text}");
+    }
+}
+
+#[test]
 fn a_time_limit_makes_it_incomplete() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let bounded =
