@@ -16,3 +16,8 @@ pub fn size<T>(small: T, full: T) -> T {
     let is_full = std::env::args().any(|word| word == "--include-ignored" || word == "--ignored");
     if is_full { full } else { small }
 }
+
+/// Chooses the part of a sweep that is too long for every merge: `night` with `NIGHTLY=1`, and else `merge`.
+pub fn at_night<T>(merge: T, night: T) -> T {
+    if std::env::var_os("NIGHTLY").is_some() { night } else { merge }
+}

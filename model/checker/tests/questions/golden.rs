@@ -6,7 +6,7 @@ use raft_checker::control::Control;
 use raft_checker::mutants;
 use raft_checker::scenario::ask::{Answered, Verdict, ask, ask_mutant, replay};
 use raft_checker::scenario::catalog;
-use raft_testing::repository;
+use raft_testing::{at_night, repository};
 
 #[test]
 fn the_program_carries_every_file() {
@@ -23,9 +23,12 @@ fn the_program_carries_every_file() {
 }
 
 #[test]
-#[ignore = "sweep: every scenario"]
+#[ignore = "sweep: the scenarios, at night all"]
 fn every_pinned_answer_is_found_and_every_run_replays() {
-    for scenario in catalog::embedded().expect("all can be used") {
+    // The long logs of Figure 7 take nine tenths of the time.
+    let is_taken = |name: &str| at_night(!name.starts_with("figure-7-"), true);
+    let all = catalog::embedded().expect("all can be used");
+    for scenario in all.into_iter().filter(|it| is_taken(it.name())) {
         let answers = ask(&scenario, 2, &Control::default());
         let name = scenario.name();
         for answered in &answers.questions {

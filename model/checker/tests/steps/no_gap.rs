@@ -50,7 +50,7 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
         ["election-3", "overwritten-queue-3", "snapshot-2", "recover-members-3", "transfer-2"];
     let baseline = Baseline::read(&repository("specs/baseline.toml")).unwrap();
     // The largest clusters take a minute and a half, which a merge does not have.
-    let most = if std::env::var_os("NIGHTLY").is_some() { u64::MAX } else { 1_000_000 };
+    let most = raft_testing::at_night(1_000_000, u64::MAX);
     let many = baseline.entries().iter().filter(|it| it.counts["transitions"] <= most);
     let names = size(few.to_vec(), many.map(|it| it.name.as_str()).collect());
     let configs = names.into_iter().map(|name| catalog.find(name).unwrap());

@@ -151,10 +151,10 @@ fn config_of(mutant: &Mutant) -> Option<BoundedConfig> {
 }
 
 #[test]
-#[ignore = "sweep: 52 mutants"]
+#[ignore = "sweep: some mutants, at night 52"]
 fn mutants_break_the_properties_that_the_registry_names() {
     let mut killed = 0;
-    for mutant in mutants::all() {
+    for mutant in mutants::all().into_iter().step_by(raft_testing::at_night(4, 1)) {
         let Some((config, mut named)) =
             config_of(&mutant).zip(mutant.breaks.filter(|it| CHECKED.contains(it)))
         else {
@@ -185,7 +185,7 @@ fn mutants_break_the_properties_that_the_registry_names() {
         }
         killed += 1;
     }
-    assert_eq!(killed, 52);
+    assert!(killed >= raft_testing::at_night(8, 52), "only {killed} were tried");
 }
 
 #[test]
