@@ -113,6 +113,9 @@ pub(crate) const BOUNDS: Bounds = Bounds {
 struct Proposed {
     term: Term,
     command: Bytes,
+    /// The index of its entry, if the server has appended it at once.
+    #[serde(skip)]
+    index: Option<Index>,
 }
 
 /// The open requests of the production server's clients.
@@ -350,8 +353,8 @@ impl<'w> Lockstep<'w> {
                 let running = self.running()?;
                 let id = running.replica.propose(now, command.clone())?;
                 running.replica.advance(now, false);
-                let term = running.replica.stepper().node().current_term;
-                self.clients.proposals.insert(id, Proposed { term, command });
+                let proposed = Proposed::to(running.replica.stepper().node(), command);
+                self.clients.proposals.insert(id, proposed);
             }
             Action::Read { id, .. } => {
                 let running = self.running()?;

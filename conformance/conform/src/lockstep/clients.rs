@@ -1,6 +1,6 @@
 //! The check of the answers to clients.
 
-use raft_core::{Bytes, Entry, Payload};
+use raft_core::{Bytes, Entry, Index, Node, Payload};
 use raft_node::ProposeError;
 use raft_simulation::server::ClientAnswer;
 
@@ -11,6 +11,20 @@ use super::{Lockstep, Proposed};
 const TOLD: &str = "what a client is told about its command";
 
 impl Proposed {
+    /// Returns a command that a node has just got.
+    pub(super) fn to(node: &Node, command: Bytes) -> Proposed {
+        let proposed = Proposed { term: node.current_term, command, index: None };
+        let is_appended = node.log.entries().last().is_some_and(|entry| proposed.is_in(entry));
+        Proposed { index: is_appended.then(|| node.log.last_index()), ..proposed }
+    }
+
+    /// Returns whether a whole log has its entry. The inputs of a server may come from different runs of the cluster,
+    /// so an equal entry at another index is that of another client.
+    fn is_in_log(&self, log: &[Entry]) -> bool {
+        let is_place = |index| self.index.is_none_or(|own| own == Index(index));
+        (1..).zip(log).any(|(index, entry)| is_place(index) && self.is_in(entry))
+    }
+
     /// Returns whether an entry holds this command and has the same term.
     fn is_in(&self, entry: &Entry) -> bool {
         let holds = matches!(&entry.payload, Payload::Command(held) if *held == self.command);
@@ -60,7 +74,7 @@ impl Lockstep<'_> {
         let log = &process.node.log;
         let mut entries = self.refinement.contents(log.snapshot());
         entries.extend(self.refinement.entries(log.entries()));
-        if proposed.is_some_and(|proposed| entries.iter().any(|entry| proposed.is_in(entry))) {
+        if proposed.is_some_and(|proposed| proposed.is_in_log(&entries)) {
             self.wrong_answer = Some(Divergence::in_words(TOLD, "is in the log", "was not done"));
         }
     }
