@@ -250,7 +250,7 @@ impl NodeHandle {
         let (answer, answered) = oneshot::channel();
         let request = Request::ChangeMember(change, answer);
         self.requests.send(request).await.map_err(|_| MemberChangeError::Stopped)?;
-        answered.await.unwrap_or(Err(MemberChangeError::Unknown))
+        self.answer(answered).await.unwrap_or(Err(MemberChangeError::Unknown))
     }
 
     /// Replicates a command. Returns the answer of the state machine after it has applied the
@@ -272,7 +272,7 @@ impl NodeHandle {
             TrySendError::Full(_) => ProposeError::Overloaded,
             TrySendError::Closed(_) => ProposeError::Stopped,
         })?;
-        answered.await.unwrap_or(Err(ProposeError::Unknown))
+        self.answer(answered).await.unwrap_or(Err(ProposeError::Unknown))
     }
 
     /// Waits until the state machine of this server reflects every command that any server
@@ -288,14 +288,14 @@ impl NodeHandle {
             TrySendError::Full(_) => ReadError::Overloaded,
             TrySendError::Closed(_) => ReadError::Stopped,
         })?;
-        answered.await.unwrap_or(Err(ReadError::Stopped))
+        self.answer(answered).await.unwrap_or(Err(ReadError::Stopped))
     }
 
     /// Returns the status of the node, or none if it has stopped.
     pub async fn status(&self) -> Option<NodeStatus> {
         let (answer, answered) = oneshot::channel();
         self.requests.send(Request::Status(answer)).await.ok()?;
-        answered.await.ok()
+        self.answer(answered).await
     }
 
     /// Returns whether this server has applied what the leader had committed when it was first heard after the
@@ -395,7 +395,7 @@ impl NodeHandle {
     pub async fn take_snapshot(&self) -> Option<Index> {
         let (answer, answered) = oneshot::channel();
         self.requests.send(Request::TakeSnapshot(answer)).await.ok()?;
-        answered.await.ok()
+        self.answer(answered).await
     }
 
     /// Hands over the leadership to server `to`, or, if none is named, to the follower that can take
@@ -410,7 +410,7 @@ impl NodeHandle {
         let (answer, answered) = oneshot::channel();
         let request = Request::Transfer(to, answer);
         self.requests.send(request).await.map_err(|_| TransferError::Stopped)?;
-        answered.await.unwrap_or(Err(TransferError::NoLeader))
+        self.answer(answered).await.unwrap_or(Err(TransferError::NoLeader))
     }
 
     /// Makes the node leave the leadership to other servers, or ends that. A draining node votes and
@@ -434,10 +434,22 @@ impl NodeHandle {
         // The send fails only if the node has stopped already.
         let _ = self.requests.send(Request::Shutdown).await;
     }
+
+    /// Waits for the answer to a request. Returns none if the node ends without one.
+    async fn answer<T>(&self, mut answered: oneshot::Receiver<T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            answer = &mut answered => answer.ok(),
+            // A request that is sent while the node drops its queue can stay in it, and is then never dropped.
+            () = self.ended() => answered.try_recv().ok(),
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::task::{Context, Poll, Waker};
+
     use super::*;
     use crate::health::HealthReport;
 
@@ -494,5 +506,27 @@ mod tests {
         assert_eq!(handle.transfer(None).await, Err(TransferError::NoLeader));
         drop(handle);
         stops.await.expect("it ends");
+    }
+
+    #[tokio::test]
+    async fn a_request_that_stays_in_the_queue_of_a_stopped_node_does_not_wait_for_ever() {
+        async fn strand<T>(ask: impl AsyncFnOnce(&NodeHandle) -> T) -> T {
+            let (requests, mut inbox) = mpsc::channel(1);
+            let handle = NodeHandle::new(requests, watch::channel(Members::default()).1);
+            let mut asked = std::pin::pin!(ask(&handle));
+            let mut context = Context::from_waker(Waker::noop());
+            assert!(asked.as_mut().poll(&mut context).is_pending());
+            inbox.close();
+            let Poll::Ready(answer) = asked.poll(&mut context) else { panic!("it still waits") };
+            answer
+        }
+        let (command, remove) = (Bytes::from("x"), MemberChange::Remove { server: NodeId(2) });
+        assert!(strand(async |it| it.status().await).await.is_none());
+        assert_eq!(strand(async |it| it.take_snapshot().await).await, None);
+        assert_eq!(strand(async |it| it.propose(command).await).await, Err(ProposeError::Unknown));
+        assert_eq!(strand(async |it| it.read_barrier().await).await, Err(ReadError::Stopped));
+        assert_eq!(strand(async |it| it.transfer(None).await).await, Err(TransferError::NoLeader));
+        let changed = strand(async |it| it.change_member(remove).await).await;
+        assert_eq!(changed, Err(MemberChangeError::Unknown));
     }
 }

@@ -4,7 +4,7 @@ use std::process::{Child, Command, Output};
 use std::time::{Duration, Instant};
 
 /// The time after which a wait counts as failed.
-const PATIENCE: Duration = Duration::from_secs(20);
+pub const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The time between two looks. Without it, a waiting test would take a core from the program.
 const PAUSE: Duration = Duration::from_millis(1);
