@@ -126,7 +126,7 @@ impl Dialler {
     pub(super) async fn dial(&self) -> Result<Connection, NetError> {
         let dialled = self.find().await;
         match &dialled {
-            Ok(_) => self.refusals.forget(self.hello.to, By::Them),
+            Ok(_) => self.refusals.note_welcome(self.hello.to),
             Err(NetError::Refused(reason)) => {
                 self.refusals.note(self.hello.to, By::Them, Instant::now(), reason);
             }

@@ -73,7 +73,7 @@ impl Refusals {
     }
 
     /// Returns whether a peer knows this server to be removed from the cluster.
-    pub(crate) fn tell_of_removal(&self) -> bool {
+    pub(crate) fn is_removed(&self) -> bool {
         !self.removers.locked().is_empty()
     }
 
@@ -86,10 +86,10 @@ impl Refusals {
         self.origins.locked().get(&peer).cloned()
     }
 
-    /// Removes a refusal after a later greeting was accepted. Must not be used for [`By::Us`]: if
-    /// two servers use one id, this server accepts one of them while it still refuses the other.
-    pub(crate) fn forget(&self, peer: NodeId, by: By) {
-        self.reasons.locked().remove(&(peer, by));
+    /// Forgets a peer's refusal after it has accepted a later greeting. Our own refusals only expire: if two
+    /// servers use one id, this server accepts one of them while it still refuses the other.
+    pub(crate) fn note_welcome(&self, peer: NodeId) {
+        self.reasons.locked().remove(&(peer, By::Them));
         self.removers.locked().remove(&peer);
     }
 

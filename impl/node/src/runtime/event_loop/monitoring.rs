@@ -42,7 +42,7 @@ impl EventLoop {
         }
         self.follow_moves(monitor);
         let DialContext { identity, refusals, .. } = &self.dial_context;
-        monitor.removed = refusals.tell_of_removal().then_some(identity.node);
+        monitor.removed = refusals.is_removed().then_some(identity.node);
         monitor.own.restores = self.replica.restores();
         for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.wants_reports(**id)) {
             peer.link.send_report(monitor.own.clone());
