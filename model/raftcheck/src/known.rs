@@ -9,22 +9,26 @@ pub(crate) fn read_for(path: &Path, command: &str) -> Result<Vec<String>, Failur
     read(path).map(|text| lines_for(&text, command))
 }
 
-/// The lines after `[WORDS]` count only if the command has all these words.
+/// The lines after `[FLAGS]` count only if the command has all these flags, each followed by its values.
 fn lines_for(text: &str, command: &str) -> Vec<String> {
-    let words = || command.split(|it: char| it.is_whitespace() || matches!(it, '=' | '"' | '\''));
+    let command = words(command);
+    let has = |flag: &[&str]| command.windows(flag.len()).any(|part| part == flag);
     let (mut lines, mut counts) = (Vec::new(), true);
     for line in text.lines().map(str::trim).filter(|it| !it.is_empty() && !it.starts_with('#')) {
         let section = line.strip_prefix('[').and_then(|rest| rest.split_once(']'));
         match section.filter(|(_, rest)| rest.is_empty() || rest.trim_start().starts_with('#')) {
             Some((flags, _)) => {
-                counts = flags
-                    .split([' ', '\t', '='])
-                    .all(|it| it.is_empty() || words().any(|word| word == it));
+                counts = words(flags).chunk_by(|_, next| !next.starts_with('-')).all(has);
             }
             None => lines.extend(counts.then(|| line.to_owned())),
         }
     }
     lines
+}
+
+fn words(text: &str) -> Vec<&str> {
+    let separates = |it: char| it.is_whitespace() || matches!(it, '=' | '"' | '\'');
+    text.split(separates).filter(|word| !word.is_empty()).collect()
 }
 
 #[cfg(test)]
@@ -37,5 +41,12 @@ mod tests {
         assert_eq!(lines_for(text, "./driver -faster -order a,b"), ["always"]);
         assert_eq!(lines_for(text, "./driver -fast -order b,a"), ["always", "fast"]);
         assert_eq!(lines_for(text, "./driver -order=a,b -fast"), ["always", "fast", "both"]);
+    }
+
+    #[test]
+    fn a_value_counts_only_after_its_own_flag() {
+        let text = "[-trailing 1]\nshort\n";
+        assert!(lines_for(text, "./driver -trailing 2 -workers 1").is_empty());
+        assert_eq!(lines_for(text, "./driver -workers 2 -trailing 1"), ["short"]);
     }
 }
