@@ -185,7 +185,7 @@ fn mutants_break_the_properties_that_the_registry_names() {
         }
         killed += 1;
     }
-    assert!(killed >= raft_testing::at_night(8, 52), "only {killed} were tried");
+    assert_eq!(killed, raft_testing::at_night(8, 52), "mutants that were tried");
 }
 
 #[test]
