@@ -20,7 +20,7 @@ from cluster import FOUNDERS, Cluster, in_session, wait_for
 HERE = pathlib.Path(__file__).resolve().parent
 PROGRAMS = ("raftcheck", "raftgate", "raftd", "raftctl")
 HEADERS = ("ETag", "Location", "Retry-After")
-os.environ["DRIVER"] = shlex.join(["python3", "-B", str(HERE.parent / "model/driver/python/driver.py")])
+os.environ["DRIVER"] = shlex.join(["python3", "-B", str(HERE.parent / "other-rafts/languages/python/example/driver.py")])
 
 # Their exit codes count, and the fields of the JSON that they print. They run in the folder of a cluster.
 CALLS = """\
@@ -87,7 +87,7 @@ def fields(value, path):
 def write_forgetful_raft(folder):
     """Writes the Raft in Python without the write of its vote, so that a hunt has a finding to show."""
     for name in ("driver.py", "raft.py"):
-        text = (HERE.parent / "model/driver/python" / name).read_text()
+        text = (HERE.parent / "other-rafts/languages/python/example" / name).read_text()
         pathlib.Path(folder, name).write_text(re.sub(".*before the vote leaves", "", text))
     os.environ["FORGETFUL"] = "python3 -B driver.py"
 

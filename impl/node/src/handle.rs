@@ -508,9 +508,9 @@ mod tests {
         stops.await.expect("it ends");
     }
 
-    #[tokio::test]
-    async fn a_request_that_stays_in_the_queue_of_a_stopped_node_does_not_wait_for_ever() {
-        async fn strand<T>(ask: impl AsyncFnOnce(&NodeHandle) -> T) -> T {
+    #[test]
+    fn a_request_that_stays_in_the_queue_of_a_stopped_node_does_not_wait_for_ever() {
+        fn strand<T>(ask: impl AsyncFnOnce(&NodeHandle) -> T) -> T {
             let (requests, mut inbox) = mpsc::channel(1);
             let handle = NodeHandle::new(requests, watch::channel(Members::default()).1);
             let mut asked = std::pin::pin!(ask(&handle));
@@ -521,12 +521,12 @@ mod tests {
             answer
         }
         let (command, remove) = (Bytes::from("x"), MemberChange::Remove { server: NodeId(2) });
-        assert!(strand(async |it| it.status().await).await.is_none());
-        assert_eq!(strand(async |it| it.take_snapshot().await).await, None);
-        assert_eq!(strand(async |it| it.propose(command).await).await, Err(ProposeError::Unknown));
-        assert_eq!(strand(async |it| it.read_barrier().await).await, Err(ReadError::Stopped));
-        assert_eq!(strand(async |it| it.transfer(None).await).await, Err(TransferError::NoLeader));
-        let changed = strand(async |it| it.change_member(remove).await).await;
+        assert!(strand(async |it| it.status().await).is_none());
+        assert_eq!(strand(async |it| it.take_snapshot().await), None);
+        assert_eq!(strand(async |it| it.propose(command).await), Err(ProposeError::Unknown));
+        assert_eq!(strand(async |it| it.read_barrier().await), Err(ReadError::Stopped));
+        assert_eq!(strand(async |it| it.transfer(None).await), Err(TransferError::NoLeader));
+        let changed = strand(async |it| it.change_member(remove).await);
         assert_eq!(changed, Err(MemberChangeError::Unknown));
     }
 }

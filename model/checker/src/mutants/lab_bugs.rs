@@ -1,4 +1,4 @@
-//! Bugs of public solutions of the course's lab that no other mutant has; see `specs/lab-solutions.md`.
+//! Bugs of public solutions of the course's lab that no other mutant has; see `other-rafts/results/lab-solutions.md`.
 
 #![expect(clippy::needless_pass_by_value, reason = "one type of function for every change")]
 

@@ -1,7 +1,0 @@
-module example-driver
-
-go 1.25
-
-require raftdriver v0.0.0
-
-replace raftdriver => ../../../model/driver/go

@@ -1,7 +1,0 @@
-module harness
-
-go 1.25
-
-require raftdriver v0.0.0
-
-replace raftdriver => ../../driver/go

@@ -1,9 +1,0 @@
-//! Hunts in raft-core, in its mutants, and in hosts around it. `adapters/switches` has more kinds of bugs.
-
-mod absences;
-mod findings;
-mod hosts;
-mod obligations;
-mod scripts;
-mod subjects;
-mod time;

@@ -1,0 +1,11 @@
+module etcd-driver
+
+go 1.26
+
+require (
+	go.etcd.io/raft/v3 v3.7.0
+	google.golang.org/protobuf v1.36.11
+	raftdriver v0.0.0
+)
+
+replace raftdriver => ../../../languages/go/raftdriver

@@ -1,0 +1,7 @@
+module harness
+
+go 1.25
+
+require raftdriver v0.0.0
+
+replace raftdriver => ../../languages/go/raftdriver

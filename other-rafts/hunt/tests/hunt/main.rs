@@ -1,0 +1,9 @@
+//! Hunts in raft-core, in its mutants, and in hosts around it. `other-rafts/adapters/switches` has more kinds of bugs.
+
+mod absences;
+mod findings;
+mod hosts;
+mod obligations;
+mod scripts;
+mod subjects;
+mod time;

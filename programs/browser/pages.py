@@ -1,0 +1,792 @@
+#!/usr/bin/env python3
+"""Tests the page of the gate and the page of `raftcheck step-through` in Chromium.
+
+    programs/browser/pages.py [--programs DIR] [--screenshots DIR] [WORD...]
+
+With words, only tests whose names contain one of them. Exit codes: 0 every test passed; 1 a test
+failed; 2 wrong usage, or a program was not built; 6 nothing was tested, because Chromium or Playwright
+is missing. README.md beside this file says what is tested.
+"""
+
+import argparse
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+
+INCOMPLETE = 6
+HERE = pathlib.Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
+WIDTHS = (400, 1600)
+SCHEMES = ("light", "dark")
+LOOKS = [(width, scheme) for width in WIDTHS for scheme in SCHEMES]
+
+# The texts on a page whose contrast with what is behind them is below 4.5.
+FAINT = """() => {
+  const numbers = (colour) => colour.match(/[\\d.]+/g).map(Number);
+  const light = (colour) => {
+    const [r, g, b] = numbers(colour).map((v) => v / 255)
+      .map((v) => (v <= 0.03928 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4));
+    return 0.2126 * r + 0.7152 * g + 0.0722 * b;
+  };
+  const behind = (element) => {
+    for (let at = element; at; at = at.parentElement) {
+      const colour = getComputedStyle(at).backgroundColor;
+      const parts = numbers(colour);
+      if (parts.length < 4 || parts[3] === 1) return colour;
+      if (parts[3] > 0) return "none: translucent";
+    }
+    return getComputedStyle(document.documentElement).colorScheme.includes("dark")
+      && matchMedia("(prefers-color-scheme: dark)").matches ? "rgb(0, 0, 0)" : "rgb(255, 255, 255)";
+  };
+  const behindInPicture = (text) => {
+    const box = text.getBoundingClientRect();
+    const middle = [box.x + box.width / 2, box.y + box.height / 2];
+    const areas = [...text.ownerSVGElement.querySelectorAll("rect")].filter((area) => {
+      const { left, right, top, bottom } = area.getBoundingClientRect();
+      return left <= middle[0] && middle[0] <= right && top <= middle[1] && middle[1] <= bottom;
+    });
+    return getComputedStyle(areas.at(-1)).fill;
+  };
+  const faint = [];
+  let looked = 0;
+  for (const element of document.querySelectorAll("body, body *")) {
+    if (element.closest("script, style, option") || !element.checkVisibility()) continue;
+    const own = [...element.childNodes].some((node) => node.nodeType === 3 && node.textContent.trim());
+    if (!own && !element.matches("select, textarea")) continue;
+    looked += 1;
+    const inPicture = element.ownerSVGElement;
+    const front = inPicture ? getComputedStyle(element).fill : getComputedStyle(element).color;
+    const back = inPicture ? behindInPicture(element) : behind(element);
+    if (back.startsWith("none")) { faint.push(`${element.tagName} on ${back}`); continue; }
+    const [a, b] = [light(front), light(back)];
+    const contrast = (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
+    if (contrast < 4.5) {
+      const text = (element.textContent || element.tagName).trim().slice(0, 40);
+      faint.push(`${contrast.toFixed(2)} ${element.tagName} ${JSON.stringify(text)}: ${front} on ${back}`);
+    }
+  }
+  return [looked, faint];
+}"""
+
+# The controls that a person can see and use, each with a number.
+CONTROLS = """() => {
+  const all = [...document.querySelectorAll("a[href], button, select, input, textarea, summary, [tabindex='0']")];
+  const usable = all.filter((control) => !control.disabled && control.checkVisibility());
+  usable.forEach((control, number) => { control.dataset.reached = number; });
+  return usable.map((control) => control.getAttribute("aria-label") || control.textContent.trim().slice(0, 40)
+    || control.id || control.tagName);
+}"""
+
+FOCUS = """() => {
+  const { dataset, tagName } = document.activeElement;
+  const { outlineStyle, outlineWidth } = getComputedStyle(document.activeElement);
+  const ring = outlineStyle !== "none" && parseFloat(outlineWidth) >= 2;
+  return { number: dataset.reached ?? null, ring, tagName };
+}"""
+
+TESTS = []
+
+
+def test(function):
+    TESTS.append(function)
+    return function
+
+
+class Failed(Exception):
+    pass
+
+
+def check(holds, what):
+    if not holds:
+        raise Failed(what)
+
+
+def equal(found, expected):
+    check(found == expected, f"{found!r} instead of {expected!r}")
+
+
+def wait(look, is_there, what):
+    """Waits until something can be seen. The page allows no script but its own, so nothing waits in it."""
+    end = time.monotonic() + 10
+    while not is_there(look()):
+        check(time.monotonic() < end, f"{look()!r}, which never {what}")
+        time.sleep(0.02)
+
+
+def contains(text, part):
+    check(part in text, f"{part!r} is not in {text!r}")
+
+
+class Stepper:
+    """`raftcheck step-through`, on a free port."""
+
+    def __init__(self, programs, *arguments):
+        command = [programs / "raftcheck", "step-through", "--address", "127.0.0.1:0", *arguments]
+        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+        line = self.process.stdout.readline()
+        self.url = re.match(r"http://[\d.:]+/", line).group(0)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+        self.process.stdout.close()
+
+
+class Browser:
+    """Chromium, and everything that a test needs besides."""
+
+    def __init__(self, chromium, programs, screenshots, report):
+        self.chromium, self.programs, self.screenshots = chromium, programs, screenshots
+        self.report = f"file://{report}/index.html"
+
+    def open(self, address, width=1600, scheme="light", route=None):
+        """Opens a page that reaches nothing but its own origin."""
+        context = self.chromium.new_context(viewport={"width": width, "height": 900}, color_scheme=scheme)
+        page = context.new_page()
+        page.wrong = []
+        page.set_default_timeout(10_000)
+        page.on("console", lambda line: page.wrong.append(line.text) if line.type in ("error", "warning") else None)
+        page.on("pageerror", lambda error: page.wrong.append(str(error)))
+        page.on("dialog", lambda dialog: (page.wrong.append(f"a dialog: {dialog.message}"), dialog.dismiss()))
+        own = address.split("#")[0]
+
+        def only_own(route):
+            if route.request.url.startswith(own):
+                route.continue_()
+            else:
+                page.wrong.append(f"a request to {route.request.url}")
+                route.abort()
+
+        page.route("**/*", only_own)
+        if route:
+            page.route(*route)
+        if own.startswith("file:"):
+            context.set_offline(True)
+        page.goto(address)
+        return page
+
+    def open_stepper(self, stepper, link="", **how):
+        page = self.open(stepper.url + link, **how)
+        wait(lambda: now(page), lambda text: text != "Loading", "shows a run")
+        return page
+
+    def look(self, page, name):
+        """Checks what holds of every page in every state."""
+        if self.screenshots:
+            page.screenshot(path=self.screenshots / f"{name}.png", full_page=True)
+        equal(page.wrong, [])
+        over = page.evaluate("document.documentElement.scrollWidth - document.documentElement.clientWidth")
+        check(over <= 0, f"{name}: the page is {over} pixels too wide")
+        looked, faint = page.evaluate(FAINT)
+        check(looked > 20, f"{name}: only {looked} texts are visible")
+        check(not faint, f"{name}: faint texts: " + "; ".join(faint[:5]))
+
+
+def reaches_every_control(page):
+    """Goes through the page with the Tab key alone."""
+    names = page.evaluate(CONTROLS)
+    reached = set()
+    for _ in range(len(names) + 5):
+        page.keyboard.press("Tab")
+        focus = page.evaluate(FOCUS)
+        if focus["number"] is not None:
+            check(focus["ring"], f"nothing shows the focus on {names[int(focus['number'])]!r}")
+            reached.add(int(focus["number"]))
+    missed = [name for number, name in enumerate(names) if number not in reached]
+    check(len(names) > 5, f"there are only {len(names)} controls")
+    check(not missed, f"the Tab key does not reach {missed}")
+
+
+# The logs, which both pages draw.
+
+
+def row_of(page, name):
+    return page.locator(".logs tbody").filter(has=page.locator("strong", has_text=name)).first
+
+
+def server(page, name):
+    """Returns what stands beside the log of a server: its role, its term and its vote."""
+    return " ".join(row_of(page, name).locator("th").inner_text().split())
+
+
+def boxes(page, name, kind=""):
+    """Returns the texts in the boxes of a server's log; with a kind, only those that are `.new` or `.committed`."""
+    found = row_of(page, name).locator(f"td.entry{kind}, td.snapshot{kind}").all()
+    return [" ".join(box.inner_text().split()) for box in found]
+
+
+# The page of the gate.
+
+
+def live(page):
+    return page.locator(".run [aria-live]").first.inner_text()
+
+
+@test
+def gate_page_in_every_width_and_scheme(browser):
+    for width, scheme in LOOKS:
+        page = browser.open(browser.report, width, scheme)
+        browser.look(page, f"gate-{scheme}-{width}")
+        page.evaluate("document.querySelectorAll('details').forEach((part) => { part.open = true; })")
+        browser.look(page, f"gate-{scheme}-{width}-open")
+
+
+@test
+def gate_page_steps_with_keys_buttons_slider_and_rows(browser):
+    page = browser.open(browser.report)
+    last = int(page.locator(".run").first.get_attribute("data-violation"))
+    contains(live(page), f"Step {last}: ")
+    page.keyboard.press("k")
+    contains(live(page), f"Step {last - 1}: ")
+    contains(page.url, f"#step={last - 1}")
+    page.keyboard.press("j")
+    page.keyboard.press("j")
+    contains(live(page), f"Step {last}: ")
+    page.locator(".run .before").first.click()
+    contains(live(page), f"Step {last - 1}: ")
+    page.locator(".run .after").first.click()
+    contains(live(page), f"Step {last}: ")
+    page.locator(".run input").first.focus()
+    page.keyboard.press("Home")
+    equal(live(page), "Start")
+    page.locator(".run .steps tbody tr").nth(1).click()
+    contains(live(page), "Step 2: ")
+    equal(page.locator(".run").first.locator("[aria-current=step]").count(), 1)
+    equal(page.wrong, [])
+
+
+@test
+def gate_page_draws_the_logs_of_the_step(browser):
+    page = browser.open(browser.report + "#step=7")
+    equal(server(page, "n2"), "n2 leader term 2 voted for n2")
+    equal(boxes(page, "n2"), ["1 no-op", "2 no-op"])
+    equal(boxes(page, "n2", ".new"), ["2 no-op"])
+    equal(boxes(page, "n2", ".committed"), [])
+    for _ in range(3):
+        page.keyboard.press("j")
+    equal(boxes(page, "n2", ".committed"), ["1 no-op"])
+    equal(boxes(page, "n2", ".new"), [])
+    page.locator(".run summary").first.click()
+    contains(page.locator(".logs pre").first.inner_text(), "n2  L2 [-1 -2] c1")
+    equal(page.wrong, [])
+
+
+@test
+def gate_page_of_older_results_has_the_steps(browser):
+    results = json.loads((HERE / "results.json").read_text())
+    for check in results["checks"]:
+        for counterexample in check["counterexamples"]:
+            del counterexample["states"]
+    with tempfile.TemporaryDirectory() as folder:
+        older = pathlib.Path(folder) / "older.json"
+        older.write_text(json.dumps(results))
+        make_report(browser.programs, folder, older)
+        page = browser.open(f"file://{folder}/index.html")
+        page.keyboard.press("k")
+        contains(live(page), "Step 9: ")
+        equal(page.wrong, [])
+
+
+@test
+def gate_page_follows_links_to_steps(browser):
+    contains(live(browser.open(browser.report + "#step=3")), "Step 3: ")
+    page = browser.open(browser.report + "#run=2&step=2")
+    contains(page.locator(".run [aria-live]").nth(1).inner_text(), "Step 2: ")
+    page.keyboard.press("j")
+    contains(page.url, "#run=2&step=3")
+    for link in ("#step=99999", "#step=x", "#run=9&step=1", "#step=-4"):
+        equal(browser.open(browser.report + link).wrong, [])
+
+
+@test
+def gate_page_is_reached_by_keyboard(browser):
+    reaches_every_control(browser.open(browser.report))
+
+
+# The page of raftcheck step-through.
+
+
+def now(page):
+    return page.locator("#now").inner_text()
+
+
+def shows(page, beginning):
+    """Waits until the title of the step begins like this."""
+    wait(lambda: now(page), lambda text: text.startswith(beginning), f"begins with {beginning!r}")
+
+
+def status(page, part):
+    wait(page.locator("#status").inner_text, lambda text: part in text, f"has {part!r}")
+
+
+def choose(page, action):
+    page.get_by_role("button", name=action, exact=True).click()
+
+
+def elect(page):
+    """Elects n1 in election-2."""
+    choose(page, "n1 election timeout")
+    shows(page, "Step 1 of 1: n1 election timeout")
+    choose(page, "n2 <- n1 vote? t1 log start")
+    shows(page, "Step 2 of 2")
+    choose(page, "n1 <- n2 vote t1")
+    shows(page, "Step 3 of 3")
+
+
+def steps(page):
+    return page.locator("#run tbody tr").count() - 1
+
+
+def witness_of(page, property):
+    page.get_by_role("button", name=f"Show me a run that tests {property}", exact=True).click()
+
+
+def paste(page, text):
+    page.get_by_role("button", name="Paste a trace").click()
+    page.locator("#text").fill(text)
+    page.get_by_role("button", name="Open").click()
+
+
+def corpus(name):
+    return (ROOT / "specs/corpus" / f"{name}.jsonl").read_text()
+
+
+@test
+def stepper_in_every_width_and_scheme(browser):
+    with Stepper(browser.programs, "commit-3") as stepper:
+        for width, scheme in LOOKS:
+            name = f"stepper-{scheme}-{width}"
+            page = browser.open_stepper(stepper, width=width, scheme=scheme)
+            browser.look(page, name)
+            witness_of(page, "own-term-commit")
+            status(page, "A shortest run that reaches older-term-held-back.")
+            page.keyboard.press("k")
+            page.keyboard.press("k")
+            shows(page, "Step 13 of 15")
+            browser.look(page, f"{name}-run")
+            paste(page, "garbage")
+            page.locator("#wrong").wait_for()
+            browser_errors(page)
+            browser.look(page, f"{name}-dialog")
+            page.keyboard.press("Escape")
+            paste(page, corpus("figure-8-older-entry-overwritten"))
+            wait(page.locator("#start").input_value, lambda name: name == "", "shows the trace")
+            browser.look(page, f"{name}-trace")
+
+
+def browser_errors(page):
+    """Drops Chromium's own lines about answers that the page expects."""
+    page.wrong[:] = [line for line in page.wrong if "the server responded with a status of 400" not in line]
+
+
+@test
+def stepper_shows_a_violation_in_every_scheme(browser):
+    # The rules of the paper break nothing, so the answer of the server is changed.
+    def breaks(route):
+        view = route.fetch().json()
+        if view["steps"]:
+            view["steps"][-1]["broken"] = ["election-safety"]
+            view["properties"][0]["broken_at"] = len(view["steps"])
+        route.fulfill(json=view)
+
+    with Stepper(browser.programs, "election-2") as stepper:
+        for scheme in SCHEMES:
+            page = browser.open_stepper(stepper, scheme=scheme, route=("**/api/view", breaks))
+            choose(page, "n1 election timeout")
+            page.get_by_role("button", name="broken at step 1", exact=True).wait_for()
+            equal(page.locator("#run tr.violation").count(), 1)
+            browser.look(page, f"stepper-{scheme}-violation")
+
+
+@test
+def stepper_makes_a_run_with_actions(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        shows(page, "Start, before the first step")
+        elect(page)
+        contains(server(page, "n1"), "leader term 1 voted for n1")
+        check(page.locator("#logs mark").count() > 0, "nothing that changed is marked")
+        check(page.locator("#rules code").count() > 0, "no rule is shown")
+        contains(page.locator("#diagram svg").text_content(), "n1 election timeout")
+        equal(steps(page), 3)
+        equal(page.wrong, [])
+
+
+@test
+def stepper_draws_figure_7_under_one_row_of_indexes(browser):
+    with Stepper(browser.programs, "--scenario", "figure-7") as stepper:
+        for width, scheme in LOOKS:
+            page = browser.open_stepper(stepper, width=width, scheme=scheme)
+            equal(server(page, "n1"), "n1 follower term 7 voted for n5")
+            equal(boxes(page, "n3"), ["1 a", "1 b", "1 c", "4 d"])
+            equal(" ".join(box[0] for box in boxes(page, "n7")), "1 1 1 2 2 2 3 3 3 3 3")
+            left = [row_of(page, name).locator("td.entry").nth(3).bounding_box()["x"] for name in ("n1", "n3", "n7")]
+            equal(len(set(left)), 1)
+            hidden = page.evaluate("(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)(document.querySelector('.boxes'))")
+            check(hidden <= 0, f"{hidden} pixels of the logs are hidden at {width} pixels")
+            browser.look(page, f"stepper-{scheme}-{width}-figure-7")
+
+
+@test
+def stepper_draws_servers_that_are_down_snapshots_and_members(browser):
+    with Stepper(browser.programs, "--scenario", "figure-8-d") as stepper:
+        page = browser.open_stepper(stepper)
+        equal(server(page, "n1"), "n1 down term 4 voted for n1")
+        equal(boxes(page, "n1"), ["1 a", "2 x", "4 no-op"])
+        page.locator("#start").select_option("scenario figure-10")
+        names_members = lambda logs: any("members n1 n2 n3, learners n4 n5" in box for box in logs)
+        wait(lambda: boxes(page, "n3"), names_members, "has the members")
+        contains(row_of(page, "n2").inner_text(), "empty log")
+        page.locator("#start").select_option("configuration snapshot-3")
+        shows(page, "Start, before the first step")
+        witness_of(page, "snapshot-is-prefix")
+        status(page, "A shortest run that reaches snapshot-installed.")
+        equal(boxes(page, "n3", ".new"), ["snapshot to 1, term 1"])
+        browser.look(page, "stepper-snapshot")
+
+
+@test
+def stepper_shows_what_changes_in_a_long_log(browser):
+    # A server alone, which elects itself and gets 99 commands.
+    settings = {"servers": 1, "limits": {"batch": 1, "window": 1, "reads": 1}, "disk": "atomic", "apply": "at-once"}
+    actions = [{"election_timeout": {"server": 1}}]
+    actions += [{"propose": {"server": 1, "command": f"c{number}"}} for number in range(2, 101)]
+    lines = [{"schema": "raft-cluster-trace", "version": 2, "about": "", "settings": settings}]
+    lines += [{"step": step, "action": action} for step, action in enumerate(actions, 1)]
+    lines += [{"end": {"steps": len(actions)}}]
+    with Stepper(browser.programs, "election-2") as stepper:
+        for width in WIDTHS:
+            page = browser.open_stepper(stepper, width=width)
+            paste(page, "\n".join(map(json.dumps, lines)))
+            shows(page, "Step 100 of 100")
+            equal((len(boxes(page, "n1")), boxes(page, "n1", ".new")), (100, ["1 c100"]))
+            box, last = page.locator(".boxes").bounding_box(), page.locator(".new").bounding_box()
+            check(last["x"] + last["width"] <= box["x"] + box["width"] + 1, "the new entry is not in view")
+            equal(page.wrong, [])
+
+
+@test
+def stepper_undoes_redoes_and_starts_over(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        elect(page)
+        page.keyboard.press("u")
+        shows(page, "Step 2 of 2")
+        page.keyboard.press("r")
+        shows(page, "Step 3 of 3")
+        page.get_by_role("button", name="Undo (u)").click()
+        shows(page, "Step 2 of 2")
+        page.get_by_role("button", name="Redo (r)").click()
+        shows(page, "Step 3 of 3")
+        page.get_by_role("button", name="Start over").click()
+        shows(page, "Start, before the first step")
+        page.keyboard.press("u")
+        shows(page, "Step 3 of 3")
+        # Another action in the middle drops the steps after it, and undo brings them back.
+        page.locator("#run tbody tr").nth(1).click()
+        shows(page, "Step 1 of 3")
+        choose(page, "n2 election timeout")
+        shows(page, "Step 2 of 2: n2 election timeout")
+        page.keyboard.press("u")
+        shows(page, "Step 1 of 3")
+        equal(page.wrong, [])
+
+
+@test
+def stepper_moves_along_the_run(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        elect(page)
+        page.keyboard.press("k")
+        shows(page, "Step 2 of 3")
+        for _ in range(5):
+            page.keyboard.press("k")
+        shows(page, "Start, before 3 steps")
+        page.keyboard.press("j")
+        shows(page, "Step 1 of 3")
+        page.get_by_role("button", name="Next step (j)").click()
+        shows(page, "Step 2 of 3")
+        page.get_by_role("button", name="Previous step (k)").click()
+        shows(page, "Step 1 of 3")
+        page.locator("#place").focus()
+        page.keyboard.press("End")
+        shows(page, "Step 3 of 3")
+        page.get_by_role("button", name="Go to the start").click()
+        shows(page, "Start, before 3 steps")
+        equal(page.wrong, [])
+
+
+@test
+def stepper_needs_only_the_keyboard(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        def press(action):
+            page.get_by_role("button", name=action, exact=True).focus()
+            page.keyboard.press("Enter")
+
+        # The focus stays on an action that is still possible, and goes in front of the actions otherwise.
+        press("n1 election timeout")
+        shows(page, "Step 1 of 1")
+        equal(page.evaluate("document.activeElement.ariaLabel"), "n1 election timeout")
+        press("n2 <- n1 vote? t1 log start")
+        shows(page, "Step 2 of 2")
+        equal(page.evaluate("document.activeElement.id"), "columns")
+        page.keyboard.press("Tab")
+        check(page.evaluate("document.activeElement.matches('.choice')"), "Tab goes on with the actions")
+        page.evaluate("document.activeElement.blur()")
+        reaches_every_control(page)
+        page.get_by_role("button", name="Paste a trace").focus()
+        page.keyboard.press("Enter")
+        equal(page.evaluate("document.activeElement.id"), "text")
+        page.keyboard.type("jku")
+        shows(page, "Step 2 of 2")
+        page.keyboard.press("Escape")
+        equal(page.evaluate("document.activeElement.id"), "paste")
+        equal(page.wrong, [])
+
+
+@test
+def stepper_restores_a_link(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        elect(page)
+        page.keyboard.press("k")
+        shows(page, "Step 2 of 3")
+        page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+        page.get_by_role("button", name="Copy link").click()
+        status(page, "The link is copied.")
+        link = page.evaluate("navigator.clipboard.readText()")
+        equal(link, page.url)
+        text = page.locator("main").inner_text()
+        other = browser.open(link)
+        shows(other, "Step 2 of 3")
+        equal(other.locator("#start").input_value(), "configuration election-2")
+        check(steps(other) == 3, "the link has all steps")
+        equal(other.locator("#columns").inner_text(), page.locator("#columns").inner_text())
+        contains(text, "Step 2 of 3")
+        # A link that is opened in the same tab is a run that can be undone.
+        page.evaluate("location.hash = '#configuration=election-3'")
+        shows(page, "Start, before the first step")
+        page.keyboard.press("u")
+        shows(page, "Step 2 of 3")
+        equal(page.wrong + other.wrong, [])
+
+
+@test
+def stepper_says_what_is_wrong_with_a_link(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        impossible = "W3siaGVhcnRiZWF0Ijp7InNlcnZlciI6OX19XQ"
+        for link, reason in (
+            ("#configuration=election-2&actions=%%%", "The link is damaged."),
+            ("#trace=e30", "The link cannot be shown: "),
+            ("#configuration=nothing", "there is no configuration \"nothing\""),
+            (f"#configuration=election-2&actions={impossible}", "step 1 is not possible"),
+        ):
+            page = browser.open_stepper(stepper, link)
+            contains(page.locator("#problem").inner_text(), reason)
+            equal(now(page), "Start, before the first step")
+            browser_errors(page)
+            equal(page.wrong, [])
+
+
+@test
+def stepper_opens_a_trace_that_is_pasted(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        text = corpus("vote-survives-a-crash")
+        paste(page, text)
+        length = len(text.strip().splitlines()) - 2
+        shows(page, f"Step {length} of {length}")
+        contains(page.locator("#about").inner_text(), "A trace that was pasted")
+        check(page.locator(".choice").count() > 0, "the run can go on")
+        other = browser.open(page.url)
+        shows(other, f"Step {length} of {length}")
+        page.keyboard.press("u")
+        shows(page, "Start, before the first step")
+        equal(page.locator("#start").input_value(), "configuration election-2")
+        equal(page.wrong + other.wrong, [])
+
+
+@test
+def stepper_refuses_garbage(browser):
+    whole = corpus("vote-survives-a-crash")
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        for text, reason in (
+            ("", "not a cluster trace"), ("garbage", "not a cluster trace"),
+            (whole[: len(whole) // 2], "truncated"), (whole.replace('"step":2', '"step":9'), "line 3"),
+            ("<img src=x onerror=alert(1)>", "not a cluster trace"),
+        ):
+            paste(page, text)
+            page.locator("#wrong").wait_for()
+            contains(page.locator("#wrong").inner_text(), reason)
+            check(page.locator("#dialog").is_visible(), "the dialog stays")
+            page.get_by_role("button", name="Cancel").click()
+        equal(now(page), "Start, before the first step")
+        browser_errors(page)
+        equal(page.wrong, [])
+
+
+@test
+def stepper_shows_texts_as_texts(browser):
+    command = "<img src=x onerror=alert(1)></text><script>alert(2)</script>"
+    lines = [
+        {"schema": "raft-cluster-trace", "version": 2, "about": command, "settings": {
+            "servers": 1, "limits": {"batch": 1, "window": 1, "reads": 1}, "disk": "atomic", "apply": "at-once"}},
+        {"step": 1, "action": {"election_timeout": {"server": 1}}},
+        {"step": 2, "action": {"propose": {"server": 1, "command": command}}},
+        {"end": {"steps": 2}},
+    ]
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        paste(page, "\n".join(json.dumps(line) for line in lines))
+        shows(page, f"Step 2 of 2: n1 <- client: {command}")
+        contains(page.locator("#diagram svg").text_content(), "onerror=alert(1)")
+        equal(page.locator("main img, main script").count(), 0)
+        equal(page.wrong, [])
+
+
+@test
+def stepper_jumps_to_a_witness(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        witness_of(page, "vote-once")
+        status(page, "A shortest run that reaches second-vote-refused.")
+        length = steps(page)
+        page.get_by_role("button", name=f"holds, tested at step {length}", exact=True).first.wait_for()
+        page.keyboard.press("k")
+        shows(page, f"Step {length - 1} of {length}")
+        page.keyboard.press("u")
+        shows(page, "Start, before the first step")
+        witness_of(page, "reads")
+        status(page, "No run within the bounds of election-2 reaches read-served.")
+        equal(page.wrong, [])
+
+
+@test
+def stepper_chooses_a_configuration(browser):
+    with Stepper(browser.programs) as stepper:
+        page = browser.open_stepper(stepper)
+        equal(page.locator("#start").input_value(), "configuration election-3")
+        page.locator("#start").select_option("configuration figure-8-end-3")
+        note = page.locator("#run-note").inner_text
+        wait(note, lambda text: "are the script" in text, "shows the script")
+        check(page.locator(".choice").count() > 0, "the run goes on after the script")
+        page.keyboard.press("k")
+        status(page, "you choose from its end on")
+        equal(page.locator(".choice").count(), 0)
+        equal(page.wrong, [])
+
+
+@test
+def stepper_starts_from_a_scenario_and_answers_its_questions(browser):
+    with Stepper(browser.programs, "--scenario", "figure-8-c") as stepper:
+        page = browser.open_stepper(stepper)
+        equal(page.locator("#start").input_value(), "scenario figure-8-c")
+        check(page.locator("#questions li").count() == 7, "every question is listed")
+        question = "can n1 leads in 4"
+        page.get_by_role("button", name=f"Answer: {question}", exact=True).click()
+        show = page.get_by_role("button", name=f"Show a run that decides: {question}", exact=True)
+        show.click()
+        wait(lambda: steps(page), lambda count: count > 0, "shows the run")
+        contains(server(page, "n1"), "leader term 4")
+        browser.look(page, "stepper-scenario")
+        again = browser.open_stepper(stepper, page.url[page.url.index("#"):])
+        equal(steps(again), steps(page))
+        page.locator("#start").select_option("configuration election-2")
+        wait(lambda: page.locator("#questions").is_visible(), lambda seen: not seen, "no questions")
+        equal(page.wrong, [])
+
+
+@test
+def stepper_says_that_the_server_is_gone(browser):
+    with Stepper(browser.programs, "election-2") as stepper:
+        page = browser.open_stepper(stepper)
+        stepper.process.kill()
+        stepper.process.wait()
+        choose(page, "n1 election timeout")
+        page.locator("#problem").wait_for()
+        contains(page.locator("#problem").inner_text(), "Is raftcheck step-through still running?")
+
+
+def give_up(code, *lines):
+    print(*lines, sep="\n", file=sys.stderr)
+    sys.exit(code)
+
+
+def make_report(programs, folder, results=HERE / "results.json"):
+    """Makes the page of the gate from stored results, which are those of a shard."""
+    command = [programs / "raftgate", "merge", results, "--report", folder]
+    made = subprocess.run(command, check=False, capture_output=True, text=True)
+    # The stored results have a violation, which is exit code 1.
+    if made.returncode != 1:
+        give_up(2, "raftgate merge does not take the stored results:", made.stderr)
+
+
+def run(browser, words):
+    chosen = [each for each in TESTS if not words or any(word in each.__name__ for word in words)]
+    if not chosen:
+        give_up(2, f"no test has {' or '.join(words)} in its name")
+    failed = 0
+    for each in chosen:
+        name = each.__name__.replace("_", " ")
+        try:
+            each(browser)
+            print(f"ok      {name}")
+        except Exception as error:  # noqa: BLE001 - the test has failed, whatever it is
+            failed += 1
+            reason = str(error) if isinstance(error, Failed) else f"{type(error).__name__}: {error}"
+            print(f"FAILED  {name}\n        " + reason.strip().replace("\n", "\n        "))
+        sys.stdout.flush()
+        for context in browser.chromium.contexts:
+            context.close()
+    print(f"\n{len(chosen) - failed} passed, {failed} failed")
+    return 1 if failed else 0
+
+
+def main():
+    parser = argparse.ArgumentParser(description="Tests the pages in Chromium.")
+    parser.add_argument("--programs", type=pathlib.Path, default=ROOT / "target/debug", metavar="DIR")
+    parser.add_argument("--screenshots", type=pathlib.Path, metavar="DIR", help="write a picture of each state")
+    parser.add_argument("words", nargs="*", metavar="WORD", help="only tests with one of these in their names")
+    options = parser.parse_args()
+    for program in ("raftcheck", "raftgate"):
+        if not (options.programs / program).is_file():
+            advice = "Build it: cargo build --bin raftcheck --bin raftgate"
+            give_up(2, f"{options.programs / program} is not there.", advice)
+    try:
+        from playwright.sync_api import Error, sync_playwright
+    except ImportError:
+        give_up(INCOMPLETE, "INCOMPLETE: Playwright is missing, so nothing was tested.", "Install it: pip install playwright")
+    names = ("chromium", "chromium-browser", "google-chrome")
+    path = os.environ.get("CHROMIUM") or next(filter(None, map(shutil.which, names)), None)
+    if options.screenshots:
+        options.screenshots.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory() as report, sync_playwright() as playwright:
+        make_report(options.programs, report)
+        # Chromium's sandbox does not work for root.
+        arguments = ["--no-sandbox"] if os.geteuid() == 0 else []
+        try:
+            chromium = playwright.chromium.launch(executable_path=path, args=arguments)
+        except Error as error:
+            give_up(
+                INCOMPLETE, "INCOMPLETE: Chromium does not start, so nothing was tested.",
+                "Install it (apt install chromium), or name it in the variable CHROMIUM.",
+                str(error).splitlines()[0],
+            )
+        code = run(Browser(chromium, options.programs, options.screenshots, report), options.words)
+        chromium.close()
+    sys.exit(code)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,121 @@
+//! `raftcheck`: explores bounded Raft clusters exhaustively and says whether the paper's properties
+//! hold.
+
+#![deny(clippy::print_stdout, clippy::print_stderr)]
+
+mod args;
+mod ask;
+mod baseline_changes;
+mod baseline_comparison;
+mod bench;
+mod bless;
+mod check;
+mod check_driver;
+mod checkpoints_and_hosts;
+mod columns;
+mod counterexample;
+mod coverage;
+mod drawing;
+mod failure;
+mod first_command;
+mod graph;
+mod growth_limit;
+mod hunt;
+mod init;
+mod junit;
+mod known;
+mod lab;
+mod list;
+mod measurement;
+mod memory;
+mod merge;
+mod mpi_job;
+mod mutants;
+mod mutants_by_steps;
+mod prove;
+mod replay;
+mod scripts;
+mod side_by_side;
+mod skeleton;
+mod statement;
+mod stepper;
+mod steps;
+mod suite;
+mod table;
+mod tla;
+mod tla_args;
+mod trace;
+mod verdict;
+mod watch;
+mod wrong_step;
+
+use std::process::ExitCode;
+
+use raft_view::exit_code::Exit;
+
+use args::{Args, Command};
+use failure::{Failure, refuse_without_effect};
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Runs the program with the arguments of this process. It is all that this library offers.
+pub fn main() -> ExitCode {
+    let args = raft_cli::options::parse::<Args>();
+    let outcome = std::panic::catch_unwind(|| run(args));
+    let exit = match outcome {
+        Ok(Ok(exit)) => exit,
+        Ok(Err(failure)) => {
+            failure.print();
+            failure.exit()
+        }
+        // The panic itself is on stderr already.
+        Err(_) => Exit::Internal,
+    };
+    ExitCode::from(exit.code())
+}
+
+fn run(args: Args) -> Result<Exit, Failure> {
+    let configs = args.configs.as_deref();
+    let Some(command) = args.command else { return first_command::run(configs) };
+    let is_of_lab = matches!(command, Command::Lab(_) | Command::Columns(_));
+    let is_useless = is_of_lab && configs.is_some();
+    refuse_without_effect(is_useless, "--configs", "on a lab solution or its log")?;
+    match command {
+        Command::Check(args) => match args.driver.pipe() {
+            Some((command, pipe)) => check_driver::run(configs, &args, command, &pipe),
+            None => check::run(configs, &args),
+        },
+        Command::Hunt(args) => {
+            refuse_without_effect(configs.is_some(), "--configs", "on a hunt")?;
+            hunt::run(&args)
+        }
+        Command::Init(args) => {
+            refuse_without_effect(configs.is_some(), "--configs", "on a new driver")?;
+            init::run(&args)
+        }
+        Command::Merge(args) => {
+            refuse_without_effect(configs.is_some(), "--configs", "on results")?;
+            merge::run(&args)
+        }
+        Command::Steps(args) => steps::run(configs, &args),
+        Command::Prove(args) => {
+            refuse_without_effect(configs.is_some(), "--configs", "on the proof")?;
+            prove::run(&args)
+        }
+        Command::Lab(args) => lab::run(&args),
+        Command::Columns(args) => columns::run(&args),
+        Command::Ask(args) => ask::run(configs, &args),
+        Command::Bless(args) => bless::run(configs, &args),
+        Command::List(args) => list::run(configs, &args),
+        Command::Replay(args) => replay::run(configs, &args),
+        Command::StepThrough(args) => stepper::run(configs, &args),
+        Command::Mutants(args) if args.steps => mutants_by_steps::run(&args),
+        Command::Mutants(args) => mutants::run(configs, &args),
+        Command::Coverage(args) => coverage::run(configs, &args),
+        Command::Trace(args) => trace::run(configs, &args),
+        Command::Tla(args) => tla::run(configs, &args),
+        Command::Graph(args) => graph::run(configs, &args),
+        Command::Bench(args) => bench::run(configs, &args),
+    }
+}

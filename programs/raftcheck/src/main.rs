@@ -1,0 +1,5 @@
+//! The program `raftcheck`.
+
+fn main() -> std::process::ExitCode {
+    raftcheck::main()
+}

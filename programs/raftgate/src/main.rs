@@ -1,0 +1,5 @@
+//! The program `raftgate`.
+
+fn main() -> std::process::ExitCode {
+    raft_gate::main()
+}

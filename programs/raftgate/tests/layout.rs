@@ -1,0 +1,131 @@
+//! The layout of the repository: which folders depend on which, and what a first build leaves out.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use raft_cli::cargo::cargo;
+use raft_testing::{assert_exit, parse_json, repository, stdout};
+
+/// A folder at the top, and another one on which it depends.
+type Edge = (String, String);
+
+fn output_of(mut command: Command, arguments: &str) -> String {
+    let output = command.args(arguments.split(' ')).current_dir(repository("")).output().unwrap();
+    assert_exit(&output, 0);
+    stdout(&output)
+}
+
+/// Returns the folder at the top that contains a path.
+fn top(path: &str) -> String {
+    let path = Path::new(path).strip_prefix(repository("")).unwrap_or(Path::new(path));
+    path.iter().next().unwrap().to_string_lossy().into_owned()
+}
+
+/// Returns the dependencies of all kinds between the packages of a workspace.
+fn edges_of_packages(manifest: &str) -> Vec<Edge> {
+    let arguments = format!("metadata --no-deps --format-version 1 --manifest-path {manifest}");
+    let metadata = parse_json(&output_of(cargo(), &arguments));
+    let mut edges = Vec::new();
+    for package in metadata["packages"].as_array().unwrap() {
+        let user = top(package["manifest_path"].as_str().unwrap());
+        let dependencies = package["dependencies"].as_array().unwrap();
+        let paths = dependencies.iter().filter_map(|dependency| dependency["path"].as_str());
+        edges.extend(paths.map(|path| (user.clone(), top(path))));
+    }
+    edges
+}
+
+/// Returns the paths that only lead to another one, from their table in `docs/upgrading.md`.
+fn former_paths() -> Vec<(String, String)> {
+    let page = std::fs::read_to_string(repository("docs/upgrading.md")).unwrap();
+    let (_, section) = page.split_once("## Former paths").unwrap();
+    let row = |line: &str| {
+        let cells: Vec<&str> = line.strip_prefix("| `")?.split('`').collect();
+        Some((cells[0].to_owned(), cells[2].to_owned()))
+    };
+    section.lines().filter_map(row).collect()
+}
+
+/// Returns the folders into which Rust sources, Go modules and symbolic links lead.
+fn edges_of_files() -> Vec<Edge> {
+    let files = output_of(Command::new("git"), "ls-files");
+    let folders: BTreeSet<String> = files.lines().map(top).collect();
+    let former = former_paths();
+    let is_former = |file: &str| former.iter().any(|(path, _)| Path::new(file).starts_with(path));
+    let mut edges = Vec::new();
+    for file in files.lines().filter(|file| !is_former(file)) {
+        let path = repository(file);
+        let is_source = path.extension().is_some_and(|it| it == "rs" || it == "mod");
+        let text = match path.read_link() {
+            Ok(target) => target.display().to_string(),
+            Err(_) if is_source => std::fs::read_to_string(path).unwrap_or_default(),
+            Err(_) => continue,
+        };
+        let is_named = |folder: &&String| {
+            ["../", "repository(\""].iter().any(|way| text.contains(&format!("{way}{folder}/")))
+        };
+        edges.extend(folders.iter().filter(is_named).map(|folder| (top(file), folder.clone())));
+    }
+    edges
+}
+
+#[test]
+fn no_folder_at_the_top_depends_on_one_that_depends_on_it() {
+    let packages =
+        ["Cargo.toml", "other-rafts/adapters/Cargo.toml"].into_iter().flat_map(edges_of_packages);
+    let mut edges: BTreeSet<Edge> =
+        packages.chain(edges_of_files()).filter(|(user, used)| user != used).collect();
+    for (user, used) in [("impl", "model"), ("other-rafts", "model"), ("model", "specs")] {
+        assert!(edges.contains(&(user.to_owned(), used.to_owned())), "{user} uses {used}");
+    }
+    // An edge to a folder that depends on nothing is in no cycle.
+    while let Some(edge) =
+        edges.iter().find(|(_, used)| edges.iter().all(|(user, _)| user != used)).cloned()
+    {
+        edges.remove(&edge);
+    }
+    assert!(edges.is_empty(), "these dependencies contain a cycle: {edges:?}");
+}
+
+#[test]
+fn every_former_path_leads_to_the_present_one() {
+    let former = former_paths();
+    assert!(former.len() >= 10, "{former:?}");
+    for (former, present) in former {
+        let (path, present) = (repository(&former), repository(present).canonicalize().unwrap());
+        if path.is_symlink() {
+            assert_eq!(path.canonicalize().unwrap(), present, "{former}");
+            continue;
+        }
+        let [of_former, of_present] = [&path, &present].map(|folder| package_in(folder));
+        assert_eq!(of_former["name"], of_present["name"], "{former}");
+        assert_eq!(of_former["dependencies"][0]["path"].as_str(), present.to_str(), "{former}");
+        // With the URL of the repository, Cargo takes the highest version of a name.
+        assert_ne!(of_former["version"], of_present["version"], "{former}");
+    }
+}
+
+fn package_in(folder: &Path) -> serde_json::Value {
+    let manifest = folder.join("Cargo.toml");
+    let mut metadata = cargo();
+    metadata.args(["metadata", "--manifest-path"]).arg(&manifest);
+    let metadata = parse_json(&output_of(metadata, "--no-deps --format-version 1"));
+    let mut packages = metadata["packages"].as_array().unwrap().iter();
+    packages.find(|it| it["manifest_path"].as_str() == manifest.to_str()).unwrap().clone()
+}
+
+#[test]
+fn no_dependency_brings_icu() {
+    let lock = std::fs::read_to_string(repository("Cargo.lock")).unwrap();
+    assert!(!lock.contains("name = \"icu_"), "Cargo.toml names the releases that do without it");
+}
+
+#[test]
+fn a_user_of_the_driver_library_builds_at_most_60_packages() {
+    let tree = "tree --locked --package raft-driver --edges normal,build --prefix none";
+    let tree = output_of(cargo(), tree);
+    let below: BTreeSet<&str> =
+        tree.lines().skip(1).map(|it| it.trim_end_matches(" (*)")).collect();
+    assert!((1..=60).contains(&below.len()), "{} packages: {below:#?}", below.len());
+}
