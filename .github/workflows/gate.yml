@@ -21,7 +21,7 @@ concurrency:
   cancel-in-progress: true
 
 env:
-  TIER: ${{ github.event_name == 'schedule' && 'nightly' || 'smoke' }}
+  TIER: ${{ github.event_name == 'schedule' && 'nightly' || 'merge' }}
   SINCE: ${{ github.event.pull_request.base.sha }}
   PROGRAMS: target/gate
 
@@ -32,7 +32,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2]
+        shard: [1, 2, 3]
     env:
       SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
       REPORT: report/shard-${{ matrix.shard }}
@@ -47,22 +47,26 @@ jobs:
         with:
           path: |
             ~/.cargo/registry
-            target
+            target/*
+            !target/lean
           key: gate-${{ env.TIER }}-${{ matrix.shard }}-${{ github.sha }}
           restore-keys: gate-${{ env.TIER }}-${{ matrix.shard }}-
-      - name: Lean, for the proof
-        if: ${{ env.TIER == 'nightly' }}
-        uses: leanprover/lean-action@v1
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
         with:
-          lake-package-directory: specs/proof
-          auto-config: false
-      # With the examples, cargo chooses the features of libraries as for tests: after the tests of `.ci/run`,
-      # this builds nothing.
-      - name: Build
-        run: cargo build --locked --profile gate --bin raftcheck --bin raftgate --examples
+          # A later Rust has new warnings, which are errors here.
+          toolchain: 1.95.0
+          components: clippy, rustfmt
+          cache: false
+          rustflags: ""
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.12"
+      # These two steps are `.ci/run`, for one shard.
+      - name: Tools and build
+        run: .ci/prepare
       - name: Checks
         run: >
-          "$PROGRAMS/raftgate" run --tier "$TIER" --shard "$SHARD" --programs "$PROGRAMS"
+          source .ci/env && "$PROGRAMS/raftgate" run --tier "$TIER" --shard "$SHARD" --programs "$PROGRAMS"
           --report "$REPORT" ${SINCE:+--since "$SINCE"}
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
@@ -152,7 +156,7 @@ jobs:
       - name: Pip
         run: apt-get update && apt-get install --yes python3-pip
       - name: Benchmark
-        run: adapters/benchmark/run --shard "$SHARD/$SHARDS" --json "$PWD/shard-$SHARD.json"
+        run: other-rafts/adapters/benchmark/run --shard "$SHARD/$SHARDS" --json "$PWD/shard-$SHARD.json"
       - uses: actions/upload-artifact@v7
         with:
           name: benchmark-${{ matrix.shard }}
@@ -172,13 +176,13 @@ jobs:
           pattern: benchmark-*
           merge-multiple: true
       - name: Page
-        working-directory: adapters
-        run: cargo run --locked --bin bug-benchmark -- --merge ../shard-*.json
+        working-directory: other-rafts/adapters
+        run: cargo run --locked --bin bug-benchmark -- --merge ../../shard-*.json
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: bug-benchmark
-          path: specs/bug-benchmark.md
+          path: other-rafts/results/bug-benchmark.md
 
   # Ten minutes in each library. A finding that its page lacks fails the job.
   hunts:
@@ -205,7 +209,7 @@ jobs:
       - name: Build
         run: cargo build --locked --release -p raftcheck
       - name: Hunt
-        run: adapters/hunt target/release/raftcheck target "$LIBRARY" -- --time 10m --junit hunt.xml
+        run: other-rafts/adapters/hunt target/release/raftcheck target "$LIBRARY" -- --time 10m --junit hunt.xml
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
@@ -238,7 +242,7 @@ jobs:
           "$RUNNER_TEMP/python/bin/pip" install playwright
       - name: Pages
         run: >
-          "$RUNNER_TEMP/python/bin/python" conformance/browser/pages.py --programs "$PROGRAMS"
+          "$RUNNER_TEMP/python/bin/python" programs/browser/pages.py --programs "$PROGRAMS"
           --screenshots shots
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}

@@ -16,7 +16,7 @@ pub(crate) fn read(path: &Path) -> Result<String, Failure> {
 
 pub(crate) fn read_settings<T>(
     path: PathBuf,
-    parse: fn(&str) -> Result<T, Mistake>,
+    parse: impl FnOnce(&str) -> Result<T, Mistake>,
 ) -> Result<T, Failure> {
     let text = raft_cli::text::read_settings(&path)
         .map_err(|source| Failure::Read { path: path.clone(), source })?;

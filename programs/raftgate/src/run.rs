@@ -4,6 +4,7 @@ mod cache;
 mod changed;
 mod content_key;
 mod counterexample;
+mod crates;
 mod job;
 mod junit;
 mod markdown;
@@ -16,7 +17,7 @@ mod results;
 #[cfg(test)]
 mod schema;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -31,6 +32,7 @@ use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 
 use self::cache::{Cache, file_name};
+use self::content_key::FileKeys;
 use self::job::Ended;
 use self::plan::{Check, Plan, Tier};
 use self::programs::{PROGRAMS, Programs};
@@ -183,40 +185,40 @@ fn planned(
     cache: &Cache,
     change: Option<&Change>,
 ) -> Result<(Vec<Planned>, String), Failure> {
-    let mut keys = BTreeMap::new();
-    for (name, paths) in &plan.sources {
-        let key = content_key::of_files(root, paths).map_err(|error| Failure::Input {
-            what: format!("the sources {name:?} of {PLAN}: {error}"),
+    let mut keys = FileKeys::below(root);
+    let build = keys
+        .of(&["Cargo.toml", "Cargo.lock"].map(PathBuf::from).into())
+        .map_err(|source| Failure::Read { path: root.join("Cargo.lock"), source })?;
+    let build = content_key::of_texts([build, toolchain()]);
+    let mut key_of = |check: &Check| {
+        let reads = keys.of(&check.reads).map_err(|error| Failure::Input {
+            what: format!("the sources of {:?} in {PLAN}: {error}", check.name),
             advice: "nothing was checked".to_owned(),
         })?;
-        keys.insert(name.as_str(), key);
-    }
-    let build: Vec<PathBuf> = ["Cargo.toml", "Cargo.lock"].map(PathBuf::from).to_vec();
-    let build = content_key::of_files(root, &build)
-        .map_err(|source| Failure::Read { path: root.join("Cargo.lock"), source })?;
-    let build = content_key::of_texts([build.as_str(), &toolchain()]);
+        Ok::<_, Failure>(content_key::of_texts(check.command.iter().chain([&reads, &build])))
+    };
     let of_tier = plan.of_tier(args.tier);
-    let all =
-        of_tier.iter().map(|check| check.name.as_str()).chain(keys.values().map(String::as_str));
-    let key = content_key::of_texts(all.chain([args.tier.name(), build.as_str()]));
+    let mut all = vec![args.tier.name().to_owned()];
+    for check in &of_tier {
+        all.extend([check.name.clone(), key_of(check)?]);
+    }
     let mut checks = in_shard(of_tier, args.shard);
     if args.shard.is_none_or(|shard| shard.index == 1) {
         checks.extend(change.and_then(of_changed_rules));
         checks.extend(change.filter(|_| args.tier != Tier::Quick).and_then(of_changed_lines));
     }
     let decided = |check: Check| {
-        let reads = check.reads.iter().filter_map(|name| keys.get(name.as_str()));
-        let texts = reads.map(String::as_str).chain(check.command.iter().map(String::as_str));
-        let key = content_key::of_texts(texts.chain([build.as_str()]));
-        let passed = cache.get(&check.name, &key).filter(|_| !args.no_cache);
-        Planned { last: cache.time(&check.name), check, key, passed }
+        let key = key_of(&check)?;
+        let may_skip = !args.no_cache && !check.reads.is_empty();
+        let passed = cache.get(&check.name, &key).filter(|_| may_skip);
+        Ok(Planned { last: cache.time(&check.name), check, key, passed })
     };
-    let mut planned: Vec<Planned> = checks.into_iter().map(decided).collect();
+    let mut planned = checks.into_iter().map(decided).collect::<Result<Vec<_>, Failure>>()?;
     planned.sort_by_key(|planned| {
         let is_later = planned.check.name != CHANGED_RULES;
         (is_later, planned.passed.is_none(), planned.last.unwrap_or(planned.check.budget))
     });
-    Ok((planned, key))
+    Ok((planned, content_key::of_texts(all)))
 }
 
 /// Returns the checks of a shard. All shards get about the same sum of budgets.
@@ -251,7 +253,7 @@ fn of_changed_rules(change: &Change) -> Option<Check> {
         command: words.chain(change.mutants.iter().cloned()).collect(),
         reports: true,
         // It depends on what has changed. A run of it says little about the next one.
-        reads: Vec::new(),
+        reads: BTreeSet::new(),
     })
 }
 
@@ -264,7 +266,7 @@ fn of_changed_lines(change: &Change) -> Option<Check> {
         budget: CHANGED_LINES_BUDGET,
         command: ["raftgate", "mutate", "--since", &change.since].map(str::to_owned).to_vec(),
         reports: false,
-        reads: Vec::new(),
+        reads: BTreeSet::new(),
     })
 }
 
@@ -328,8 +330,7 @@ impl Gate {
             };
             progress.clear();
             self.print(&result);
-            let is_of_change = [CHANGED_RULES, CHANGED_LINES].contains(&result.name.as_str());
-            if !result.unchanged && !is_of_change {
+            if !result.unchanged {
                 cache.put(&result);
             }
             results.push(result);

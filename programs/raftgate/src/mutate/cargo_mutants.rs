@@ -48,7 +48,11 @@ impl<'a> CargoMutants<'a> {
             complain(format!("Installing cargo-mutants {VERSION} into {}.", folder.display()));
             let mut install = cargo();
             install.args(["install", "cargo-mutants", "--locked", "--debug", "--version", VERSION]);
-            install.arg("--root").arg(folder).env_remove("RUSTFLAGS");
+            install
+                .arg("--root")
+                .arg(folder)
+                .env_remove("RUSTFLAGS")
+                .env_remove("RUSTC_WORKSPACE_WRAPPER");
             if !install.status().is_ok_and(|status| status.success()) {
                 return Err(failed("cannot be installed"));
             }
@@ -120,7 +124,8 @@ impl<'a> CargoMutants<'a> {
             .current_dir(self.root);
         // Jobs must not share a target folder, and each change is built on top of the last one.
         command.env_remove("CARGO_TARGET_DIR").env("CARGO_INCREMENTAL", "1");
-        command.env_remove("UPDATE_GOLDENFILES");
+        // Under `.ci/run` a warning is an error, and many a mistake would not build.
+        command.env_remove("UPDATE_GOLDENFILES").env_remove("RUSTC_WORKSPACE_WRAPPER");
         if let Some(diff) = &self.diff {
             command.arg("--in-diff").arg(diff);
         }

@@ -1,7 +1,8 @@
 //! A key for the content of sources. Sources that mean the same to the compiler have the same key:
 //! comments and layout make no difference.
 
-use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -22,43 +23,68 @@ pub(crate) fn of_texts(texts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Con
     format!("{:x}", hasher.finalize())
 }
 
-/// Returns the key of files and folders with everything in them.
-///
-/// # Errors
-///
-/// If one of them cannot be read.
-pub(crate) fn of_files(root: &Path, paths: &[PathBuf]) -> io::Result<ContentKey> {
-    let mut files = BTreeMap::new();
-    for path in paths {
-        collect(root, path, &mut files)?;
-    }
-    let named =
-        |(path, content): (PathBuf, _)| [path.into_os_string().into_encoded_bytes(), content];
-    Ok(of_texts(files.into_iter().flat_map(named)))
+/// The keys of the files below a root. Each file is read once.
+pub(crate) struct FileKeys<'r> {
+    root: &'r Path,
+    known: BTreeMap<PathBuf, ContentKey>,
 }
 
-/// Adds the meaning of every file at a path.
-fn collect(root: &Path, path: &Path, files: &mut BTreeMap<PathBuf, Vec<u8>>) -> io::Result<()> {
-    let full = root.join(path);
-    let with_path = |error: io::Error| {
-        io::Error::new(error.kind(), format!("cannot read {}: {error}", full.display()))
-    };
-    if full.is_dir() {
-        for entry in std::fs::read_dir(&full).map_err(with_path)? {
-            let name = entry.map_err(with_path)?.file_name();
-            if !name.to_string_lossy().starts_with('.') {
-                collect(root, &path.join(name), files)?;
+impl FileKeys<'_> {
+    pub(crate) fn below(root: &Path) -> FileKeys<'_> {
+        FileKeys { root, known: BTreeMap::new() }
+    }
+
+    /// Returns the key of files and folders with everything in them.
+    ///
+    /// # Errors
+    ///
+    /// If one of them cannot be read.
+    pub(crate) fn of(&mut self, paths: &BTreeSet<PathBuf>) -> io::Result<ContentKey> {
+        let mut keys = Vec::new();
+        for path in paths {
+            for file in files_at(self.root, path)? {
+                let key = match self.known.entry(file) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(new) => {
+                        let key = of_file(self.root, new.key())?;
+                        new.insert(key)
+                    }
+                };
+                keys.push(key.clone());
             }
         }
-        return Ok(());
+        Ok(of_texts(keys))
     }
-    let content = std::fs::read(&full).map_err(with_path)?;
-    let meaning = match full.extension().and_then(|extension| extension.to_str()) {
-        Some("rs") => without_comments(&content),
-        _ => None,
-    };
-    files.insert(path.to_owned(), meaning.unwrap_or(content));
-    Ok(())
+}
+
+/// Returns a file, or the files below a folder, sorted. Hidden files and what builds write are left out.
+pub(crate) fn files_at(root: &Path, path: &Path) -> io::Result<Vec<PathBuf>> {
+    let full = root.join(path);
+    if !full.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(&full).map_err(at(&full))? {
+        let name = entry.map_err(at(&full))?.file_name();
+        if !name.to_string_lossy().starts_with('.') && name != "target" && name != "__pycache__" {
+            files.extend(files_at(root, &path.join(name))?);
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// Returns the key of a file's name and meaning.
+fn of_file(root: &Path, file: &Path) -> io::Result<ContentKey> {
+    let full = root.join(file);
+    let content = std::fs::read(&full).map_err(at(&full))?;
+    let is_rust = file.extension().is_some_and(|extension| extension == "rs");
+    let meaning = is_rust.then(|| without_comments(&content)).flatten().unwrap_or(content);
+    Ok(of_texts([file.as_os_str().as_encoded_bytes(), &meaning]))
+}
+
+fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
 }
 
 /// Returns the tokens of a Rust source without comments; none if it is no Rust.
@@ -125,7 +151,7 @@ mod tests {
             std::fs::create_dir_all(path.parent().expect("a folder")).expect("it can be made");
             std::fs::write(path, text).expect("it can be written");
         }
-        of_files(folder.path(), &[PathBuf::from("src")]).expect("it can be read")
+        FileKeys::below(folder.path()).of(&["src".into()].into()).expect("it can be read")
     }
 
     #[test]
@@ -160,7 +186,7 @@ mod tests {
 
     #[test]
     fn a_file_that_does_not_exist_is_an_error() {
-        let error = of_files(Path::new("/nowhere"), &[PathBuf::from("src")]);
+        let error = FileKeys::below(Path::new("/nowhere")).of(&["src".into()].into());
         assert!(error.expect_err("an error").to_string().contains("/nowhere/src"));
     }
 }

@@ -1,6 +1,7 @@
 //! The plan of the gate: `specs/gate.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
+use super::crates::Crates;
 use crate::failure::Failure;
 use crate::files::{Mistake, parse_toml, read_settings};
 use crate::repository::PLAN;
@@ -20,8 +22,10 @@ use crate::repository::PLAN;
 pub(crate) enum Tier {
     /// Seconds: before a push
     Quick,
-    /// Minutes: before a merge
+    /// Minutes: the model and the server; needs only Rust
     Smoke,
+    /// Half an hour: before a merge, by `.ci/run`; with all tests and linters
+    Merge,
     /// An hour: every night
     Nightly,
     /// As long as it takes
@@ -34,6 +38,7 @@ impl Tier {
         match self {
             Tier::Quick => "quick",
             Tier::Smoke => "smoke",
+            Tier::Merge => "merge",
             Tier::Nightly => "nightly",
             Tier::Deep => "deep",
         }
@@ -44,8 +49,6 @@ impl Tier {
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     budgets: BTreeMap<Tier, Duration>,
-    /// Files and folders, by the name under which checks refer to them.
-    pub(crate) sources: BTreeMap<String, Vec<PathBuf>>,
     /// The checks of all tiers.
     pub(crate) checks: Vec<Check>,
 }
@@ -65,8 +68,8 @@ pub(crate) struct Check {
     pub(crate) command: Vec<String>,
     /// Whether the program takes `--json FILE`.
     pub(crate) reports: bool,
-    /// The names of the sources that can change its result.
-    pub(crate) reads: Vec<String>,
+    /// The files and folders that can change its result. Without any, the check is never skipped.
+    pub(crate) reads: BTreeSet<PathBuf>,
 }
 
 /// The file, word for word.
@@ -74,8 +77,17 @@ pub(crate) struct Check {
 #[serde(deny_unknown_fields)]
 struct File {
     budgets: BTreeMap<Tier, Spanned<String>>,
-    sources: BTreeMap<String, Vec<PathBuf>>,
+    sources: BTreeMap<String, BTreeSet<PathBuf>>,
+    #[serde(default)]
+    crates: BTreeMap<String, CratesInFile>,
     check: Vec<CheckInFile>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct CratesInFile {
+    of: Spanned<Vec<String>>,
+    without: Option<Spanned<Vec<String>>>,
 }
 
 #[derive(Deserialize)]
@@ -88,7 +100,9 @@ struct CheckInFile {
     command: Spanned<String>,
     #[serde(default)]
     reports: bool,
+    #[serde(default)]
     reads: Vec<Spanned<String>>,
+    tests: Option<Spanned<Vec<String>>>,
 }
 
 impl Plan {
@@ -98,42 +112,31 @@ impl Plan {
     ///
     /// If it cannot be read or has a mistake.
     pub(crate) fn read(root: &Path) -> Result<Plan, Failure> {
-        read_settings(root.join(PLAN), Plan::parse)
+        read_settings(root.join(PLAN), |text| {
+            Plan::parse(text, Crates::of_workspace(root).as_ref())
+        })
     }
 
-    fn parse(text: &str) -> Result<Plan, Mistake> {
+    fn parse(text: &str, crates: Option<&Crates>) -> Result<Plan, Mistake> {
         let file: File = parse_toml(text)?;
         let mut budgets = BTreeMap::new();
         for (tier, budget) in file.budgets {
             budgets.insert(tier, duration(&budget)?);
         }
-        let mut names = BTreeSet::new();
-        let mut checks = Vec::new();
+        let mut sources = file.sources;
+        for (name, CratesInFile { of, without }) in file.crates {
+            let without = without.as_ref().map_or(Ok(Vec::new()), |it| known(it, crates))?;
+            let files = files_of(&of, crates, |crates, of| crates.files(of, &without))?;
+            sources.entry(name).or_default().extend(files);
+        }
+        let mut checks: Vec<Check> = Vec::new();
         for check in file.check {
-            if !names.insert(check.name.get_ref().clone()) {
+            if checks.iter().any(|other| other.name == *check.name.get_ref()) {
                 return Err((check.name.span(), "another check has this name".to_owned()));
             }
-            let is_unknown = |name: &&Spanned<String>| !file.sources.contains_key(name.get_ref());
-            if let Some(source) = check.reads.iter().find(is_unknown) {
-                let known = file.sources.keys().join(", ");
-                return Err((source.span(), format!("no such sources; there are {known}")));
-            }
-            let command: Vec<String> =
-                check.command.get_ref().split_whitespace().map(str::to_owned).collect();
-            if command.is_empty() {
-                return Err((check.command.span(), "there is no command".to_owned()));
-            }
-            checks.push(Check {
-                name: check.name.into_inner(),
-                about: check.about,
-                tiers: check.tiers,
-                budget: duration(&check.budget)?,
-                command,
-                reports: check.reports,
-                reads: check.reads.into_iter().map(Spanned::into_inner).collect(),
-            });
+            checks.push(check.resolve(&sources, crates)?);
         }
-        Ok(Plan { budgets, sources: file.sources, checks })
+        Ok(Plan { budgets, checks })
     }
 
     /// Returns the checks of a tier.
@@ -147,12 +150,67 @@ impl Plan {
     }
 }
 
+impl CheckInFile {
+    fn resolve(
+        self,
+        sources: &BTreeMap<String, BTreeSet<PathBuf>>,
+        crates: Option<&Crates>,
+    ) -> Result<Check, Mistake> {
+        let mut reads = BTreeSet::new();
+        for name in &self.reads {
+            let unknown = || format!("no such sources; there are {}", sources.keys().join(", "));
+            let files = sources.get(name.get_ref()).ok_or_else(|| (name.span(), unknown()))?;
+            reads.extend(files.iter().cloned());
+        }
+        let mut command = self.command.get_ref().clone();
+        if let Some(tests) = &self.tests {
+            reads.extend(files_of(tests, crates, |crates, names| {
+                names.iter().map(|name| crates.files_of_tests(name)).flatten_ok().collect()
+            })?);
+            command = command.replace("{tests}", &tests.get_ref().join(" "));
+        }
+        let command: Vec<String> = command.split_whitespace().map(str::to_owned).collect();
+        if command.is_empty() {
+            return Err((self.command.span(), "there is no command".to_owned()));
+        }
+        let CheckInFile { name, about, tiers, budget, reports, .. } = self;
+        let (name, budget) = (name.into_inner(), duration(&budget)?);
+        Ok(Check { name, about, tiers, budget, command, reports, reads })
+    }
+}
+
+/// Returns the files that `find` gives for some crates. Without Cargo's graph, any file may be one of them.
+fn files_of(
+    names: &Spanned<Vec<String>>,
+    crates: Option<&Crates>,
+    find: impl FnOnce(&Crates, &[&str]) -> io::Result<BTreeSet<PathBuf>>,
+) -> Result<BTreeSet<PathBuf>, Mistake> {
+    let Some(graph) = crates else { return Ok([PathBuf::from(".")].into()) };
+    find(graph, &known(names, crates)?).map_err(|error| (names.span(), error.to_string()))
+}
+
+/// Returns the names of crates, if the workspace has them.
+fn known<'n>(
+    names: &'n Spanned<Vec<String>>,
+    crates: Option<&Crates>,
+) -> Result<Vec<&'n str>, Mistake> {
+    let known = |name: &'n String| match crates {
+        Some(crates) if !crates.names().contains(name.as_str()) => {
+            Err((names.span(), format!("no crate {name}; there are {}", crates.names().join(", "))))
+        }
+        _ => Ok(name.as_str()),
+    };
+    names.get_ref().iter().map(known).collect()
+}
+
 fn duration(text: &Spanned<String>) -> Result<Duration, Mistake> {
     raft_cli::options::positive_duration(text.get_ref()).map_err(|error| (text.span(), error))
 }
 
 #[cfg(test)]
 mod tests {
+    use raft_testing::repository;
+
     use super::*;
 
     const GOOD: &str = r#"
@@ -172,17 +230,48 @@ reads = ["core"]
 "#;
 
     fn mistake(text: &str) -> (String, String) {
-        let (span, message) = Plan::parse(text).expect_err("a mistake");
+        let (span, message) = Plan::parse(text, None).expect_err("a mistake");
         (text[span].to_owned(), message)
     }
 
     #[test]
     fn a_plan_is_read() {
-        let plan = Plan::parse(GOOD).expect("it is correct");
+        let plan = Plan::parse(GOOD, None).expect("it is correct");
         assert_eq!(plan.budget(Tier::Quick), Some(Duration::from_secs(10)));
         assert_eq!(plan.budget(Tier::Deep), None);
         assert_eq!(plan.of_tier(Tier::Quick)[0].command, ["raftcheck", "check", "election-2"]);
         assert!(plan.of_tier(Tier::Smoke).is_empty());
+    }
+
+    #[test]
+    fn a_crate_that_the_workspace_lacks_is_a_mistake() {
+        let text = format!("{GOOD}tests = [\"raft-nod\"]");
+        let crates = Crates::of_workspace(&repository(""));
+        let (span, message) = Plan::parse(&text, crates.as_ref()).expect_err("a mistake");
+        assert_eq!(&text[span], "[\"raft-nod\"]");
+        assert!(message.contains("raft-node"), "{message}");
+    }
+
+    fn ours() -> Plan {
+        Plan::read(&repository("")).unwrap_or_else(|failure| panic!("{failure}"))
+    }
+
+    #[test]
+    fn the_tests_of_every_crate_run_before_a_merge() {
+        let plan = ours();
+        let commands = plan.of_tier(Tier::Merge).into_iter().map(|check| &check.command);
+        let tested = commands.filter(|words| words.iter().take(2).eq([".ci/check", "tests"]));
+        let tested = tested.flat_map(|words| &words[2..]).sorted().collect_vec();
+        assert_eq!(tested, Crates::of_workspace(&repository("")).unwrap().names().collect_vec());
+    }
+
+    #[test]
+    fn a_change_of_the_lab_or_the_server_does_not_repeat_the_model_check() {
+        let plan = ours();
+        let check = plan.checks.iter().find(|it| it.name == "smoke configurations").unwrap();
+        let reads = |folder: &str| check.reads.iter().any(|file| file.starts_with(folder));
+        assert!(reads("model/core/src/commit.rs") && reads("model/explore/src"));
+        assert!(!reads("other-rafts/course") && !reads("impl") && !reads("docs"));
     }
 
     #[test]

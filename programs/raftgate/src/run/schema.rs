@@ -27,7 +27,7 @@ fn validate(value: &Value) -> Vec<String> {
 }
 
 fn stored() -> Value {
-    json(&repository("conformance/browser/results.json"))
+    json(&repository("programs/browser/results.json"))
 }
 
 #[test]

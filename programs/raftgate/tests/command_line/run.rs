@@ -98,6 +98,25 @@ fn a_check_that_passed_runs_again_only_if_what_it_reads_has_changed() {
     assert_eq!(runs_after("", ""), 4);
 }
 
+#[test]
+fn a_check_that_names_no_sources_is_never_skipped() {
+    let folder = repository(&check("one", "sh note.sh one").replace("reads = [\"core\"]", ""));
+    for runs in 1..3 {
+        gate(&folder, "", 0, "");
+        assert_eq!(ran(&folder).len(), runs);
+    }
+}
+
+#[test]
+fn without_a_graph_of_crates_any_change_repeats_their_checks() {
+    let folder = repository(&check("one", "true").replace("reads = [\"core\"]", "tests = [\"a\"]"));
+    gate(&folder, "", 0, "");
+    gate(&folder, "", 0, "nothing they read has changed");
+    folder.write("far/away.txt", "");
+    gate(&folder, "", 0, "");
+    assert_eq!(results(&folder)["checks"][0]["unchanged"], false);
+}
+
 /// Makes a program that stands for raftcheck and notes that it ran, built `hours` after now.
 fn noting_program(folder: &Repository, hours: i64) {
     folder.write_program(RAFTCHECK, "sh note.sh one");
@@ -235,7 +254,7 @@ fn a_program_that_does_not_exist_is_named() {
 
 #[test]
 fn the_plan_of_the_repository_has_a_check_for_every_tier() {
-    for tier in ["quick", "smoke", "nightly", "deep"] {
+    for tier in ["quick", "smoke", "merge", "nightly", "deep"] {
         let mut list = command(&["run", "--list", "--tier", tier]);
         let output = list.current_dir(raft_testing::repository("")).output().expect("it was built");
         assert_exit(&output, 0);
