@@ -8,10 +8,11 @@ import (
 	"sync"
 )
 
-// change is a statement that has changed a field, sent on a channel, or returned a decision about logs.
+// change is a statement that has changed a field, or sent on applyCh.
 type change struct {
 	Statement string `json:"statement"`
 	Place     string `json:"place"`
+	SavedIn   string `json:"saved_in,omitempty"` // the next call of the persister in the same step
 	before    map[string]string
 }
 
@@ -21,14 +22,10 @@ type changes map[*server][]change
 var (
 	changesLock sync.Mutex
 	changeable  = map[string]meaning{"term": termField, "vote": voteField, "role": roleField, "leads": named(`isleader`),
-		"log": entriesField, "commit": commitField, "match": matchField, "next": nextField, "applied": appliedField,
-		"base": baseField}
+		"log": entriesField, "commit": commitField, "match": matchField, "applied": appliedField}
 	targetPattern = regexp.MustCompile(`^[^=]*`)
 	wordPattern   = regexp.MustCompile(`\w+`)
 	isApplication = matcher(`^[\w.]*appl[\w.]* ?<-|^(\w+|[\w.]*commit[\w.]*) ?<- ?\S*(msg|\*)|<- ?\S*ApplyMsg\{`)
-	isOfLogs      = matcher(`^\S*(log|entr|match|conflict|upto|prev|newer|recent)`)
-	isRefusal     = matcher(`^\w+\.(success|votegranted) ?= ?false`)
-	isReturn      = matcher(`^return `)
 	isStore       = matcher(`^atomic\.Store`)
 	isSignal      = matcher(`<- ?(struct|true|\d)`)
 )
@@ -47,20 +44,18 @@ func values(s *server) map[string]string {
 func (all changes) note(s *server, statement string, frames stack) {
 	changesLock.Lock()
 	defer changesLock.Unlock()
-	if place := placeOf(frames); len(all[s]) < mostRecorded && (!isReturn(statement) || isOfLogs(place)) {
-		all[s] = append(all[s], change{statement, place, values(s)})
+	if len(all[s]) < mostRecorded {
+		all[s] = append(all[s], change{Statement: statement, Place: placeOf(frames), before: values(s)})
 	}
 }
 
 // assigns reports whether the target of a statement is a field, or a struct that has it.
 func assigns(statement, field string) bool {
 	words := wordPattern.FindAllString(targetPattern.FindString(statement), -1)
-	return !isReturn(statement) && (slices.Contains(words, shortName(field)) ||
-		(len(words) == 2 && strings.HasPrefix(field, words[1]+".")))
+	return slices.Contains(words, shortName(field)) || (len(words) == 2 && strings.HasPrefix(field, words[1]+"."))
 }
 
-// take returns the statements of a server by what they have changed. "saved vote" is a write after that of the vote.
-// "set next" is the last one that assigns to nextIndex, even its old value.
+// take returns the statements of a server by what they have changed.
 func (all changes) take(s *server) map[string][]change {
 	changesLock.Lock()
 	defer changesLock.Unlock()
@@ -71,13 +66,8 @@ func (all changes) take(s *server) map[string][]change {
 			isTarget := assigns(it.Statement, field)
 			// An atomic store may go through a pointer of any name.
 			isKnown := it.before[name] != "" // nothing is known while Make runs
-			if isTarget && name == "next" && sorted["set next"] == nil {
-				sorted["set next"] = []change{it}
-			}
 			if (isTarget || (isKnown && isStore(it.Statement))) && (!isKnown || it.before[name] != after) {
-				if sorted[name] == nil && saved != "" {
-					sorted["saved "+name] = []change{{Place: saved}}
-				}
+				it.SavedIn = saved
 				sorted[name], after = slices.Insert(sorted[name], 0, it), it.before[name]
 			} else if strings.HasPrefix(it.Place, "(*Persister)") {
 				_, saved, _ = strings.Cut(it.Place, ", from ")
@@ -86,13 +76,7 @@ func (all changes) take(s *server) map[string][]change {
 	}
 	for _, it := range own {
 		if isApplication(it.Statement) && !isSignal(it.Statement) {
-			sorted["applyCh"] = append(sorted["applyCh"], it)
-		} else if isReturn(it.Statement) {
-			sorted["decision"] = append(sorted["decision"], it)
-		} else if isRefusal(it.Statement) {
-			sorted["refusal"] = []change{it}
-		} else if _, caller, _ := strings.Cut(it.Place, ", from "); strings.HasPrefix(it.Place, "(*Persister)") {
-			sorted["saved"] = []change{{Place: caller}}
+			sorted["apply_ch"] = append(sorted["apply_ch"], it)
 		}
 	}
 	delete(all, nil)

@@ -31,8 +31,6 @@ type profile struct {
 	Zeros map[string]int `json:"zeros,omitempty"`
 	// Roles has the role for each value of the field that holds it.
 	Roles map[string]raftdriver.Role `json:"roles,omitempty"`
-	// Timers are the fields of a leader that hold times, and the lines at which it sleeps.
-	Timers []string `json:"timers,omitempty"`
 	// Counters are the fields that rise in a cluster which has nothing to do.
 	Counters []string `json:"counters,omitempty"`
 	// Shared is the place that starts a goroutine for all servers together.
@@ -63,7 +61,6 @@ func probe(fresh func(Solution) *cluster, p profile, report func(profile)) *fail
 		return c.failure
 	}
 	leader := leaderOf(c.servers)
-	c.clocks[leader.me].run(func() { p.Timers = timers(leader) })
 	p.Commands = true
 	report(p)
 	p.Counters = counters(fresh(p.Solution))
@@ -146,16 +143,6 @@ func (p *profile) probeElection(c *cluster) {
 	}
 	vote, _ := voteField.number(reflect.ValueOf(voter.raft))
 	p.ShowsVote = vote == candidate.me
-}
-
-func timers(s *server) []string {
-	names := strings.Split(whereabouts(ownStacks(), "[sleep", "sleeps"), "\n  ")[1:]
-	for _, f := range allFields(reflect.TypeOf(s.raft)) {
-		if t := pointee(f.typ); t.PkgPath() == "time" && t.Name() != "Duration" {
-			names = append(names, f.name)
-		}
-	}
-	return names
 }
 
 // idle lets some time pass on a cluster without faults.

@@ -28,10 +28,7 @@ type stepRecord struct {
 	Commit    *int                `json:"commit"`
 	Log       []raftdriver.Entry  `json:"log"`
 	Snapshot  raftdriver.Position `json:"snapshot"`
-	Base      []any               `json:"base"` // the name and value of lastIncludedIndex
 	Match     []int               `json:"match_index,omitempty"`
-	Next      []int               `json:"next_index,omitempty"`
-	Installer string              `json:"installer"` // CondInstallSnapshot, if it was called
 	Applied   *int                `json:"last_applied"`
 	Changes   map[string][]change `json:"changes,omitempty"` // by the paper's name of what is changed
 	Contended string              `json:"contended"`         // the place that has taken a lock for which a goroutine had to wait
@@ -53,10 +50,8 @@ type message struct {
 	Index   *int               `json:"index"` // lastLogIndex, prevLogIndex or lastIncludedIndex
 	LogTerm *int               `json:"log_term"`
 	Commit  *int               `json:"commit"`
-	Hint    *int               `json:"hint"` // the index at which a follower wants its leader to go on
 	Success *int               `json:"success"`
 	Entries []raftdriver.Entry `json:"entries"`
-	NoData  bool               `json:"lacks_data"` // its field for a snapshot is empty
 }
 
 // recorder tells the checker about a run while it happens, because a panic may end the process at any step.
@@ -135,9 +130,6 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 		now.Contended = placeOf(holder.TakenAt)
 	}
 	now.Applied = p.number(appliedField, raft)
-	if base, _ := baseField.number(raft); p.ShowsBase {
-		now.Base = []any{baseField(raft.Type()).name, base}
-	}
 	if p.ShowsVote {
 		now.VotedFor = p.number(voteField, raft)
 	}
@@ -145,13 +137,10 @@ func (n *recorder) describe(s *server) (now stepRecord) {
 		if now.Snapshot, now.Log = p.log(s); now.Log == nil {
 			now.Snapshot, now.Log = n.placed(s, now.Snapshot)
 		}
-		now.Commit, now.Next = p.number(commitField, raft), indexes(s, nextField)
+		now.Commit = p.number(commitField, raft)
 	}
 	if p.ShowsMatch {
 		now.Match = indexes(s, matchField)
-	}
-	if s.service.asked {
-		now.Installer = placeOfMethod(s, "CondInstallSnapshot")
 	}
 	for _, command := range s.service.commands {
 		now.Commands = append(now.Commands, raftdriver.Text(command))
@@ -197,12 +186,11 @@ func (n *recorder) message(it *call, v reflect.Value) *message {
 	m := &message{To: it.to, Method: it.method, Text: showMessage(v), Place: n.places[it]}
 	m.Term, m.Success, m.Commit = p.number(termField, v), p.number(successField, v), p.number(commitField, v)
 	m.Success = cmp.Or(m.Success, p.number(onlyFlag, v))
-	m.Index, m.LogTerm, m.Hint = p.number(indexField, v), p.number(logTermField, v), p.number(hintField, v)
+	m.Index, m.LogTerm = p.number(indexField, v), p.number(logTermField, v)
 	if entries := entriesField.of(v); entries.IsValid() {
 		m.Entries = entriesOf(entries)
 	}
-	data := dataField.of(v)
-	if m.NoData = data.IsValid() && data.Len() == 0; data.IsValid() && !m.NoData { // solutions count its index in many ways
+	if data := dataField.of(v); data.IsValid() && data.Len() > 0 { // solutions count its index in many ways
 		index := len(decodeSnapshot(string(data.Bytes())))
 		m.Index = &index
 	}

@@ -30,7 +30,6 @@ type service struct {
 	commands     []any // from index 1 on
 	snapshot     int   // the index of the last snapshot that it has taken or installed
 	snapshotNext bool  // whether it takes one after the next command
-	asked        bool  // whether it has called CondInstallSnapshot
 	refused      bool  // whether CondInstallSnapshot has refused one
 	jobs         chan func()
 	paused, busy atomic.Bool
@@ -111,7 +110,7 @@ func (v *service) install(term, index int, data []byte) {
 		return
 	}
 	raft, asks := s.installer()
-	if v.asked = asks; asks && !raft.CondInstallSnapshot(term, index, data) {
+	if asks && !raft.CondInstallSnapshot(term, index, data) {
 		v.refused = true
 		return
 	}

@@ -1,7 +1,7 @@
 //! Finds the first step of a run that breaks an obligation, and the statement that has made the change.
 //!
 //! A broken obligation explains damage, and is no violation by itself. What a safe solution may do in another way is
-//! forgiven.
+//! forgiven. Each rule beside the obligations says why it is right for any solution.
 
 #[cfg(test)]
 mod tests;
@@ -15,34 +15,59 @@ use raft_view::obligations::{Body, Clause, Obligation as O, Outgoing, ServerStep
 use raft_view::{Progress, Role};
 use serde::Serialize;
 
-use crate::change::{Change, one_of, unsure};
+use crate::change::{Change, one_of, sentences, unsure};
 use crate::damage::Damage;
 use crate::observer::{Observed, Observer, Server, can_observe, id, natural};
-use crate::record::{Message, RunRecord, StepRecord};
+use crate::record::{Field, Message, RunRecord, StepRecord};
 use crate::script::{ScriptStep, StepKind};
 
 /// The most steps of a healing that are judged.
 const MOST_HEALING: usize = 60;
 
-/// The obligations that records show. Each has a rule of Figure 2 for programs, and what its statement changes.
-/// The first four are all that two leaders of one term rest on.
-const JUDGED: [(O, &str, &[&str]); 12] = [
-    (O::TermNeverFalls, "term-only-rises", &["term"]),
-    (O::OneVotePerTerm, "one-vote", &["vote"]),
-    (O::MajorityElects, "majority", &["role", "leads", "term"]),
-    (O::VoteNeedsUpToDateLog, "up-to-date", &["decision"]),
-    (O::CandidateShowsItsLog, "last-log", &["log"]),
-    (O::LeaderOnlyAppends, "only-leaders", &["log"]),
-    (O::FollowerKeepsWhatAgrees, "conflict", &["log"]),
-    (O::MajorityCommits, "commit-majority", &["commit"]),
-    (O::CommitInOwnTerm, "commit-own-term", &["commit"]),
-    (O::LeaderSendsItsLog, "send-from-log", &[]),
-    (O::AcknowledgementIsTrue, "prev-log", &["decision"]),
-    (O::FollowerLearnsCommit, "follower-commit", &["commit"]),
+/// A rule of Figure 2, for programs that read the report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum Rule {
+    TermOnlyRises,
+    HigherTerm,
+    OneVote,
+    KeepVote,
+    Majority,
+    UpToDate,
+    LastLog,
+    OnlyLeaders,
+    Conflict,
+    CommitMajority,
+    CommitOwnTerm,
+    MatchIndex,
+    SendFromLog,
+    PrevLog,
+    FollowerCommit,
+    PersistTerm,
+    PersistVote,
+    PersistLog,
+    Apply,
+}
+
+/// The obligations that records show, each with its rule and the fields that it is about. The first four are all that
+/// two leaders of one term rest on.
+const JUDGED: [(O, Rule, &[Field]); 12] = [
+    (O::TermNeverFalls, Rule::TermOnlyRises, &[Field::Term]),
+    (O::OneVotePerTerm, Rule::OneVote, &[Field::Vote]),
+    (O::MajorityElects, Rule::Majority, &[Field::Role, Field::Leads, Field::Term]),
+    (O::VoteNeedsUpToDateLog, Rule::UpToDate, &[Field::Vote]),
+    (O::CandidateShowsItsLog, Rule::LastLog, &[Field::Log]),
+    (O::LeaderOnlyAppends, Rule::OnlyLeaders, &[Field::Log]),
+    (O::FollowerKeepsWhatAgrees, Rule::Conflict, &[Field::Log]),
+    (O::MajorityCommits, Rule::CommitMajority, &[Field::Commit]),
+    (O::CommitInOwnTerm, Rule::CommitOwnTerm, &[Field::Commit]),
+    (O::LeaderSendsItsLog, Rule::SendFromLog, &[]),
+    (O::AcknowledgementIsTrue, Rule::PrevLog, &[]),
+    (O::FollowerLearnsCommit, Rule::FollowerCommit, &[Field::Commit]),
 ];
 
-/// What sets a match index. A new leader that keeps an old one should have reset it beside its next index.
-const OF_A_MATCH: &[&str] = &["match", "next", "role", "leads"];
+/// A match index that a step has not written is one that a new leader has kept.
+const OF_A_MATCH: &[Field] = &[Field::Match, Field::Role, Field::Leads];
 
 /// A step that breaks an obligation.
 #[derive(Clone, Debug, Serialize)]
@@ -50,7 +75,7 @@ pub(crate) struct Cause {
     /// The step, from 1 on.
     pub(crate) step: usize,
     obligation: &'static str,
-    rule: &'static str,
+    rule: Rule,
     /// What the server does.
     text: String,
     /// The first of the places.
@@ -67,10 +92,16 @@ pub(crate) struct Cause {
 impl Cause {
     /// Describes it where no run has led from it to damage.
     pub(crate) fn without_damage(&self) -> String {
-        let Cause { obligation, text, place, .. } = self;
+        let Cause { obligation, text, places, .. } = self;
+        let places = sentences(places).iter().map(|it| format!("\n{it}")).join("");
         format!(
-            "A run breaks the obligation {obligation}, but no damage was found after it. {text}. Look at {place}."
+            "A run breaks the obligation {obligation}, but no damage was found after it. {text}.{places}"
         )
+    }
+
+    fn with_places(self, places: Vec<Change>) -> Cause {
+        let place = places.first().map(|it| format!("{}{}", it.part, it.place)).unwrap_or_default();
+        Cause { place, places, ..self }
     }
 }
 
@@ -106,7 +137,7 @@ pub(crate) fn causes(played: &RunRecord, damage: Damage) -> Vec<Cause> {
             StepKind::Crash => now.lost(&past),
             _ => now.cause(&past),
         };
-        causes.extend(cause.or_else(|| now.base_falls(&past)).or_else(|| now.applied(&past)));
+        causes.extend(cause.or_else(|| now.applies_too_much()));
         if causes.last().is_some_and(|it| !it.is_harmless) {
             break;
         }
@@ -134,19 +165,27 @@ impl Judged<'_> {
         format!("S{}", self.step.server)
     }
 
-    fn at(&self, obligation: O, rule: &'static str, text: String, places: Vec<Change>) -> Cause {
-        let sentence = raft_hunt::Check::from(obligation).sentence();
-        let place = places.first().map(|it| it.place.clone()).unwrap_or_default();
-        Cause {
+    fn at(&self, obligation: O, rule: Rule, text: String, places: Vec<Change>) -> Cause {
+        let cause = Cause {
             step: self.number,
             obligation: obligation.name(),
             rule,
             text,
-            place,
-            sentence,
-            places,
+            place: String::new(),
+            sentence: raft_hunt::Check::from(obligation).sentence(),
+            places: Vec::new(),
             is_harmless: false,
-        }
+        };
+        cause.with_places(places)
+    }
+
+    /// Returns the earlier steps of the same server.
+    fn own<'p>(
+        &self,
+        past: &'p [Judged<'p>],
+    ) -> impl DoubleEndedIterator<Item = &'p Judged<'p>> + Clone + use<'p> {
+        let server = self.step.server;
+        past.iter().filter(move |it| it.step.server == server)
     }
 
     /// A second vote leads to a second leader, and from there to different commands.
@@ -154,36 +193,26 @@ impl Judged<'_> {
         matches!(self.damage, Damage::TwoLeaders | Damage::DifferentCommands)
     }
 
-    fn places(&self, things: &[&str]) -> Vec<Change> {
-        self.record.places(self.step, things)
+    fn places(&self, fields: &[Field]) -> Vec<Change> {
+        self.record.places(self.step, fields)
     }
 
     fn cause(&self, past: &[Judged<'_>]) -> Option<Cause> {
         let vote = self.seen.answer.clone().filter(|it| matches!(it.body, Body::Vote(_)));
-        let request = |(request, Message { to, place, .. }): &(Outgoing<'_>, Message)| {
+        let request = |(request, message): &(Outgoing<'_>, Message)| {
             // A request that never arrives is not what a damage comes from.
             let arrives = self.played.steps.iter().any(|(it, _)| {
-                (it.what, it.server, it.sent_at) == (StepKind::Request, *to, self.step.n)
+                (it.what, it.server, it.sent_at) == (StepKind::Request, message.to, self.step.n)
             });
             let cause = self.broken(std::slice::from_ref(request));
             let cause = cause.filter(|_| arrives || self.played.failure.is_none())?;
-            let next = self
-                .record
-                .changes
-                .get("next")
-                .and_then(|it| it.last())
-                .filter(|_| self.step.what == StepKind::Reply);
-            let call = Change::at(&format!("what comes before the call in {place}"));
-            let places = [call, unsure(next.cloned())].concat();
-            Some(Cause { places, place: place.clone(), ..cause })
+            Some(cause.with_places(message.sender()))
         };
         (self.stays_behind())
             .or_else(|| self.second_vote(past))
             .or_else(|| Some(self.behind_commit(self.broken(vote.as_slice())?, past)))
             .or_else(|| self.false_acknowledgement(past))
             .or_else(|| self.late_reply(past))
-            .or_else(|| self.next_outside_log(past))
-            .or_else(|| self.empty_snapshot(past))
             .or_else(|| self.seen.requests.iter().find_map(request))
     }
 
@@ -193,17 +222,15 @@ impl Judged<'_> {
         let disk = [before.stored()];
         let mut step = ServerStep::new(self.founders, &before, &after);
         (step.cause, step.disk, step.sends) = (self.seen.cause.clone(), &disk, sends);
-        JUDGED.iter().enumerate().find_map(|(place, &(obligation, rule, things))| {
+        JUDGED.iter().enumerate().find_map(|(place, &(obligation, rule, fields))| {
             let is_apart = obligation == O::OneVotePerTerm && !self.minds_votes();
             let is_apart = is_apart || (obligation == O::CommitInOwnTerm && self.all_have_commit());
             let clause = step.judge(obligation).err().filter(|it| {
                 !is_apart && (self.sees_logs || place < 4 || *it == Clause::SendsWithoutLeading)
             })?;
-            let (rule, things) = if clause == Clause::OverstatesMatch {
-                ("match-index", OF_A_MATCH)
-            } else {
-                (rule, things)
-            };
+            let is_match = clause == Clause::OverstatesMatch;
+            let (rule, fields) =
+                if is_match { (Rule::MatchIndex, OF_A_MATCH) } else { (rule, fields) };
             let asked = self.record.request.as_ref().and_then(|it| it.term);
             let late = asked.filter(|it| {
                 self.step.what == StepKind::Reply && natural(Some(*it)) < before.view.term.0
@@ -218,8 +245,9 @@ impl Judged<'_> {
             };
             let is_harmless = clause == Clause::MixesLogs && self.keeps_stale_entries();
             // A timer may have cleared the vote, before a correct handler gives it again.
-            let votes = self.record.changes.get("vote").filter(|_| obligation == O::OneVotePerTerm);
-            let places = votes.map_or_else(|| self.places(things), |it| it[..1].to_vec());
+            let votes =
+                self.record.changes.get(&Field::Vote).filter(|_| obligation == O::OneVotePerTerm);
+            let places = votes.map_or_else(|| self.places(fields), |it| it[..1].to_vec());
             let text = clause.about(&self.name()) + &detail;
             Some(Cause { is_harmless, ..self.at(obligation, rule, text, places) })
         })
@@ -227,10 +255,10 @@ impl Judged<'_> {
 
     /// A false acknowledgement, and a match index at an entry of an earlier term, are forgiven until a commit rests
     /// on them.
-    fn behind_commit(&self, mut cause: Cause, past: &[Judged<'_>]) -> Cause {
-        if cause.rule == "follower-commit" {
+    fn behind_commit(&self, cause: Cause, past: &[Judged<'_>]) -> Cause {
+        if cause.rule == Rule::FollowerCommit {
             let deeper =
-                self.broken(self.seen.answer.as_slice()).filter(|it| it.rule == "prev-log");
+                self.broken(self.seen.answer.as_slice()).filter(|it| it.rule == Rule::PrevLog);
             return deeper.unwrap_or(cause);
         }
         let overstates = |it: &&Judged<'_>| {
@@ -243,14 +271,14 @@ impl Judged<'_> {
             it.seen.after.view.leads() == self.seen.after.view.leads()
                 && it.record.match_index.iter().enumerate().any(is_false)
         };
-        if cause.rule.starts_with("commit-")
-            && let Some(first) =
-                past.iter().filter(|it| it.step.server == self.step.server).find(overstates)
-        {
-            cause.places = [first.places(OF_A_MATCH), unsure(cause.places)].concat();
-            cause.place = cause.places.first().map(|it| it.place.clone()).unwrap_or_default();
+        let is_of_leader = matches!(cause.rule, Rule::CommitMajority | Rule::CommitOwnTerm);
+        match self.own(past).find(overstates).filter(|_| is_of_leader) {
+            Some(first) => {
+                let places = [first.places(OF_A_MATCH), unsure(cause.places.clone())].concat();
+                cause.with_places(places)
+            }
+            None => cause,
         }
-        cause
     }
 
     /// An entry of an earlier term is safe if every server has it (5.4.2).
@@ -309,12 +337,13 @@ impl Judged<'_> {
         (before, after)
     }
 
+    /// A vote or an acknowledgement counts for the term of its request, so the server has to be in that term.
     fn stays_behind(&self) -> Option<Cause> {
         let (of, term) = (self.record.request.as_ref()?.term?, self.record.term);
         let text =
             format!("{} accepts a request of term {of}, and stays in term {term}", self.name());
         (self.seen.answer.is_some() && of > term)
-            .then(|| self.at(O::TermNeverFalls, "higher-term", text, self.places(&[])))
+            .then(|| self.at(O::TermNeverFalls, Rule::HigherTerm, text, self.places(&[])))
     }
 
     /// A second vote in a term shows that the first was lost. Returns the step that has lost it.
@@ -323,9 +352,8 @@ impl Judged<'_> {
         let (before, after) = (vote(&self.seen.before), vote(&self.seen.after));
         let first = before.1.filter(|_| before.0 == after.0 && before.1 != after.1);
         let first = first.filter(|_| self.minds_votes())?;
-        let own = || past.iter().filter(|it| it.step.server == self.step.server);
-        let voter = own().rfind(|it| vote(&it.seen.before) != vote(&it.seen.after))?;
-        let since = || own().filter(|it| it.number >= voter.number);
+        let voter = self.own(past).rfind(|it| vote(&it.seen.before) != vote(&it.seen.after))?;
+        let since = || self.own(past).filter(|it| it.number >= voter.number);
         let is_lost = |it: &&Judged<'_>| {
             it.record.voted_for.is_some_and(|it| natural(Some(it.saturating_add(1))) != first.0)
         };
@@ -336,7 +364,7 @@ impl Judged<'_> {
         let loser =
             loser.or_else(|| since().rfind(is_crash).filter(|it| it.record.voted_for.is_none()))?;
         if is_crash(&loser) {
-            return Some(loser.undoes(voter, "vote", "persist-vote"));
+            return Some(loser.undoes(voter, Field::Vote, Rule::PersistVote));
         }
         let (term, shown) = (loser.record.term, loser.record.voted_for?);
         let text = format!(
@@ -344,61 +372,12 @@ impl Judged<'_> {
             loser.name(),
             first.0 - 1
         );
-        Some(loser.at(O::OneVotePerTerm, "keep-vote", text, loser.places(&["vote", "term"])))
-    }
-
-    /// A leader reads its log at `nextIndex`. One that is wrong within the log only costs time.
-    fn next_outside_log(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        let end = |it: &Judged<'_>| it.seen.after.log().len() as u64;
-        // Some solutions count it from 0, or from their snapshot.
-        let first = past.iter().find(|it| it.record.leads);
-        let least = first.is_some_and(|it| it.record.next_index.contains(&(end(it) + 1)));
-        let least =
-            u64::from(least && self.record.snapshot.index == 0 && self.damage == Damage::Panic);
-        let (peer, next) = (self.record.next_index.iter().enumerate())
-            .find(|it| it.0 != self.step.server && !(least..=end(self) + 1).contains(it.1))?;
-        let text = format!(
-            "{} leads with nextIndex {next} for S{peer}, and its log ends at index {}",
-            self.name(),
-            end(self)
-        );
-        let own = self.played.steps.iter().filter(|it| it.0.server == self.step.server);
-        let stays = own.flat_map(|it| &it.1).next_back()?.next_index.get(peer) == Some(next);
-        let is_read = match self.damage {
-            Damage::Panic => stays && self.played.steps.last()?.0.server == self.step.server,
-            damage => stays && damage == Damage::NoRecovery,
-        };
-        (is_read && self.sees_logs && self.record.leads).then(|| {
-            self.wrong_hint(past, *next).unwrap_or_else(|| {
-                let places = self.places(&["next", "role", "leads"]);
-                self.at(O::LeaderSendsItsLog, "send-from-log", text, places)
-            })
-        })
-    }
-
-    /// A leader is right to go on where a refusal of its term tells it to. Returns the step that has refused.
-    fn wrong_hint(&self, past: &[Judged<'_>], next: u64) -> Option<Cause> {
-        let Change { statement, place, .. } = self.record.changes.get("next")?.last()?;
-        let (request, refusal) = (self.record.request.as_ref()?, self.record.reply.as_ref()?);
-        let is_current = request.term == Some(self.record.term) && refusal.term <= request.term;
-        let handler = self.request(past).filter(|_| self.record.is_refused() && is_current)?;
-        // A follower may give the length of its log beside its own term, and the term and index of a conflict.
-        let (last, has_conflict) = (handler.record.last_index()?, refusal.numbers().count() > 3);
-        let is_length = |hint| {
-            (last.max(1)..=last + 1).contains(&hint)
-                && has_conflict
-                && natural(request.index) >= handler.record.snapshot.index
-        };
-        let (name, hint) = refusal.numbers().find(|(name, hint)| {
-            statement.contains(&format!(".{name}"))
-                && (*hint..=hint.saturating_add(1)).contains(&next)
-                && !is_length(*hint)
-        })?;
-        let text = format!(
-            "{} refuses with {name} {hint}. Its leader follows that out of its own log, in {place}",
-            handler.name()
-        );
-        Some(handler.at(O::LeaderSendsItsLog, "send-from-log", text, handler.places(&[])))
+        Some(loser.at(
+            O::OneVotePerTerm,
+            Rule::KeepVote,
+            text,
+            loser.places(&[Field::Vote, Field::Term]),
+        ))
     }
 
     /// Returns the step that has made the reply of this one.
@@ -410,31 +389,9 @@ impl Judged<'_> {
         })
     }
 
-    /// A server that has not saved or read its snapshot shows that only when it sends it.
-    fn empty_snapshot(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        let is_empty = |it: &&Message| it.is_snapshot() && it.lacks_data && it.index > Some(0);
-        let sent = self.record.sent.iter().find(is_empty)?;
-        let own = past.iter().filter(|it| it.step.server == self.step.server);
-        let moves = |it: &&Judged<'_>| it.seen.before.snapshot != it.seen.after.snapshot;
-        let is_crash = |it: &&Judged<'_>| it.step.what == StepKind::Crash;
-        let writer = own.rev().find(|it| is_crash(it) || moves(it))?;
-        let text = format!(
-            "{} keeps no data of its snapshot, and sends none at step {}",
-            writer.name(),
-            self.number
-        );
-        // A sender that has had data before is right.
-        let has_sent =
-            past.iter().flat_map(|it| &it.record.sent).any(|it| it.is_snapshot() && !it.lacks_data);
-        let sender =
-            Change::at(&sent.place).into_iter().filter(|_| !has_sent && !is_crash(&writer));
-        let places = one_of(writer.places(&[]).into_iter().chain(sender).collect());
-        Some(writer.at(O::StateIsWritten, "persist-log", text, places))
-    }
-
     /// Some solutions say yes to a request that they ignore. That counts only once the leader believes it.
     fn false_acknowledgement(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        let former = past.iter().rfind(|it| it.step.server == self.step.server)?.record;
+        let former = self.own(past).next_back()?.record;
         let believes =
             (&former.match_index, former.commit) != (&self.record.match_index, self.record.commit);
         let request = self.request(past).filter(|it| {
@@ -443,159 +400,67 @@ impl Judged<'_> {
         request.broken(request.seen.answer.as_slice())
     }
 
-    /// This needs no log. A next index that is only wrong costs time, unless it is out of range.
+    /// A reply is about the log that its leader had in the term of the request, so it cannot raise a match index of a
+    /// later term. This needs no log.
     fn late_reply(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        let of = self.record.request.as_ref()?.term.filter(|of| *of < self.record.term)?;
-        let former = past.iter().rfind(|it| it.step.server == self.step.server)?.record;
-        let falls = self.record.match_index < former.match_index;
-        let things = match self.damage {
-            Damage::Panic => &["match", "next"][..],
-            _ if falls => &[],
-            _ => &["match"],
-        };
-        let counts = self.step.what == StepKind::Reply
-            && self.seen.before.view.leads().is_some()
-            && self.record.leads;
-        let text = format!(
-            "{} leads term {}, and counts the reply to a request of term {of}",
-            self.name(),
-            self.record.term
-        );
-        (counts
-            && self.damage != Damage::TwoLeaders
-            && things.iter().any(|it| self.record.changes.contains_key(*it)))
-        .then(|| self.at(O::MajorityCommits, "match-index", text, self.places(things)))
+        let (of, term) = (self.record.request.as_ref()?.term?, self.record.term);
+        let former = &self.own(past).next_back()?.record.match_index;
+        let rises = self.record.match_index.iter().zip(former).any(|(now, then)| now > then);
+        let leads = self.seen.before.view.leads().is_some() && self.record.leads;
+        let is_late = self.step.what == StepKind::Reply && of < term;
+        (is_late && leads && rises && self.damage != Damage::TwoLeaders).then(|| {
+            let text = format!(
+                "{} leads term {term}, and counts the reply to a request of term {of}",
+                self.name()
+            );
+            self.at(O::MajorityCommits, Rule::MatchIndex, text, self.places(&[Field::Match]))
+        })
     }
 
     /// Returns the step whose change a crash has undone.
     fn lost(&self, past: &[Judged<'_>]) -> Option<Cause> {
         type Keeps = fn(&Server, &Server) -> bool;
         let (before, after) = (&self.seen.before, &self.seen.after);
-        let (thing, rule, keeps): (_, _, Keeps) = if self.sees_logs && before.log() != after.log() {
-            ("log", "persist-log", |a, b| a.log() == b.log())
+        let (field, rule, keeps): (_, _, Keeps) = if self.sees_logs && before.log() != after.log() {
+            (Field::Log, Rule::PersistLog, |a, b| a.log() == b.log())
         } else if after.view.term < before.view.term {
-            ("term", "persist-term", |a, b| a.view.term == b.view.term)
+            (Field::Term, Rule::PersistTerm, |a, b| a.view.term == b.view.term)
         } else {
             return None;
         };
-        let writer = past.iter().rfind(|it| {
-            it.step.server == self.step.server && !keeps(&it.seen.before, &it.seen.after)
-        })?;
-        Some(self.undoes(writer, thing, rule))
-    }
-
-    /// The entries of a log may stay as they are while the server takes them for others.
-    fn base_falls(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        let mut own = past.iter().rev().filter(|it| it.step.server == self.step.server);
-        let ((_, had), (name, has)) =
-            (own.clone().next()?.record.base.as_ref()?, self.record.base.as_ref()?);
-        if has >= had || self.seen.before.snapshot == Index::ZERO {
-            return None;
-        } else if self.step.what != StepKind::Crash {
-            let text =
-                format!("{} lowers {name}, the start of its log, from {had} to {has}", self.name());
-            let places = self.places(&["base"]);
-            return Some(self.at(O::FollowerKeepsWhatAgrees, "conflict", text, places));
-        }
-        let saved = own.find_map(|it| it.record.changes.get("saved log")).cloned();
-        let text = format!("{} restarts with {name} {has}, and had {had}", self.name());
-        let places = one_of([saved.unwrap_or_default(), self.places(&["base"])].concat());
-        Some(self.at(O::StateIsWritten, "persist-log", text, places))
+        let writer = self.own(past).rfind(|it| !keeps(&it.seen.before, &it.seen.after))?;
+        Some(self.undoes(writer, field, rule))
     }
 
     /// Explains why this crash undoes the change of an earlier step.
-    fn undoes(&self, writer: &Judged<'_>, thing: &str, rule: &'static str) -> Cause {
-        let (saved, crash) = (format!("saved {thing}"), self.number);
-        if !writer.record.changes.contains_key(&saved) {
+    fn undoes(&self, writer: &Judged<'_>, field: Field, rule: Rule) -> Cause {
+        let (name, thing) = (self.name(), format!("{field:?}").to_lowercase());
+        let Some(saver) = writer.record.writes(field).last().and_then(|it| it.saved_in.as_ref())
+        else {
             let text = format!(
-                "{} changes its {thing}, and does not save it. The crash at step {crash} undoes that",
-                writer.name()
+                "{name} changes its {thing}, and does not save it. The crash at step {} undoes that",
+                self.number
             );
-            return writer.at(
-                O::StateIsWritten,
-                rule,
-                text,
-                writer.places(&[thing, "term", "saved"]),
-            );
-        }
+            return writer.at(O::StateIsWritten, rule, text, writer.places(&[field, Field::Term]));
+        };
         let text = format!(
-            "{} restarts with another {thing} than it had when it saved its state at step {}",
-            self.name(),
+            "{name} restarts with another {thing} than it had when it saved its state at step {}",
             writer.number
         );
-        // What is read is overwritten, or else it was saved or read wrongly.
-        let all = self.record.changes.get(thing).map_or(&[][..], Vec::as_slice);
-        let reads = |it: &Change| it.place.to_lowercase().contains("persist");
-        let places = match all.iter().rposition(reads).and_then(|read| all.get(read + 1)) {
-            Some(later) => vec![later.clone()],
-            None if all.is_empty() => [writer.places(&[&saved]), self.places(&[])].concat(),
-            None => writer.places(&[&saved]).into_iter().chain(all.last().cloned()).collect(),
-        };
-        self.at(O::StateIsWritten, rule, text, one_of(places))
+        // The run does not show whether it was saved or read wrongly.
+        let places = one_of([Change::at(saver), self.places(&[field])].concat());
+        self.at(O::StateIsWritten, rule, text, places)
     }
 
-    fn lowers_commit(&self) -> bool {
-        self.step.what != StepKind::Crash
-            && self.seen.after.view.commit < self.seen.before.view.commit
-    }
-
-    fn fallen_commit(&self) -> Cause {
-        let places = self.places(&["commit"]);
-        let text = Clause::CommitFalls.about(&self.name());
-        self.at(O::FollowerLearnsCommit, "follower-commit", text, places)
-    }
-
-    /// Judges `lastApplied`, and what the service has got.
-    fn applied(&self, past: &[Judged<'_>]) -> Option<Cause> {
-        // Some solutions have the field, and count elsewhere.
-        let mut records = self.played.steps.iter().flat_map(|it| &it.1);
-        let is_used = records.any(|it| it.last_applied > Some(0));
-        let shown = self.record.last_applied.filter(|_| is_used).map(|it| natural(Some(it)));
+    fn applies_too_much(&self) -> Option<Cause> {
         let has = self.record.commands.len() as u64;
-        let former = past.iter().rfind(|it| it.step.server == self.step.server).map(|it| it.record);
-        let is_disorder =
-            matches!(self.damage, Damage::AppliedOutOfOrder | Damage::SnapshotGoesBack);
         let committed = self.seen.after.view.commit.max(self.seen.before.view.commit);
-        let text = match shown {
-            Some(shown) if is_disorder && self.step.what == StepKind::Crash && shown > has => {
-                format!(
-                    "{} restarts with lastApplied {shown}, but its service has only {has}",
-                    self.name()
-                )
-            }
-            Some(shown)
-                if is_disorder
-                    && self.step.what != StepKind::Crash
-                    && shown < natural(former?.last_applied) =>
-            {
-                // A handler is right to rely on a commit index that covers what is applied.
-                let own = past.iter().rev().filter(|it| it.step.server == self.step.server);
-                let fall = own.take_while(|it| it.record.commit < it.record.last_applied).last();
-                if let Some(fall) = fall.filter(|it| it.lowers_commit()) {
-                    return Some(fall.fallen_commit());
-                }
-                format!("{}'s lastApplied falls to {shown}", self.name())
-            }
-            None if is_disorder
-                && self.step.what != StepKind::Crash
-                && self.record.commit < former?.commit =>
-            {
-                return Some(self.fallen_commit());
-            }
-            _ if self.sees_logs
-                && has > committed.0
-                && up_to(&self.committed, Index(has)).len() as u64 != has =>
-            {
-                format!("{} applies index {has}, which is not committed", self.name())
-            }
-            _ => return None,
-        };
-        Some(self.at(
-            O::AppliesWhatIsCommitted,
-            "apply",
-            text,
-            self.places(&["applied", "applyCh"]),
-        ))
+        let is_committed = has <= committed.0 || has <= self.committed.len() as u64;
+        (self.sees_logs && !is_committed).then(|| {
+            let text = format!("{} applies index {has}, which is not committed", self.name());
+            let places = self.places(&[Field::Applied, Field::ApplyCh]);
+            self.at(O::AppliesWhatIsCommitted, Rule::Apply, text, places)
+        })
     }
 }
 

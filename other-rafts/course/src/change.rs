@@ -6,11 +6,19 @@
 use itertools::Itertools as _;
 use serde::Deserialize;
 
-/// A statement that has changed a field, sent on a channel, or returned a decision.
+/// A statement that has changed a field or sent on a channel, or a function without its statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
+#[serde(default)]
 pub(crate) struct Change {
     pub(crate) statement: String,
+    /// The frames of its stack, the innermost first: `lead (raft.go:7), from campaign.func1 (raft.go:30)`.
     pub(crate) place: String,
+    /// The place that has called the persister next, in the same step.
+    pub(crate) saved_in: Option<String>,
+    /// The words for a part of the place, such as `what follows the call in `.
+    #[serde(skip)]
+    pub(crate) part: &'static str,
     /// Whether the run leaves open that it is right.
     #[serde(skip)]
     pub(crate) is_unsure: bool,
@@ -20,7 +28,6 @@ impl Change {
     /// Returns the functions of the place, the innermost first. A closure counts as its function.
     pub(crate) fn functions(&self) -> Vec<&str> {
         let names = self.place.split(", from ").map(|it| it.split(" (").next().unwrap_or(it));
-        let names = names.map(|it| it.rsplit(" the call in ").next().unwrap_or(it));
         names.map(|it| it.split(".func").next().unwrap_or(it)).collect()
     }
 
@@ -30,8 +37,12 @@ impl Change {
 
     /// Returns a place without its statement; nothing if the place is not known.
     pub(crate) fn at(place: &str) -> Vec<Change> {
-        let is_known = !place.is_empty() && !place.ends_with(" in ");
-        Vec::from_iter(is_known.then(|| Change { place: place.to_owned(), ..Change::default() }))
+        Change::part_of("", place)
+    }
+
+    pub(crate) fn part_of(part: &'static str, place: &str) -> Vec<Change> {
+        let change = || Change { part, place: place.to_owned(), ..Change::default() };
+        Vec::from_iter((!place.is_empty()).then(change))
     }
 }
 
@@ -56,7 +67,7 @@ pub(crate) fn sentences(places: &[Change]) -> Vec<String> {
         })
     };
     let is_open = places.iter().all(|it| it.is_unsure);
-    let sentence = |(nth, Change { statement, place, is_unsure }): (usize, &Change)| {
+    let sentence = |(nth, Change { statement, place, part, is_unsure, .. }): (usize, &Change)| {
         let start = match (is_unsure, is_open, nth) {
             (false, ..) => "Look at",
             (_, false, _) => "This takes part too, and may be right:",
@@ -64,7 +75,7 @@ pub(crate) fn sentences(places: &[Change]) -> Vec<String> {
             _ => "Or in",
         };
         match statement.as_str() {
-            "" => format!("{start} {place}."),
+            "" => format!("{start} {part}{place}."),
             _ => format!("{start} {place}:\n    {statement}"),
         }
     };

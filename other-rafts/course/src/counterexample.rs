@@ -1,5 +1,8 @@
 //! A run that breaks a property, with its table, its explanation, and its test in Go.
 
+#[cfg(test)]
+mod tests;
+
 use itertools::Itertools as _;
 use raft_cli::text::{printable, printable_line};
 use raft_view::table::{Row, table_of_rows};
@@ -15,7 +18,7 @@ use crate::harness::{Detail, Harness, TIME_TO_RECORD};
 use crate::look_at::look_at;
 use crate::record::RunRecord;
 use crate::run_table;
-use crate::script::{Script, ScriptStep, StepKind};
+use crate::script::{Script, StepKind};
 use crate::stage::Stage;
 use crate::stall::stall;
 use crate::test_file::TestFile;
@@ -45,6 +48,7 @@ const HELD_LOCK: &str = "is held during a sleep or a send. Virtual time stands s
 
 /// A run that breaks a property.
 #[derive(Debug, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Counterexample {
     pub(crate) stage: Stage,
     #[serde(flatten)]
@@ -68,6 +72,11 @@ pub struct Counterexample {
     pub(crate) confirmed: bool,
     /// The reason why the test could not take the run.
     test_obstacle: Option<String>,
+    /// Whether that reason is a lock that is held while time should pass.
+    #[serde(skip)]
+    holds_a_lock: bool,
+    #[serde(skip)]
+    played: RunRecord,
     /// The line for a shell that runs the test.
     #[serde(skip)]
     test_command: String,
@@ -93,18 +102,39 @@ impl Counterexample {
             (0..ATTEMPTS).map(|_| harness.fresh().play(script, None, Detail::Records, deadline));
         let told =
             plays.flatten_ok().filter_ok(|it| it.damage() == Some(damage)).next().transpose()?;
-        let Some((failure, mut played)) = told.and_then(|it| Some((it.failure.clone()?, it)))
+        let Some(mut found) = told.and_then(|it| Counterexample::of_record(it, script.servers))
         else {
             return Ok(None);
         };
+        let BuildFolder { sources, solution, .. } = folder;
+        let (package, command) = (solution.name(), printable_line(&sources.layout.test_command()));
+        let file = TestFile {
+            command: &command,
+            package: &sources.package,
+            make: &sources.make(""),
+            profile: &harness.profile,
+            script: &script.with(found.played.folded()),
+            actions: found.run.iter().map(|row| row.action.as_str()).collect(),
+            failure: &found.failure.text,
+        };
+        let own = file.text(&format!("course/{package}"));
+        found.test = sources.with_glue(&file.text(&format!("{}{package}", sources.layout.prefix)));
+        found.test_command = command;
+        match folder.test(&own, deadline) {
+            Ok(Some(errors)) => found.compare(&errors),
+            Ok(None) | Err(Error::Interrupted) => {}
+            Err(Error::Build(errors)) => found.test_obstacle = Some(errors),
+            Err(error) => return Err(error),
+        }
+        Ok(Some(found))
+    }
+
+    /// Explains a run, if it has failed. It has no test yet.
+    fn of_record(mut played: RunRecord, servers: usize) -> Option<Counterexample> {
+        let failure = played.failure.clone()?;
         played.hide_idle_failures();
-        let deviation = causes(&played, damage).into_iter().next();
-        let agreement = script.with([ScriptStep::local(1, 0, StepKind::Agree)]);
-        let usual = (damage == Damage::NoRecovery)
-            .then(|| harness.fresh().play(&agreement, None, Detail::Records, deadline));
-        let (stall, ends) =
-            usual.transpose()?.map(|usual| stall(&played, &usual.unwrap_or_default())).unzip();
-        let places = look_at(&played, &failure, deviation.as_ref(), ends);
+        let script = Script::empty(servers, 0).with(played.folded());
+        let deviation = causes(&played, failure.damage).into_iter().next();
         let marked = deviation.as_ref().map_or(0, |it| it.step);
         let mut run = run_table::rows(&played, script.servers, marked);
         for row in &mut run {
@@ -113,45 +143,51 @@ impl Counterexample {
             let marks = [(marked, '>'), (played.steps.len(), 'X')];
             row.mark = marks.iter().find(|it| it.0 == row.number).map(|it| it.1);
         }
-        let script = &script.with(played.folded());
-        let test_command = printable_line(&folder.sources.layout.test_command());
-        let file = TestFile {
-            command: &test_command,
-            package: &folder.sources.package,
-            make: &folder.sources.make(""),
-            profile: &harness.profile,
-            script,
-            actions: run.iter().map(|row| row.action.as_str()).collect(),
-            failure: &failure.text,
-        };
-        let package = folder.solution.name();
-        let (confirmed, test_obstacle) =
-            match folder.test(&file.text(&format!("course/{package}")), deadline) {
-                Ok(Some(errors)) => compare(&errors, &failure, &played),
-                Ok(None) | Err(Error::Interrupted) => (false, None),
-                Err(Error::Build(errors)) => (false, Some(errors)),
-                Err(error) => return Err(error),
-            };
-        Ok(Some(Counterexample {
+        Some(Counterexample {
             stage: script.stage(),
             servers: script.servers,
             steps: script.steps.len(),
             cut: run.len() < played.steps.len(),
             late_request: script.late_request().map(|step| step.n),
             slow_service: script.steps.iter().any(|step| step.what == StepKind::Pause),
-            test: folder
-                .sources
-                .with_glue(&file.text(&format!("{}{package}", folder.sources.layout.prefix))),
+            stall: (failure.damage == Damage::NoRecovery).then(|| stall(&played)),
+            look_at: look_at(&played, failure.damage, deviation.as_ref()),
             log: run_table::log(&played, &run),
             failure,
             run,
-            stall,
             deviation,
-            look_at: places,
-            confirmed,
-            test_obstacle,
-            test_command,
-        }))
+            played,
+            confirmed: false,
+            test_obstacle: None,
+            holds_a_lock: false,
+            test_command: String::new(),
+            test: String::new(),
+        })
+    }
+
+    /// Notes whether a test that has failed shows the same damage, and what stands in its way if that is known.
+    fn compare(&mut self, errors: &str) {
+        let damage = self.failure.damage;
+        // Only `replay.go` ends a test in an orderly way.
+        if !errors.contains("--- FAIL") {
+            match cause_of_exit(errors) {
+                Failure { damage: Damage::HarnessFailed, text } => self.test_obstacle = Some(text),
+                _ => self.confirmed = damage == Damage::Panic,
+            }
+            return;
+        }
+        let breaks = |damage| errors.contains(&format!("breaks {}:", name(damage)));
+        self.confirmed = breaks(if damage == Damage::BusyLoop { Damage::Deadlock } else { damage });
+        if !self.confirmed && breaks(Damage::Deadlock) {
+            let runs = places(errors, SOLUTION);
+            let held = self.played.recorded().map(|it| &it.1.contended).find(|it| !it.is_empty());
+            self.holds_a_lock = runs.is_empty() && held.is_some();
+            self.test_obstacle = if runs.is_empty() {
+                held.map(|place| format!("The lock that is taken in {place} {HELD_LOCK}"))
+            } else {
+                Some(format!("{runs} {EXACT_SLEEP}"))
+            };
+        }
     }
 
     /// Returns the line for a shell that runs the test, in the package of the solution.
@@ -162,7 +198,7 @@ impl Counterexample {
     /// Says why a run in which nobody recovers is no verdict. `GetState` is called before each message, so a server that
     /// waits for replies with its lock held gets them too late.
     pub(crate) fn why_no_verdict(&self) -> Option<String> {
-        let held = self.test_obstacle.as_ref().filter(|it| it.ends_with(HELD_LOCK))?;
+        let held = self.test_obstacle.as_ref().filter(|_| self.holds_a_lock)?;
         (self.failure.damage == Damage::NoRecovery).then(|| {
             format!(
                 "{held} Replies wait for that lock too, and may come too late. {}",
@@ -209,29 +245,6 @@ impl Counterexample {
     }
 }
 
-/// Returns whether a test that has failed shows the same damage, and what stands in its way if that is known.
-fn compare(errors: &str, failure: &Failure, played: &RunRecord) -> (bool, Option<String>) {
-    // Only `replay.go` ends a test in an orderly way.
-    if errors.contains("--- FAIL") {
-        let damage =
-            if failure.damage == Damage::BusyLoop { Damage::Deadlock } else { failure.damage };
-        let is_same = errors.contains(&format!("breaks {}:", name(damage)));
-        let records = played.steps.iter().flat_map(|it| &it.1);
-        let held = records.map(|it| &it.contended).find(|it| !it.is_empty());
-        let held = held.map(|place| format!("The lock that is taken in {place} {HELD_LOCK}"));
-        let runs = Some(places(errors, SOLUTION)).filter(|it| !it.is_empty());
-        let obstacle = runs.map(|place| format!("{place} {EXACT_SLEEP}")).or(held);
-        return (
-            is_same,
-            obstacle.filter(|_| !is_same && errors.contains("breaks comes-to-rest:")),
-        );
-    }
-    match cause_of_exit(errors) {
-        Failure { damage: Damage::HarnessFailed, text } => (false, Some(text)),
-        _ => (failure.damage == Damage::Panic, None),
-    }
-}
-
 /// Returns what the paper or the lab asks for.
 fn demand(damage: Damage) -> &'static str {
     match damage {
@@ -267,25 +280,5 @@ fn demand(damage: Damage) -> &'static str {
         Damage::Panic | Damage::HarnessFailed => {
             "A server has to cope with messages that are lost, late, or out of order."
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{Damage, Failure, RunRecord, compare};
-
-    #[test]
-    fn a_test_that_ends_in_its_harness_confirms_no_panic() {
-        let failure = Failure { damage: Damage::Panic, text: String::new() };
-        let confirms = |function| {
-            compare(
-                &format!("panic: x\n\ngoroutine 1:\n{function}()\n\ta.go:1\n"),
-                &failure,
-                &RunRecord::default(),
-            )
-            .0
-        };
-        assert!(confirms("course/raft.(*Raft).Start"));
-        assert!(!confirms("course/raft_test.(*service).read"));
     }
 }

@@ -10,7 +10,7 @@
 //! | --- | --- |
 //! | find and build a solution | `solution`, `sources`, `package_layout`, `go*`, `instrument`, `notes`, `embedded`, `build_folder` |
 //! | run it | `process`, `harness`, `script`, `record`, `damage`, `exit_cause` |
-//! | look for damage | `check`, `options`, `stage`, `tasks`, `random_runs`, `hunt`, `search`, `script_of_run` |
+//! | look for damage | `check`, `options`, `stage`, `tasks`, `random_runs`, `engines`, `hunt`, `search`, `script_of_run` |
 //! | explain a run | `shrink_script`, `counterexample`, `observer`, `cause`, `stall`, `look_at`, `change`, `run_table`, `test_file` |
 //! | the other labs | `kv`, `tinykv`, `part` |
 //! | show results | `verdict`, `report`, `results_page`, [`columns`] |
@@ -24,6 +24,7 @@ mod counterexample;
 mod damage;
 mod deadline;
 mod embedded;
+mod engines;
 mod error;
 mod exit_cause;
 mod former_paths;
@@ -54,6 +55,8 @@ mod solution;
 mod sources;
 mod stage;
 mod stall;
+#[cfg(test)]
+mod subject;
 mod tasks;
 mod test_file;
 mod tinykv;

@@ -1,4 +1,4 @@
-//! Lets a solution say which of its lines change a field, send on a channel, or return a decision; see `locks/notes.go`.
+//! Lets a solution say which of its lines change a field or send on a channel; see `locks/notes.go`.
 
 use itertools::Itertools as _;
 
@@ -65,9 +65,7 @@ fn end_of_code(line: &str, open: &mut Option<&str>) -> usize {
 }
 
 fn is_change(code: &str) -> bool {
-    if let Some(result) = code.strip_prefix("return ") {
-        return ["true", "false", "<", ">", "==", "!="].iter().any(|it| result.contains(it));
-    } else if code.starts_with("atomic.Store") && code.ends_with(')') {
+    if code.starts_with("atomic.Store") && code.ends_with(')') {
         return true;
     }
     let signs = ["=", "<-", "++", "--", ".Store(", ".Add(", "(&"];

@@ -88,3 +88,14 @@ impl<Line: DeserializeOwned + Send + 'static> Process<Line> {
         Ok(Process { running: Some(running), lines, has_started: false, jobs: 0 })
     }
 }
+
+/// Runs some work on several threads, each of which has its own process. Returns the first error.
+pub(crate) fn side_by_side(
+    threads: usize,
+    work: impl Fn() -> Result<(), Error> + Sync,
+) -> Result<(), Error> {
+    std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads.max(1)).map(|_| scope.spawn(&work)).collect();
+        workers.into_iter().try_for_each(|it| it.join().expect("a worker does not panic"))
+    })
+}

@@ -2,13 +2,13 @@
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
 use std::time::Duration;
 
 use crate::damage::{Damage, Failure};
 use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::harness::{Detail, Harness};
+use crate::process::side_by_side;
 use crate::script::Script;
 use crate::shrink_script::repeats;
 use crate::stage::Features;
@@ -54,10 +54,7 @@ pub(crate) fn walk(
         }
         Ok(())
     };
-    thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().try_for_each(|it| it.join().expect("a worker does not panic"))
-    })?;
+    side_by_side(threads, work)?;
     Ok(Walked {
         runs: runs.into_inner(),
         found: found.into_inner(),

@@ -7,11 +7,11 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use raft_cli::quantity::count;
 use raft_cli::text::printable_line;
-use raft_driver::Obstacle;
 use raft_view::exit_code::Exit;
 use serde::Serialize;
 
 use crate::counterexample::Counterexample;
+use crate::engines::obstacle;
 use crate::part::{self, GoTest, Part, Violation};
 use crate::search::Plan;
 use crate::stage::{Profile, Stage};
@@ -82,50 +82,9 @@ pub(crate) struct Races {
 }
 
 impl Searched {
-    pub(crate) fn of(plan: Plan, report: &raft_driver::Report, profile: &Profile) -> Searched {
-        let obstacle = match &report.obstacle {
-            Some(Obstacle::Grows(growth)) => {
-                Some(format!("{} gets new values without end", growth.field))
-            }
-            Some(Obstacle::Forgotten(it)) => {
-                let input = kind_of_input(&it.input);
-                let what = it.differences.iter().map(|it| it.field.trim_start_matches("rf."));
-                let what = what
-                    .filter(|it| !["calls", "goroutines in calls", "past", "disk"].contains(it))
-                    .take(4)
-                    .join(", ");
-                Some(format!(
-                    "at {input}, two servers with equal fields differ in: {what}. A local variable decides that, \
-                     or a timer ({})",
-                    profile.timers.join(", ")
-                ))
-            }
-            Some(Obstacle::Driver(error)) if error.problem.contains("deterministic") => {
-                let fields = error.problem.split('`').skip(1).step_by(2).take(4).join(", ");
-                Some(format!(
-                    "after the same inputs, a server differs in: {fields}. Go chooses at random in a select or a map"
-                ))
-            }
-            Some(Obstacle::Driver(error)) => error.problem.lines().next().map(str::to_owned),
-            None if report.summary.verdict == raft_driver::Verdict::Vacuous => Some(
-                "no leader is elected, or no command is applied, within these bounds".to_owned(),
-            ),
-            None => None,
-        };
+    pub(crate) fn of(plan: Plan, report: &raft_driver::Report) -> Searched {
         let (states, seconds) = (report.summary.distinct_states, report.summary.seconds);
-        Searched { plan, complete: report.holds(), states, seconds, obstacle }
-    }
-}
-
-/// Returns the lab's words for an input that a search has described.
-fn kind_of_input(description: &str) -> &str {
-    let head = description.split(" {").next().unwrap_or_default();
-    match head.rsplit(' ').next().unwrap_or_default() {
-        _ if head.contains("client:") => "Start",
-        _ if head.contains("fails:") => "a call that fails",
-        "timeout" => "an election timeout",
-        "heartbeat" => "a heartbeat",
-        message => message,
+        Searched { plan, complete: report.holds(), states, seconds, obstacle: obstacle(report) }
     }
 }
 

@@ -6,16 +6,15 @@ use std::time::Duration;
 use itertools::Itertools as _;
 use raft_cli::options::shell_word;
 use raft_driver::{
-    ANY, About, Answer, Bounds, Connection, Control, Driver, DriverError, Obstacle, Options, Pipe,
-    Property, PropertySet, Recovery, Report, Request, Run, check_with,
+    ANY, About, Answer, Bounds, Connection, Driver, DriverError, Obstacle, Pipe, Property,
+    PropertySet, Recovery, Report, Request, Run,
 };
-use raft_explore::control::StopReason;
 use raft_support::quantity::counted;
-use raft_support::watchdog::watched;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::deadline::{Deadline, POLL_INTERVAL};
+use crate::deadline::Deadline;
+use crate::engines;
 use crate::harness::Harness;
 use crate::stage::{Profile, Stage};
 
@@ -145,16 +144,8 @@ pub(crate) fn explore(
     if !plan.crashes {
         except.insert(Property::CommittedOnMajority); // it looks at the disks
     }
-    let (options, control) =
-        (Options { threads, except, ..Options::default() }, Control::default());
     let driver = driver(harness, &config, deadline);
-    let look = || {
-        if deadline.is_over() {
-            control.stop(StopReason::TimeLimit);
-        }
-    };
-    let report = watched(POLL_INTERVAL, look, || check_with(&driver, &bounds, &options, &control));
-    let report = report.expect("the bounds are valid, and there are no checkpoints");
+    let report = engines::search(&driver, &bounds, except, threads, deadline);
     Report { obstacle: report.obstacle.filter(|_| !deadline.is_over()), ..report }
 }
 
@@ -163,12 +154,10 @@ pub(crate) fn restless_field(obstacle: &Obstacle) -> Option<&str> {
     match obstacle {
         Obstacle::Grows(growth) if growth.field == DISK => Some(DISK),
         Obstacle::Grows(growth) => growth.field.strip_prefix("rf."),
-        Obstacle::Driver(error) if error.problem.split('`').skip(1).step_by(2).eq([DISK]) => {
-            Some(DISK)
-        }
+        Obstacle::Driver(error) if error.differing_fields() == [DISK] => Some(DISK),
         // A field that is random from the first start on, such as a name for a log.
         Obstacle::Driver(error) if error.request.as_ref()?.ends_with("[]}") => {
-            error.problem.split_once("`rf.")?.1.split('`').next()
+            error.differing_fields().into_iter().find_map(|it| it.strip_prefix("rf."))
         }
         // A timer under a name that `inspect.go` does not know.
         Obstacle::Forgotten(it) => {

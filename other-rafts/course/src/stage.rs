@@ -83,9 +83,6 @@ pub(crate) struct Profile {
     pub(crate) unasked: bool,
     pub(crate) shows_log: bool,
     pub(crate) shows_snapshot: bool,
-    /// The fields that hold times, and the lines that sleep.
-    #[serde(skip_serializing, default)]
-    pub(crate) timers: Vec<String>,
     /// The fields that rise in a cluster which has nothing to do.
     #[serde(skip_serializing, default)]
     pub(crate) counters: Vec<String>,

@@ -29,7 +29,7 @@ const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
 /// The time in which further runs with the same damage are looked for. The shortest one is shown.
 const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
 
-const HARMLESS: &str = " Figure 13 discards these entries. They can never be committed, so they do damage only \
+const HARMLESS: &str = "\nFigure 13 discards these entries. They can never be committed, so they do damage only \
     together with another mistake.";
 
 const COMMIT_BY_ALL: &str = "A leader commits an entry of an earlier term that all servers have. That is safe (5.4.2), \
@@ -219,10 +219,11 @@ impl<'c> Tasks<'c> {
             !matches!(found, Ok(None))
         });
         let (tasks, found) = shared.into_inner().expect("nothing panics while it is held");
-        match hunted {
-            Ok(runs) => tasks.report.stage(stage).random_runs += runs,
-            Err(cause) => tasks.report.notes.push(format!("The hunt has ended early: {cause}")),
-        }
+        tasks.report.stage(stage).random_runs += hunted.runs;
+        tasks
+            .report
+            .notes
+            .extend(hunted.failure.map(|it| format!("The hunt has ended early: {it}")));
         found
     }
 
@@ -264,7 +265,7 @@ impl<'c> Tasks<'c> {
         loop {
             let report =
                 explore(&self.harness, plan, &self.left_out, self.options.threads, deadline);
-            let searched = Searched::of(plan, &report, &self.harness.profile);
+            let searched = Searched::of(plan, &report);
             let again = if let Some(run) = &report.run {
                 if let Some(found) =
                     self.walk(stage, &script_of_run::script(run), 5 * TIME_TO_REPRODUCE)?

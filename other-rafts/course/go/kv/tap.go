@@ -13,9 +13,6 @@ import (
 // violation is. The tap gives applyCh room for one more message, so only runs that are explained have it.
 var isTapped atomic.Bool
 
-// Many solutions add this field to ApplyMsg. The event of a message that leaves it at 0 has its name as the key.
-var commandTermField = named(`(command|cmd)term`)
-
 // Tapped returns the function Make of a Raft, with a tap on its applyCh.
 func Tapped[F any](makeRaft F) F {
 	own := reflect.ValueOf(makeRaft)
@@ -38,9 +35,6 @@ func (w *world) tap(s *server, raft, service reflect.Value) {
 			e := event{Kind: "snapshot", Server: s.me} // before 2021, each solution has its own form for it
 			if index, command, ok := commandIn(inner); ok {
 				e.Kind, e.Number, e.Text = "applied", index, describe(reflect.ValueOf(command), 0)
-				if term, ok := commandTermField.number(inner); ok && term == 0 {
-					e.Key = commandTermField(inner.Type()).name
-				}
 			} else {
 				e.Number, _ = snapshotIndexField.number(inner)
 			}

@@ -2,7 +2,7 @@ package sync
 
 import "runtime"
 
-// Noted is told of each statement that changes a field, sends on a channel or returns a decision, before it runs.
+// Noted is told of each statement that changes a field or sends on a channel, before it runs.
 // It needs [Tracing].
 var Noted = func(statement string, frames [12]uintptr) {}
 

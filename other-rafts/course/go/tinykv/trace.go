@@ -27,8 +27,6 @@ type trace struct {
 	Changes []change `json:"changes,omitempty"`
 	// Sent has the receiver and the text of each message that has left, in their order.
 	Sent [][2]any `json:"sent,omitempty"`
-	// Handler is the first function that Step or Tick calls which does not only choose another one.
-	Handler []frame `json:"handler,omitempty"`
 	// Unsaved names a field that the disk lacks after it.
 	Unsaved string `json:"unsaved,omitempty"`
 	// Panic has the text of a panic as its value. Its field is the property, if the peer has raised it.
@@ -46,11 +44,12 @@ type change struct {
 	Value     string  `json:"value"`
 	Statement string  `json:"statement"`
 	Stack     []frame `json:"stack,omitempty"`
+	// Position has LogTerm and Index of a message.
+	Position []uint64 `json:"position,omitempty"`
 }
 
 // frame is a place in the solution.
 type frame struct {
-	Receiver string `json:"receiver"`
 	Function string `json:"function"`
 	File     string `json:"file"`
 	Line     int    `json:"line"`
@@ -66,22 +65,9 @@ func (t *trace) note(statement string) {
 		return
 	}
 	t.look()
-	stack := stack()
 	if statement != "" {
-		t.statements = append(t.statements, change{Statement: statement, Stack: stack})
-	} else if len(stack) > 1 && slices.IndexFunc(stack, handles) == 0 && !slices.ContainsFunc(stack[1:], handles) {
-		// Helpers such as a logger may come before the handler.
-		isBetter := len(t.Handler) == 0 || strings.HasPrefix(strings.ToLower(stack[0].Function), "handle")
-		if entry := stack[len(stack)-1].Function; isBetter && (entry == "Step" || entry == "Tick") {
-			t.Handler = stack
-		}
+		t.statements = append(t.statements, change{Statement: statement, Stack: stack()})
 	}
-}
-
-// handles reports whether a function does more than choose another one.
-func handles(f frame) bool {
-	name := strings.ToLower(f.Function)
-	return f.Receiver != "RawNode" && !strings.Contains(name, "step") && name != "handle" && name != "tick"
 }
 
 // look puts what has changed since the last note down to the last statement that names it, or else to the last one.
@@ -111,6 +97,7 @@ func (t *trace) look() {
 	messages := *(*[]pb.Message)(field(t.peer.node.Raft, "msgs").Addr().UnsafePointer())
 	for _, m := range messages[min(t.messages, len(messages)):] {
 		changed("msgs", text(&m))
+		t.Changes[len(t.Changes)-1].Position = []uint64{m.LogTerm, m.Index}
 	}
 	t.seen, t.messages = fields, len(messages)
 }
@@ -153,9 +140,7 @@ func stack() (frames []frame) {
 		f, more = all.Next()
 		if name, ok := strings.CutPrefix(f.Function, prefix); ok {
 			name, _, _ = strings.Cut(strings.TrimSuffix(name, "-fm"), ".func")
-			dot := strings.LastIndex(name, ".")
-			receiver := strings.Trim(name[:max(dot, 0)], "(*)")
-			frames = append(frames, frame{receiver, name[dot+1:], path.Base(f.File), f.Line})
+			frames = append(frames, frame{name[strings.LastIndex(name, ".")+1:], path.Base(f.File), f.Line})
 		}
 	}
 	return frames

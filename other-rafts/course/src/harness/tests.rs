@@ -5,8 +5,6 @@
 //! it does not mind if one server wins the same term twice.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 use raft_cli::interrupt::Interrupt;
@@ -22,6 +20,7 @@ use crate::record::RunRecord;
 use crate::script::Script;
 use crate::solution::find;
 use crate::stage::Stage;
+use crate::subject::subject;
 
 const SEEDS: u64 = 150;
 
@@ -55,17 +54,7 @@ fn verdict_of_rust(run: &RunRecord) -> Verdict {
 
 /// Compares the verdicts on random runs of our own solution with one edit. Returns the damage of the runs.
 fn compared(old: &str, new: &str) -> Vec<Option<Damage>> {
-    let course = Path::new(env!("CARGO_MANIFEST_DIR")).join("../raftcheck/tests/solutions/course");
-    let copy = tempfile::tempdir().unwrap();
-    for package in ["", "labrpc", "raft"] {
-        fs::create_dir_all(copy.path().join(package)).unwrap();
-        for file in fs::read_dir(course.join(package)).unwrap().map(Result::unwrap) {
-            if file.path().is_file() {
-                let text = fs::read_to_string(file.path()).unwrap().replace(old, new);
-                fs::write(copy.path().join(package).join(file.file_name()), text).unwrap();
-            }
-        }
-    }
+    let copy = subject(|right| vec![("raft.go", right.replace(old, new))]);
     let (interrupt, solution) = (Interrupt::default(), find(copy.path()).unwrap().remove(0));
     let deadline = Deadline::new(Duration::from_mins(10), &interrupt);
     let folder = BuildFolder::new(&Go::find().unwrap(), &solution, 1 << 30, deadline).unwrap();

@@ -1,4 +1,4 @@
-//! Says whose mistake a violation is, which kind of mistake it looks like, and where to look.
+//! Says whose mistake a violation is, and what the run shows between a call and its answer. It does not read the source.
 
 use std::collections::BTreeMap;
 
@@ -7,38 +7,26 @@ use itertools::Itertools as _;
 use super::history::{Call, Event, Kind, Operation};
 use super::runner::{Property, Run};
 use super::script::MISSING_KEY;
-use super::service::Code;
-use crate::change::{Change, one_of, sentences, unsure};
 
 const RAFT_IS_RIGHT: &str =
     "The service is at fault: Raft has sent the same commands on each applyCh.";
 
+const SAME_COMMANDS: &str = "Raft has sent the same commands on each applyCh, in their order.";
+
+const TRIM: &str = "The service has to take a snapshot whenever the state of Raft nears maxraftstate, on followers \
+    too. If it does, Raft is at fault: it has to drop the entries that a snapshot covers.";
+
 const NOT_WATCHED: &str = "It is not known whether Raft or the service is at fault: the run does not fail while \
     applyCh is watched.";
 
-/// The function that executes a command since 2025. The tester has one of its own.
-const DO_OP: &str = "Server) DoOp(";
-
 const CHECK_RAFT: &str = "Check Raft alone first: run raftcheck lab on its package.";
-
-const CLERK_GIVES_UP: &str = "The clerk is at fault. It has to cope with any reply, and to keep trying however long \
-    the network fails.";
 
 const NO_SUCH_KEY: &str = "The calls go to a key that does not exist. Up to 2024, a Get of it returns \"\". Since \
     2025, a Get returns ErrNoKey, and a Put with a version above 0 is refused.";
 
-/// A kind of mistake in a service.
-#[derive(Default)]
-struct Mistake {
-    text: String,
-    /// The places that it concerns.
-    places: Vec<String>,
-}
-
 /// A run, as the evidence against a solution.
 pub(super) struct Evidence<'e> {
     pub(super) run: &'e Run,
-    pub(super) code: &'e Code<'e>,
     /// Whether the run has what passes between the service and Raft.
     pub(super) is_tapped: bool,
     /// Whether the run is known not to fail without snapshots.
@@ -46,77 +34,33 @@ pub(super) struct Evidence<'e> {
 }
 
 impl Evidence<'_> {
-    /// Returns the paragraphs of the diagnosis.
-    pub(super) fn diagnosis(&self) -> Vec<String> {
-        let Some((property, text)) = &self.run.failure else { return Vec::new() };
+    pub(super) fn diagnosis(&self, property: Property) -> String {
         if let Some(fault) = self.fault_of_raft() {
-            return vec![format!("Raft is at fault: {fault} {CHECK_RAFT}")];
+            return format!("Raft is at fault: {fault} {CHECK_RAFT}");
         }
         let is_missing = self.run.calls.iter().any(|it| it.key == MISSING_KEY);
-        let (side, mistake) = match property {
-            Property::Linearizable | Property::CallsEnd if is_missing => {
-                let places = self.missing_key_places(*property);
-                (NO_SUCH_KEY.to_owned(), Some(Mistake { text: String::new(), places }))
-            }
-            Property::NoPanic if text.contains("\n  in ") && !self.code.is_first_in(text) => {
-                let side = format!(
-                    "The panic is outside of the service. Raft is at fault, unless the service has given it a wrong \
-                     argument. {CHECK_RAFT}"
-                );
-                (side, None)
-            }
-            Property::NoPanic if !text.contains("\n  in ") => {
-                ("The run does not show whether Raft or the service ends the process.".to_owned(), None)
-            }
-            Property::NoPanic if text.contains("Clerk).") => (CLERK_GIVES_UP.to_owned(), None),
-            Property::NoPanic => {
-                let snapshot = self.incomplete_snapshot(self.run.events.len());
-                (self.side(), snapshot.or_else(|| self.overwritten_request()))
-            }
-            Property::CallsEnd => return self.standstill(),
-            Property::LogIsTrimmed => (
-                "The service has to take a snapshot whenever the state of Raft nears maxraftstate, on followers too. \
-                 If it does, Raft is at fault: it has to drop the entries that a snapshot covers."
-                    .to_owned(),
-                Some(Mistake { text: String::new(), places: self.code.places(&["maxraftstate", ">"]) }),
-            ),
+        let with_snapshot = |end| [self.side()].into_iter().chain(self.snapshot(end)).join(" ");
+        match property {
+            Property::Linearizable | Property::CallsEnd if is_missing => NO_SUCH_KEY.to_owned(),
+            Property::NoPanic => with_snapshot(self.run.events.len()),
+            Property::CallsEnd => self.standstill(),
+            Property::LogIsTrimmed => TRIM.to_owned(),
             Property::Linearizable | Property::Harness => match self.mistake_of_service() {
-                Some(mistake) => (RAFT_IS_RIGHT.to_owned(), Some(mistake)),
-                None => (self.side(), self.wrong_state()),
+                Some(mistake) => format!("{RAFT_IS_RIGHT} {mistake}"),
+                None => with_snapshot(self.run.conflict.last().map_or(0, Call::end)),
             },
-        };
-        let stack = text.split_once("\n  in ").filter(|_| *property == Property::NoPanic);
-        let Mistake { text, places } = mistake.unwrap_or_default();
-        let guesses = places.iter().flat_map(|it| Change::at(it));
-        let places = match stack {
-            Some((_, stack)) => [Change::at(stack), unsure(guesses)].concat(),
-            None => one_of(guesses.collect()),
-        };
-        let look = sentences(&places).iter().map(|it| format!("\n{it}")).join("");
-        vec![format!("{side} {text}").trim_end().to_owned() + &look]
-    }
-
-    fn side(&self) -> String {
-        match (self.unset_term(), self.disorder()) {
-            _ if !self.is_tapped => NOT_WATCHED.to_owned(),
-            (Some(field), _) => {
-                format!(
-                    "Raft is at fault: it never sets the field {field} of ApplyMsg, which the service compares."
-                )
-            }
-            (_, Some(text)) => {
-                format!("Raft is at fault, unless the service is meant to cope with this: {text}")
-            }
-            _ => RAFT_IS_RIGHT.to_owned(),
         }
     }
 
-    /// Returns the field for the term of a command, if the service relies on it and no message has it.
-    fn unset_term(&self) -> Option<&str> {
-        let field =
-            self.events(Kind::Applied).map(|it| it.1.key.as_str()).all_equal_value().ok()?;
-        let compares = |sign| !self.code.places(&[&format!(".{field}"), sign]).is_empty();
-        (!field.is_empty() && (compares("==") || compares("!="))).then_some(field)
+    /// Says what is known of Raft's part.
+    fn side(&self) -> String {
+        match self.disorder() {
+            _ if !self.is_tapped => NOT_WATCHED.to_owned(),
+            Some(text) => {
+                format!("Raft is at fault, unless the service is meant to cope with this: {text}")
+            }
+            None => SAME_COMMANDS.to_owned(),
+        }
     }
 
     fn events(&self, kind: Kind) -> impl DoubleEndedIterator<Item = (usize, &Event)> {
@@ -242,7 +186,7 @@ impl Evidence<'_> {
     }
 
     /// Finds a cause of a wrong answer that lies between `Start` and the reply.
-    fn mistake_of_service(&self) -> Option<Mistake> {
+    fn mistake_of_service(&self) -> Option<String> {
         let last = self.run.conflict.last().filter(|_| self.run.has(Kind::Started))?;
         let mut calls =
             self.run.calls.iter().filter(|it| it.key == last.key && it.invoked < last.end());
@@ -255,18 +199,17 @@ impl Evidence<'_> {
     }
 
     /// Finds that a Put has returned `ErrMaybe`, although it was neither applied nor refused.
-    fn given_up(&self, call: &Call) -> Option<Mistake> {
+    fn given_up(&self, call: &Call) -> Option<String> {
         let is_refused = self.events(Kind::Received).any(|(place, it)| {
             it.clerk == call.clerk
                 && (call.invoked..call.end()).contains(&place)
                 && it.text.contains("ErrVersion")
         });
-        (call.has_returned("ErrMaybe") && !is_refused && !self.is_applied_in_time(call)).then(|| Mistake {
-            text: format!(
+        (call.has_returned("ErrMaybe") && !is_refused && !self.is_applied_in_time(call)).then(|| {
+            format!(
                 "It looks like a clerk that gives up. {call} returns ErrMaybe, although no server has applied it. \
                  ErrMaybe is for a retry that gets ErrVersion. After any other failure, the clerk has to try again."
-            ),
-            places: self.code.places(&["Clerk) Put("]),
+            )
         })
     }
 
@@ -275,7 +218,7 @@ impl Evidence<'_> {
     }
 
     /// Finds that the index of a request has got another command, while the request was waiting.
-    fn by_index(&self, call: &Call, request: usize) -> Option<Mistake> {
+    fn by_index(&self, call: &Call, request: usize) -> Option<String> {
         let (_, started) = self.starts(call).into_iter().find(|it| it.0 == request)?;
         let (server, index) = (started.server, started.number);
         let reply =
@@ -286,48 +229,26 @@ impl Evidence<'_> {
                 waiting.contains(&at) && it.server == server && is_at(&it.number, &index)
             })
         };
-        let (then, mut places) = if reaches(Kind::Applied, i64::eq) {
-            // Where ids are compared already, those of different servers or clerks may be equal.
-            let comparisons = [self.code.places(&["id =="]), self.code.places(&["id !="])];
-            ("applies another command there", comparisons.concat())
+        let then = if reaches(Kind::Applied, i64::eq) {
+            "applies another command there"
         } else if reaches(Kind::Snapshot, i64::ge) {
-            ("gets a snapshot that has another command there", Vec::new())
+            "gets a snapshot that has another command there"
         } else {
             return None;
         };
-        places.retain(|it| !it.contains("(client.go:"));
-        // The reader of applyCh may be the one that decides, and hand the result to the handler.
-        if places.is_empty() {
-            places = self.applier_places();
-        }
-        places.retain(|it| !started.place.contains(it.split(' ').next().unwrap_or(it)));
-        places.splice(..0, Some(started.place.clone()).filter(|it| !it.is_empty()));
-        (!self.applications(call).contains_key(&index)).then(|| Mistake {
-            text: format!(
+        let caller = Some(&started.place).filter(|it| !it.is_empty());
+        let caller = caller.map(|it| format!("\nStart is called in {it}.")).unwrap_or_default();
+        (!self.applications(call).contains_key(&index)).then(|| {
+            format!(
                 "It looks like an answer that is matched by its index alone, or by an id that is not unique. Start on \
                  S{server} has given {call} the index {index}, and S{server} then {then}. A handler has to check that \
-                 the command at its index is its own."
-            ),
-            places,
-        })
-    }
-
-    /// Finds such a request among those that wait when the run ends.
-    fn overwritten_request(&self) -> Option<Mistake> {
-        let is_open =
-            |request: &Event| !self.events(Kind::Reply).any(|it| it.1.number == request.number);
-        self.run.calls.iter().filter(|it| it.returned.is_none()).find_map(|call| {
-            let open = self
-                .starts(call)
-                .into_iter()
-                .map(|it| it.0)
-                .filter(|it| is_open(&self.run.events[*it]));
-            open.into_iter().find_map(|request| self.by_index(call, request))
+                 the command at its index is its own.{caller}"
+            )
         })
     }
 
     /// Finds that a write is in the log twice, and that the last answer shows it.
-    fn repeated(&self, call: &Call, last: &Call) -> Option<Mistake> {
+    fn repeated(&self, call: &Call, last: &Call) -> Option<String> {
         let (value, applications) = (call.written()?, self.applications(call));
         let ((first, since), (second, _)) =
             (applications.first_key_value()?, applications.last_key_value()?);
@@ -353,36 +274,28 @@ impl Evidence<'_> {
         } else {
             format!("{call} is in the log at index {first}, and its retry is refused.")
         };
-        let (text, places) = if let Some(server) = self.restorer(*since, last.end()) {
-            let text = format!(
+        Some(if let Some(server) = self.restorer(*since, last.end()) {
+            format!(
                 "It looks like a table of duplicates that is not in the snapshot. {twice} In between, S{server} gets \
                  its state from a snapshot, and then does not know the retry. A snapshot needs all that tells a retry \
                  from a new call, and it has to be read back."
-            );
-            (text, self.snapshot_places())
+            )
         } else if is_refused {
-            let text = format!(
+            format!(
                 "It looks like a retry that is taken for a new call. {call} takes effect at index {first}, and its \
                  retry is refused. The clerk has to return ErrMaybe then: after a call that has failed, and also after \
                  ErrWrongLeader from a server that has put the command into its log."
-            );
-            (text, self.code.places(&["Clerk) Put("]))
+            )
         } else {
-            let text = format!(
+            format!(
                 "It looks like a retry that runs twice. {twice} Each server has to recognise the second one when it \
                  applies it, so a retry needs the same id as the first request."
-            );
-            // A clerk that repeats its request as it was has done its part.
-            let is_same =
-                self.starts(call).iter().map(|it| &self.run.events[it.0].text).all_equal();
-            let clerk = self.code.places(&["Clerk) Put"]).into_iter().filter(|_| !is_same);
-            (text, self.applier_places().into_iter().chain(clerk).collect())
-        };
-        Some(Mistake { text, places })
+            )
+        })
     }
 
     /// Finds that a call was answered before any of its requests was applied.
-    fn without_log(&self, call: &Call) -> Option<Mistake> {
+    fn without_log(&self, call: &Call) -> Option<String> {
         if call.returned.is_none() || self.is_applied_in_time(call) {
             return None;
         }
@@ -393,49 +306,32 @@ impl Evidence<'_> {
         let mut replies = self.events(Kind::Received).filter(is_own).map(|it| &it.1.text);
         let is_error = |it: &str| it.contains("ErrWrongLeader") || it.contains("ErrTime");
         if replies.next_back().is_some_and(|last| is_error(last) || replies.contains(&last)) {
-            let text = format!(
+            return Some(format!(
                 "It looks like a clerk that gives up. {call} returns, although no server has answered or applied it. \
                  A clerk has to keep trying however long the network fails."
-            );
-            let places = [self.code.places(&["].Call("]), self.code.places(&["clnt.Call("])];
-            return Some(Mistake { text, places: places.concat() });
+            ));
         }
         let (_, server) = self.last_request(call)?;
         let answers = format!("S{server} answers {call}, although no server has applied it.");
-        let (text, handler) = if call.operation == Operation::Get {
-            let text = format!(
+        Some(if call.operation == Operation::Get {
+            format!(
                 "It looks like a read that bypasses the log. {answers} A leader may be cut off, or may not have \
                  applied all that is committed. Send a Get through Raft as well."
-            );
-            (text, "Server) Get(")
+            )
         } else {
-            let text = format!(
+            format!(
                 "It looks like an answer that does not wait for the log, or a new call that is taken for a retry. \
                  {answers}"
-            );
-            (text, "Server) Put")
-        };
-        Some(Mistake { text, places: self.code.places(&[handler]) })
+            )
+        })
     }
 
-    /// A wrong answer that has passed through the log comes from a snapshot, or from the execution of a command.
-    fn wrong_state(&self) -> Option<Mistake> {
-        let executor = Some(self.code.places(&[DO_OP])).filter(|it| !it.is_empty());
-        let applier = || Mistake {
-            text: String::new(),
-            places: executor.unwrap_or_else(|| self.applier_places()),
-        };
-        let snapshot = self.run.conflict.last().and_then(|it| self.incomplete_snapshot(it.end()));
-        snapshot.or_else(|| (self.side() == RAFT_IS_RIGHT).then(applier))
-    }
-
-    fn incomplete_snapshot(&self, end: usize) -> Option<Mistake> {
-        let server = self.restorer(0, end)?;
-        let text = format!(
-            "It looks like a snapshot that lacks a part of the state at its index, or is not read back. \
-             S{server} gets its state from a snapshot, and the run does not fail without snapshots."
-        );
-        Some(Mistake { text, places: self.snapshot_places() })
+    fn snapshot(&self, end: usize) -> Option<String> {
+        Some(format!(
+            "S{} gets its state from a snapshot, and the run does not fail without snapshots. A snapshot needs the \
+             whole state at its index, and it has to be read back.",
+            self.restorer(0, end)?
+        ))
     }
 
     /// Returns the last server that gets its state from a snapshot between two places, if snapshots matter.
@@ -446,70 +342,26 @@ impl Evidence<'_> {
         between.iter().rfind(restores).map(|it| it.server)
     }
 
-    fn missing_key_places(&self, property: Property) -> Vec<String> {
-        let call = self.run.conflict.last().or(self.run.calls.last());
-        let is_read = call.is_some_and(|it| it.operation == Operation::Get);
-        // A clerk may repeat a call for ever whose reply it does not expect.
-        let side = if property == Property::CallsEnd { "" } else { "Server" };
-        let mut handlers =
-            self.code.places(&[&format!("{side}) {}", if is_read { "Get(" } else { "Put" })]);
-        let executor = self.code.places(&[DO_OP]);
-        // A handler that hides the refusal of a Put would have failed earlier, at an old version.
-        let is_right = !is_read && property == Property::Linearizable && !executor.is_empty();
-        handlers.retain(|it| !is_right || it.starts_with(char::is_lowercase));
-        [handlers, executor].concat()
-    }
-
-    fn snapshot_places(&self) -> Vec<String> {
-        [self.code.places(&["NewEncoder("]), self.code.places(&["NewDecoder("])].concat()
-    }
-
-    fn applier_places(&self) -> Vec<String> {
-        [self.code.places(&["<-", "applyCh"]), self.code.places(&["range ", "applyCh"])].concat()
-    }
-
-    /// Explains a call that does not end, by what still happens in the second half of the wait for it.
-    fn standstill(&self) -> Vec<String> {
+    /// Says what still happens in the second half of the wait for a call, and where goroutines wait at the end.
+    fn standstill(&self) -> String {
         const LATE_MICROS: u64 = 10_000_000;
         let end = self.run.events.iter().map(|it| it.micros).max().unwrap_or_default();
-        let late =
-            |kind| self.events(kind).map(|it| it.1).filter(move |it| it.micros + LATE_MICROS > end);
-        let waiting = self.events(Kind::Waiting).map(|it| it.1.text.as_str()).join("");
-        let leader = self.events(Kind::Leads).next_back().map(|it| it.1.server);
-        let side = if waiting.contains("waits for a lock") {
-            "It looks like a deadlock. Every path has to give its lock back. Raft must not hold its lock while it \
-             sends on applyCh, nor the service while it waits for a channel."
-                .to_owned()
-        } else if late(Kind::Return).next().is_some() {
-            "The service is at fault: other calls get through meanwhile. A handler has to give up if its server loses \
-             the lead, or if a snapshot covers its index. A clerk has to try all servers, and a retry needs an answer."
-                .to_owned()
-        } else if waiting.contains("waits to send") {
-            "It looks like a goroutine that sends on a channel which nobody reads any more. If it is the reader of \
-             applyCh, the service is at fault: the handler that it answers may have given up."
-                .to_owned() + &self.disorder().map(|it| format!(" Raft may be the cause: {it}")).unwrap_or_default()
+        let goes_on = |kind| self.events(kind).any(|it| it.1.micros + LATE_MICROS > end);
+        let state = if goes_on(Kind::Return) {
+            "Other calls get through meanwhile. A handler has to give up if its server loses the lead, or if a \
+             snapshot covers its index. A clerk has to try all servers, and a retry needs an answer."
         } else if !self.is_tapped {
-            NOT_WATCHED.to_owned()
-        } else if late(Kind::Applied).any(|it| Some(it.server) == leader) {
-            format!("{} Commands are still applied, but no call is answered.", self.side())
-        } else if late(Kind::Started).next().is_some() {
-            format!(
-                "Raft is at fault: Start accepts commands, but none comes back on applyCh. {CHECK_RAFT}"
-            )
+            "No call is answered any more."
+        } else if goes_on(Kind::Applied) {
+            "Commands are still applied, but no call is answered."
+        } else if goes_on(Kind::Started) {
+            "Start accepts commands, but none passes through applyCh: Raft sends none, or the service does not read."
         } else {
-            format!(
-                "No command gets into the log any more: no server leads, or no clerk finds it. {CHECK_RAFT}"
-            )
+            "No command gets into the log any more."
         };
+        let waiting = self.events(Kind::Waiting).map(|it| it.1.text.as_str()).join("");
         let places =
             (!waiting.is_empty()).then(|| format!("\nAt the end, goroutines wait here:{waiting}"));
-        let verb =
-            if waiting.contains("waits to send") { " waits to send" } else { " has not answered" };
-        let look = waiting
-            .lines()
-            .find_map(|it| it.trim().split_once(verb))
-            .filter(|_| !side.contains(CHECK_RAFT) && !waiting.contains("waits for a lock"));
-        let look = look.map(|it| format!("\nLook at {}.", it.0));
-        vec![side + &look.unwrap_or_default() + &places.unwrap_or_default()]
+        format!("{} {state}{}", self.side(), places.unwrap_or_default())
     }
 }

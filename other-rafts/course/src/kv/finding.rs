@@ -10,7 +10,7 @@ use super::diagnosis::Evidence;
 use super::history::Call;
 use super::runner::{Detail, Property, Run, Runner, exit_of};
 use super::script::{Action, NO_SNAPSHOTS, Script};
-use super::service::{Code, IN_TESTS, RENAMED};
+use super::service::{IN_TESTS, RENAMED};
 use super::time_line;
 use crate::build_folder::BuildFolder;
 use crate::deadline::Deadline;
@@ -56,7 +56,6 @@ pub(super) struct Examiner<'e> {
     pub(super) folder: &'e BuildFolder<'e>,
     /// The line for a shell that starts the harness.
     pub(super) command: &'e str,
-    pub(super) code: &'e Code<'e>,
     /// Only its interrupt counts: explaining comes on top of the time limit.
     pub(super) deadline: Deadline<'e>,
     /// The time for the runs of the service.
@@ -89,13 +88,12 @@ impl Examiner<'_> {
         let command = printable_line(&layout.test_command());
         let file = |import: &str| self.test_file(&script, &text, &command, import);
         let (verdict, confirmation) = self.confirm(&file(&format!("course/{name}")), property)?;
-        let evidence = Evidence { run: &run, code: self.code, is_tapped, needs_snapshots };
+        let evidence = Evidence { run: &run, is_tapped, needs_snapshots };
         let mut explanation =
             vec![Block::Text(format!("{} {}: {text}", verdict.word(), property.name()))];
         let drawing = time_line::draw(&run);
         explanation.extend((!drawing.is_empty()).then_some(Block::Drawing(drawing)));
-        explanation
-            .extend(evidence.diagnosis().iter().map(|it| Block::Text(it.replace(RENAMED, ""))));
+        explanation.push(Block::Text(evidence.diagnosis(property).replace(RENAMED, "")));
         explanation.push(Block::Text(confirmation));
         let go_test = GoTest {
             text: self.folder.sources.with_glue(&file(&format!("{}{name}", layout.prefix))),

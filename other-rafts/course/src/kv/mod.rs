@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use self::finding::Examiner;
 use self::search::{Outcome, search};
-use self::service::{Code, IN_TESTS, REST_OF_HARNESS};
+use self::service::{IN_TESTS, REST_OF_HARNESS};
 use crate::build_folder::{BuildFolder, Built, LONGEST_BUILD};
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -82,7 +82,7 @@ fn check_service(
     let (deadline, name) = (Deadline::new(LONGEST_BUILD, options.interrupt), service.name());
     let mut sources = Sources::read(service, go, deadline)?;
     service::without_tester(&mut sources.files, &name);
-    if is_skeleton(&Code { files: &sources.files, package: name.clone() }) {
+    if service::is_skeleton(&sources.files, &name) {
         return Ok(Outcome::of(
             Verdict::NotYet,
             "Its clerk calls no server, and its server never calls Start.",
@@ -98,24 +98,10 @@ fn check_service(
     }
     let files = &folder.sources.files;
     match folder.explorer_of(&service::with_turns(&service::tapped(files)), deadline)? {
-        Built::Program(command, _) => {
-            let code = Code { files, package: name };
-            search(
-                &Examiner {
-                    folder: &folder,
-                    command: &command,
-                    code: &code,
-                    deadline,
-                    time_limit: time,
-                },
-                options,
-            )
-        }
+        Built::Program(command, _) => search(
+            &Examiner { folder: &folder, command: &command, deadline, time_limit: time },
+            options,
+        ),
         Built::Nothing(cause) => Ok(Outcome::cannot_check(&cause)),
     }
-}
-
-/// Returns whether a service is as the course hands it out. That takes no build to see.
-fn is_skeleton(code: &Code<'_>) -> bool {
-    code.places(&[".Call("]).is_empty() && code.places(&[".Start("]).is_empty()
 }

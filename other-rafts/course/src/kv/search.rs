@@ -1,7 +1,6 @@
 //! Takes the runs of a check, from small to large, and keeps count of them.
 
 use std::sync::Mutex;
-use std::thread;
 use std::time::Duration;
 
 use raft_cli::quantity::count;
@@ -16,6 +15,7 @@ use crate::deadline::Deadline;
 use crate::error::Error;
 use crate::options::Options;
 use crate::part::Violation;
+use crate::process::side_by_side;
 use crate::verdict::Verdict;
 
 const TIME_FOR_FIRST_RUN: Duration = Duration::from_secs(20);
@@ -105,7 +105,7 @@ pub(super) fn search(examiner: &Examiner<'_>, options: &Options<'_>) -> Result<O
     let Some(first) = first else {
         return Ok(Outcome::cannot_check("A run without faults has not ended."));
     };
-    if let Some(outcome) = unwritten(&first, has_tapped_start(examiner.code.files)) {
+    if let Some(outcome) = unwritten(&first, has_tapped_start(&examiner.folder.sources.files)) {
         return Ok(outcome);
     }
     let features = Features {
@@ -217,11 +217,7 @@ impl Search<'_> {
             }
             Ok(())
         };
-        thread::scope(|scope| {
-            let workers: Vec<_> =
-                (0..self.options.threads.max(1)).map(|_| scope.spawn(worker)).collect();
-            workers.into_iter().try_for_each(|it| it.join().expect("a worker does not panic"))
-        })?;
+        side_by_side(self.options.threads, worker)?;
         let failed;
         (self.tallies[number], failed) =
             shared.into_inner().expect("nothing panics while it is held");

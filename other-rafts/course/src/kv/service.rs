@@ -1,4 +1,4 @@
-//! The package of a key/value service: where it is, how its copy differs from it, and where it does what.
+//! The package of a key/value service: where it is, and how its copy differs from it.
 
 use itertools::Itertools as _;
 
@@ -20,9 +20,6 @@ pub(super) const REST_OF_HARNESS: [&[(&str, &str)]; 2] = [
 
 /// What the tap puts before the names of Raft's own `Make` and `Start`.
 pub(super) const RENAMED: &str = "raftcheckOwn";
-
-/// The most places that are named for one thing.
-const MOST_PLACES: usize = 2;
 
 /// Returns the service beside a Raft.
 pub(super) fn beside(raft: &Solution) -> Option<Solution> {
@@ -142,55 +139,15 @@ fn is_start(line: &str) -> bool {
         && matches!(types[..], [first, "int", "bool"] if !first.contains("int") || first == "int")
 }
 
-/// The student's own code in the service's package, and in those below it.
-pub(super) struct Code<'f> {
-    pub(super) files: &'f Files,
-    pub(super) package: String,
-}
-
-impl Code<'_> {
-    /// Returns the lines in functions, without comments: each with its function, file and number.
-    fn lines(&self) -> impl Iterator<Item = (&str, &str, &str, usize)> {
-        let own = self.files.iter().filter_map(|(path, text)| {
-            let name = path.strip_prefix(&self.package)?.strip_prefix('/')?;
-            (name != "config.go").then_some((name, text))
-        });
-        own.flat_map(|(name, text)| {
-            let mut function = "";
-            text.lines().zip(1..).filter_map(move |(line, number)| {
-                if let Some(rest) = line.strip_prefix("func ") {
-                    let rest = rest
-                        .strip_prefix('(')
-                        .and_then(|it| it.split_once(')'))
-                        .map_or(rest, |it| it.1);
-                    function = rest.split(['(', '[']).next().unwrap_or_default().trim();
-                } else if line.starts_with("type ") {
-                    function = "";
-                }
-                let code = line.split("//").next().unwrap_or_default();
-                (!function.is_empty()).then_some((code, function, name, number))
-            })
-        })
-    }
-
-    /// Returns the first places at which a line has all of some words, in any case.
-    pub(super) fn places(&self, words: &[&str]) -> Vec<String> {
-        let has_words =
-            |code: &str| words.iter().all(|it| code.to_lowercase().contains(&it.to_lowercase()));
-        let found = self.lines().filter(|it| has_words(it.0)).unique_by(|it| (it.1, it.2));
-        found
-            .take(MOST_PLACES)
-            .map(|(_, function, file, line)| format!("{function} ({file}:{line})"))
-            .collect()
-    }
-
-    /// Returns whether a text names a line of these files before any other.
-    pub(super) fn is_first_in(&self, text: &str) -> bool {
-        let before =
-            text.split_once("\n  in ").and_then(|it| it.1.split_once(':')).map_or("", |it| it.0);
-        let file = before.rsplit('(').next().unwrap_or_default();
-        self.lines().any(|it| it.2.rsplit('/').next() == Some(file) && before.contains(it.1))
-    }
+/// Returns whether a service is as the course hands it out: it calls neither a server nor Raft. That takes no build
+/// to see.
+pub(super) fn is_skeleton(files: &Files, package: &str) -> bool {
+    let is_own = |path: &str| {
+        path.strip_prefix(package).is_some_and(|it| it.starts_with('/') && it != "/config.go")
+    };
+    let lines = files.iter().filter(|it| is_own(it.0)).flat_map(|it| it.1.lines());
+    let mut code = lines.map(|line| line.split("//").next().unwrap_or_default().to_lowercase());
+    !code.any(|it| it.contains(".call(") || it.contains(".start("))
 }
 
 #[cfg(test)]

@@ -5,16 +5,17 @@ use raft_driver::Input;
 use raft_hunt::{Breach, Finding, Harm};
 use raft_view::table::Row;
 
-use super::blame::{blame, last_round};
+use super::blame::blame;
 use super::explore::has_two_changes;
-use super::record::{Record, Story};
+use super::record::{MOST_HEALING, Record, Story};
+use crate::change::sentences;
 use crate::part::Block;
 
 /// The most steps of an exchange that are shown.
 const MOST_REPEATED: usize = 6;
 
-const LEGEND: &str = "A region begins at index 5 in term 5. An entry is index@term. A message has no fields that are \
-    0, and is lost if no step has it.";
+const LEGEND: &str = "A region begins at index 5 in term 5. An entry is index@term; in a sentence, a6 is the \
+    command a of term 6. A message has no fields that are 0, and is lost if no step has it.";
 
 /// Returns the name of what a run breaks in the end.
 pub(super) fn property(finding: &Finding, story: &Story<'_>) -> String {
@@ -30,35 +31,20 @@ fn effect(finding: &Finding) -> &Breach {
     finding.effect.as_ref().unwrap_or(&finding.cause)
 }
 
-/// Writes the entries in a sentence of the hunt as the table does: `7@6:a` for `a6 at index 7`.
-fn in_our_notation(sentence: &str) -> String {
-    let mut parts = sentence.split(" at index ");
-    let mut text = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let entry = text.rsplit(' ').next().unwrap_or_default().to_owned();
-        let content = entry.trim_end_matches(|it: char| it.is_ascii_digit());
-        let (term, rest) =
-            (&entry[content.len()..], part.trim_start_matches(|it: char| it.is_ascii_digit()));
-        // `n` begins the name of a server, and is no command.
-        if term.is_empty() || content == "n" || content.len() != 1 && !content.ends_with('}') {
-            text = format!("{text} at index {part}");
-            continue;
-        }
-        let command =
-            if content.starts_with(['-', '{']) { String::new() } else { format!(":{content}") };
-        let (head, index) = (&text[..text.len() - entry.len()], &part[..part.len() - rest.len()]);
-        text = format!("{head}{index}@{term}{command}{rest}");
-    }
-    text
-}
-
 /// Returns what goes wrong in the end, in a sentence or two.
 pub(super) fn damage(finding: &Finding, story: &Story<'_>) -> String {
     let server = story.steps.last().map_or(1, |it| it.0.action.server);
     match (story.panic(), &finding.run.stuck) {
         (Some(panic), _) if !panic.field.is_empty() => format!("At n{server}, {}.", panic.value),
-        (Some(panic), _) if story.steps.is_empty() => format!("NewRawNode panics: {}", panic.value),
-        (Some(panic), _) => format!("n{server} panics: {}", panic.value.lines().take(3).join("\n")),
+        (Some(panic), _) => {
+            let who = if story.steps.is_empty() { "NewRawNode" } else { &format!("n{server}") };
+            let stack =
+                Some(panic.place()).filter(|it| !it.is_empty()).map(|it| format!("  in {it}"));
+            format!(
+                "{who} panics: {}",
+                panic.value.lines().take(3).chain(stack.as_deref()).join("\n")
+            )
+        }
         (_, Some(stuck)) => format!(
             "{} between {}. {}",
             if story.length == 0 {
@@ -69,34 +55,25 @@ pub(super) fn damage(finding: &Finding, story: &Story<'_>) -> String {
             stuck.up.iter().map(|id| format!("n{id}")).join(", "),
             stuck.reason
         ),
-        _ => in_our_notation(&effect(finding).detail),
+        _ => effect(finding).detail.clone(),
     }
 }
 
 /// Returns the sentences about the first wrong step and its function, and the place of that step.
-fn cause(
-    finding: &Finding,
-    story: &Story<'_>,
-    files: &[(String, String)],
-) -> (String, Option<usize>) {
-    let (blame, cause) = (blame(finding, story, files), &finding.cause);
-    let obligation = (cause.check.harm() == Harm::Danger).then(|| {
-        format!(
-            "That breaks {}: {} {}",
-            cause.check.name(),
-            in_our_notation(&cause.detail),
-            cause.check.sentence()
-        )
-    });
-    (blame.wrong.or(obligation).into_iter().chain([blame.look]).join("\n"), blame.step)
+fn cause(finding: &Finding, story: &Story<'_>) -> Option<(String, usize)> {
+    let (blame, Breach { check, detail, .. }) = (blame(finding, story)?, &finding.cause);
+    let obligation = (check.harm() == Harm::Danger)
+        .then(|| format!("That breaks {}: {detail} {}", check.name(), check.sentence()));
+    let mut lines = blame.wrong.or(obligation).into_iter().chain(sentences(&blame.places));
+    Some((lines.join("\n"), blame.step))
 }
 
 /// Returns the note about a broken obligation that has led to no damage.
-pub(super) fn remark(finding: &Finding, story: &Story<'_>, files: &[(String, String)]) -> String {
-    let (cause, step) = cause(finding, story, files);
-    let step = step.map(|it| action(story, it)).unwrap_or_default();
+pub(super) fn remark(finding: &Finding, story: &Story<'_>) -> String {
+    let (cause, step) =
+        cause(finding, story).map(|it| (it.0, action(story, it.1))).unwrap_or_default();
     let advice = if has_two_changes(finding) {
-        " Raft or your raftstore has to refuse that change."
+        "\nRaft or your raftstore has to refuse that change."
     } else {
         ""
     };
@@ -108,15 +85,15 @@ pub(super) fn explanation(
     verdict: &str,
     finding: &Finding,
     story: &Story<'_>,
-    files: &[(String, String)],
     remarks: &[&str],
 ) -> Vec<Block> {
-    let (cause, marked) = cause(finding, story, files);
-    let step = marked.map(|it| format!("> Step {}: {}\n", it + 1, action(story, it)));
-    let cause = step.unwrap_or_default() + &cause;
+    let cause = cause(finding, story);
+    let marked = cause.as_ref().map(|it| it.1);
+    let cause = cause.map(|(text, at)| format!("> Step {}: {}\n{text}", at + 1, action(story, at)));
     let head = format!("{verdict} {}: {}", property(finding, story), damage(finding, story));
     let remarks = needs(finding).into_iter().chain(remarks.iter().copied()).join(" ");
-    let mut blocks = [head, cause, remarks].map(Block::Text).into_iter().collect_vec();
+    let mut blocks =
+        [Some(head), cause, Some(remarks)].into_iter().flatten().map(Block::Text).collect_vec();
     let is_stuck = finding.run.stuck.is_some();
     let mark = |place: usize| {
         let is_last = place + 1 == story.length && !is_stuck;
@@ -138,10 +115,38 @@ pub(super) fn explanation(
         let states = stuck.up.iter().map(state).join("\n");
         blocks.push(Block::Text(format!("The servers are stuck like this:\n{states}")));
         let round = last_round(story).into_iter().take(MOST_REPEATED);
-        let round = round.map(|it| format!("  {}", action(story, it))).join("\n");
+        let sender = |at| story.sender(at).map(|it| format!("\n    sent in {}", it.place()));
+        let line = |at| format!("  {}{}", action(story, at), sender(at).unwrap_or_default());
+        let round = round.map(line).join("\n");
         blocks.extend((!round.is_empty()).then(|| Block::Text(format!("This repeats:\n{round}"))));
     }
     blocks
+}
+
+/// Returns the places of the last whole round of an attempt to recover: a timer, and the messages that follow from it.
+/// Under a leader, it has only the messages to and from the server that lags most.
+fn last_round(story: &Story<'_>) -> Vec<usize> {
+    let input = |place: usize| &story.steps[place].0.action.input;
+    let all = story.length..story.steps.len();
+    let timers =
+        all.clone().filter(|it| matches!(input(*it), Input::Heartbeat | Input::ElectionTimeout));
+    let timers = timers.collect_vec();
+    let (first, end) = match timers[..] {
+        [.., first, end] if all.len() == MOST_HEALING => (first, end),
+        [.., first] => (first, all.end),
+        [] => return Vec::new(),
+    };
+    let server = |place: usize| story.steps[place].0.action.server;
+    let round = (first + 1..end).filter(|it| matches!(input(*it), Input::Receive { .. }));
+    let others = round.clone().filter(|it| server(*it) != server(first));
+    let laggard = others.min_by_key(|it| story.steps[*it].0.after.applied).map(server);
+    let concerns = |place: &usize| {
+        let is_from =
+            matches!(input(*place), Input::Receive { from, .. } if Some(*from) == laggard);
+        *input(first) != Input::Heartbeat || is_from || Some(server(*place)) == laggard
+    };
+    let round = round.filter(concerns).unique_by(|it| story.steps[*it].0.text());
+    std::iter::once(first).chain(round).collect()
 }
 
 fn legend(story: &Story<'_>) -> String {
@@ -218,19 +223,4 @@ fn changes(before: &Record, after: &Record) -> Vec<String> {
                 != value
     };
     after.fields.iter().filter(is_news).map(|(name, value)| format!("{name}={value}")).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::in_our_notation;
-
-    #[test]
-    fn only_entries_get_the_notation_of_the_table() {
-        let sentence =
-            "n3 takes c13 at index 9, after -14 at index 9. n1 and n3 differ at index 7.";
-        assert_eq!(
-            in_our_notation(sentence),
-            "n3 takes 9@13:c, after 9@14. n1 and n3 differ at index 7."
-        );
-    }
 }

@@ -3,14 +3,12 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use raft_driver::{
-    Control, DriverError, Input, Obstacle, Pipe, Property, PropertySet, RunStep, StopReason, Trace,
-};
-use raft_hunt::{Check, Finding, Harm, Method, Script, hunt_with};
-use raft_support::watchdog::watched;
+use raft_driver::{Input, Obstacle, Pipe, Property, PropertySet, RunStep, Trace};
+use raft_hunt::{Check, Finding, Harm, Script};
 
 use super::plan::Plan;
-use crate::deadline::{Deadline, POLL_INTERVAL};
+use crate::deadline::Deadline;
+use crate::engines::{self, Hunted};
 
 /// The most time in which a run is shortened. Only a long run to a stall needs it.
 const TIME_TO_SHORTEN: Duration = Duration::from_secs(12);
@@ -71,84 +69,51 @@ pub(super) fn has_two_changes(finding: &Finding) -> bool {
     })
 }
 
-/// What random runs have come to.
-#[derive(Default)]
-pub(super) struct Hunted {
-    pub(super) runs: u64,
-    /// The finding that weighs most, in its shortest run.
-    pub(super) finding: Option<(Weight, Finding)>,
-    /// The reason why they have ended early.
-    pub(super) failure: Option<String>,
-}
+/// The finding that weighs most, in its shortest run.
+type Best = Option<(Weight, Finding)>;
 
 /// Takes random runs until the first violation or the deadline. They begin with a script, if there is one.
-pub(super) fn hunt(driver: &Pipe, options: &raft_hunt::Options, deadline: Deadline<'_>) -> Hunted {
-    let mut options = options.clone();
-    options.method = Method::LongRuns;
-    options.known = ["monotonic", "next-above-match"].map(str::to_owned).into();
-    let first = hunt_until(driver, &options, deadline, Some(Weight::Violation));
-    // A shorter run may do without its repeated message.
-    let Some((Weight::Violation | Weight::Suspicion, finding)) = &first.finding else {
-        return first;
+pub(super) fn hunt(
+    driver: &Pipe,
+    options: &raft_hunt::Options,
+    deadline: Deadline<'_>,
+) -> (Hunted, Best) {
+    let (best, mut options) = (Mutex::new(Best::None), options.clone());
+    let best = || best.lock().unwrap_or_else(PoisonError::into_inner);
+    let keep = |finding: &Finding| {
+        let (weight, mut best) = (weight(finding)?, best());
+        *best = best.take().into_iter().chain([(weight, finding.clone())]).min_by_key(rank);
+        Some(weight)
     };
-    (options.stored, options.until_first) = (vec![finding.script.clone()], true);
-    let shorter = hunt_until(driver, &options, deadline.renewed(TIME_TO_SHORTEN), None).finding;
-    let mut best = first.finding.into_iter().chain(shorter).min_by_key(rank);
+    let hunted =
+        engines::hunt(driver, &options, deadline, &|it| keep(it) == Some(Weight::Violation));
+    let go_on = |options: &raft_hunt::Options, deadline| {
+        engines::hunt(driver, options, deadline, &|finding| {
+            keep(finding);
+            false
+        });
+    };
+    // A shorter run may do without its repeated message.
+    let first = best().clone();
+    if let Some((Weight::Violation | Weight::Suspicion, finding)) = first {
+        (options.stored, options.until_first) = (vec![finding.script], true);
+        go_on(&options, deadline.renewed(TIME_TO_SHORTEN));
+        options.stored.clear();
+    }
     let rivalry = deadline.renewed(TIME_FOR_RIVALS);
-    options.stored.clear();
     let is_long =
         |it: &(Weight, Finding)| it.0 == Weight::Violation && it.1.script.steps() > FEW_STEPS;
-    while !rivalry.is_over() && best.as_ref().is_some_and(is_long) {
+    while !rivalry.is_over() && best().as_ref().is_some_and(is_long) {
         options.seed = options.seed.wrapping_add(1 << 32);
-        best = best
-            .into_iter()
-            .chain(hunt_until(driver, &options, rivalry, None).finding)
-            .min_by_key(rank);
+        go_on(&options, rivalry);
     }
-    Hunted { finding: best, ..first }
+    let best = best().take();
+    (hunted, best)
 }
 
 /// Of two findings, the lesser is shown.
 fn rank((weight, finding): &(Weight, Finding)) -> (Weight, bool, bool, usize) {
     (*weight, finding.disorder.is_needed(), finding.harm() == Harm::Stall, finding.script.steps())
-}
-
-fn hunt_until(
-    driver: &Pipe,
-    options: &raft_hunt::Options,
-    deadline: Deadline<'_>,
-    enough: Option<Weight>,
-) -> Hunted {
-    let (control, best, mut options) = (Control::default(), Mutex::new(None), options.clone());
-    options.time = deadline.left();
-    let listen = |finding: &Finding| {
-        let Some(weight) = weight(finding) else { return };
-        let mut best = best.lock().unwrap_or_else(PoisonError::into_inner);
-        *best = best.take().into_iter().chain([(weight, finding.clone())]).min_by_key(rank);
-        if Some(weight) == enough {
-            control.stop(StopReason::TimeLimit);
-        }
-    };
-    let look = || {
-        if deadline.is_interrupted() {
-            control.stop(StopReason::TimeLimit);
-        }
-    };
-    let report = watched(POLL_INTERVAL, look, || hunt_with(driver, &options, &control, &listen));
-    let (runs, failure) = match report {
-        Ok(report) => (report.reach.runs, report.error.as_ref().map(in_words)),
-        Err(raft_hunt::Error::Driver(error)) => (0, Some(in_words(&error))),
-        Err(error) => (0, Some(error.to_string())),
-    };
-    Hunted { runs, finding: best.into_inner().unwrap_or_else(PoisonError::into_inner), failure }
-}
-
-fn in_words(error: &DriverError) -> String {
-    if ["deterministic", "do not repeat"].iter().any(|it| error.problem.contains(it)) {
-        return "a server does different things after the same inputs, perhaps by the order of a map or by the clock"
-            .to_owned();
-    }
-    error.problem.lines().next().unwrap_or_default().to_owned()
 }
 
 /// How a search has ended.
@@ -171,32 +136,13 @@ pub(super) fn search(
     deadline: Deadline<'_>,
 ) -> (End, u64) {
     let except: PropertySet = HARMLESS.into_iter().collect();
-    let options = raft_driver::Options { threads, except, ..raft_driver::Options::default() };
-    let control = Control::default();
-    let look = || {
-        if deadline.is_over() {
-            control.stop(StopReason::TimeLimit);
-        }
-    };
-    let report = watched(POLL_INTERVAL, look, || driver.check(&plan.bounds(), &options, &control));
-    let report = report.expect("the bounds are valid, and there are no checkpoints");
+    let report = engines::search(driver, &plan.bounds(), except, threads, deadline);
     let run = Trace::of(&report, except).zip(report.summary.property);
     let end = match (&report.obstacle, run) {
         (Some(Obstacle::Grows(growth)), _) => End::Grows(growth.field.clone()),
-        (Some(Obstacle::Forgotten(it)), _) => {
-            let fields = itertools::join(it.differences.iter().map(|it| &it.field), ", ");
-            End::GivenUp(format!(
-                "at `{}`, a timer, a global variable or the order of a map decides {fields}",
-                it.input
-            ))
-        }
-        (Some(Obstacle::Driver(error)), _) => End::GivenUp(in_words(error)),
         (None, Some((trace, property))) => End::Run(Script::of_trace(&trace), property),
         _ if report.holds() => End::Complete,
-        _ if report.summary.verdict == raft_driver::Verdict::Vacuous => {
-            End::GivenUp("something that the bounds allow never has an effect".to_owned())
-        }
-        _ => End::Unfinished,
+        _ => engines::obstacle(&report).map_or(End::Unfinished, End::GivenUp),
     };
     (end, report.summary.distinct_states)
 }

@@ -181,13 +181,13 @@ impl Check<'_> {
         let leads = self.leads.iter().filter(|it| it.0 == theme).map(|it| it.1.clone());
         (options.servers, options.stored) = (servers.to_vec(), leads.collect());
         options.most_steps = most_steps;
-        let hunted = explore::hunt(&self.program.driver(setup), &options, deadline);
+        let (hunted, best) = explore::hunt(&self.program.driver(setup), &options, deadline);
         let progress = &mut self.projects[theme.project() as usize];
         progress.runs += hunted.runs;
         if let Some(failure) = hunted.failure {
             progress.doubt.get_or_insert(format!("Random runs have ended early: {failure}."));
         }
-        let Some((weight, finding)) = hunted.finding else { return Ok(()) };
+        let Some((weight, finding)) = best else { return Ok(()) };
         self.leads.push((theme, finding.script.clone()));
         self.consider(weight, &finding, setup)
     }
@@ -259,9 +259,8 @@ impl Check<'_> {
             self.projects[project].doubt.get_or_insert(format!("{text} {}", panic.value));
             return Ok(());
         }
-        let files = &self.program.files;
         if weight == Weight::Remark {
-            self.projects[project].remark = Some(explain::remark(finding, &story, files));
+            self.projects[project].remark = Some(explain::remark(finding, &story));
             // The solution's raftstore may refuse a second change.
             if !explore::has_two_changes(finding) {
                 self.projects[project]
@@ -283,7 +282,7 @@ impl Check<'_> {
         } else {
             Verdict::Suspected
         };
-        let explanation = explain::explanation(verdict.word(), finding, &story, files, &[remark]);
+        let explanation = explain::explanation(verdict.word(), finding, &story, &[remark]);
         let property = explain::property(finding, &story);
         // A report has one run. An earlier suspect still keeps its project from holding.
         for progress in &mut self.projects {

@@ -1,10 +1,15 @@
 //! What each step of a run has done in the solution, in its own names; see `trace.go`.
 
-use std::fmt;
 use std::sync::Arc;
 
+use itertools::Itertools as _;
 use raft_driver::{Answer, Driver as _, Input, Pipe, Request, Run, RunStep, Start};
 use serde::Deserialize;
+
+use crate::change::Change;
+
+/// The most frames of a stack that are shown.
+const MOST_FRAMES: usize = 3;
 
 /// The most steps of an attempt to recover that are recorded.
 pub(super) const MOST_HEALING: usize = 400;
@@ -14,41 +19,46 @@ pub(super) const MOST_HEALING: usize = 400;
 #[serde(default)]
 pub(super) struct Record {
     pub(super) fields: Vec<(String, String)>,
-    pub(super) changes: Vec<Change>,
+    pub(super) changes: Vec<Write>,
     /// The receivers and texts of its messages, in their order.
     pub(super) sent: Vec<(u64, String)>,
-    pub(super) handler: Vec<Frame>,
     pub(super) unsaved: Option<String>,
-    pub(super) panic: Option<Change>,
+    pub(super) panic: Option<Write>,
 }
 
 /// A new value of a field, or a message if the field is `msgs`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Change {
+pub(super) struct Write {
     pub(super) field: String,
     pub(super) value: String,
     pub(super) statement: String,
     /// The innermost frame comes first.
-    pub(super) stack: Vec<Frame>,
+    stack: Vec<Frame>,
+    /// `LogTerm` and `Index` of a message.
+    pub(super) position: Option<(u64, u64)>,
 }
 
 /// A place in the solution.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-pub(super) struct Frame {
-    pub(super) receiver: String,
-    pub(super) function: String,
-    pub(super) file: String,
-    pub(super) line: usize,
+#[derive(Clone, Debug, Deserialize)]
+struct Frame {
+    function: String,
+    file: String,
+    line: usize,
 }
 
-impl fmt::Display for Frame {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{} ({}:{})", self.function, self.file, self.line)
+impl Write {
+    /// Returns its function with the callers.
+    pub(super) fn place(&self) -> String {
+        let shown = |Frame { function, file, line }: &Frame| format!("{function} ({file}:{line})");
+        self.stack.iter().take(MOST_FRAMES).map(shown).join(", from ")
     }
-}
 
-impl Change {
+    pub(super) fn places(&self) -> Vec<Change> {
+        let with_statement = |it| Change { statement: self.statement.clone(), ..it };
+        Change::at(&self.place()).into_iter().map(with_statement).collect()
+    }
+
     /// Returns whether the solution is to blame for a panic. Its field is a property if the Ready was wrong.
     pub(super) fn is_of_the_solution(&self) -> bool {
         let is_about_files =
@@ -63,7 +73,7 @@ impl Record {
     }
 
     /// Returns the last change of a field whose name ends like this.
-    pub(super) fn change(&self, name: &str) -> Option<&Change> {
+    pub(super) fn change(&self, name: &str) -> Option<&Write> {
         self.changes.iter().rfind(|it| it.field.ends_with(name))
     }
 }
@@ -106,7 +116,7 @@ impl<'r> Story<'r> {
         Some(story)
     }
 
-    pub(super) fn panic(&self) -> Option<&Change> {
+    pub(super) fn panic(&self) -> Option<&Write> {
         let mut records = self.starts.iter().chain(self.steps.last().map(|it| &it.1));
         records.find_map(|it| it.panic.as_ref())
     }
@@ -126,6 +136,12 @@ impl<'r> Story<'r> {
             step.action.server == *from && step.sent.iter().any(|it| it.message == *message)
         })
     }
+
+    /// Returns the statement that has sent that message.
+    pub(super) fn sender(&self, arrival: usize) -> Option<&Write> {
+        let message = self.steps[arrival].0.message.as_ref()?;
+        self.steps[self.origin(arrival)?].1.changes.iter().find(|it| it.value == message.text)
+    }
 }
 
 fn place(server: u64) -> usize {
@@ -137,7 +153,7 @@ fn record(answer: Answer) -> Option<Record> {
         Answer::Done(_, view) => serde_json::from_str(view.more.get("trace")?).ok(),
         // The solution has ended its process, or has failed when it was asked for its last index.
         Answer::Panicked(value) => {
-            Some(Record { panic: Some(Change { value, ..Change::default() }), ..Record::default() })
+            Some(Record { panic: Some(Write { value, ..Write::default() }), ..Record::default() })
         }
     }
 }

@@ -93,6 +93,25 @@ pub struct DriverError {
     pub advice: String,
 }
 
+/// The released fields of [`DriverError`] have no place for a kind. So this one text is written and read here.
+const TWO_ANSWERS: &str = "the driver is not deterministic: it gives two answers to one request";
+
+impl DriverError {
+    /// Returns the problem of a driver that gives each of these fields two values.
+    pub(crate) fn two_answers<'d>(
+        fields: impl Iterator<Item = (&'d str, &'d [String; 2])>,
+    ) -> String {
+        let lines = fields.map(|(field, [a, b])| format!("\n  `{field}` is {a}, and then {b}"));
+        std::iter::once(TWO_ANSWERS.to_owned()).chain(lines).collect()
+    }
+
+    /// Returns the fields in which two answers to one request differ. Other errors have none.
+    pub fn differing_fields(&self) -> Vec<&str> {
+        let lines = self.problem.strip_prefix(TWO_ANSWERS).unwrap_or_default().lines();
+        lines.filter_map(|line| Some(line.strip_prefix("  `")?.split_once("` is ")?.0)).collect()
+    }
+}
+
 impl fmt::Display for DriverError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(out, "{}", printable(&self.problem))?;
@@ -100,5 +119,19 @@ impl fmt::Display for DriverError {
             writeln!(out, "  request: {request}")?;
         }
         write!(out, "  help: {}", self.advice)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::DriverError;
+
+    #[test]
+    fn the_fields_of_two_answers_are_told_from_their_values() {
+        let values = ["`a`".to_owned(), "`b` is".to_owned()];
+        let error = |problem| DriverError { problem, request: None, advice: String::new() };
+        let problem = DriverError::two_answers([("rf.x", &values), ("disk", &values)].into_iter());
+        assert_eq!(error(problem).differing_fields(), ["rf.x", "disk"]);
+        assert!(error("it says:\n  `x` is no field".to_owned()).differing_fields().is_empty());
     }
 }

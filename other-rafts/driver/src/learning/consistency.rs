@@ -89,12 +89,8 @@ impl ConsistencyCheck<'_, '_> {
     }
 
     pub(crate) fn not_deterministic(&self, path: &Path, differences: &[Difference]) -> DriverError {
-        let line = |Difference { field, values: [a, b] }: &Difference| {
-            format!("\n  `{field}` is {a}, and then {b}")
-        };
-        let lines = differences.iter().map(line).join("");
         let problem =
-            format!("the driver is not deterministic: it gives two answers to one request{lines}");
+            DriverError::two_answers(differences.iter().map(|it| (&*it.field, &it.values)));
         let advice = "look for a clock, random numbers, the order of a hash map, or what an earlier server left";
         self.error(path, problem, advice)
     }

@@ -5,21 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use serde::Deserialize;
 use tempfile::TempDir;
 
-/// A single mistake of `mistakes.toml`.
-#[derive(Deserialize)]
-pub(crate) struct Mistake {
-    edit: [String; 2],
-    also: Option<[String; 2]>,
-    pub(crate) stage: String,
-    pub(crate) says: String,
-}
-
-pub(crate) fn mistakes() -> BTreeMap<String, Mistake> {
-    toml::from_str(include_str!("mistakes.toml")).expect("the mistakes are well-formed")
-}
+use crate::mistakes::mistakes;
 
 pub(crate) const RAFT: &str = "src/raft/raft.go";
 
@@ -31,7 +19,7 @@ impl Course {
     /// Returns the correct subject in the layout of 2021 to 2024.
     pub(crate) fn correct() -> Course {
         let Course(files) =
-            Course::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/solutions/course"));
+            Course::read(&raft_testing::repository("other-rafts/course/tests/subjects/raft"));
         // A clone may have CRLF, and the edits have LF.
         let file =
             |(path, text): (PathBuf, String)| (Path::new("src").join(path), text.replace('\r', ""));
@@ -39,9 +27,9 @@ impl Course {
     }
 
     pub(crate) fn with_mistake(name: &str) -> Course {
-        let Mistake { edit, also, .. } = &mistakes()[name];
-        let edits = std::iter::once(edit).chain(also);
-        edits.fold(Course::correct(), |course, [old, new]| course.edit(RAFT, old, new))
+        let course = Course::correct();
+        let files = mistakes()[name].files(&course.0[Path::new(RAFT)]).into_iter();
+        files.fold(course, |course, (name, text)| course.with(&format!("src/raft/{name}"), &text))
     }
 
     pub(crate) fn read(folder: &Path) -> Course {
@@ -161,9 +149,26 @@ impl Course {
     }
 }
 
+/// Checks with longer and longer limits, until each stage that is checked has had so many random runs. So a slow machine
+/// tries as much as a quick one. Expects no alarm at any limit.
+#[track_caller]
+pub(crate) fn without_alarm(folder: &Path, args: &[&str], runs: u64) -> String {
+    for limit in ["1s", "3s", "10s", "40s", "10m"] {
+        let text = lab(folder, &[args, &["--time-limit", limit]].concat()).text;
+        for alarm in ["VIOLATED", "SUSPECTED", "cannot check", "A run ", "This happened"] {
+            assert!(!text.contains(alarm), "{text}");
+        }
+        let last_word = |it: &str| it.rsplit(' ').next()?.replace(',', "").parse::<u64>().ok();
+        if text.split(" random runs").filter_map(last_word).min() >= Some(runs) {
+            return text;
+        }
+    }
+    panic!("a stage has had fewer than {runs} random runs in ten minutes");
+}
+
 /// What a program has printed, with single spaces between its words.
 pub(crate) struct Said {
-    code: Option<i32>,
+    pub(crate) code: Option<i32>,
     pub(crate) text: String,
     /// Standard output as it is. `text` has standard error too, where a slow machine shows progress.
     pub(crate) stdout: String,

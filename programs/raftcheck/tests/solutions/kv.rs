@@ -1,7 +1,6 @@
 //! The key/value lab, on the subjects in `service`.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 use crate::folder::{Course, RAFT, Said, lab};
@@ -19,7 +18,7 @@ const IS_NEW: &str = "op.Sequence > kv.Done[op.Clerk]";
 const TIMEOUT: &str = "\tcase <-time.After(250 * time.Millisecond):\n";
 
 fn subject(path: &str) -> String {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/solutions/service");
+    let folder = raft_testing::repository("other-rafts/course/tests/subjects/service");
     // A clone may have CRLF, and the edits have LF.
     fs::read_to_string(folder.join(path)).expect("the subject exists").replace('\r', "")
 }
@@ -79,7 +78,6 @@ fn a_retry_that_runs_twice_is_drawn_with_the_answer_that_cannot_be() {
         "X C1 Get -> \"[1][1]\" |--|",
         "The service is at fault",
         "a retry that runs twice",
-        "Look at StartKVServer (server.go:",
     ];
     is_found(&with_append().edit(SERVER, IS_NEW, "true"), &says);
 }
@@ -87,7 +85,10 @@ fn a_retry_that_runs_twice_is_drawn_with_the_answer_that_cannot_be() {
 #[test]
 fn an_answer_that_is_matched_by_its_index_alone_is_found() {
     let course = with_append().edit(SERVER, "got.ticket == ticket", "true");
-    is_found(&course, &["matched by its index alone", "may be in (*KVServer).Do (server.go:"]);
+    is_found(
+        &course,
+        &["matched by its index alone", "Start is called in (*KVServer).Do (server.go:"],
+    );
 }
 
 #[test]
@@ -103,14 +104,14 @@ fn a_read_that_bypasses_the_log_is_found() {
 #[test]
 fn a_table_of_duplicates_that_is_not_in_the_snapshot_is_found() {
     let course = with_append().edit(SERVER, "// by clerk", "`json:\"-\"`");
-    is_found(&course, &["not in the snapshot", "may be in snapshot (server.go:", "Or in restore"]);
+    is_found(&course, &["not in the snapshot"]);
 }
 
 #[test]
-fn a_command_that_is_executed_wrongly_leads_to_the_reader_of_apply_ch() {
+fn a_command_that_is_executed_wrongly_is_found() {
     is_found(
         &with_append().edit(SERVER, "] += ", "] = "),
-        &["VIOLATED linearizable", "Look at StartKVServer (server.go:"],
+        &["VIOLATED linearizable", "the same commands on each applyCh"],
     );
 }
 
@@ -123,13 +124,13 @@ fn a_clerk_that_gives_up_is_not_taken_for_a_read_that_bypasses_the_log() {
             "\t\ttime.Sleep(",
             "\t\tif tries++; tries > 60 && kind == \"Get\" { return \"\" }\n\t\ttime.Sleep(",
         );
-    is_found(&course, &["a clerk that gives up", "Look at call (client.go:"]);
+    is_found(&course, &["a clerk that gives up"]);
 }
 
 #[test]
 fn a_retry_that_is_refused_needs_err_maybe() {
     let course = without_err_maybe().edit(SERVER_1, "op == kv.Last[op.Clerk]", "false");
-    is_found(&course, &["-> ErrVersion", "has to return ErrMaybe", "Look at Put (client.go:"]);
+    is_found(&course, &["-> ErrVersion", "has to return ErrMaybe"]);
 }
 
 #[test]
@@ -148,10 +149,7 @@ fn a_get_of_a_missing_key_needs_err_no_key() {
         "\tcase !exists && (",
         "\tcase !exists && !op.Writes:\nreturn Reply{Err: \"OK\"}\ncase !exists && (",
     );
-    is_found(
-        &course,
-        &["X C0 Get -> \"\"", "a key that does not exist", "Look at DoOp (server.go:"],
-    );
+    is_found(&course, &["X C0 Get -> \"\"", "a key that does not exist"]);
 }
 
 #[test]
@@ -162,7 +160,7 @@ fn a_put_with_a_version_must_not_create_a_key() {
         .edit(SERVER_1, "case op.Version !=", "case exists && op.Version !=")
         .edit(SERVER_1, ") Do(", ") Put(")
         .edit(CLERK_1, "KVServer.Do", "KVServer.Put");
-    is_found(&course, &["version 1) -> OK", "is refused. Look at DoOp"]);
+    is_found(&course, &["version 1) -> OK", "is refused."]);
 }
 
 #[test]
@@ -212,11 +210,11 @@ fn a_command_that_raft_loses_is_not_blamed_on_the_service() {
 }
 
 #[test]
-fn a_term_that_raft_leaves_out_of_its_messages_is_its_fault() {
+fn a_term_that_raft_leaves_out_of_its_messages_is_not_blamed_on_the_service() {
     let course = with_append()
         .edit("src/raft/api.go", "CommandIndex, Snap", "CommandTerm, CommandIndex, Snap")
         .edit(SERVER, "kv.apply(message)\n", "if message.CommandTerm != 0 { kv.apply(message) }\n");
-    is_found(&course, &["Raft is at fault: it never sets the field CommandTerm"]);
+    is_found(&course, &["Commands are still applied, but no call is answered"]);
 }
 
 #[test]
@@ -235,7 +233,7 @@ fn a_handler_that_waits_for_ever_is_named() {
     let course = with_append().edit(SERVER, TIMEOUT, "").edit(SERVER, "\t\"time\"\n", "");
     is_found(
         &course,
-        &["VIOLATED calls-end", "Look at (*KVServer).Do (server.go:", "has not answered a request"],
+        &["VIOLATED calls-end", "(*KVServer).Do (server.go:", "has not answered a request"],
     );
 }
 
@@ -243,7 +241,7 @@ fn a_handler_that_waits_for_ever_is_named() {
 #[ignore = "its test waits in real time"]
 fn a_deadlock_is_confirmed_in_real_time() {
     let course = with_append().edit(SERVER, TIMEOUT, &format!("{TIMEOUT}kv.mu.Lock()\n"));
-    is_found(&course, &["VIOLATED calls-end", "a deadlock", "waits for a lock"]);
+    is_found(&course, &["VIOLATED calls-end", "waits for a lock"]);
 }
 
 #[test]
@@ -262,7 +260,7 @@ fn a_panic_of_the_service_is_shown_with_its_line() {
         &course,
         &[
             "VIOLATED no-panic: panic: too late in (*KVServer).Do (server.go:",
-            "The service is at fault",
+            "the same commands on each applyCh",
         ],
     );
 }

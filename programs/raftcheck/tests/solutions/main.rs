@@ -2,19 +2,28 @@
 
 mod folder;
 mod kv;
-mod places;
+#[path = "../../../../other-rafts/course/tests/subjects/mistakes.rs"]
+mod mistakes;
 mod styles;
 mod tinykv;
 
 use std::fs;
 use std::process::Command;
 
-use folder::{Course, RAFT, Said, lab, mistakes, raftcheck};
+use folder::{Course, RAFT, Said, lab, raftcheck, without_alarm};
+use mistakes::mistakes;
 
-fn is_found_and_explained(name: &str) {
+/// Returns what is wrong with the check of a mistake.
+fn complaint(name: &str) -> Option<String> {
     let mistake = &mistakes()[name];
     let said = Course::with_mistake(name).check(&["--stage", &mistake.stage, "--time-limit", "5m"]);
-    said.expect(1, &[&mistake.says, "Confirmed"]);
+    let is_found = said.code == Some(1) && said.text.contains("Confirmed");
+    let complaint = if is_found { mistake.complaint(&said.text)? } else { said.text };
+    Some(format!("{name}: {complaint}"))
+}
+
+fn is_found_and_explained(name: &str) {
+    assert_eq!(complaint(name), None);
 }
 
 #[test]
@@ -28,38 +37,18 @@ fn a_wrong_comparison_of_logs_is_followed_to_a_lost_command() {
 }
 
 #[test]
+fn a_deadlock_is_shown_with_the_holder_of_the_lock() {
+    is_found_and_explained("applies-with-its-lock");
+}
+
+#[test]
 fn a_panic_is_shown_with_its_line() {
     is_found_and_explained("reads-beyond-its-log");
 }
 
 #[test]
-fn a_majority_that_elects_nobody_is_found() {
-    is_found_and_explained("needs-all-votes");
-}
-
-#[test]
-fn a_run_with_a_slow_service_says_that_the_tester_has_none() {
-    is_found_and_explained("gives-up-on-a-slow-service");
-}
-
-#[test]
 fn a_snapshot_that_moves_the_service_backwards_is_found() {
     is_found_and_explained("moves-its-service-backwards");
-}
-
-#[test]
-fn a_late_snapshot_that_drops_acknowledged_entries_is_found() {
-    is_found_and_explained("drops-its-log-at-a-repeated-snapshot");
-}
-
-#[test]
-fn a_snapshot_that_entries_have_overtaken_is_found() {
-    is_found_and_explained("installs-a-snapshot-that-was-overtaken");
-}
-
-#[test]
-fn an_old_reply_that_does_damage_only_with_five_servers_is_found() {
-    is_found_and_explained("counts-an-old-reply-within-its-log");
 }
 
 #[test]
@@ -71,11 +60,6 @@ fn figure_8_is_found_in_a_leader_that_sends_old_entries_only_with_a_new_one() {
         .edit(RAFT, "entries}, rf.last()", "entries}, prev + len(entries)")
         .check(&["--stage", "3B", "--time-limit", "5m"])
         .expect(1, &["VIOLATED state-machine-safety", "from countReplicas"]);
-}
-
-#[test]
-fn a_second_leadership_without_heartbeats_is_found() {
-    is_found_and_explained("does-not-restart-its-heartbeats");
 }
 
 #[test]
@@ -137,9 +121,14 @@ fn a_run_whose_test_passes_does_not_end_the_check() {
 #[test]
 #[ignore = "takes minutes"]
 fn every_mistake_is_found_and_explained() {
-    for name in mistakes().keys() {
-        is_found_and_explained(name);
-    }
+    let names: Vec<String> = mistakes().into_keys().collect();
+    let of = |names: &[String]| names.iter().filter_map(|it| complaint(it)).collect::<Vec<_>>();
+    let (first, second) = names.split_at(names.len() / 2);
+    let complaints = std::thread::scope(|scope| {
+        let other = scope.spawn(|| of(second));
+        [of(first), other.join().expect("it does not panic")].concat()
+    });
+    assert!(complaints.is_empty(), "{}", complaints.join("\n\n"));
 }
 
 #[test]
@@ -147,10 +136,9 @@ fn a_correct_solution_gets_no_alarm_and_no_new_file() {
     let logs = "package raft\nimport \"os\"\nfunc init() { os.Create(\"log\"); os.Stdout.WriteString(\"hello\") }\n";
     let course = Course::correct().with("src/raft/debug.go", logs);
     let folder = course.folder();
-    // How far the searches come depends on the machine.
-    let text = lab(folder.path(), &["--time-limit", "8s"]).text;
+    let text = without_alarm(folder.path(), &[], 50);
     assert!(text.contains("3D snapshots"), "{text}");
-    for alarm in ["VIOLATED", "not yet", "not recognised", "proves nothing", "A run of a search"] {
+    for alarm in ["not yet", "not recognised", "proves nothing"] {
         assert!(!text.contains(alarm), "{text}");
     }
     assert_eq!(Course::read(folder.path()), course);

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::folder::{Course, RAFT, Said, lab, raftcheck};
+use crate::folder::{Course, RAFT, Said, lab, raftcheck, without_alarm};
 
 const API: &str = "src/raft/api.go";
 
@@ -39,12 +39,7 @@ impl Course {
     /// Expects that random runs are taken, and that nothing is wrong in them.
     #[track_caller]
     fn is_checked(&self, stage: &str) -> String {
-        let text = self.check(&["--stage", stage, "--time-limit", "1s"]).text;
-        assert!(text.contains("random runs") && !text.contains(" 0 random runs"), "{text}");
-        for alarm in ["VIOLATED", "SUSPECTED", "cannot check", "A run", "This happened"] {
-            assert!(!text.contains(alarm), "{text}");
-        }
-        text
+        without_alarm(self.folder().path(), &["--stage", stage], 20)
     }
 
     #[track_caller]

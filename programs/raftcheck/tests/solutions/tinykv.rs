@@ -1,7 +1,9 @@
 //! The package `raft` of TinyKV.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
+
+use raft_testing::repository;
 
 use crate::folder::{Course, Said, lab};
 
@@ -11,13 +13,9 @@ const NODE: &str = "raft/rawnode.go";
 /// The first violation ends a check long before this.
 const NO_HURRY: [&str; 2] = ["--time-limit", "10m"];
 
-fn crate_folder() -> PathBuf {
-    env!("CARGO_MANIFEST_DIR").into()
-}
-
 /// Edits are within a line, because a clone may have CRLF.
 fn subject() -> Course {
-    Course::read(&crate_folder().join("tests/solutions/tinykv"))
+    Course::read(&repository("other-rafts/course/tests/subjects/tinykv"))
 }
 
 fn go(folder: &Path, args: &[&str]) -> Said {
@@ -34,7 +32,7 @@ fn forgets_its_vote() -> Course {
 
 #[test]
 fn the_driver_passes_go_vet() {
-    go(&crate_folder().join("../course/go/tinykv"), &["vet", "./..."]).expect(0, &[]);
+    go(&repository("other-rafts/course/go/tinykv"), &["vet", "./..."]).expect(0, &[]);
 }
 
 #[test]
@@ -63,7 +61,7 @@ fn a_forgotten_vote_is_traced_to_its_statement_and_nothing_is_written() {
     let says = [
         "2A replication VIOLATED",
         "Look at becomeFollower (raft.go:61)",
-        "`r.Vote = 0`",
+        "r.Vote = 0",
         "Confirmed",
     ];
     lab(folder.path(), &NO_HURRY).expect(1, &says);
@@ -89,14 +87,14 @@ fn a_panic_at_the_start_is_shown_with_its_line() {
         "r.setMembers(members.Nodes)",
         "r.setMembers(members.Nodes); _ = entries[last]",
     );
-    is_violated(&course, &["no-panic: NewRawNode panics", "Look at NewRawNode (rawnode.go:70)"]);
+    is_violated(&course, &["no-panic: NewRawNode panics", "in NewRawNode (rawnode.go:70)"]);
 }
 
 #[test]
 #[ignore = "takes a quarter of a minute"]
 fn a_snapshot_that_is_asked_for_too_early_is_a_mistake_of_2c() {
     let course = subject().edit(RAFT, "err == nil {", "err != nil { panic(err) } else {");
-    is_violated(&course, &["2C snapshots VIOLATED", "Look at sendAppend (raft.go:"]);
+    is_violated(&course, &["2C snapshots VIOLATED", "in sendAppend (raft.go:"]);
 }
 
 #[test]
@@ -119,15 +117,20 @@ fn projects_that_are_not_written_do_not_keep_2a_from_holding() {
 
 #[test]
 #[ignore = "takes minutes"]
-fn every_mistake_is_found_in_its_function() {
+fn every_mistake_is_found_and_explained() {
     let mistakes = [
-        (RAFT, "isUpToDate && ", "(isUpToDate || m.Index >= last) && ", "handleRequestVote"),
-        (RAFT, "2*holders > len", "3*holders >= len", "maybeCommit"),
-        (NODE, "Vote: n.Raft.Vote, ", "", "Ready"),
-        (RAFT, "r.leadTransferee = 0", "", "tick"),
+        (
+            RAFT,
+            "isUpToDate && ",
+            "(isUpToDate || m.Index >= last) && ",
+            "Look at handleRequestVote (",
+        ),
+        (RAFT, "2*holders > len", "3*holders >= len", "Look at maybeCommit ("),
+        (NODE, "Vote: n.Raft.Vote, ", "", "Look at Ready and HasReady"),
+        (RAFT, "r.leadTransferee = 0", "", "leadTransferee="),
     ];
-    for (file, old, new, function) in mistakes {
-        is_violated(&subject().edit(file, old, new), &[&format!("Look at {function} (")]);
+    for (file, old, new, says) in mistakes {
+        is_violated(&subject().edit(file, old, new), &[says]);
     }
 }
 
@@ -138,7 +141,7 @@ fn a_candidate_that_overstates_its_log_is_blamed_and_not_its_voter() {
         "Index: last,\n\t\t\t\tLogTerm: r.RaftLog.term(last)",
         "Index: last,\nLogTerm: r.Term",
     );
-    is_violated(&course, &["asks for votes with", "Look at campaign ("]);
+    is_violated(&course, &["asks for votes with", "campaign (raft.go:"]);
 }
 
 #[test]
@@ -147,6 +150,6 @@ fn a_ready_that_lacks_entries_gets_no_mark_on_the_step_that_only_shows_it() {
     let course =
         course.edit(NODE, "l.between(l.stabled,", "l.between(min(l.stabled, l.LastIndex()),");
     let said = course.check(&[]);
-    said.expect(1, &["the stored log ends at", "does not single out a function"]);
-    assert!(!said.text.contains("> Step"), "{}", said.text);
+    said.expect(1, &["the stored log ends at"]);
+    assert!(!said.text.contains("> Step") && !said.text.contains("Look at"), "{}", said.text);
 }
