@@ -8,10 +8,18 @@ use raft_core::NodeId;
 use raft_driver::{Input, Role, View};
 
 use crate::capabilities::Feature;
-use crate::cluster::Stimulus;
 use crate::mix::Theme;
 use crate::moves::MOST_MESSAGES;
 use crate::walk::{Group, Stop, Walk};
+use Rate::{Half, Mostly, Seldom};
+
+/// How often a stage of a plot is taken. Each run draws what the first and the last mean.
+#[derive(Clone, Copy)]
+enum Rate {
+    Seldom,
+    Half,
+    Mostly,
+}
 
 /// How the absent server comes to disagree with the others.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -20,18 +28,8 @@ enum Plot {
     Missed,
     /// It leads, and its last entries are overwritten.
     Overwritten,
-    /// It sees that a server loses its vote, and misses that the server gets it back.
-    Undone,
-    /// It comes back in the middle of a change.
-    Midway,
-    /// It is cut off only from a message, which may arrive late, when the members have changed.
-    Outdated,
-    /// Its answers are slow, so it is sent a snapshot that it does not need. That may arrive late.
-    Slow,
     /// It alone follows a leader whose last entries are overwritten. They mostly change its own seat.
     Misled,
-    /// It is cut off in the middle of its campaign, and another server wins.
-    Outrun,
     /// It leads, and its last entry reaches all. It hears of that only after the others have deposed it.
     Unheard,
 }
@@ -49,11 +47,6 @@ impl Absence {
     fn minority(self) -> Group {
         Group::of([self.server, self.companion])
     }
-
-    /// Returns whether the server is likely to hinder the others before it has caught up.
-    pub(crate) fn has_stale_members(self) -> bool {
-        self.plot == Plot::Undone
-    }
 }
 
 impl Walk<'_, '_> {
@@ -69,22 +62,28 @@ impl Walk<'_, '_> {
         };
         let companion = match plot {
             Plot::Misled => leader,
-            _ if all.len() == 5 && (plot == Plot::Unheard || self.chance(75)) => {
+            _ if all.len() == 5 && (plot == Plot::Unheard || self.happens(Mostly)) => {
                 self.other_than(server)
             }
             _ => server,
         };
         let absence = Absence { server, companion, plot, theme };
-        if self.chance(20) {
-            self.request(leader, theme, 50)?;
+        if self.happens(Seldom) {
+            self.request(leader, theme, Half)?;
             self.settle(leader, Group::ALL)?;
         }
         self.cut_off(leader, absence)?;
-        if !matches!(plot, Plot::Outdated | Plot::Slow) {
-            self.go_on_without(absence)?;
-        }
-        self.may_snapshot(server, theme, if plot == Plot::Slow { 0 } else { 30 })?;
+        self.go_on_without(absence)?;
+        self.may_snapshot(server, theme, Seldom)?;
         Ok(Some(absence))
+    }
+
+    fn happens(&mut self, rate: Rate) -> bool {
+        self.chance(match rate {
+            Seldom => self.mix.seldom,
+            Half => 50,
+            Mostly => self.mix.mostly,
+        })
     }
 
     fn plot(&mut self, theme: Theme) -> Plot {
@@ -92,13 +91,8 @@ impl Walk<'_, '_> {
         let weights = [
             (Plot::Missed, 2, true),
             (Plot::Overwritten, 5, true),
-            (Plot::Outrun, 1, true),
             (Plot::Unheard, if size == 5 { 4 } else { 1 }, self.capabilities.has(Feature::Reads)),
-            (Plot::Slow, 1, theme.snapshots && !self.cluster.network.is_ordered),
             (Plot::Misled, 4, size == 5 || (size == 4 && theme.members)),
-            (Plot::Undone, 3, theme.members),
-            (Plot::Midway, 2, theme.members),
-            (Plot::Outdated, 2, theme.members),
         ];
         let possible = weights.into_iter().filter(|(.., is_possible)| *is_possible);
         self.pick(&possible.flat_map(|(plot, weight, _)| vec![plot; weight]).collect_vec())
@@ -108,64 +102,29 @@ impl Walk<'_, '_> {
     fn cut_off(&mut self, leader: u64, absence: Absence) -> Result<(), Stop> {
         let Absence { server, companion, plot, theme } = absence;
         match plot {
-            Plot::Undone => {
-                let other = self.other_than(leader);
-                let learns = self.capabilities.has(Feature::Learners) && self.rng.bool();
-                for id in [other, server].into_iter().take(self.pick(&[1, 2])).unique() {
-                    self.demote(leader, id, learns)?;
-                    self.settle(leader, Group::ALL)?;
-                }
-                Ok(())
-            }
-            Plot::Outdated => {
-                self.leave_under_way(leader, server)?;
-                self.lose_within(Group::ALL)?;
-                self.change(leader, Some(server))?;
-                self.settle(leader, Group::ALL)
-            }
-            Plot::Slow => self.answer_slowly(leader, absence),
             Plot::Misled => self.mislead(leader, absence),
-            Plot::Outrun => self.outrun(absence),
             Plot::Unheard => self.leave_unheard(absence),
             Plot::Overwritten => {
-                if companion != server && self.chance(60) {
-                    self.request(leader, theme, 50)?;
+                if companion != server && self.happens(Half) {
+                    self.request(leader, theme, Half)?;
                     self.exchange(leader, absence.minority(), MOST_MESSAGES)?;
                 }
                 self.leave_under_way(leader, server)?;
                 (0..self.pick(&[0, 0, 1, 1, 2])).try_for_each(|_| self.propose(leader))?;
-                if theme.members && self.chance(30) {
+                if theme.members && self.happens(Seldom) {
                     self.change(leader, Some(leader))
                 } else {
-                    self.request(leader, theme, 75)
+                    self.request(leader, theme, Mostly)
                 }
             }
             Plot::Missed if self.rng.bool() => {
                 self.leave_under_way(leader, server)?;
-                self.request(leader, theme, 70)?;
+                self.request(leader, theme, Mostly)?;
                 // Its answers stay under way.
                 self.talk(Group::ALL.only_to(server), MOST_MESSAGES, None)
             }
-            Plot::Missed | Plot::Midway => Ok(()),
+            Plot::Missed => Ok(()),
         }
-    }
-
-    /// Holds the answers of a server back until the leader has sent it a snapshot, which is lost.
-    fn answer_slowly(&mut self, leader: u64, absence: Absence) -> Result<(), Stop> {
-        let Absence { server, theme, .. } = absence;
-        self.request(leader, theme, 30)?;
-        self.settle(leader, Group::ALL.with_mute(server))?;
-        self.give(leader, Input::Snapshot)?;
-        let mut held = self.within(Group::of([leader, server]));
-        for letter in &held {
-            self.cluster.network.lose(*letter);
-        }
-        self.give(leader, Input::Heartbeat)?;
-        self.lose_within(Group::ALL.only_to(server))?;
-        held.retain(|letter| self.cluster.network.packet(*letter).to == leader);
-        held.into_iter().try_for_each(|it| self.give(leader, Stimulus::Arrival(it)))?;
-        self.request(leader, theme, 80)?;
-        self.settle(leader, Group::ALL)
     }
 
     /// Lets a leader send entries to the server alone.
@@ -176,37 +135,24 @@ impl Walk<'_, '_> {
             self.settle(leader, Group::ALL)?;
         }
         (0..self.pick(&[0, 1])).try_for_each(|_| self.propose(leader))?;
-        if theme.members && self.chance(70) {
+        if theme.members && self.happens(Mostly) {
             self.change(leader, Some(server))?;
         } else {
-            self.request(leader, theme, 80)?;
+            self.request(leader, theme, Mostly)?;
         }
         self.settle(leader, absence.minority())
-    }
-
-    /// Lets the server begin a campaign, and a rival win without it.
-    fn outrun(&mut self, absence: Absence) -> Result<(), Stop> {
-        let server = absence.server;
-        let others = self.cluster.ids().filter(|id| !absence.minority().has(*id)).collect_vec();
-        let Some(&rival) = self.rng.choice(&others) else { return Ok(()) };
-        self.let_vote(rival)?;
-        self.give(server, Input::ElectionTimeout)?;
-        let most = self.pick(&[0, 1, 2, 2]);
-        self.lose_within(Group::ALL.with_mute(server))?;
-        self.talk(Group::of([server, rival]), most, None)?;
-        self.campaign(rival, Group::of(others), 2)
     }
 
     /// Lets a leader send an entry to all, and leaves the answers under way. A change mostly removes its companion.
     fn leave_unheard(&mut self, absence: Absence) -> Result<(), Stop> {
         let Absence { server, companion, theme, .. } = absence;
         if theme.members && companion != server {
-            let about = self.chance(70).then(|| self.other_than(server));
+            let about = self.happens(Mostly).then(|| self.other_than(server));
             let mut members = self.cluster.members(server).clone();
             members.voters.retain(|id| id.0 != companion && Some(id.0) != about);
             self.change_to(server, &members)?;
         } else {
-            self.request(server, theme, 70)?;
+            self.request(server, theme, Mostly)?;
         }
         let mut others = self.cluster.ids().filter(|id| *id != server);
         others.try_for_each(|id| self.talk(Group::ALL.only_to(id), MOST_MESSAGES, None))
@@ -214,15 +160,15 @@ impl Walk<'_, '_> {
 
     /// Lets a leader send some messages that carry no new entry.
     fn leave_under_way(&mut self, leader: u64, server: u64) -> Result<(), Stop> {
-        if self.chance(40) {
+        if self.happens(Half) {
             self.give(leader, Input::Heartbeat)?;
         }
-        if self.capabilities.has(Feature::Reads) && self.chance(40) {
+        if self.capabilities.has(Feature::Reads) && self.happens(Half) {
             self.read(leader)?;
             let hearer = self.other_than(leader);
             self.talk(Group::ALL.only_to(hearer), 1, None)?;
         }
-        if leader != server && self.capabilities.has(Feature::Transfers) && self.chance(70) {
+        if leader != server && self.capabilities.has(Feature::Transfers) && self.happens(Mostly) {
             self.give(leader, Input::Transfer { to: server })?;
             self.lose_within(Group::of([leader, server]))?;
             self.give(leader, Input::EndTransfer)?;
@@ -233,39 +179,22 @@ impl Walk<'_, '_> {
     fn go_on_without(&mut self, absence: Absence) -> Result<(), Stop> {
         let Absence { server, plot, theme, .. } = absence;
         let others = self.cluster.ids().filter(|id| !absence.minority().has(*id)).collect_vec();
-        let is_mute = plot == Plot::Missed && self.chance(30);
+        let is_mute = plot == Plot::Missed && self.happens(Seldom);
         let group = if is_mute { Group::ALL.with_mute(server) } else { Group::of(others.clone()) };
-        let rounds = match plot {
-            Plot::Midway => 1,
-            Plot::Undone => self.pick(&[1, 2]),
-            Plot::Overwritten | Plot::Misled | Plot::Outrun | Plot::Unheard => {
-                self.pick(&[1, 1, 1, 2])
-            }
-            _ => self.pick(&[1, 1, 2, 2, 3]),
-        };
+        let rounds = self.pick(if plot == Plot::Missed { &[1, 1, 2, 2, 3] } else { &[1, 1, 1, 2] });
         for _ in 0..rounds {
             let Some(leader) = self.leader_among(&others, group)? else { break };
             let members = self.cluster.members(leader);
             let outsiders = self.cluster.ids().filter(|id| !members.is_voter(NodeId(*id)));
             match (plot, &outsiders.sorted_by_key(|id| *id == server).collect_vec()[..]) {
-                (Plot::Undone, []) => break,
-                (Plot::Undone, [first, ..]) => self.promote(leader, *first)?,
                 (Plot::Misled, [.., last]) => self.promote(leader, *last)?,
-                (Plot::Midway, _) => {
-                    let about = if self.rng.bool() { leader } else { self.other_than(server) };
-                    self.change(leader, Some(about))?;
-                }
                 (Plot::Overwritten | Plot::Unheard, _) => {
-                    self.request_within(leader, &others, theme, 50)?;
+                    self.request_within(leader, &others, theme, Half)?;
                 }
-                _ => self.request_within(leader, &others, theme, 80)?,
+                _ => self.request_within(leader, &others, theme, Mostly)?,
             }
-            if plot == Plot::Midway {
-                self.exchange_until(leader, group, leader, |it| it.commit)?;
-            } else {
-                self.settle(leader, group)?;
-            }
-            self.may_snapshot(leader, theme, 70)?;
+            self.settle(leader, group)?;
+            self.may_snapshot(leader, theme, Mostly)?;
         }
         Ok(())
     }
@@ -273,7 +202,7 @@ impl Walk<'_, '_> {
     /// Lets the leader bring the absent server up to date, or a part of the way. That may be torn by a crash.
     /// Returns whether the server may be stuck: it has not got as far as it was meant to.
     pub(crate) fn return_of(&mut self, absence: Absence) -> Result<bool, Stop> {
-        let Absence { server, plot, theme, .. } = absence;
+        let Absence { server, theme, .. } = absence;
         let leader = self.newest_leader(Group::ALL).filter(|leader| *leader != server);
         let Some(leader) = leader else { return Ok(false) };
         if !self.cluster.members(leader).members().contains(&NodeId(server)) {
@@ -283,10 +212,10 @@ impl Walk<'_, '_> {
             self.promote(leader, server)?;
         }
         let (pair, mix) = (Group::of([leader, server]), self.mix);
-        if self.chance(80) {
+        if self.happens(Mostly) {
             self.lose_within(pair)?;
         }
-        if self.chance(25) {
+        if self.happens(Seldom) {
             // A snapshot may come in several parts.
             let messages = self.pick(&[1, 2, 3, 4, 6]);
             self.exchange(leader, pair, messages)?;
@@ -294,7 +223,7 @@ impl Walk<'_, '_> {
         }
         self.mix.torn = self.pick(&[0, 0, 60]);
         self.mix.tears_rare_steps = true;
-        let is_stuck = if self.chance(if plot == Plot::Midway { 80 } else { 25 }) {
+        let is_stuck = if self.happens(Seldom) {
             let end = |it: &View| (it.snapshot, it.log.len(), it.log.last().cloned());
             !self.exchange_until(leader, pair, server, end)?
         } else {
@@ -303,7 +232,7 @@ impl Walk<'_, '_> {
                 && !self.exchange_until(leader, pair, server, |it| it.commit >= commit)?
         };
         self.mix = mix;
-        self.may_snapshot(server, theme, 25)?;
+        self.may_snapshot(server, theme, Seldom)?;
         Ok(is_stuck)
     }
 
@@ -323,17 +252,17 @@ impl Walk<'_, '_> {
             let Some(leader) = self.newest_leader(Group::ALL) else { break };
             let members = self.cluster.members(leader).members();
             let gone = self.cluster.ids().find(|id| !members.contains(&NodeId(*id)));
-            match gone.filter(|_| self.chance(60)) {
+            match gone.filter(|_| self.happens(Half)) {
                 Some(gone) => self.promote(leader, gone)?,
-                None => self.request(leader, theme, 50)?,
+                None => self.request(leader, theme, Half)?,
             }
             self.settle(leader, Group::ALL)?;
         }
-        if self.cluster.network.is_ordered || self.chance(35) {
-            self.may_snapshot(server, theme, 80)?;
+        if self.cluster.network.is_ordered || self.happens(Seldom) {
+            self.may_snapshot(server, theme, Mostly)?;
             return self.give(server, Input::Restart { writes: None });
         }
-        if self.chance(30) {
+        if self.happens(Seldom) {
             self.give(server, Input::Restart { writes: None })?;
         }
         (0..4).try_for_each(|_| self.deliver_late(Some(server)))
@@ -343,20 +272,21 @@ impl Walk<'_, '_> {
     /// to, although it votes and has got the leader's latest entry.
     pub(crate) fn takeover(&mut self, absence: Absence) -> Result<bool, Stop> {
         let server = absence.server;
-        let leader = self.newest_leader(Group::ALL).filter(|it| *it != server && self.chance(60));
+        let leader =
+            self.newest_leader(Group::ALL).filter(|it| *it != server && self.happens(Half));
         let is_heir = leader.map_or(Ok(false), |leader| self.make_heir(leader, server))?;
-        if self.chance(if is_heir { 15 } else { 50 }) {
+        if self.happens(if is_heir { Seldom } else { Half }) {
             self.give(server, Input::Restart { writes: None })?;
         }
         let mut group = self.election_of(server)?;
-        if !self.cluster.leads(server) || self.chance(30) {
+        if !self.cluster.leads(server) || self.happens(Seldom) {
             group = Group::ALL;
             self.talk(group, 8, Some(server))?;
         }
         let has_failed = is_heir && !self.cluster.leads(server);
         if self.cluster.leads(server) {
             self.exchange(server, group, MOST_MESSAGES)?;
-            self.request(server, absence.theme, 70)?;
+            self.request(server, absence.theme, Mostly)?;
             self.exchange(server, group, MOST_MESSAGES)?;
         }
         Ok(has_failed)
@@ -398,9 +328,9 @@ impl Walk<'_, '_> {
             .unwrap_or(server)
     }
 
-    /// Gives a leader a change in so many percent of the runs with changes, and otherwise a command.
-    fn request(&mut self, leader: u64, theme: Theme, percent: u8) -> Result<(), Stop> {
-        let changes = theme.members && self.chance(percent);
+    /// Gives a leader a change at this rate, in a run with changes, and otherwise a command.
+    fn request(&mut self, leader: u64, theme: Theme, rate: Rate) -> Result<(), Stop> {
+        let changes = theme.members && self.happens(rate);
         if changes { self.change(leader, None) } else { self.propose(leader) }
     }
 
@@ -410,22 +340,14 @@ impl Walk<'_, '_> {
         leader: u64,
         servers: &[u64],
         theme: Theme,
-        percent: u8,
+        rate: Rate,
     ) -> Result<(), Stop> {
-        if !(theme.members && self.chance(percent)) {
+        if !(theme.members && self.happens(rate)) {
             return self.propose(leader);
         }
         let mut choices = [(); 3].map(|()| self.changed_members(leader, None));
         choices.sort_by_key(|it| !it.has_majority(|id| servers.contains(&id.0)));
         self.change_to(leader, &choices[0])
-    }
-
-    /// Asks that a server loses its vote. It becomes a learner, or is removed.
-    fn demote(&mut self, leader: u64, server: u64, learns: bool) -> Result<(), Stop> {
-        let mut members = self.cluster.members(leader).clone();
-        members.voters.remove(&NodeId(server));
-        members.learners.extend(learns.then_some(NodeId(server)));
-        self.change_to(leader, &members)
     }
 
     fn promote(&mut self, leader: u64, server: u64) -> Result<(), Stop> {
@@ -435,8 +357,8 @@ impl Walk<'_, '_> {
         self.change_to(leader, &members)
     }
 
-    fn may_snapshot(&mut self, server: u64, theme: Theme, percent: u8) -> Result<(), Stop> {
-        let takes = theme.snapshots && self.chance(percent);
+    fn may_snapshot(&mut self, server: u64, theme: Theme, rate: Rate) -> Result<(), Stop> {
+        let takes = theme.snapshots && self.happens(rate);
         if takes { self.give(server, Input::Snapshot) } else { Ok(()) }
     }
 

@@ -9,7 +9,7 @@
 //! | real servers and their network | `clock`, `hosts`, `network` |
 //! | what a step breaks | `check`, `judge` |
 //! | one run | `script_text`, `script`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
-//! | long runs | `mix`, `shapes`, `situations`, `relations`, `walk`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
+//! | long runs | `mix`, `shapes`, `situations`, `walk`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
 //! | findings | `incident`, `finding`, `board` |
 //! | the hunt | `options`, `hunter`, `lender`, `searches`, `hunt`, `report`, `show` |
 
@@ -35,7 +35,6 @@ mod network;
 mod options;
 mod reach;
 mod recovery;
-mod relations;
 mod report;
 mod script;
 mod script_text;

@@ -3,7 +3,6 @@
 use fastrand::Rng;
 use itertools::Itertools as _;
 use raft_driver::{DriverError, Input};
-use rustc_hash::FxHashMap;
 
 use crate::capabilities::{Capabilities, Feature};
 use crate::cluster::Cluster;
@@ -36,8 +35,6 @@ struct Ground {
     theme: Theme,
     shapes: Shapes,
     situations: Situations,
-    /// How often a recovery was tried from each relation.
-    recoveries: FxHashMap<u64, u32>,
     /// Its share of the steps.
     weight: u64,
     steps: u64,
@@ -177,9 +174,7 @@ impl LongRuns {
             goal,
         };
         let allowance = (ground.steps * RECOVERY_SHARE / 100).checked_sub(ground.steps_in_recovery);
-        let recoveries = &mut ground.recoveries;
         let mut run = LongRun {
-            recoveries,
             walk,
             shapes,
             may_recover: allowance.is_some() || (kind == Kind::Plain && !*is_plain),
@@ -217,7 +212,6 @@ impl Ground {
             theme,
             shapes,
             situations,
-            recoveries: FxHashMap::default(),
             weight,
             steps: 0,
             steps_in_recovery: 0,

@@ -50,6 +50,9 @@ pub(crate) struct Mix {
     pub(crate) transfer: u8,
     /// A leader checks its quorum, or a follower finds its leader silent.
     pub(crate) timer: u8,
+    /// An absence takes a stage that it seldom takes, and one that it mostly takes.
+    pub(crate) seldom: u8,
+    pub(crate) mostly: u8,
 }
 
 impl Mix {
@@ -79,6 +82,8 @@ impl Mix {
             change: rate(theme.members || is_new(Feature::Members), &[0, 30, 70, 70]),
             transfer: rate(has(Feature::Transfers), &[0, 0, 0, 30]),
             timer: rate(has(Feature::CheckQuorum) || has(Feature::LeaderSilent), &[0, 0, 0, 10]),
+            seldom: rate(true, &[10, 25, 40]),
+            mostly: rate(true, &[60, 75, 90]),
         }
     }
 
@@ -106,7 +111,8 @@ impl Mix {
 
     /// Returns the mix without the faults that would cut an absence short. That has faults of its own.
     pub(crate) fn mild(self) -> Mix {
-        Mix { order: self.order, delay: self.delay, ..Mix::default() }
+        let Mix { order, delay, seldom, mostly, .. } = self;
+        Mix { order, delay, seldom, mostly, ..Mix::default() }
     }
 
     /// Returns the mix without the features that a theme lacks.
