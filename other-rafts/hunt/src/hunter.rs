@@ -133,9 +133,10 @@ impl<'h> Hunter<'h> {
             if cause.harm() == Harm::Danger && incident.effect(cause).is_none() && is_plain {
                 continue;
             }
+            let is_best = self.board.wants(cause, incident.rank(cause));
             self.report(incident, cause)?;
             if cause.harm() == Harm::Danger && !incident.cluster.is_over && !is_plain {
-                self.add_to_pursuit(cause, incident)?;
+                self.add_to_pursuit(cause, incident, is_best)?;
             }
         }
         Ok(())
@@ -172,12 +173,13 @@ impl<'h> Hunter<'h> {
         Ok(())
     }
 
-    /// Lets the pursuit of a cause go on from an incident. Now and then it also gets it without the steps that the
-    /// cause does not need: there the other servers have not yet moved on.
+    /// Lets the pursuit of a cause go on from an incident. Now and then, and if it is the best so far, it also gets
+    /// it without the steps that the cause does not need: there the other servers have not yet moved on.
     fn add_to_pursuit(
         &mut self,
         cause: &Arc<Breach>,
         incident: &Incident,
+        is_best: bool,
     ) -> Result<(), DriverError> {
         let place = self.pursuits.iter().position(|it| it.cause.is_like(cause));
         let place = place.unwrap_or(self.pursuits.len());
@@ -197,13 +199,13 @@ impl<'h> Hunter<'h> {
         }
         let pursuit = &mut self.pursuits[place];
         let due = &mut pursuit.next_short_incident[hosts::place(incident.cluster.size())];
-        if pursuit.steps >= *due && self.board.is_open() {
+        if (is_best || pursuit.steps >= *due) && self.board.is_open() {
             *due = 2 * pursuit.steps + EAGER_STEPS / 4;
             let claim = Claim::of(incident, cause, self.capabilities);
             let script = claim.shorten(&mut self.hosts, incident, || self.board.may_shorten());
             let short = incident::follow_loosely(&mut self.hosts, self.capabilities, &script)?;
             if short.cause().is_some() && !short.is_over {
-                pursuit.runs.add(&short);
+                pursuit.runs.go_on_from(short);
             }
         }
         pursuit.runs.add(&incident.cluster);

@@ -8,7 +8,7 @@ use crate::absence::Absence;
 use crate::capabilities::Feature;
 use crate::incident::Incident;
 use crate::judge::ledger::log;
-use crate::mix::Theme;
+use crate::mix::{Mix, Theme};
 use crate::recovery::{self, Trial};
 use crate::shapes::Shapes;
 use crate::walk::{Goal, Group, Stop, Walk};
@@ -46,6 +46,12 @@ impl LongRun<'_, '_> {
         self.walk.move_after(server)?;
         self.look_around(if is_fresh { 50 } else { 10 })?;
         self.moves(0..=2)
+    }
+
+    /// Lets the messages arrive that are under way, without faults, in a few ways.
+    pub(crate) fn flush(&mut self) -> Result<(), Stop> {
+        self.walk.mix = Mix::default();
+        (0..3).try_for_each(|_| self.aside(|run| run.walk.flush()))
     }
 
     /// Makes some moves, and looks at the shapes that they lead to.

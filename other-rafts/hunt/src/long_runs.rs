@@ -57,6 +57,8 @@ pub(crate) struct LongRuns {
     rng: Rng,
     goal: Goal,
     grounds: Vec<Ground>,
+    /// The cluster at which the next run begins, with the place of its ground.
+    upcoming: Option<(usize, Cluster)>,
     /// Whether each run is plain: single steps from the first cluster on, with one mix.
     is_plain: bool,
 }
@@ -111,7 +113,13 @@ impl LongRuns {
             let room = usize::try_from(part * room as u64 / all).unwrap_or(room);
             Some(Ground::new(first.clone(), theme, part, room.max(20)))
         });
-        LongRuns { rng, goal: Goal::Cause, grounds: grounds.collect(), is_plain: false }
+        LongRuns {
+            rng,
+            goal: Goal::Cause,
+            grounds: grounds.collect(),
+            upcoming: None,
+            is_plain: false,
+        }
     }
 
     /// Returns plain runs, which look for damage alone.
@@ -122,36 +130,44 @@ impl LongRuns {
 
     /// Returns runs that look for the damage of a broken obligation. They begin at the clusters that are added.
     pub(crate) fn for_damage(rng: Rng) -> LongRuns {
-        LongRuns { rng, goal: Goal::Damage, grounds: Vec::new(), is_plain: false }
+        LongRuns { rng, goal: Goal::Damage, grounds: Vec::new(), upcoming: None, is_plain: false }
     }
 
-    /// Adds a cluster from which later runs may go on, with the features that its run has used.
-    pub(crate) fn add(&mut self, cluster: &Cluster) {
+    /// Adds a cluster, and lets the messages that are under way in it arrive in the next run.
+    pub(crate) fn go_on_from(&mut self, cluster: Cluster) {
+        self.upcoming = Some((self.add(&cluster), cluster));
+    }
+
+    /// Adds a cluster from which later runs may go on, with the features that its run has used. Returns the place of
+    /// its ground.
+    pub(crate) fn add(&mut self, cluster: &Cluster) -> usize {
         let snapshots = cluster.count(|it| *it == Input::Snapshot) > 0;
         let members = cluster.count(|it| matches!(it, Input::ChangeMembers { .. })) > 0;
         let theme = Theme { snapshots, members };
-        let fits =
-            |it: &&mut Ground| (it.shapes.first().size(), it.theme) == (cluster.size(), theme);
-        if let Some(ground) = self.grounds.iter_mut().find(fits) {
-            ground.shapes.keep(cluster, &mut self.rng);
-            return;
+        let fits = |it: &Ground| (it.shapes.first().size(), it.theme) == (cluster.size(), theme);
+        if let Some(place) = self.grounds.iter().position(fits) {
+            self.grounds[place].shapes.keep(cluster, &mut self.rng);
+            return place;
         }
         // Damage needs more servers than its cause, and seldom a further feature.
         let weight = [1, 1, 8, 12, 12][place(cluster.size())] * if snapshots { 1 } else { 2 };
         let steps = self.grounds.iter().map(|it| it.steps / it.weight).min().unwrap_or(0) * weight;
         let ground = Ground::new(cluster.clone(), theme, weight, ROOM_FOR_DAMAGE);
         self.grounds.push(Ground { steps, steps_in_recovery: steps, ..ground });
+        self.grounds.len() - 1
     }
 
     /// Takes the next run. Returns how it has ended, and how its side runs have: probes, and attempts to recover.
     pub(crate) fn next(&mut self, means: &mut Means<'_, '_>) -> Result<Vec<Incident>, DriverError> {
-        let LongRuns { rng, goal, grounds, is_plain } = self;
-        let Some(ground) = grounds.iter_mut().min_by_key(|it| it.steps * 100 / it.weight) else {
-            return Ok(Vec::new());
-        };
+        let LongRuns { rng, goal, grounds, upcoming, is_plain } = self;
+        let (place, given) = upcoming.take().unzip();
+        let least = || grounds.iter().position_min_by_key(|it| it.steps * 100 / it.weight);
+        let Some(place) = place.or_else(least) else { return Ok(Vec::new()) };
+        let (ground, is_given) = (&mut grounds[place], given.is_some());
         let Means { hosts, capabilities, reach } = means;
         let kind = if *is_plain { Kind::Plain } else { ground.due(*goal) };
-        let (mut cluster, rare) = ground.beginning(kind, *goal, rng);
+        let (mut cluster, rare) =
+            given.map_or_else(|| ground.beginning(kind, *goal, rng), |it| (it, None));
         let Ground { shapes, situations, theme, .. } = ground;
         let theme = *theme;
         let mix = match kind {
@@ -182,6 +198,7 @@ impl LongRuns {
             incidents: Vec::new(),
         };
         let walked = match rare {
+            _ if is_given => run.flush(),
             _ if kind == Kind::Plain => run.plain(),
             _ if kind == Kind::Absence => run.absence(theme),
             Some((server, chosen)) => run.after_rare_step(server, chosen),

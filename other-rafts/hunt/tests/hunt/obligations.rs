@@ -85,7 +85,7 @@ fn faults_up_to_cause(mutant: &Mutant, finding: &Finding) -> Vec<Fault> {
 fn the_hunt_blames_no_step_of_a_mutant_before_the_theorem_does() {
     let mut named_by_both = BTreeSet::<Obligation>::new();
     for mutant in mutants::all().iter().take(size(8, usize::MAX)) {
-        for finding in hunt(&of_protocol(mutant.clone()), &steps(2_000)).findings {
+        for finding in hunt(&of_protocol(mutant.clone()), &steps(3_000)).findings {
             let Check::Obligation(obligation) = finding.cause.check else { continue };
             if (mutant.id.as_str(), obligation) == VOTE_ONLY_IN_THE_VIEW {
                 continue;
