@@ -45,7 +45,10 @@ fn main() -> Result<()> {
     let mut libraries = Library::all()?;
     if let Some(name) = &arguments.library {
         libraries.retain(|library| library.name == *name);
-        ensure!(!libraries.is_empty(), "there is no file other-rafts/adapters/results/cases/{name}.toml");
+        ensure!(
+            !libraries.is_empty(),
+            "there is no file other-rafts/adapters/results/cases/{name}.toml"
+        );
     }
     let known = libraries.iter().flat_map(|it| &it.case).map(|case| &case.name).collect_vec();
     if let Some(name) = arguments.names.iter().find(|name| !known.contains(name)) {

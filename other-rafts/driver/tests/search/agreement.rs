@@ -185,7 +185,7 @@ fn mutants_break_the_properties_that_the_registry_names() {
         }
         killed += 1;
     }
-    assert_eq!(killed, raft_testing::at_night(8, 52), "mutants that were tried");
+    assert_eq!(killed, raft_testing::at_night(15, 52), "mutants that were tried");
 }
 
 #[test]
