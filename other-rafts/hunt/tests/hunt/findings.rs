@@ -32,8 +32,9 @@ fn the_features_of_a_driver_are_found_out() {
 
 #[test]
 fn a_broken_obligation_is_pursued_to_its_damage_in_a_short_run_that_replays() {
-    let raft = mutant("EL-04");
-    let report = hunt(&raft, &until_first());
+    let (raft, mut options) = (mutant("EL-04"), until_first());
+    options.servers = vec![3];
+    let report = hunt(&raft, &options);
     let finding = &report.findings[0];
     assert_eq!(finding.cause.name(), "vote-needs-up-to-date-log", "{report}");
     let effect = finding.effect.as_ref().expect("the damage is found");

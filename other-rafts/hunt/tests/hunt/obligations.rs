@@ -85,7 +85,9 @@ fn faults_up_to_cause(mutant: &Mutant, finding: &Finding) -> Vec<Fault> {
 fn the_hunt_blames_no_step_of_a_mutant_before_the_theorem_does() {
     let mut named_by_both = BTreeSet::<Obligation>::new();
     for mutant in mutants::all().iter().take(size(8, usize::MAX)) {
-        for finding in hunt(&of_protocol(mutant.clone()), &steps(3_000)).findings {
+        // Each of these two is alone in showing its obligation soon.
+        let most = if ["AT-03", "R-03"].contains(&mutant.id.as_str()) { 20_000 } else { 2_000 };
+        for finding in hunt(&of_protocol(mutant.clone()), &steps(most)).findings {
             let Check::Obligation(obligation) = finding.cause.check else { continue };
             if (mutant.id.as_str(), obligation) == VOTE_ONLY_IN_THE_VIEW {
                 continue;
@@ -101,5 +103,5 @@ fn the_hunt_blames_no_step_of_a_mutant_before_the_theorem_does() {
             named_by_both.extend(faults.iter().any(is_same).then_some(obligation));
         }
     }
-    assert!(named_by_both.len() >= size(3, 11), "too little was compared: {named_by_both:?}");
+    assert!(named_by_both.len() >= size(3, 12), "too little was compared: {named_by_both:?}");
 }
