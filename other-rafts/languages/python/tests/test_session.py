@@ -27,7 +27,7 @@ class Session(Bench):
         self.assertEqual((result.returncode, result.stderr), (0, ""))
 
     def test_what_an_import_prints_stays_out_of_the_pipe(self) -> None:
-        command = [sys.executable, "-E", "-c", "print('banner'); import probe"]
+        command = [sys.executable, "-BE", "-c", "print('banner'); import probe"]
         result = subprocess.run(command, cwd=FOLDER, input="", capture_output=True, text=True, check=True)
         self.assertEqual((json.loads(result.stdout)["name"], result.stderr), ("probe", "banner\n"))
 
