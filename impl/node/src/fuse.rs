@@ -65,17 +65,31 @@ struct GuardedView {
     fuse: Fuse,
 }
 
+impl GuardedView {
+    fn write(
+        &self,
+        out: &mut dyn Write,
+        write: impl FnOnce(&mut dyn Write) -> Result<(), StateMachineError>,
+    ) -> Result<(), StateMachineError> {
+        let mut out = GuardedOutput { out, fuse: &self.fuse, failure: None };
+        self.fuse.pass(|| write(&mut out))??;
+        self.fuse.check()?;
+        // A `BufWriter` that is dropped hides its error, and the snapshot would lack its end.
+        out.failure.map_or(Ok(()), |kind| Err(io::Error::from(kind).into()))
+    }
+}
+
 impl SnapshotView for GuardedView {
     fn index(&self) -> Index {
         self.index
     }
 
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        let mut out = GuardedOutput { out, fuse: &self.fuse, failure: None };
-        self.fuse.pass(|| self.view.write_to(&mut out))??;
-        self.fuse.check()?;
-        // A `BufWriter` that is dropped hides its error, and the snapshot would lack its end.
-        out.failure.map_or(Ok(()), |kind| Err(io::Error::from(kind).into()))
+        self.write(out, |out| self.view.write_to(out))
+    }
+
+    fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        self.write(out, |out| self.view.write_canonical(out))
     }
 }
 

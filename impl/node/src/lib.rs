@@ -1,5 +1,6 @@
 //! The runtime around raft-core. It turns the pure step function of raft-core into a server whose
-//! acknowledged writes survive a power failure.
+//! acknowledged writes survive a power failure. To build a service, use the crate `checked-raft`, which
+//! adds types to this one.
 //!
 //! raft-core contains the rules of Raft, and a model checker has explored them. This crate contains
 //! everything else. Each module uses only those below it in this table:
@@ -10,9 +11,11 @@
 //! | `runtime` | [`RunningNode`]: the event loop and its worker threads | stop answering while a disk hangs |
 //! | `options`, [`startup`], `error` | [`Options`], opening the data, [`NodeError`] | start with another server's data |
 //! | `net` | TCP and TLS connections between servers | store anything of an unverified peer |
+//! | [`router`] | calls at any server: forwarding, retries, reads at followers | use a thread, a socket or a clock |
+//! | `sessions` | a state machine around the program's | apply a command twice |
 //! | [`replica`] | all decisions: timers, requests, flow control, compaction | use a thread, a socket or a clock |
 //! | [`applier`], [`metrics`] | running the state machine's tasks; the metrics | apply entries out of order |
-//! | `handle` | [`NodeHandle`]: the requests of the embedding program | |
+//! | `handle`, `call`, `overview` | [`NodeHandle`]: what the embedding program asks and watches | |
 //! | `health` | health reports, free space, consistency checks, alarms | affect safety |
 //! | `membership` | members, their addresses, and requests to change them | use an id twice |
 //! | [`protocol`] | the frames between servers, and the transfer of snapshots | trust received bytes |
@@ -131,6 +134,7 @@
 //! says that nothing was done.
 
 pub mod applier;
+mod call;
 mod disaster_recovery;
 mod error;
 mod former_paths;
@@ -142,14 +146,18 @@ pub mod metrics;
 mod net;
 pub mod node_stepper;
 mod options;
+mod overview;
 pub mod protocol;
 pub mod replica;
+pub mod router;
 mod runtime;
+mod sessions;
 pub mod startup;
 mod state_machine;
 pub mod storage;
 mod threads;
 
+pub use call::{Call, CallError, MAX_CALL, MAX_NAME, Name, Reply};
 pub use disaster_recovery::Recovery;
 pub use error::NodeError;
 #[doc(hidden)]
@@ -162,8 +170,10 @@ pub use health::{Alarm, Comparison, Digest, NoSpace, Release, ServerHealth, Spac
 pub use membership::{Address, AddressBook, MemberChange, MemberChangeError, Members};
 pub use net::{Security, certificate_name};
 pub use options::Options;
+pub use overview::{Overview, Role, Watch};
 pub use replica::{Bounds, PASSED_OVER};
 pub use runtime::running_node::RunningNode;
+pub use sessions::REMEMBERED;
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
 pub use storage::index_gap::Renumber;
 // For raft-kv. It is not part of the interface.

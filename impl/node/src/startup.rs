@@ -3,12 +3,13 @@
 use std::io;
 use std::sync::Arc;
 
-use raft_core::{Config, Entry, Node, Paper, PersistentState};
+use raft_core::{Config, Entry, Log, Node, Paper, PersistentState};
 
 use crate::applier::{Applier, ApplyError};
 use crate::error::NodeError;
 use crate::membership::AddressBook;
-use crate::state_machine::StateMachine;
+use crate::sessions::Sessions;
+use crate::state_machine::{StateMachine, StateMachineError};
 use crate::storage::directory::Directory;
 use crate::storage::log_store::{self, Files, Identity, LogStore, LogStoreError, Sizes};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
@@ -133,12 +134,38 @@ pub fn start(
     startup: &Startup,
     machine: Box<dyn StateMachine>,
 ) -> Result<Started, NodeError> {
+    start_with(directory, startup, |_, _| Ok(machine))
+}
+
+/// Does what [`start`] does, with sessions around the state machine. All servers have to keep the same number of
+/// commands; in production that is [`REMEMBERED`](crate::REMEMBERED).
+///
+/// # Errors
+///
+/// As for [`start`].
+pub fn start_with_sessions(
+    directory: &Arc<dyn Directory>,
+    startup: &Startup,
+    machine: Box<dyn StateMachine>,
+    remembered: usize,
+) -> Result<Started, NodeError> {
+    start_with(directory, startup, |snapshots, log| {
+        Ok(Box::new(Sessions::open(machine, remembered, directory.clone(), snapshots, log)?))
+    })
+}
+
+fn start_with(
+    directory: &Arc<dyn Directory>,
+    startup: &Startup,
+    machine: impl FnOnce(&SnapshotStore, &Log) -> Result<Box<dyn StateMachine>, StateMachineError>,
+) -> Result<Started, NodeError> {
     let Startup { identity, seed, log_sizes, .. } = startup;
     let (log, state) = open_log(directory, identity, *seed, *log_sizes)?;
     let inside = directory
         .directory(SNAPSHOT_DIRECTORY)
         .map_err(NodeError::file(directory.path(SNAPSHOT_DIRECTORY)))?;
     let snapshots = SnapshotStore::new(inside, startup.snapshot_rate);
+    let machine = machine(&snapshots, &state.log).map_err(ApplyError::StateMachine)?;
     let mut applier = Applier::new(machine, snapshots.clone());
     restore(&mut applier, &snapshots, &state)?;
     let config = startup.config.clone();

@@ -70,7 +70,8 @@ pub trait SnapshotView: Send {
     /// Returns the last index that the view reflects.
     fn index(&self) -> Index;
 
-    /// Writes the state to `out`. Equal states must produce equal bytes, on every server.
+    /// Writes the state to `out`. Equal states must produce equal bytes on every server, unless
+    /// [`write_canonical`](SnapshotView::write_canonical) is implemented.
     ///
     /// # Errors
     ///
@@ -78,4 +79,14 @@ pub trait SnapshotView: Send {
     /// written, raises [`Alarm::SnapshotFailed`](crate::Alarm::SnapshotFailed), and takes another view
     /// after a pause of 2 to 32 s. A panic stops the node.
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError>;
+
+    /// Writes the bytes by which the servers compare their states. Equal states must produce equal bytes. Nothing
+    /// reads them, so a hash of the state will do.
+    ///
+    /// # Errors
+    ///
+    /// As for [`write_to`](SnapshotView::write_to). The state is not compared this time.
+    fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        self.write_to(out)
+    }
 }

@@ -1,6 +1,6 @@
 //! A running server: the node, the store, and the HTTP listeners for clients and for health checks.
 
-mod consistency_checks;
+mod comparison;
 mod disk;
 mod error;
 mod http;

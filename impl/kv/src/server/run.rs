@@ -14,7 +14,6 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
-use super::consistency_checks;
 use super::disk::store_syncs;
 use super::disk::volume::Volume;
 use super::error::{ServerError, lost};
@@ -182,6 +181,7 @@ impl Server {
     ) -> Result<(), ServerError> {
         let (config, handle) = (&self.settings.config, node.handle.clone());
         self.introduce(&handle)?;
+        handle.compare_states_regularly();
         let service = Service::new(config.clone(), handle.clone(), reader, metrics.clone());
         ports.clients.serve(
             service.router_with(ports.certificates.as_ref().map(Certificates::for_forwarding)),
@@ -200,7 +200,6 @@ impl Server {
             () = stop => {}
             () = handle.ended() => {}
             end = start::check(&check, config.snapshots.mib_per_second << 22) => checked = end,
-            () = consistency_checks::repeat(&handle) => {}
             () = manager.reclaim(&handle) => {}
             () = store_syncs::follow_snapshots(&handle, &manager) => {}
             () = health.watch() => {}

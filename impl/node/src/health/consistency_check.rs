@@ -5,12 +5,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
+use std::time::Duration;
 
 use raft_core::{Index, Membership, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::state_machine::SnapshotView;
 use crate::storage::rate_limit::RateLimit;
+
+/// The pause between two regular comparisons, as a multiple of the time that reading the state takes, and its limits.
+const PAUSE_FACTOR: u32 = 100;
+const SHORTEST_PAUSE: Duration = Duration::from_secs(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(20_000);
+
+/// Returns the pause after a regular comparison for which reading the state has taken this long.
+pub(crate) fn pause_after(reading: Duration) -> Duration {
+    reading.saturating_mul(PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE)
+}
 
 /// Identifies one comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,7 +94,7 @@ impl Comparison {
 pub(crate) fn digest(view: &dyn SnapshotView, rate: u64, wanted: &dyn Fn() -> bool) -> Digest {
     let mut out =
         Hashed { checksum: crc32fast::Hasher::new(), limit: RateLimit::new(rate), wanted };
-    match view.write_to(&mut out) {
+    match view.write_canonical(&mut out) {
         Ok(()) => Digest::Known { length: out.limit.passed, checksum: out.checksum.finalize() },
         // A later comparison has begun, or the server stops. Nothing has failed.
         Err(_) if !wanted() => Digest::Missing,

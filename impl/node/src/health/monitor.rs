@@ -38,6 +38,8 @@ pub(crate) struct Monitor {
     peers: BTreeMap<NodeId, PeerReports>,
     /// Whether a handle has asked for a comparison that has not begun.
     pub(crate) wants_comparison: bool,
+    /// Whether this server begins comparisons by itself while it leads.
+    pub(crate) compares_regularly: bool,
     pub(crate) comparison: Option<Comparison>,
     pub(crate) stored_alarms: StoredAlarms,
     /// The backups in the greetings of members that were refused.
@@ -151,6 +153,16 @@ impl Monitor {
         heard.latest.as_ref().filter(|_| heard.arrived.is_some_and(|time| time.elapsed() < FRESH))
     }
 
+    /// Returns whether a server has said that it runs a release without forwarded calls.
+    pub(crate) fn refuses_calls(&self, server: NodeId) -> bool {
+        self.report(server).is_some_and(|report| !report.takes_calls)
+    }
+
+    /// Returns whether a forwarded call may be sent to a server. One that joins has not heard from any.
+    pub(crate) fn may_take_calls(&self, server: NodeId) -> bool {
+        !self.is_connected(server) || self.wants_reports(server) && !self.refuses_calls(server)
+    }
+
     /// Returns whether a server has applied the log up to `due`. A release without health reports is believed to have.
     pub(crate) fn has_applied(&self, server: NodeId, due: Index) -> bool {
         !self.wants_reports(server)
@@ -172,7 +184,8 @@ impl Monitor {
     /// Compares the digests that are known by now, for a comparison of this `age`.
     pub(crate) fn compare(&mut self, own: NodeId, members: &Membership, age: Duration) {
         let Some((round, own_digest)) = self.own.digest else { return };
-        let digest = |id| match self.report(id).map(|report| report.digest) {
+        let comparable = |id| self.report(id).filter(|report| report.level() == self.own.level());
+        let digest = |id| match comparable(id).map(|report| report.digest) {
             _ if id == own => own_digest,
             Some(Some((of, digest))) if of == round => digest,
             Some(_) if age < DIGEST_TIMEOUT => Digest::Pending,

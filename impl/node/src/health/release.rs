@@ -11,7 +11,7 @@ pub struct Release {
     /// Its version, for people: at most 64 printable characters of ASCII.
     pub version: String,
     /// The level of the commands that its state machine knows. A release that adds a command raises it. Every
-    /// server knows level 0.
+    /// server knows level 0. States are compared only between servers of one level, because their forms may differ.
     pub commands: u32,
 }
 

@@ -39,20 +39,31 @@ pub(crate) struct HealthReport {
     /// Encoded after `health`, for the same reason.
     #[serde(skip)]
     pub(crate) release: Option<Release>,
+    /// Whether it takes [forwarded calls](crate::protocol::forwarded). Encoded after `release`, for the same reason.
+    #[serde(skip)]
+    pub(crate) takes_calls: bool,
 }
 
 impl HealthReport {
+    /// Returns the level of the commands that the server knows.
+    pub(crate) fn level(&self) -> u32 {
+        self.release.as_ref().map_or(0, |release| release.commands)
+    }
+
     /// Appends the health report to `out`, as a frame.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        wire::encode_body(&(TAG, self, self.health, &self.release), out);
+        wire::encode_body(&(TAG, self, self.health, &self.release, self.takes_calls), out);
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
     pub(crate) fn decode(body: &[u8]) -> Option<HealthReport> {
         let (report, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
         let (health, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let release = postcard::from_bytes(rest).unwrap_or(None).filter(Release::is_sound);
-        let report = HealthReport { health, release, ..report };
+        let (release, rest): (Option<Release>, _) =
+            postcard::take_from_bytes(rest).unwrap_or_default();
+        let release = release.filter(Release::is_sound);
+        let takes_calls = postcard::from_bytes(rest).unwrap_or_default();
+        let report = HealthReport { health, release, takes_calls, ..report };
         let mut addresses = report.reached.values().chain(&report.client_address);
         let fits = addresses
             .all(|address| address.len() <= MAX_ADDRESS && !address.contains(char::is_control));

@@ -53,7 +53,7 @@ impl StoredAlarms {
         });
         let went_back =
             self.went_back.iter().map(|(id, time)| format!("went-back {} {time}\n", id.0));
-        replace_file(directory, FILE, &differing.chain(went_back).collect::<String>())
+        replace_file(directory, FILE, differing.chain(went_back).collect::<String>())
     }
 }
 

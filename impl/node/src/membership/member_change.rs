@@ -6,12 +6,13 @@
 use std::collections::BTreeSet;
 
 use raft_core::{Membership, MembershipRefusal, NodeId};
+use serde::{Deserialize, Serialize};
 
 use super::address_book::{Address, AddressBook};
 use crate::protocol::wire::{MAX_ADDRESS, MAX_VOTERS};
 
 /// A change of one member.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberChange {
     /// A server receives the log from now on, and does not vote yet (a *learner*). If it is a member already,
     /// only its addresses change.
@@ -35,11 +36,13 @@ pub enum MemberChange {
     },
     /// The same change, also if too few servers answer for it. If they never answer again, the cluster decides
     /// nothing any more.
+    // No call forwards it, and a frame could nest it until the stack ends.
+    #[serde(skip_deserializing)]
     Forced(Box<MemberChange>),
 }
 
 /// The reason why a member was not changed, or why the outcome is unknown.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum MemberChangeError {
     /// This server does not lead, and has not begun the change.
     #[error("this server does not lead")]
@@ -105,6 +108,14 @@ pub enum MemberChangeError {
     /// The node has stopped.
     #[error("the node has stopped")]
     Stopped,
+}
+
+impl MemberChangeError {
+    /// Returns whether the same request can succeed a little later, without an operator's help.
+    pub(crate) fn may_pass(&self) -> bool {
+        use MemberChangeError::{Behind, NotLeader, NotNow, Silent, UnderWay, Unknown};
+        matches!(self, NotLeader { .. } | Behind(_) | Silent(_) | UnderWay | NotNow | Unknown)
+    }
 }
 
 fn no_majority(silent: &BTreeSet<NodeId>, instead: &BTreeSet<NodeId>) -> String {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use metrics::Counter;
 use raft_core::NodeId;
 use tokio::sync::mpsc;
 use tracing::{info, warn};
@@ -13,6 +12,8 @@ use super::fallback_addresses::FallbackAddresses;
 use super::{By, Connection, NetError, Refusals, Security};
 use crate::health::{HealthReport, WANTS_REPORTS};
 use crate::metrics::OpenConnection;
+use crate::metrics::recorder::{self, Counter};
+use crate::protocol::forwarded::Forwarded;
 use crate::protocol::peer_message::PeerMessage;
 use crate::protocol::wire::{BATCH_BYTES, Hello, Purpose, WireError};
 use crate::storage::log_store::Identity;
@@ -148,6 +149,7 @@ impl Dialler {
 enum Outgoing {
     Message(PeerMessage),
     HealthReport(Box<HealthReport>),
+    Forwarded(Forwarded),
 }
 
 /// A queue of messages to one server.
@@ -171,8 +173,8 @@ impl Link {
         Link {
             queue,
             fails,
-            sent: metrics::counter!("raft_messages_sent_total", "peer" => peer.clone()),
-            dropped: metrics::counter!("raft_messages_dropped_total", "peer" => peer),
+            sent: recorder::counter!("raft_messages_sent_total", "peer" => peer.clone()),
+            dropped: recorder::counter!("raft_messages_dropped_total", "peer" => peer),
         }
     }
 
@@ -188,6 +190,11 @@ impl Link {
     /// Queues a health report. If the queue is full, the next one says the same.
     pub(crate) fn send_report(&self, report: HealthReport) {
         let _ = self.queue.try_send(Outgoing::HealthReport(Box::new(report)));
+    }
+
+    /// Queues calls or their replies. If the queue is full, the calls are made again.
+    pub(crate) fn forward(&self, forwarded: Forwarded) {
+        let _ = self.queue.try_send(Outgoing::Forwarded(forwarded));
     }
 
     /// Queues a message, or drops it if the queue is full.
@@ -262,8 +269,9 @@ async fn pass_on(
         for outgoing in batch.drain(..) {
             match outgoing {
                 Outgoing::Message(message) => frames.extend(message.frames(BATCH_BYTES)),
-                // It may overtake messages. No message overtakes it.
-                Outgoing::HealthReport(report) => connection.send_report(&report).await?,
+                // These may overtake messages. No message overtakes them.
+                Outgoing::HealthReport(it) => connection.send_other(|out| it.encode(out)).await?,
+                Outgoing::Forwarded(it) => connection.send_other(|out| it.encode(out)).await?,
             }
         }
         connection.send_all(&frames).await?;

@@ -100,5 +100,5 @@ fn read(directory: &dyn Directory) -> io::Result<BTreeMap<NodeId, u64>> {
 
 fn write(directory: &dyn Directory, disks: &BTreeMap<NodeId, u64>) -> io::Result<()> {
     let line = |(id, disk): (&NodeId, &u64)| format!("{} {disk:016x}\n", id.0);
-    replace_file(directory, PEERS_FILE, &disks.iter().map(line).collect::<Vec<_>>().concat())
+    replace_file(directory, PEERS_FILE, disks.iter().map(line).collect::<Vec<_>>().concat())
 }

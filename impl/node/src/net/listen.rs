@@ -12,13 +12,13 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
-use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::AbortHandle;
 use tracing::{debug, info, warn};
 
 use super::refusals::Origin;
+use super::tls::Certificate;
 use super::{
     By, Connection, GREETING, KnownPeers, MAX_GREETING, NetError, Reception, Refusals, Security,
     Stream, blocking,
@@ -26,6 +26,7 @@ use super::{
 use crate::health::{HealthReport, SharedMonitor, WANTS_REPORTS};
 use crate::membership::Members;
 use crate::metrics::{OpenConnection, rejected_frame};
+use crate::protocol::forwarded::Forwarded;
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
 use crate::protocol::wire::{Frame, Hello, MAX_BODY, Purpose, WireError};
 use crate::storage::GAP_AGREEMENT;
@@ -146,17 +147,9 @@ impl Listener {
     async fn greet(self: &Arc<Self>, stream: TcpStream) -> Result<(Connection, Hello), NetError> {
         super::prepare(&stream)?;
         let ip = stream.peer_addr()?.ip().to_canonical();
-        let mut certificate = None;
-        let stream: Box<dyn Stream> = match &self.security {
-            None => Box::new(stream),
-            Some(security) => {
-                let acceptor = tokio_rustls::TlsAcceptor::from(security.accept.clone());
-                let stream = acceptor.accept(stream).await?;
-                let presented = stream.get_ref().1.peer_certificates();
-                certificate =
-                    presented.and_then(|chain| chain.first()).map(|c| c.clone().into_owned());
-                Box::new(stream)
-            }
+        let (stream, certificate): (Box<dyn Stream>, _) = match &self.security {
+            None => (Box::new(stream), None),
+            Some(security) => security.accept_tls(stream).await?,
         };
         let mut connection = Connection::new(stream);
         let hello = match connection.receive(MAX_GREETING).await {
@@ -191,7 +184,7 @@ impl Listener {
         &self,
         ip: IpAddr,
         hello: &Hello,
-        certificate: Option<&CertificateDer<'static>>,
+        certificate: Option<&Certificate>,
     ) -> Result<(), GreetingError> {
         if self.security.is_some() && !names(certificate, hello.from) {
             return Err(GreetingError::Certificate(hello.from));
@@ -298,23 +291,26 @@ impl Listener {
     async fn pass_on(&self, mut connection: Connection, from: NodeId) -> Result<(), NetError> {
         let connected = self.monitor.connected(from);
         loop {
-            let frame = match connection.receive(MAX_BODY).await {
+            let arrived = match connection.receive(MAX_BODY).await {
                 Ok(frame) if frame == WANTS_REPORTS => {
                     connected.asks_for_reports();
                     continue;
                 }
                 // The body is whole, and is no `Frame`.
                 Err(NetError::Wire(WireError::Body)) => {
-                    connected.receive_report(
-                        HealthReport::decode(&connection.buffer).ok_or(WireError::Body)?,
-                    );
-                    continue;
+                    if let Some(report) = HealthReport::decode(&connection.buffer) {
+                        connected.receive_report(report);
+                        continue;
+                    }
+                    let forwarded = Forwarded::decode(&connection.buffer);
+                    FromPeer::Forwarded(from, forwarded.ok_or(WireError::Body)?)
                 }
-                frame => frame?,
+                frame => {
+                    FromPeer::Message(from, PeerMessage::of(frame?).ok_or(NetError::OutOfTurn)?)
+                }
             };
-            let message = PeerMessage::of(frame).ok_or(NetError::OutOfTurn)?;
             // A full inbox slows the sender down.
-            if self.inbox.send(FromPeer { from, message }).await.is_err() {
+            if self.inbox.send(arrived).await.is_err() {
                 return Ok(());
             }
         }
@@ -325,11 +321,8 @@ fn or_none(backup: Option<SnapshotName>) -> String {
     backup.map_or_else(|| "none".to_owned(), |name| name.to_string())
 }
 
-fn names(certificate: Option<&CertificateDer<'static>>, id: NodeId) -> bool {
-    let Some(certificate) = certificate else { return false };
-    let Ok(name) = ServerName::try_from(super::certificate_name(id)) else { return false };
-    webpki::EndEntityCert::try_from(certificate)
-        .is_ok_and(|certificate| certificate.verify_is_valid_for_subject_name(&name).is_ok())
+fn names(certificate: Option<&Certificate>, id: NodeId) -> bool {
+    certificate.is_some_and(|certificate| certificate.names(id))
 }
 
 fn rejected(reason: &'static str) {

@@ -11,16 +11,16 @@ mod known_peers;
 mod listen;
 mod refusals;
 mod snapshot;
-#[cfg(test)]
+mod stream;
+#[cfg(all(test, feature = "tls"))]
 mod tests;
+#[cfg_attr(not(feature = "tls"), path = "no_tls.rs")]
+mod tls;
 
 use std::io;
 use std::time::Duration;
 
-use raft_core::NodeId;
-use rustls::pki_types::ServerName;
-use std::sync::Arc;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 pub(crate) use dial::{DialContext, Dialler, Link};
@@ -28,8 +28,10 @@ pub(crate) use known_peers::KnownPeers;
 pub(crate) use listen::Listener;
 pub(crate) use refusals::{By, Refusals};
 pub(crate) use snapshot::{Reception, SnapshotLink};
+use stream::Stream;
+pub use stream::certificate_name;
+pub use tls::Security;
 
-use crate::health::HealthReport;
 use crate::protocol::wire::{self, Frame, HEADER, Header, Hello, WireError};
 
 /// The time limit for the whole greeting.
@@ -45,24 +47,6 @@ const MAX_GREETING: usize = 4096;
 
 /// The number of bytes from which on a frame is large: its task then lets the others of its thread take their turn.
 const LARGE: usize = 256 << 10;
-
-/// Certificates for the connections between servers. Both sides present one, which has to be signed
-/// by an authority that the other side trusts, and has to name the server: `node-1`, `node-2`, ..
-#[derive(Clone, Debug)]
-pub struct Security {
-    /// For connections that this server dials.
-    pub dial: Arc<rustls::ClientConfig>,
-    /// For those that it accepts; must demand a client certificate.
-    pub accept: Arc<rustls::ServerConfig>,
-}
-
-/// Returns the name that a server's certificate must contain.
-pub fn certificate_name(id: NodeId) -> String {
-    format!("node-{}", id.0)
-}
-
-trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// The reason why a connection ended.
 #[derive(Debug, thiserror::Error)]
@@ -124,12 +108,7 @@ impl Connection {
             prepare(&stream)?;
             let stream: Box<dyn Stream> = match security {
                 None => Box::new(stream),
-                Some(security) => {
-                    let name = ServerName::try_from(certificate_name(hello.to))
-                        .map_err(io::Error::other)?;
-                    let connector = tokio_rustls::TlsConnector::from(security.dial.clone());
-                    Box::new(connector.connect(name, stream).await?)
-                }
+                Some(security) => security.dial_tls(stream, hello.to).await?,
             };
             let mut connection = Connection::new(stream);
             connection.send(&Frame::Hello(hello)).await?;
@@ -190,9 +169,10 @@ impl Connection {
         self.send_buffer().await
     }
 
-    async fn send_report(&mut self, report: &HealthReport) -> Result<(), NetError> {
+    /// Sends a frame whose body is no [`Frame`].
+    async fn send_other(&mut self, encode: impl FnOnce(&mut Vec<u8>)) -> Result<(), NetError> {
         self.buffer.clear();
-        report.encode(&mut self.buffer);
+        encode(&mut self.buffer);
         self.send_buffer().await
     }
 

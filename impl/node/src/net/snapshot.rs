@@ -260,7 +260,7 @@ async fn receive_and_store(
     blocking(move || receiving.finish().map(|()| drop(turn))).await??;
     SnapshotOperation::RECEIVE.done(began, length);
     let message = PeerMessage::Message(Message::InstallSnapshot(offer));
-    if inbox.send(FromPeer { from, message }).await.is_err() {
+    if inbox.send(FromPeer::Message(from, message)).await.is_err() {
         return Ok(());
     }
     connection.send(&Frame::SnapshotStored).await

@@ -23,6 +23,7 @@ use super::{
 };
 use crate::health::SharedMonitor;
 use crate::membership::{AddressBook, Members};
+use crate::protocol::peer_message::FromPeer;
 use crate::protocol::wire::{self, Frame, Hello, Purpose, VERSION};
 use crate::storage::directory::OsDirectory;
 use crate::storage::log_store::Identity;
@@ -78,7 +79,7 @@ struct One {
     refusals: Arc<Refusals>,
     known_peers: Arc<KnownPeers>,
     members: watch::Sender<Members>,
-    inbox: mpsc::Receiver<crate::protocol::peer_message::FromPeer>,
+    inbox: mpsc::Receiver<FromPeer>,
     directory: tempfile::TempDir,
 }
 
@@ -198,7 +199,7 @@ async fn a_server_that_joins_is_heard_and_one_that_was_removed_is_not() {
     let four = one.dialler(hello(FOUR, 4), None);
     let mut connection = four.dial().await.expect("it is heard");
     connection.send(&Frame::LeaderAlive(Term(1))).await.unwrap();
-    assert_eq!(one.inbox.recv().await.unwrap().from, FOUR);
+    assert!(matches!(one.inbox.recv().await, Some(FromPeer::Message(FOUR, _))));
     assert_eq!(one.known_peers.address(FOUR), Some("host:4".to_owned()));
 
     let removed = AddressBook { removed: [FOUR].into(), ..AddressBook::default() };

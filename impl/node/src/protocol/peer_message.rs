@@ -2,6 +2,7 @@
 
 use raft_core::{Message, NodeId, Term};
 
+use super::forwarded::Forwarded;
 use super::wire::{self, Frame};
 
 /// A message between two servers, on a connection for messages.
@@ -38,9 +39,9 @@ impl PeerMessage {
     }
 }
 
-/// A message, and the server that sent it.
+/// What has arrived from another server, and that server.
 #[derive(Debug)]
-pub(crate) struct FromPeer {
-    pub(crate) from: NodeId,
-    pub(crate) message: PeerMessage,
+pub(crate) enum FromPeer {
+    Message(NodeId, PeerMessage),
+    Forwarded(NodeId, Forwarded),
 }

@@ -71,6 +71,14 @@ impl Replica {
         self.failed_snapshots = (self.failed_snapshots + 1).min(DOUBLINGS);
     }
 
+    /// Returns the last index of a snapshot that is stored.
+    pub(crate) fn stored_snapshot(&self) -> Index {
+        match self.snapshotting {
+            Snapshotting::Stored(name) => name.last_included.index,
+            Snapshotting::Idle | Snapshotting::Taking => self.base,
+        }
+    }
+
     /// Begins to take a snapshot, unless one is being taken, the latest one covers everything that is
     /// applied, or the log is about to be compacted with it. If a follower still needs the entries, the log
     /// is compacted with the new snapshot.

@@ -18,6 +18,7 @@ mod lost_entries;
 mod member_changes;
 pub mod pending_requests;
 mod requests;
+mod stopping;
 pub mod timers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -116,6 +117,8 @@ pub struct Replica {
     /// Outcomes of such changes that were not reported yet.
     ended_member_changes: Vec<(MemberChangeId, Result<(), MemberChangeError>)>,
     draining: bool,
+    /// The time at which the server stops at the latest, if it was asked to stop.
+    stop_until: Option<Duration>,
     /// The earliest time at which a draining leader tries again to hand over.
     next_transfer: Duration,
     /// The number of election timeouts since the last sign of a leader or candidate that started no
@@ -151,6 +154,8 @@ pub struct Replica {
     applied_elsewhere_in: Option<Duration>,
     /// The time that it took for the task before.
     apply_time: Duration,
+    /// The highest index for which a read at this server waits.
+    awaited: Index,
     snapshotting: Snapshotting,
     /// The earliest time for another snapshot on a disk that is short of space.
     next_snapshot: Duration,
@@ -203,6 +208,7 @@ impl Replica {
             member_changes: BTreeMap::new(),
             ended_member_changes: Vec::new(),
             draining: false,
+            stop_until: None,
             next_transfer: now,
             passed_over: 0,
             heard: BTreeMap::new(),
@@ -221,6 +227,7 @@ impl Replica {
             applies: None,
             applied_elsewhere_in: None,
             apply_time: Duration::ZERO,
+            awaited: Index::ZERO,
             snapshotting: Snapshotting::Idle,
             next_snapshot: now,
             failed_snapshots: 0,
@@ -547,10 +554,11 @@ impl Replica {
         effects
     }
 
-    /// Returns an effect that joins the tasks which the state machine may begin. No client waits for
-    /// a follower's state machine, so it gets more entries at a time.
+    /// Returns an effect that joins the tasks which the state machine may begin. While no read waits for
+    /// a follower's state machine, it gets more entries at a time.
     fn next_task(&mut self, now: Duration) -> Option<ReplicaEffect> {
-        let lazy = !self.leads() && now.saturating_sub(self.applied_at) < APPLY_DELAY;
+        let is_awaited = self.leads() || self.awaited > self.stepper.node().last_applied;
+        let lazy = !is_awaited && now.saturating_sub(self.applied_at) < APPLY_DELAY;
         if lazy {
             return None;
         }

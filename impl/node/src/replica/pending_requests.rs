@@ -63,6 +63,10 @@ impl Waiting {
 
     /// Gives a read to the replica.
     pub fn read(&mut self, replica: &mut Replica, now: Duration, answer: Reader) {
+        // The read would see a wrong state. The server is about to hand over.
+        if replica.differs() && replica.leads() {
+            return reply(Some(answer), Err(ReadError::NotLeader { leader: None }));
+        }
         self.readers.insert(replica.read(now), answer);
     }
 
@@ -129,9 +133,9 @@ fn reply<T>(client: Option<oneshot::Sender<T>>, result: T) {
     let _ = client.map(|client| client.send(result));
 }
 
-/// Returns whether a client still waits, and forgets it otherwise.
+/// Returns whether a client still waits, and forgets it otherwise. A request that is not here is one of the router.
 fn still_waits<Id: Eq + Hash, T>(clients: &mut HashMap<Id, oneshot::Sender<T>>, id: &Id) -> bool {
-    let waits = clients.get(id).is_some_and(|client| !client.is_closed());
+    let waits = clients.get(id).is_none_or(|client| !client.is_closed());
     if !waits {
         clients.remove(id);
     }

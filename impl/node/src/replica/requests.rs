@@ -7,7 +7,8 @@ use raft_core::{Bytes, Index, Input, NodeId, ReadId, ReadRefusal};
 
 use super::effect::{ReaderId, ReplicaEffect, TransferId};
 use super::leadership_transfer::LeadershipTransfer;
-use super::{PASSED_OVER, READ_GROUPS, Replica, Request};
+use super::timers::Timing;
+use super::{Bounds, PASSED_OVER, READ_GROUPS, Replica, Request};
 use crate::handle::{ProposeError, ReadError, TransferError};
 use crate::metrics::{transfer_ended, transfer_refused};
 use crate::node_stepper::{Answer, ProposalId};
@@ -26,6 +27,9 @@ impl Replica {
     ///
     /// [`ProposeError::Overloaded`] if too much work is in progress.
     pub fn propose(&mut self, now: Duration, command: Bytes) -> Result<ProposalId, ProposeError> {
+        if let Some(refusal) = self.refusal_before_leaving() {
+            return Err(refusal);
+        }
         if self.commands() >= self.bounds.unanswered
             || self.log_bytes >= self.bounds.log_bytes
             || self.is_backlogged()
@@ -48,6 +52,19 @@ impl Replica {
         self.open_request(now, Request::Read(id));
         self.waiting_reads.insert(id);
         id
+    }
+
+    /// Has the entries up to `index` applied as soon as they are committed, because a read waits for them.
+    pub(crate) fn apply_without_delay(&mut self, index: Index) {
+        self.awaited = self.awaited.max(index);
+    }
+
+    pub(crate) fn bounds(&self) -> &Bounds {
+        &self.bounds
+    }
+
+    pub(crate) fn timing(&self) -> Timing {
+        self.timers.timing()
     }
 
     /// Returns the number of commands that wait for their answer.

@@ -8,10 +8,12 @@ use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
 use crate::health::{SharedMonitor, Space};
+use crate::metrics::recorder;
 use crate::replica::HOUSEKEEPING;
 use crate::storage::directory::Directory;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::panic_supervisor::Supervisor;
+use crate::threads::system;
 
 /// The reserve of a server without data. Snapshots leave half of it to the log and the state machine.
 const LEAST_RESERVE: u64 = 16 << 20;
@@ -47,7 +49,7 @@ impl DiskMaintenance {
                 if stored_alarms != stored && stored_alarms.write(&*data).is_ok() {
                     stored = stored_alarms;
                 }
-                if ended.recv_timeout(HOUSEKEEPING) != Err(RecvTimeoutError::Timeout) {
+                if system::receive(&ended, HOUSEKEEPING) != Err(RecvTimeoutError::Timeout) {
                     return;
                 }
             }
@@ -69,8 +71,8 @@ fn measure(data: &Path, snapshots: &SnapshotStore, monitor: &SharedMonitor) -> i
     let reserve = LEAST_RESERVE + needed.saturating_sub(snapshots.bytes()?);
     let space = Space { free, reserve };
     let space = adjustment.map_or(space, |adjustment| adjustment.0(space));
-    metrics::gauge!("raft_disk_free_bytes").set(space.free as f64);
-    metrics::gauge!("raft_disk_reserve_bytes").set(space.reserve as f64);
+    recorder::gauge!("raft_disk_free_bytes").set(space.free as f64);
+    recorder::gauge!("raft_disk_reserve_bytes").set(space.reserve as f64);
     monitor.lock().measured = Some((space, applied));
     Ok(())
 }

@@ -6,6 +6,9 @@ mod event_loop;
 mod follower_batching;
 mod node_thread;
 pub(crate) mod running_node;
+#[cfg(test)]
+mod schedules;
 mod standby;
+#[cfg_attr(not(feature = "trace-log"), path = "no_trace_log.rs")]
 mod trace_log;
 mod workers;

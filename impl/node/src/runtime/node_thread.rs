@@ -3,7 +3,6 @@
 use std::io;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use tokio::sync::mpsc;
@@ -12,6 +11,7 @@ use crate::error::NodeError;
 use crate::handle::Request;
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::describe;
+use crate::threads::system::{self, Thread};
 
 const NAME: &str = "raft-event-loop";
 
@@ -26,7 +26,7 @@ pub(crate) struct NodeThread(Mutex<Option<Running>>);
 
 #[derive(Debug)]
 struct Running {
-    thread: JoinHandle<Result<(), NodeError>>,
+    thread: Thread<Result<(), NodeError>>,
     /// Is disconnected when the thread is about to end.
     ended: Receiver<()>,
     /// The node stops when this channel has no sender.
@@ -39,7 +39,7 @@ impl NodeThread {
         run: impl FnOnce() -> Result<(), NodeError> + Send + 'static,
     ) -> io::Result<NodeThread> {
         let (runs, ended) = sync_channel(0);
-        let thread = thread::Builder::new().name(NAME.to_owned()).spawn(move || {
+        let thread = Thread::start(NAME, move || {
             let _runs = runs;
             run()
         })?;
@@ -58,10 +58,10 @@ impl Drop for NodeThread {
         let Some(Running { thread, ended, requests }) = self.0.locked().take() else { return };
         drop(requests);
         // The state machine may have had the last handle.
-        if thread.thread().id() == thread::current().id() {
+        if thread.is_current() {
             return;
         }
-        if ended.recv_timeout(PATIENCE) == Err(RecvTimeoutError::Timeout) {
+        if system::receive(&ended, PATIENCE) == Err(RecvTimeoutError::Timeout) {
             tracing::error!(
                 "a node was dropped, and still waits for its disk or its state machine"
             );
@@ -71,6 +71,6 @@ impl Drop for NodeThread {
     }
 }
 
-fn join(thread: JoinHandle<Result<(), NodeError>>) -> Result<(), NodeError> {
+fn join(thread: Thread<Result<(), NodeError>>) -> Result<(), NodeError> {
     thread.join().map_err(|panic| NodeError::Panicked(describe(NAME, &*panic)))?
 }

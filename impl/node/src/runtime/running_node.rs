@@ -13,12 +13,14 @@ use super::node_thread::NodeThread;
 use super::trace_log::TraceLog;
 use super::workers::{Disk, Machine};
 use crate::error::NodeError;
-use crate::handle::NodeHandle;
+use crate::handle::{NodeHandle, Routing};
 use crate::health::{StoredAlarms, stored_alarms};
 use crate::membership::Members;
 use crate::net::{DialContext, KnownPeers, Listener, Reception, Refusals};
 use crate::options::Options;
-use crate::startup::{self, Started, Startup, start};
+use crate::overview::{Overview, Watch};
+use crate::sessions::REMEMBERED;
+use crate::startup::{self, Started, Startup};
 use crate::state_machine::StateMachine;
 use crate::storage::directory::{Directory, OsDirectory};
 use crate::storage::index_gap;
@@ -91,6 +93,21 @@ impl RunningNode {
         RunningNode::start_in(&existing_directory(&options)?, options, machine)
     }
 
+    /// Starts the node as [`start`](RunningNode::start) does, with sessions around the state machine, which
+    /// [`NodeHandle::submit`] needs. Entries and snapshots then have another form. So all servers of a cluster have to
+    /// be started in this way from the first time on, and [`NodeHandle::propose`] is refused.
+    ///
+    /// # Errors
+    ///
+    /// As for [`start`](RunningNode::start).
+    pub fn start_with_sessions(
+        options: Options,
+        machine: Box<dyn StateMachine>,
+    ) -> Result<RunningNode, NodeError> {
+        check(&options)?;
+        RunningNode::start_as(&existing_directory(&options)?, options, machine, true)
+    }
+
     /// Starts the node as [`start`](RunningNode::start) does, with the data in any implementation
     /// of [`Directory`].
     ///
@@ -103,20 +120,21 @@ impl RunningNode {
         machine: Box<dyn StateMachine>,
     ) -> Result<RunningNode, NodeError> {
         check(&options)?;
-        let identity = identity(&options);
-        startup::check_identity(directory, &identity)?;
-        let startup = Startup {
-            identity,
-            config: config(&options),
-            snapshot_rate: options.bounds.snapshot_rate,
-            log_sizes: Sizes::default(),
-            seed: rand::random(),
-        };
-        let Started { node, log, snapshots, applier, state } = start(directory, &startup, machine)?;
+        RunningNode::start_as(directory, options, machine, false)
+    }
+
+    fn start_as(
+        directory: &Arc<dyn Directory>,
+        options: Options,
+        machine: Box<dyn StateMachine>,
+        has_sessions: bool,
+    ) -> Result<RunningNode, NodeError> {
+        let Started { node, log, snapshots, applier, state } =
+            open(directory, &options, machine, has_sessions)?;
         let known_peers = Arc::new(KnownPeers::open(directory.clone())?);
         let trace = options.trace_log.clone().map(|path| {
             let log = index_gap::set_trace_log_aside(&**directory, &path)
-                .and_then(|()| TraceLog::open(&path, &startup.config, &state, applier.applied()));
+                .and_then(|()| TraceLog::open(&path, &node.config, &state, applier.applied()));
             log.map_err(|error| NodeError::File { path, error })
         });
         let trace = trace.transpose()?.map(|log| Arc::new(Mutex::new(log)));
@@ -129,7 +147,10 @@ impl RunningNode {
 
         let (requests, request_queue) = mpsc::channel(REQUESTS);
         let (members, known_members) = watch::channel(Members::of(&node));
+        let (calls, call_queue) = mpsc::channel(REQUESTS);
+        let (overview, watch) = watch::channel(Overview::of(&node));
         let mut handle = NodeHandle::new(requests.clone(), known_members.clone());
+        handle.routing = Routing { calls, watch: Watch(watch), has_sessions };
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
         monitor.lock().stored_alarms = StoredAlarms::read(&**directory)
             .map_err(NodeError::file(directory.path(stored_alarms::FILE)))?;
@@ -166,9 +187,15 @@ impl RunningNode {
             let workers = Workers { disk, machine, maintenance, snapshots, supervisor, events };
             let (address, security) = (options.address.clone(), options.security.clone());
             let dial_context = DialContext { identity, address, security, refusals };
-            let others = OtherServers { dial_context, known_peers, members, monitor };
+            let others = OtherServers { dial_context, known_peers, members, overview, monitor };
             let event_loop = EventLoop::new(&options, node, others, workers, trace);
-            let inboxes = Inboxes { panics, from_workers, from_peers, requests: request_queue };
+            let inboxes = Inboxes {
+                panics,
+                from_workers,
+                from_peers,
+                requests: request_queue,
+                calls: call_queue,
+            };
             drop(entered);
             event_loop.run(runtime, inboxes)
         };
@@ -185,6 +212,29 @@ impl RunningNode {
     /// The error that stopped the node.
     pub fn join(self) -> Result<(), NodeError> {
         self.thread.join()
+    }
+}
+
+/// Reads the data of a server.
+fn open(
+    directory: &Arc<dyn Directory>,
+    options: &Options,
+    machine: Box<dyn StateMachine>,
+    has_sessions: bool,
+) -> Result<Started, NodeError> {
+    let identity = identity(options);
+    startup::check_identity(directory, &identity)?;
+    let startup = Startup {
+        identity,
+        config: config(options),
+        snapshot_rate: options.bounds.snapshot_rate,
+        log_sizes: Sizes::default(),
+        seed: rand::random(),
+    };
+    if has_sessions {
+        startup::start_with_sessions(directory, &startup, machine, REMEMBERED)
+    } else {
+        startup::start(directory, &startup, machine)
     }
 }
 

@@ -8,10 +8,10 @@
 use std::ops::ControlFlow;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::threads::lock::Locked as _;
+use crate::threads::system;
 
 /// The time between two checks of the standby thread. The event loop stalls for at most 1.5 times as long.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -32,25 +32,22 @@ pub(crate) fn run<State: Send, End: Send>(
         let taken = match held.map(&turn) {
             Some(ControlFlow::Break(end)) => return Some(end),
             Some(ControlFlow::Continue((state, inline_job))) => {
-                *parked() = Some((state, Instant::now()));
+                *parked() = Some((state, system::now()));
                 inline_job();
                 parked().take()
             }
-            None if other.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) => {
-                parked().take_if(|(_, since)| since.elapsed() >= CHECK_INTERVAL / 2)
+            None if system::receive(&other, CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) => {
+                parked().take_if(|(_, since)| system::now() - *since >= CHECK_INTERVAL / 2)
             }
             None => return None,
         };
         held = taken.map(|(state, _)| state);
     };
     let ((first, of_first), (second, of_second)) = (sync_channel(0), sync_channel(0));
-    thread::scope(|scope| {
-        let standby = thread::Builder::new()
-            .name("raft-event-loop".to_owned())
-            .spawn_scoped(scope, || take_turns(None, second, of_first))
-            .expect("the system has room for a thread");
-        let end = take_turns(Some(state), first, of_second);
-        let other = standby.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        end.or(other).expect("the thread that ends first has the result")
-    })
+    let (end, other) = system::beside(
+        "raft-event-loop",
+        || take_turns(Some(state), first, of_second),
+        || take_turns(None, second, of_first),
+    );
+    end.or(other).expect("the thread that ends first has the result")
 }

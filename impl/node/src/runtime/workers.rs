@@ -5,7 +5,6 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use metrics::Histogram;
 use raft_core::{Mark, Write};
 use tokio::sync::mpsc;
 
@@ -13,6 +12,7 @@ use crate::applier::{Applier, ApplyError, Done};
 use crate::error::NodeError;
 use crate::fuse::{Blown, Fuse};
 use crate::health::ComparisonId;
+use crate::metrics::recorder::Histogram;
 use crate::metrics::{SnapshotOperation, disk_commits};
 use crate::node_stepper::Task;
 use crate::replica::effect::MemberChangeId;
@@ -21,6 +21,7 @@ use crate::storage::log_store::{Durable, LogStore};
 use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::{Supervisor, during};
+use crate::threads::system;
 
 /// A result that a worker thread sends to the event loop.
 pub(crate) enum WorkerEvent {
@@ -80,7 +81,7 @@ impl<Job: Send + 'static> Worker<Job> {
     /// Sends a job to the thread. A thread that has failed has reported its failure, and takes
     /// no more jobs.
     pub(crate) fn submit(&self, job: Job) {
-        let _ = self.jobs.send(job);
+        system::send(&self.jobs, job);
     }
 }
 
@@ -112,7 +113,7 @@ impl MeasuredLog {
     fn serve(&self, jobs: &Receiver<(Mark, Vec<Write>)>, events: &mpsc::Sender<WorkerEvent>) {
         let mut pause = LOG_IDLE;
         loop {
-            let event = match jobs.recv_timeout(std::mem::replace(&mut pause, LOG_IDLE)) {
+            let event = match system::receive(jobs, std::mem::replace(&mut pause, LOG_IDLE)) {
                 Ok((mark, writes)) => self.commit(mark, writes),
                 Err(RecvTimeoutError::Timeout) => match self.store.locked().reclaim_space() {
                     Ok(has_more) => {
@@ -124,7 +125,7 @@ impl MeasuredLog {
                 Err(RecvTimeoutError::Disconnected) => break,
             };
             let failed = matches!(event, WorkerEvent::Failed(_));
-            if events.blocking_send(event).is_err() || failed {
+            if !system::report(events, event) || failed {
                 return;
             }
         }
@@ -160,8 +161,10 @@ impl Disk {
         events: mpsc::Sender<WorkerEvent>,
     ) -> impl FnOnce() + Send + use<> {
         let log = self.log.clone();
-        // The send fails only if the node has stopped.
-        move || drop(events.blocking_send(log.commit(mark, writes)))
+        move || {
+            // The report fails only if the node has stopped.
+            system::report(&events, log.commit(mark, writes));
+        }
     }
 
     /// Lets the thread end after its jobs. The files of the log stay locked until the result is dropped.
@@ -252,7 +255,7 @@ impl Machine {
     /// state machine is dropped with the result.
     pub(crate) fn finish(self) -> impl Sized {
         drop(self.worker);
-        let _ = self.ended.recv();
+        let _ = system::receive(&self.ended, Duration::MAX);
         self.fuse.blow();
         self.applier
     }
@@ -307,8 +310,8 @@ fn report_due_view(
     let due = due.locked().round.take_if(|round| round.index <= reached);
     if let Some(round) = due {
         let view = (round.index == reached).then(|| applier.view()).transpose()?;
-        // The send fails only if the node has stopped.
-        let _ = events.blocking_send(WorkerEvent::ViewFor(round, view));
+        // The report fails only if the node has stopped.
+        system::report(events, WorkerEvent::ViewFor(round, view));
     }
     Ok(())
 }
@@ -321,9 +324,9 @@ fn do_tasks(
 ) {
     let lock = || applier.locked();
     let mut synced = lock().applied();
-    let (mut seen, mut idle_at) = (synced, Instant::now() + IDLE);
+    let (mut seen, mut idle_at) = (synced, system::now() + IDLE);
     loop {
-        let job = jobs.recv_timeout(idle_at.saturating_duration_since(Instant::now()));
+        let job = system::receive(jobs, idle_at.saturating_duration_since(system::now()));
         // Regular comparisons must not keep an idle state machine from being synced.
         let compares = matches!(job, Ok(MachineJob::Compare));
         let (timeout, asked) = (job.is_err(), matches!(job, Ok(MachineJob::Sync)));
@@ -346,7 +349,7 @@ fn do_tasks(
         if compares {
             continue;
         }
-        idle_at = Instant::now() + IDLE;
+        idle_at = system::now() + IDLE;
         let reached = lock().applied();
         let idle = timeout && reached == seen;
         seen = reached;
@@ -374,12 +377,12 @@ fn deliver(
         Ok(None) => true,
         Ok(Some(event)) => {
             // If the node has stopped meanwhile, the state still has to be synced.
-            let _ = events.blocking_send(event);
+            system::report(events, event);
             true
         }
         Err(error) if error.is_consequence() => false,
         Err(error) => {
-            let _ = events.blocking_send(WorkerEvent::Failed(NodeError::Apply(error)));
+            system::report(events, WorkerEvent::Failed(NodeError::Apply(error)));
             false
         }
     }
@@ -410,7 +413,7 @@ pub(crate) fn store_snapshot(
             }
             Err(error) => WorkerEvent::Failed(NodeError::Snapshot(error)),
         };
-        let _ = events.blocking_send(event);
+        system::report(&events, event);
     };
     supervisor.thread("raft-snapshot", work).expect("the system has room for a thread");
 }

@@ -77,21 +77,31 @@ pub trait Directory: Debug + Send + Sync {
 
 /// Reads a small file, of which at most 1 MiB counts. A file that does not exist is empty.
 pub(crate) fn read_small_file(directory: &dyn Directory, name: &str) -> io::Result<Vec<u8>> {
+    read_file(directory, name, 1 << 20)
+}
+
+/// Reads a file, of which at most `limit` bytes count. A file that does not exist is empty.
+pub(crate) fn read_file(directory: &dyn Directory, name: &str, limit: u64) -> io::Result<Vec<u8>> {
     if !directory.contains(name)? {
         return Ok(Vec::new());
     }
     let file = directory.open(name)?;
-    let mut bytes = vec![0; usize::try_from(file.len()?.min(1 << 20)).map_err(io::Error::other)?];
+    let mut bytes = vec![0; usize::try_from(file.len()?.min(limit)).map_err(io::Error::other)?];
     file.read(0, &mut bytes)?;
     Ok(bytes)
 }
 
 /// Replaces a file atomically and durably, by way of the file `NAME-new`.
-pub(crate) fn replace_file(directory: &dyn Directory, name: &str, text: &str) -> io::Result<()> {
+pub(crate) fn replace_file(
+    directory: &dyn Directory,
+    name: &str,
+    contents: impl AsRef<[u8]>,
+) -> io::Result<()> {
+    let bytes = contents.as_ref();
     let new = format!("{name}-new");
     let file = directory.create(&new)?;
-    file.set_len(text.len() as u64)?;
-    file.write(0, text.as_bytes())?;
+    file.set_len(bytes.len() as u64)?;
+    file.write(0, bytes)?;
     file.sync_data()?;
     drop(file);
     directory.rename(&new, name)?;

@@ -51,4 +51,8 @@ impl SnapshotView for BackgroundDrop<Box<dyn SnapshotView>> {
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         (**self).write_to(out)
     }
+
+    fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        (**self).write_canonical(out)
+    }
 }

@@ -10,6 +10,10 @@ pub trait Locked<T: ?Sized> {
 
 impl<T: ?Sized> Locked<T> for Mutex<T> {
     fn locked(&self) -> MutexGuard<'_, T> {
+        #[cfg(test)]
+        if super::explored::is_on() {
+            return super::explored::lock(self);
+        }
         self.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -6,18 +6,18 @@ use std::fmt::Display;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
 
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 
 use super::lock::Locked as _;
+use super::system::Thread;
 
 /// Starts threads and tasks, and reports those that panic.
 #[derive(Clone, Debug)]
 pub(crate) struct Supervisor {
     panics: mpsc::Sender<String>,
-    threads: Arc<Mutex<Vec<JoinHandle<()>>>>,
+    threads: Arc<Mutex<Vec<Thread<()>>>>,
 }
 
 impl Supervisor {
@@ -39,8 +39,7 @@ impl Supervisor {
         name: &'static str,
         work: impl FnOnce() + Send + 'static,
     ) -> io::Result<()> {
-        let thread =
-            thread::Builder::new().name(name.to_owned()).spawn(self.guarded(name, work))?;
+        let thread = Thread::start(name, self.guarded(name, work))?;
         let mut threads = self.threads.locked();
         threads.retain(|thread| !thread.is_finished());
         threads.push(thread);

@@ -35,7 +35,7 @@ use crate::api::{
 use crate::client::Tls;
 use crate::command::{Answer, Command, MAX_KEY, Operation};
 use crate::config::{Config, check_address};
-use crate::server::{consistency_checks, metrics};
+use crate::server::{comparison, metrics};
 use crate::store::KvReader;
 
 /// A limit on `request_timeout`, so that the time can be added to a clock.
@@ -427,7 +427,7 @@ async fn status(State(service): Shared) -> Reply {
         .into_iter()
         .filter_map(|(id, found)| alarm(status.id, id, found))
         .collect();
-    let comparison = consistency_checks::latest(&service.node);
+    let comparison = comparison::latest(&service.node);
     let versions = version_gate::versions(&service.node, &status);
     Ok(reply::json(StatusCode::OK, &StatusReport { status, findings, comparison, versions }))
 }

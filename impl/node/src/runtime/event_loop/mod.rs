@@ -1,17 +1,17 @@
 //! The task that runs the replica: it drains its inboxes, and executes the effects of the replica.
 
 mod monitoring;
+mod peers;
+mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Mark, Node, NodeId, Write};
 use tokio::runtime::Runtime;
 use tokio::sync::{mpsc, watch};
-use tokio::time::Sleep;
 use tracing::{info, warn};
 
 use super::busy_poll::BusyPoll;
@@ -21,29 +21,27 @@ use super::standby::{self, InlineJob};
 use super::trace_log::TraceLog;
 use super::workers::{self, Disk, Machine, MachineJob, WorkerEvent};
 use crate::error::NodeError;
-use crate::handle::{ProposeError, ReadError, Request};
+use crate::handle::{Caller, PendingCall, Request};
 use crate::health::SharedMonitor;
-use crate::membership::{AddressBook, Members};
+use crate::membership::Members;
 use crate::net::{DialContext, Dialler, KnownPeers, Link, SnapshotLink};
 use crate::node_stepper::Task;
 use crate::options::Options;
+use crate::overview::Overview;
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
-use crate::protocol::wire::Purpose;
-use crate::replica::effect::{IdleWorkers, MemberChangeId, ReplicaEffect};
+use crate::replica::effect::{IdleWorkers, ReplicaEffect};
 use crate::replica::pending_requests::Waiting;
 use crate::replica::{Observer, Replica};
+use crate::router::Router;
 use crate::storage::index_gap;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::background_drop::BackgroundDrop;
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
+use crate::threads::system::{self, WakeUp};
 
 /// The maximum number of messages that are handled from one inbox before effects are executed.
 const DRAIN: usize = 1024;
-
-/// The time limit for stopping, in longest election timeouts. A transfer of the
-/// leadership ends after two.
-const STOPPING: u32 = 3;
 
 /// The number of times that the connections can deliver messages before others count as silent: one
 /// to read, one to pass the message on, and one more.
@@ -65,6 +63,7 @@ pub(crate) struct OtherServers {
     pub(crate) dial_context: DialContext,
     pub(crate) known_peers: Arc<KnownPeers>,
     pub(crate) members: watch::Sender<Members>,
+    pub(crate) overview: watch::Sender<Overview>,
     pub(crate) monitor: SharedMonitor,
 }
 
@@ -85,13 +84,14 @@ pub(crate) struct Inboxes {
     pub(crate) from_workers: mpsc::Receiver<WorkerEvent>,
     pub(crate) from_peers: mpsc::Receiver<FromPeer>,
     pub(crate) requests: mpsc::Receiver<Request>,
+    pub(crate) calls: mpsc::Receiver<PendingCall>,
 }
 
 pub(crate) struct EventLoop {
     replica: Replica,
+    router: Router<Caller>,
     began: Instant,
-    /// Expires at the next deadline, or before. Setting it for each event would cost a system call.
-    wake_up: Pin<Box<Sleep>>,
+    wake_up: WakeUp,
     peers: BTreeMap<NodeId, Peer>,
     batching: FollowerBatching,
     polling: BusyPoll,
@@ -101,10 +101,13 @@ pub(crate) struct EventLoop {
     known_peers: Arc<KnownPeers>,
     /// The members, for the listener and for the handles.
     members: watch::Sender<Members>,
+    overview: watch::Sender<Overview>,
     monitor: SharedMonitor,
     next_report: Duration,
     /// The time at which the latest comparison began here.
     round_began: Duration,
+    /// The time of the next regular comparison.
+    next_round: Duration,
     snapshot_rate: u64,
     /// The reason why the latest snapshot has failed, if it has.
     snapshot_failure: Option<String>,
@@ -118,10 +121,6 @@ pub(crate) struct EventLoop {
     inline_job: Option<InlineJob>,
     /// Counts unfinished inline jobs by its clones. There is one at most, so a thread is left for the event loop.
     inline_jobs: Arc<()>,
-    /// The time at which the node stops at the latest, if it was asked to stop.
-    stop_until: Option<Duration>,
-    /// The longest election timeout.
-    election_max: Duration,
 }
 
 impl EventLoop {
@@ -132,15 +131,21 @@ impl EventLoop {
         workers: Workers,
         trace: Option<Arc<Mutex<TraceLog>>>,
     ) -> EventLoop {
-        let OtherServers { dial_context, known_peers, members, monitor } = others;
+        let OtherServers { dial_context, known_peers, members, overview, monitor } = others;
+        monitor.lock().own.takes_calls = true;
         monitor.lock().own.start = rand::random();
         monitor.lock().own.started_with = node.log.last_index();
         let observer = trace.clone().map(|trace| trace as Observer);
         let (timing, bounds, seed) = (options.timing, options.bounds, rand::random());
         let mut event_loop = EventLoop {
+            router: Router::new(
+                node.id(),
+                options.founders.keys().copied().collect(),
+                rand::random(),
+            ),
             replica: Replica::new(node, timing, bounds, Duration::ZERO, seed, observer),
-            began: Instant::now(),
-            wake_up: Box::pin(tokio::time::sleep(Duration::ZERO)),
+            began: system::now(),
+            wake_up: WakeUp::new(),
             peers: BTreeMap::new(),
             batching: FollowerBatching::default(),
             polling: BusyPoll::default(),
@@ -148,9 +153,11 @@ impl EventLoop {
             founders: options.founders.clone(),
             known_peers,
             members,
+            overview,
             monitor,
             next_report: Duration::ZERO,
             round_began: Duration::ZERO,
+            next_round: Duration::ZERO,
             snapshot_rate: bounds.snapshot_rate,
             snapshot_failure: None,
             of_former_cluster: BTreeSet::new(),
@@ -160,65 +167,17 @@ impl EventLoop {
             idle: IdleWorkers { disk: true, machine: true },
             inline_job: None,
             inline_jobs: Arc::default(),
-            stop_until: None,
-            election_max: timing.election_max,
         };
         event_loop.connect_members();
         event_loop.monitor();
         event_loop
     }
 
-    /// Connects to all members, each at its latest address, and ends the connections to servers that were
-    /// removed.
-    fn connect_members(&mut self) {
-        let members = self.members.borrow().clone();
-        self.peers.retain(|id, peer| {
-            let moved = members.address(*id).is_some_and(|address| address.peer != peer.address);
-            !moved && !members.have_removed(*id)
-        });
-        let others: Vec<NodeId> = self.replica.stepper().node().peers().collect();
-        for id in others {
-            self.peer(id);
-        }
-    }
-
-    /// Returns the connections to a server, which are opened if there are none yet. Returns none if this
-    /// server knows no address of the other one.
-    fn peer(&mut self, id: NodeId) -> Option<&Peer> {
-        if !self.peers.contains_key(&id) {
-            let joined = self.members.borrow().address(id).map(|address| address.peer.clone());
-            let address = joined
-                .or_else(|| self.founders.get(&id).cloned())
-                .or_else(|| self.known_peers.address(id))?;
-            let fallbacks = Arc::default();
-            let dialler = |purpose| Dialler {
-                fallbacks: Arc::clone(&fallbacks),
-                ..self.dial_context.dialler(id, &address, purpose)
-            };
-            let link = Link::start(dialler(Purpose::Messages), &self.workers.supervisor);
-            let (dialler, snapshot) = (dialler(Purpose::Snapshot), SnapshotLink::default());
-            self.peers.insert(id, Peer { address, dialler, link, snapshot });
-        }
-        self.peers.get(&id)
-    }
-
-    /// Tells the other tasks about new members, and connects to them.
-    fn follow_members(&mut self) -> Result<(), NodeError> {
-        let node = self.replica.stepper().node();
-        if self.members.borrow().are_those_of(node) {
-            return Ok(());
-        }
-        AddressBook::read(&node.membership).ok_or(NodeError::UnknownMembers)?;
-        self.members.send_replace(Members::of(node));
-        self.connect_members();
-        Ok(())
-    }
-
     /// Runs until it is asked to stop, or has to stop because of an error. Returns when all threads have ended.
     pub(crate) fn run(self, runtime: Runtime, inboxes: Inboxes) -> Result<(), NodeError> {
         let (event_loop, mut panics, end) =
             standby::run((Box::new(self), inboxes), |(mut this, mut inboxes)| {
-                match runtime.block_on(this.serve(&mut inboxes)) {
+                match system::block_on(&runtime, this.serve(&mut inboxes)) {
                     Ok(Some(job)) => ControlFlow::Continue(((this, inboxes), job)),
                     // Without the inboxes the threads can no longer report, and they end.
                     end => ControlFlow::Break((this, inboxes.panics, end.map(drop))),
@@ -240,17 +199,17 @@ impl EventLoop {
 
     /// Runs until there is an inline job. Returns none if the node may stop.
     async fn serve(&mut self, inboxes: &mut Inboxes) -> Result<Option<InlineJob>, NodeError> {
-        let Inboxes { panics, from_workers, from_peers, requests } = inboxes;
+        let Inboxes { panics, from_workers, from_peers, requests, calls } = inboxes;
         loop {
-            if self.wake_up.is_elapsed() {
+            if self.wake_up.has_expired() {
                 self.send_due();
             }
-            let deadline = (self.began + self.deadline()).into();
-            if self.wake_up.is_elapsed() || deadline < self.wake_up.deadline() {
-                self.wake_up.as_mut().reset(deadline);
-            }
+            self.wake_up.set(self.began + self.deadline());
             self.poll_while(|| {
-                requests.is_empty() && from_peers.is_empty() && from_workers.is_empty()
+                requests.is_empty()
+                    && calls.is_empty()
+                    && from_peers.is_empty()
+                    && from_workers.is_empty()
             })
             .await;
             tokio::select! {
@@ -259,7 +218,8 @@ impl EventLoop {
                 Some(event) = from_workers.recv() => self.handle_event(event)?,
                 Some(message) = from_peers.recv() => self.receive(message),
                 Some(request) = requests.recv() => self.request(request),
-                () = &mut self.wake_up => {}
+                Some(call) = calls.recv() => self.call(call),
+                () = self.wake_up.expired() => {}
             }
             // All other input that has already arrived shares the same transaction and messages.
             while let Ok(event) = from_workers.try_recv() {
@@ -270,9 +230,13 @@ impl EventLoop {
                 let Ok(request) = requests.try_recv() else { break };
                 self.request(request);
             }
+            for _ in 0..DRAIN {
+                let Ok(call) = calls.try_recv() else { break };
+                self.call(call);
+            }
             if requests.is_closed() {
                 // Nobody can reach this node any more, so it must not lead on.
-                self.begin_to_stop();
+                self.replica.begin_to_stop(self.now());
             }
             if self.replica.silence_is_over(self.now()) {
                 // On a busy machine, a message may have arrived and may not be read yet.
@@ -285,7 +249,7 @@ impl EventLoop {
             if let Some(reason) = self.replica.halted() {
                 return Err(NodeError::Halt(reason));
             }
-            if self.may_stop() {
+            if self.replica.may_stop(self.now(), self.idle, || self.router.has_commands()) {
                 info!("stopped");
                 return Ok(None);
             }
@@ -314,13 +278,12 @@ impl EventLoop {
     /// Returns the time at which the event loop has to go on even if nothing happens.
     fn deadline(&self) -> Duration {
         let deadline = self.replica.deadline(self.idle);
-        // After its time to stop, the node waits for its disk only.
-        let stop = self.stop_until.filter(|until| *until > self.now());
-        [stop, self.batching.deadline()].into_iter().flatten().fold(deadline, Duration::min)
+        let others = [self.router.deadline(&self.replica), self.batching.deadline()];
+        others.into_iter().flatten().fold(deadline, Duration::min)
     }
 
     fn now(&self) -> Duration {
-        self.began.elapsed()
+        system::now() - self.began
     }
 
     fn receive_all(&mut self, from_peers: &mut mpsc::Receiver<FromPeer>) {
@@ -330,7 +293,15 @@ impl EventLoop {
         }
     }
 
-    fn receive(&mut self, FromPeer { from, message }: FromPeer) {
+    fn receive(&mut self, arrived: FromPeer) {
+        let now = self.now();
+        match arrived {
+            FromPeer::Message(from, message) => self.receive_message(now, from, message),
+            FromPeer::Forwarded(from, it) => self.router.receive(&mut self.replica, now, from, it),
+        }
+    }
+
+    fn receive_message(&mut self, now: Duration, from: NodeId, message: PeerMessage) {
         // A server that has joined the former cluster greets like one that has joined this one.
         if let PeerMessage::Message(message) = &message
             && index_gap::is_foreign(
@@ -344,7 +315,6 @@ impl EventLoop {
             }
             return;
         }
-        let now = self.now();
         self.replica.receive(now, from, message);
         self.batching.observe(now, self.replica.stepper().node());
     }
@@ -371,10 +341,14 @@ impl EventLoop {
             }
             WorkerEvent::SnapshotFailed(error) => {
                 tracing::error!(error, "the state machine wrote no snapshot; it is tried again");
+                self.router.snapshot_failed(&error);
                 self.snapshot_failure = Some(error);
                 self.replica.snapshot_failed(self.now());
             }
-            WorkerEvent::SnapshotLacksSpace => self.replica.snapshot_lacks_space(self.now()),
+            WorkerEvent::SnapshotLacksSpace => {
+                self.router.snapshot_failed("the disk has no space for it");
+                self.replica.snapshot_lacks_space(self.now());
+            }
             WorkerEvent::AddressChecked(change, found) => {
                 self.replica.address_checked(self.now(), change, found);
             }
@@ -383,99 +357,37 @@ impl EventLoop {
         Ok(())
     }
 
-    fn request(&mut self, request: Request) {
-        match request {
-            // Its answers would come from a wrong state. It is about to hand over.
-            Request::Propose(_, answer) if self.replica.differs() && self.replica.leads() => {
-                let _ = answer.send(Err(ProposeError::NotLeader { leader: None }));
-            }
-            Request::Read(answer) if self.replica.differs() && self.replica.leads() => {
-                let _ = answer.send(Err(ReadError::NotLeader { leader: None }));
-            }
-            // If nobody takes over, a command that is proposed now might not be answered in time.
-            Request::Propose(_, answer)
-                if self.stop_until.is_some()
-                    && self.replica.leads()
-                    && !self.replica.is_handing_over() =>
-            {
-                let _ = answer.send(Err(ProposeError::Overloaded));
-            }
-            Request::Propose(command, answer) => {
-                let now = self.now();
-                self.polling.note_command(now);
-                self.waiting.propose(&mut self.replica, now, command, answer);
-            }
-            Request::Read(answer) => {
-                let now = self.now();
-                self.waiting.read(&mut self.replica, now, answer);
-            }
-            Request::Status(answer) => {
-                let _ = answer.send(self.status());
-            }
-            Request::TakeSnapshot(answer) => {
-                self.replica.take_snapshot();
-                let _ = answer.send(self.replica.stepper().node().last_applied);
-            }
-            Request::Transfer(to, answer) => {
-                // A follower may just have begun to drain.
-                self.monitor();
-                let now = self.now();
-                self.waiting.transfer(&mut self.replica, now, to, answer);
-            }
-            Request::ChangeMember(change, answer) => {
-                let now = self.now();
-                self.waiting.change_member(&mut self.replica, now, change, answer);
-            }
-            Request::Drain(draining) => self.replica.drain(draining),
-            Request::Shutdown => self.begin_to_stop(),
-        }
-    }
-
-    /// Begins to stop. A leader hands over first, so that the cluster need not wait for an election
-    /// timeout.
-    fn begin_to_stop(&mut self) {
-        if self.stop_until.is_some() {
-            return;
-        }
-        let now = self.now();
-        self.stop_until = Some(now + self.election_max * STOPPING);
-        self.replica.drain(true);
-        if self.replica.leads() && !self.peers.is_empty() {
-            // The outcome is logged, and nobody waits for it.
-            self.replica.transfer(now, None);
-        }
-    }
-
-    /// Returns whether the node was asked to stop and may stop now: its disk is at rest, it does not
-    /// hand over, and no client waits for a command. After a time, it stops in any case.
-    fn may_stop(&self) -> bool {
-        let Some(until) = self.stop_until else { return false };
-        let at_rest = !self.replica.is_handing_over() && self.replica.commands() == 0;
-        self.idle.disk && (at_rest || self.now() >= until)
-    }
-
     /// Advances the replica, and executes its effects for the network, the disk, the state machine
     /// and the clients.
     fn advance(&mut self) -> Result<(), NodeError> {
         self.waiting.forget_abandoned_reads(&mut self.replica);
         self.waiting.forget_abandoned_changes(&mut self.replica);
         let sending = self.peers.values().any(|peer| peer.snapshot.is_receiving());
-        self.replica.advance(self.now(), sending);
+        let now = self.now();
+        self.router.advance(&mut self.replica, now);
+        self.replica.advance(now, sending);
         self.follow_members()?;
         for peer in self.peers.values_mut() {
             peer.snapshot.end_unless(self.replica.led_term());
         }
         self.monitor();
         loop {
-            let effects = self.replica.effects(self.now(), self.idle);
+            let now = self.now();
+            let effects = self.replica.effects(now, self.idle);
             if effects.is_empty() {
+                self.pass_calls_on();
                 return Ok(());
             }
             if let Some(log) = &self.trace {
                 log.locked().flush();
             }
             for effect in effects {
-                self.execute(effect);
+                if matches!(effect, ReplicaEffect::AnswerProposal(..)) {
+                    self.polling.note_answer(now);
+                }
+                if let Some(effect) = self.router.take_effect(&mut self.replica, now, effect) {
+                    self.execute(effect);
+                }
             }
         }
     }
@@ -506,10 +418,7 @@ impl EventLoop {
                 let Workers { snapshots, supervisor, .. } = &self.workers;
                 workers::remove_snapshots(snapshots.clone(), keep, supervisor);
             }
-            ReplicaEffect::AnswerProposal(id, result) => {
-                self.waiting.answer_proposal(id, result);
-                self.polling.note_answer(self.now());
-            }
+            ReplicaEffect::AnswerProposal(id, result) => self.waiting.answer_proposal(id, result),
             ReplicaEffect::AnswerRead(id, result) => self.waiting.answer_read(id, result),
             ReplicaEffect::AnswerTransfer(id, result) => self.waiting.answer_transfer(id, result),
             ReplicaEffect::CheckAddress { change, server, address } => {
@@ -519,33 +428,6 @@ impl EventLoop {
                 self.waiting.answer_member_change(id, result);
             }
         }
-    }
-
-    fn send(&mut self, to: NodeId, messages: Vec<PeerMessage>) {
-        let Some(peer) = self.peer(to) else { return };
-        for message in messages {
-            peer.link.send(message);
-        }
-    }
-
-    /// Sends the batches for followers whose delay is over.
-    fn send_due(&mut self) {
-        while let Some((to, messages)) = self.batching.take_due(self.now()) {
-            self.send(to, messages);
-        }
-    }
-
-    /// Greets a member at another address, in the background. The connection is for a snapshot, because one for
-    /// messages would take the place of the one that is in use.
-    fn check_address(&self, change: MemberChangeId, server: NodeId, address: &str) {
-        let dialler = self.dial_context.dialler(server, address, Purpose::Snapshot);
-        let Workers { supervisor, events, .. } = &self.workers;
-        let events = events.clone();
-        supervisor.task("raft-address-check", async move {
-            let found = dialler.greets().await;
-            // The send fails only if the node has stopped.
-            let _ = events.send(WorkerEvent::AddressChecked(change, found)).await;
-        });
     }
 
     /// Makes writes durable. A leader with several clients has other work meanwhile, and so has any server whose

@@ -10,6 +10,7 @@ use crate::handle::{NodeStatus, PeerStatus, Replication};
 use crate::health::{Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, consistency_check};
 use crate::membership::Address;
 use crate::net::{By, DialContext};
+use crate::overview::Overview;
 use crate::state_machine::SnapshotView;
 use crate::threads::lock::Locked as _;
 
@@ -27,14 +28,20 @@ impl EventLoop {
         if std::mem::take(&mut monitor.wants_sync) {
             self.workers.machine.sync_anyway();
         }
-        if let Some(round) = self.next_round(monitor) {
+        self.plan_regular_round(now, monitor);
+        if let Some(round) = self.due_round(monitor) {
             (monitor.own.digest, monitor.is_urgent) = (Some((round, Digest::Pending)), true);
             self.round_began = now;
             self.workers.machine.view_for(round);
         }
-        if !std::mem::take(&mut monitor.is_urgent) && now < self.next_report {
-            return;
+        if std::mem::take(&mut monitor.is_urgent) || now >= self.next_report {
+            self.report(now, monitor);
         }
+        self.show_overview(monitor);
+    }
+
+    /// Draws the conclusions from the reports of the others, and sends its own.
+    fn report(&mut self, now: Duration, monitor: &mut Monitor) {
         self.next_report = now + REPORT_INTERVAL;
         self.compare(monitor, now.saturating_sub(self.round_began));
         for server in self.replica.take_went_back() {
@@ -69,8 +76,31 @@ impl EventLoop {
         }
     }
 
+    fn show_overview(&self, monitor: &Monitor) {
+        let node = self.replica.stepper().node();
+        let is_removed = monitor.removed.is_some() || self.members.borrow().have_removed(node.id());
+        let new = Overview { is_removed, differs: self.replica.differs(), ..Overview::of(node) };
+        self.overview.send_if_modified(|shown| {
+            let is_news = *shown != new;
+            *shown = new;
+            is_news
+        });
+    }
+
+    /// Asks for a comparison if a regular one is due. The longer the state takes to read, the rarer they are.
+    fn plan_regular_round(&mut self, now: Duration, monitor: &mut Monitor) {
+        if matches!(monitor.own.digest, Some((_, Digest::Pending))) {
+            let reading = now.saturating_sub(self.round_began);
+            self.next_round = now + consistency_check::pause_after(reading);
+        } else if !self.replica.leads() || now >= self.next_round {
+            monitor.wants_comparison |= self.replica.leads() && monitor.compares_regularly;
+            self.next_round =
+                self.next_round.max(now + consistency_check::pause_after(Duration::ZERO));
+        }
+    }
+
     /// Returns the comparison that begins now, if one does.
-    fn next_round(&self, monitor: &mut Monitor) -> Option<ComparisonId> {
+    fn due_round(&self, monitor: &mut Monitor) -> Option<ComparisonId> {
         let node = self.replica.stepper().node();
         if node.is_leader() {
             let is_busy = matches!(monitor.own.digest, Some((_, Digest::Pending)));

@@ -1,5 +1,7 @@
 //! The interface through which a program uses a running node.
 
+mod calls;
+
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::panic::RefUnwindSafe;
@@ -13,6 +15,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::health::{Adjustment, Alarm, Comparison, NoSpace, Release, SharedMonitor, Space};
 use crate::membership::{Address, MemberChange, MemberChangeError, Members};
 use crate::protocol::wire::MAX_COMMAND;
+pub(crate) use calls::{Caller, PendingCall, Routing};
 
 /// The reason why a command was not applied, or why its outcome is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -214,6 +217,7 @@ pub struct NodeHandle {
     requests: mpsc::Sender<Request>,
     members: watch::Receiver<Members>,
     pub(crate) monitor: SharedMonitor,
+    pub(crate) routing: Routing,
     /// What waits for the end of the node when it is dropped. That has to be after `requests`.
     pub(crate) owner: Option<Arc<dyn Debug + Send + Sync + RefUnwindSafe>>,
 }
@@ -222,7 +226,8 @@ impl NodeHandle {
     /// Creates a handle for a node that takes its requests from the other end of the first channel, and
     /// sends its members on the second one.
     pub fn new(requests: mpsc::Sender<Request>, members: watch::Receiver<Members>) -> NodeHandle {
-        NodeHandle { requests, members, monitor: SharedMonitor::default(), owner: None }
+        let (monitor, routing) = Default::default();
+        NodeHandle { requests, members, monitor, routing, owner: None }
     }
 
     /// Returns the members of the cluster, as the latest configuration in the log of this server says.
@@ -265,6 +270,10 @@ impl NodeHandle {
     pub async fn propose(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         if command.as_slice().len() > MAX_COMMAND {
             return Err(ProposeError::TooLarge);
+        }
+        // An entry of no session would stop every server.
+        if self.routing.has_sessions {
+            return Err(ProposeError::NotLeader { leader: None });
         }
         let (answer, answered) = oneshot::channel();
         let request = Request::Propose(command, answer);
@@ -345,6 +354,12 @@ impl NodeHandle {
     /// background, as for a snapshot. A server that [differs](Alarm::Differs) serves no clients any more.
     pub fn compare_states(&self) {
         self.monitor.lock().wants_comparison = true;
+    }
+
+    /// Has this server [compare the states](NodeHandle::compare_states) from time to time while it leads. The pause
+    /// is 100 times as long as reading the state takes, between 10 s and 20,000 s.
+    pub fn compare_states_regularly(&self) {
+        self.monitor.lock().compares_regularly = true;
     }
 
     /// Returns the latest comparison, which may not be complete. Returns none while one is about to begin.

@@ -1,212 +1,25 @@
-//! The metrics of a node, and their descriptions.
-//!
-//! The names follow the conventions of Prometheus: base units, `_total` for counters. Each label
-//! has few values: the peers of a cluster, or words that are fixed in the source.
+//! The metrics of a node. With the feature `metrics`, they go to the recorder that the program has installed.
+
+#[cfg(feature = "metrics")]
+mod catalog;
+#[cfg(not(feature = "metrics"))]
+#[path = "no_recorder.rs"]
+pub(crate) mod recorder;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use metrics::{Counter, Gauge, Unit};
+#[cfg(feature = "metrics")]
+pub(crate) use ::metrics as recorder;
 use raft_core::{Entry, Node, NodeId, Payload, Rejection, Role, Term};
 use tracing::info;
 
 use crate::handle::TransferError;
 use crate::node_stepper::NodeStepper;
-
-/// The type of a metric.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// A value that never decreases while the process runs.
-    Counter,
-    /// A value that goes up and down.
-    Gauge,
-    /// A distribution of observed values.
-    Histogram,
-}
-
-impl Kind {
-    /// Returns the name of the type in Prometheus' text format.
-    pub fn name(self) -> &'static str {
-        match self {
-            Kind::Counter => "counter",
-            Kind::Gauge => "gauge",
-            Kind::Histogram => "histogram",
-        }
-    }
-}
-
-/// A metric, as it is documented and exposed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Metric {
-    /// Its name.
-    pub name: &'static str,
-    /// Its type.
-    pub kind: Kind,
-    /// The unit of its values.
-    pub unit: Unit,
-    /// The names of its labels.
-    pub labels: &'static [&'static str],
-    /// Its description, in one or two sentences.
-    pub help: &'static str,
-}
-
-/// Describes a metric that counts events.
-pub const fn counter(
-    name: &'static str,
-    labels: &'static [&'static str],
-    help: &'static str,
-) -> Metric {
-    Metric { name, kind: Kind::Counter, unit: Unit::Count, labels, help }
-}
-
-/// Describes a metric that goes up and down.
-pub const fn gauge(
-    name: &'static str,
-    unit: Unit,
-    labels: &'static [&'static str],
-    help: &'static str,
-) -> Metric {
-    Metric { name, kind: Kind::Gauge, unit, labels, help }
-}
-
-/// Describes a metric that is a distribution.
-pub const fn histogram(
-    name: &'static str,
-    unit: Unit,
-    labels: &'static [&'static str],
-    help: &'static str,
-) -> Metric {
-    Metric { name, kind: Kind::Histogram, unit, labels, help }
-}
-
-/// All metrics of a node.
-pub const METRICS: &[Metric] = &[
-    gauge("raft_term", Unit::Count, &[], "The current term."),
-    gauge("raft_is_leader", Unit::Count, &[], "1 on a server that leads, else 0."),
-    counter(
-        "raft_pre_votes_started_total",
-        &[],
-        "How often this server became a pre-candidate, to ask whether others would vote for it.",
-    ),
-    counter("raft_elections_started_total", &[], "Elections that this server called."),
-    counter(
-        "raft_step_downs_total",
-        &["reason"],
-        "How often this server ceased to lead: because of a higher term, because no majority answered, \
-         or because it handed over.",
-    ),
-    counter(
-        "raft_leadership_transfers_total",
-        &["outcome"],
-        "Transfers of the leadership that this server was asked for when it led.",
-    ),
-    counter(
-        "raft_leader_changes_total",
-        &[],
-        "How often this server came to know another leader than before, or one of another term.",
-    ),
-    gauge("raft_last_index", Unit::Count, &[], "The index of the last entry of the log."),
-    gauge("raft_commit_index", Unit::Count, &[], "The highest index known to be committed."),
-    gauge("raft_applied_index", Unit::Count, &[], "The last index that the state reflects."),
-    gauge(
-        "raft_snapshot_index",
-        Unit::Count,
-        &[],
-        "The last index that the snapshot at the base of the log covers.",
-    ),
-    gauge("raft_log_bytes", Unit::Bytes, &[], "Memory that the entries of the log take, about."),
-    gauge(
-        "raft_follower_lag_entries",
-        Unit::Count,
-        &["peer"],
-        "Entries of this leader's log that the peer is not known to have. 0 on others than the leader.",
-    ),
-    gauge(
-        "raft_follower_lag_bytes",
-        Unit::Bytes,
-        &["peer"],
-        "The same in bytes, without what the snapshot covers. 0 on others than the leader.",
-    ),
-    counter("raft_proposals_total", &[], "Commands that clients asked this server to replicate."),
-    gauge("raft_unanswered_proposals", Unit::Count, &[], "Commands that wait for their answer."),
-    counter(
-        "raft_overloaded_total",
-        &[],
-        "Commands of clients that were refused, and entries of a leader that were dropped, because \
-         too much was under way.",
-    ),
-    counter("raft_messages_sent_total", &["peer"], "Messages that were queued for the peer."),
-    counter(
-        "raft_messages_dropped_total",
-        &["peer"],
-        "Messages that were dropped because the queue for the peer was full.",
-    ),
-    counter("raft_messages_received_total", &[], "Messages that were received from peers."),
-    counter(
-        "raft_rejected_messages_total",
-        &["reason"],
-        "Messages that no correct server can have sent.",
-    ),
-    counter(
-        "raft_rejected_frames_total",
-        &["reason"],
-        "What came to the port for servers and was refused, damaged, or broke off.",
-    ),
-    gauge(
-        "raft_peer_connections",
-        Unit::Count,
-        &["direction"],
-        "Connections with peers, after their greeting, by who dialled: this server (outgoing) or the \
-         peer (incoming).",
-    ),
-    gauge(
-        "raft_disk_free_bytes",
-        Unit::Bytes,
-        &[],
-        "Space that the server can still use on its disk.",
-    ),
-    gauge(
-        "raft_disk_reserve_bytes",
-        Unit::Bytes,
-        &[],
-        "Free space below which the server has none for writes that add data.",
-    ),
-    histogram(
-        "raft_disk_commit_seconds",
-        Unit::Seconds,
-        &[],
-        "How long one transaction of the log took to be written and synced.",
-    ),
-    histogram(
-        "raft_snapshot_duration_seconds",
-        Unit::Seconds,
-        &["operation"],
-        "How long it took to take, send, receive or restore a snapshot, when that succeeded.",
-    ),
-    histogram(
-        "raft_snapshot_size_bytes",
-        Unit::Bytes,
-        &["operation"],
-        "The sizes of the snapshots that were taken, sent, received or restored.",
-    ),
-    counter(
-        "raft_snapshot_failures_total",
-        &["operation"],
-        "Snapshots that could not be sent or received to the end.",
-    ),
-];
-
-/// Gives the descriptions of the metrics to the installed recorder.
-pub fn describe<'m>(metrics: impl IntoIterator<Item = &'m Metric>) {
-    for Metric { name, kind, unit, help, .. } in metrics {
-        match kind {
-            Kind::Counter => metrics::describe_counter!(*name, *unit, *help),
-            Kind::Gauge => metrics::describe_gauge!(*name, *unit, *help),
-            Kind::Histogram => metrics::describe_histogram!(*name, *unit, *help),
-        }
-    }
-}
+#[cfg(feature = "metrics")]
+pub use catalog::*;
+use recorder::{Counter, Gauge};
 
 /// An operation on a snapshot, as the value of a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -219,12 +32,12 @@ impl SnapshotOperation {
     pub(crate) const RESTORE: Self = Self("restore");
     const ALL: [Self; 4] = [Self::TAKE, Self::SEND, Self::RECEIVE, Self::RESTORE];
 
-    fn duration(self) -> metrics::Histogram {
-        metrics::histogram!("raft_snapshot_duration_seconds", "operation" => self.0)
+    fn duration(self) -> recorder::Histogram {
+        recorder::histogram!("raft_snapshot_duration_seconds", "operation" => self.0)
     }
 
-    fn size(self) -> metrics::Histogram {
-        metrics::histogram!("raft_snapshot_size_bytes", "operation" => self.0)
+    fn size(self) -> recorder::Histogram {
+        recorder::histogram!("raft_snapshot_size_bytes", "operation" => self.0)
     }
 
     /// Records a success of the operation, with a snapshot of `length` bytes.
@@ -240,7 +53,7 @@ impl SnapshotOperation {
     }
 
     fn failures(self) -> Counter {
-        metrics::counter!("raft_snapshot_failures_total", "operation" => self.0)
+        recorder::counter!("raft_snapshot_failures_total", "operation" => self.0)
     }
 }
 
@@ -264,7 +77,7 @@ impl Drop for OpenConnection {
 
 /// Returns the gauge of the connections that this server has dialled (`outgoing`), or accepted (`incoming`).
 fn peer_connections(direction: &'static str) -> Gauge {
-    metrics::gauge!("raft_peer_connections", "direction" => direction)
+    recorder::gauge!("raft_peer_connections", "direction" => direction)
 }
 
 /// The reason why a server ceased to lead.
@@ -284,7 +97,7 @@ impl StepDown {
             StepDown::NoQuorum => "no_quorum",
             StepDown::Transfer => "transfer",
         };
-        metrics::counter!("raft_step_downs_total", "reason" => reason)
+        recorder::counter!("raft_step_downs_total", "reason" => reason)
     }
 }
 
@@ -293,7 +106,7 @@ const TRANSFER_OUTCOMES: [&str; 5] =
     ["completed", "refused", "timed_out", "other_leader", "no_leader"];
 
 fn transfers(outcome: &'static str) -> Counter {
-    metrics::counter!("raft_leadership_transfers_total", "outcome" => outcome)
+    recorder::counter!("raft_leadership_transfers_total", "outcome" => outcome)
 }
 
 /// Counts a transfer of the leadership that was not begun.
@@ -342,17 +155,17 @@ pub(crate) fn rejected_message(rejection: Rejection) -> Counter {
         Rejection::ContradictsCommitted => "contradicts_committed",
         Rejection::AcknowledgesUnsent => "acknowledges_unsent",
     };
-    metrics::counter!("raft_rejected_messages_total", "reason" => reason)
+    recorder::counter!("raft_rejected_messages_total", "reason" => reason)
 }
 
 /// Returns the counter of refused, damaged or broken input on the port for servers.
 pub(crate) fn rejected_frame(reason: &'static str) -> Counter {
-    metrics::counter!("raft_rejected_frames_total", "reason" => reason)
+    recorder::counter!("raft_rejected_frames_total", "reason" => reason)
 }
 
 /// Returns the histogram of the durations of the log's transactions.
-pub(crate) fn disk_commits() -> metrics::Histogram {
-    metrics::histogram!("raft_disk_commit_seconds")
+pub(crate) fn disk_commits() -> recorder::Histogram {
+    recorder::histogram!("raft_disk_commit_seconds")
 }
 
 /// Returns the approximate memory that the entries take, in bytes.
@@ -416,25 +229,25 @@ impl NodeMetrics {
         drop(TRANSFER_OUTCOMES.map(transfers));
         let lag = |peer: NodeId| {
             let label = peer.0.to_string();
-            let entries = metrics::gauge!("raft_follower_lag_entries", "peer" => label.clone());
-            let bytes = metrics::gauge!("raft_follower_lag_bytes", "peer" => label);
+            let entries = recorder::gauge!("raft_follower_lag_entries", "peer" => label.clone());
+            let bytes = recorder::gauge!("raft_follower_lag_bytes", "peer" => label);
             (peer, (entries, bytes))
         };
         let handles = Handles {
-            proposals: metrics::counter!("raft_proposals_total"),
-            received: metrics::counter!("raft_messages_received_total"),
-            overloaded: metrics::counter!("raft_overloaded_total"),
-            pre_votes: metrics::counter!("raft_pre_votes_started_total"),
-            elections: metrics::counter!("raft_elections_started_total"),
-            leader_changes: metrics::counter!("raft_leader_changes_total"),
-            term: metrics::gauge!("raft_term"),
-            is_leader: metrics::gauge!("raft_is_leader"),
-            last_index: metrics::gauge!("raft_last_index"),
-            commit_index: metrics::gauge!("raft_commit_index"),
-            applied_index: metrics::gauge!("raft_applied_index"),
-            snapshot_index: metrics::gauge!("raft_snapshot_index"),
-            log_bytes: metrics::gauge!("raft_log_bytes"),
-            unanswered: metrics::gauge!("raft_unanswered_proposals"),
+            proposals: recorder::counter!("raft_proposals_total"),
+            received: recorder::counter!("raft_messages_received_total"),
+            overloaded: recorder::counter!("raft_overloaded_total"),
+            pre_votes: recorder::counter!("raft_pre_votes_started_total"),
+            elections: recorder::counter!("raft_elections_started_total"),
+            leader_changes: recorder::counter!("raft_leader_changes_total"),
+            term: recorder::gauge!("raft_term"),
+            is_leader: recorder::gauge!("raft_is_leader"),
+            last_index: recorder::gauge!("raft_last_index"),
+            commit_index: recorder::gauge!("raft_commit_index"),
+            applied_index: recorder::gauge!("raft_applied_index"),
+            snapshot_index: recorder::gauge!("raft_snapshot_index"),
+            log_bytes: recorder::gauge!("raft_log_bytes"),
+            unanswered: recorder::gauge!("raft_unanswered_proposals"),
             lag: node.peers().map(lag).collect(),
         };
         NodeMetrics { handles: Arc::new(handles), leader: None, snapshot_bytes: 0 }

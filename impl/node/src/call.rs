@@ -1,0 +1,125 @@
+//! Calls: what a program can ask of any server, whether it leads or not.
+
+use raft_core::{Bytes, Index, NodeId};
+
+use crate::membership::{MemberChange, MemberChangeError};
+use crate::protocol::wire::MAX_COMMAND;
+
+/// The maximum length of the client in a [`Name`], in bytes.
+pub const MAX_NAME: usize = 128;
+
+/// The maximum length of the command of a call, and of its answer, in bytes. The rest of an entry names the command.
+pub const MAX_CALL: usize = MAX_COMMAND - 2 * MAX_NAME;
+
+/// The name of a command. Commands with equal names are applied once, and get the answer of the first (thesis,
+/// section 6.3).
+///
+/// A text alone names one command, as in `"order-17"`. A text with a number names the commands of one client, as in
+/// `("till-3", 17)`. The numbers of a client have to rise, and only its latest command is remembered.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Name {
+    /// The client, in at most [`MAX_NAME`] bytes.
+    pub client: String,
+    /// The number of the command.
+    pub serial: u64,
+}
+
+impl From<String> for Name {
+    fn from(client: String) -> Name {
+        Name { client, serial: 0 }
+    }
+}
+
+impl From<&str> for Name {
+    fn from(client: &str) -> Name {
+        client.to_owned().into()
+    }
+}
+
+impl<C: Into<String>> From<(C, u64)> for Name {
+    fn from((client, serial): (C, u64)) -> Name {
+        Name { client: client.into(), serial }
+    }
+}
+
+/// A request that a [`Router`](crate::router::Router) brings to its end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Call {
+    /// Apply a command once. The reply is its [`Answer`](Reply::Answer).
+    Command(Option<Name>, Bytes),
+    /// Wait until this server has applied all that was committed before the call. The reply is that
+    /// [`Index`](Reply::Index).
+    Read,
+    /// Change a member. The reply is [`Done`](Reply::Done).
+    ChangeMember(MemberChange),
+    /// Store a snapshot of all that this server has applied. The reply is the [`Index`](Reply::Index) of the snapshot.
+    Snapshot,
+}
+
+/// The result of a [`Call`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Reply {
+    /// The answer of the state machine.
+    Answer(Bytes),
+    /// An index of the log.
+    Index(Index),
+    /// The call has no other result than its success.
+    Done,
+}
+
+/// The reason why a call has no reply.
+///
+/// A command has taken effect after [`AnswerLost`](CallError::AnswerLost), and may take effect after
+/// [`Unknown`](CallError::Unknown). After any other error, this call has changed nothing and will change nothing.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum CallError {
+    /// No leader has served the call within [`Bounds::request_timeout`](crate::Bounds::request_timeout).
+    #[error(
+        "no leader has served the call in time, and nothing was changed. Does a majority of the \
+         servers run, and reach this one?"
+    )]
+    Unavailable,
+    /// Too many calls, or too many bytes of commands, are under way at this server.
+    #[error("too much is under way, and nothing was changed; try again later")]
+    Overloaded,
+    /// The command is longer than [`MAX_CALL`], or its name is longer than [`MAX_NAME`].
+    #[error("a command has at most {MAX_CALL} bytes, and its name at most {MAX_NAME}")]
+    TooLarge,
+    /// The server has stopped, or is about to.
+    #[error("the server has stopped")]
+    Stopped,
+    /// The command or the change may have taken effect, or may still do so.
+    #[error(
+        "it is unknown whether the call took or will take effect. A command with a name, and a change \
+         of the members, can be asked for again at any server"
+    )]
+    Unknown,
+    /// The command was applied. Its answer is longer than [`MAX_CALL`], or the leader no longer has it.
+    #[error("the command was applied, but its answer is too long or no longer known")]
+    AnswerLost,
+    /// The client in the name has had a later command applied. Whether an earlier call applied this one is not known.
+    #[error("a command of this client with a higher number was applied; this call changed nothing")]
+    Overtaken,
+    /// The state of this server is not that of the majority: see [`Alarm::Differs`](crate::Alarm::Differs).
+    #[error("the state of this server differs from that of the others; ask another server")]
+    Differs,
+    /// The leader runs a release that takes no calls from other servers.
+    #[error("the leader {0} runs an earlier release, and serves only its own calls")]
+    EarlierRelease(NodeId),
+    /// The node was started without sessions, so a command that is sent again would be applied again.
+    #[error("commands at any server need `RunningNode::start_with_sessions`")]
+    NoSessions,
+    /// The leader has refused the change of the members.
+    #[error("{0}")]
+    Members(MemberChangeError),
+    /// The snapshot was not stored, for this reason.
+    #[error("the snapshot was not stored: {0}")]
+    Snapshot(String),
+    /// A command cannot be turned into bytes and back, or a query has failed. Contains the reason.
+    #[error("{0}")]
+    State(String),
+}

@@ -1,0 +1,200 @@
+//! The descriptions of the metrics.
+//!
+//! The names follow the conventions of Prometheus: base units, `_total` for counters. Each label
+//! has few values: the peers of a cluster, or words that are fixed in the source.
+
+use metrics::Unit;
+
+/// The type of a metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A value that never decreases while the process runs.
+    Counter,
+    /// A value that goes up and down.
+    Gauge,
+    /// A distribution of observed values.
+    Histogram,
+}
+
+impl Kind {
+    /// Returns the name of the type in Prometheus' text format.
+    pub fn name(self) -> &'static str {
+        match self {
+            Kind::Counter => "counter",
+            Kind::Gauge => "gauge",
+            Kind::Histogram => "histogram",
+        }
+    }
+}
+
+/// A metric, as it is documented and exposed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Metric {
+    /// Its name.
+    pub name: &'static str,
+    /// Its type.
+    pub kind: Kind,
+    /// The unit of its values.
+    pub unit: Unit,
+    /// The names of its labels.
+    pub labels: &'static [&'static str],
+    /// Its description, in one or two sentences.
+    pub help: &'static str,
+}
+
+/// Describes a metric that counts events.
+pub const fn counter(
+    name: &'static str,
+    labels: &'static [&'static str],
+    help: &'static str,
+) -> Metric {
+    Metric { name, kind: Kind::Counter, unit: Unit::Count, labels, help }
+}
+
+/// Describes a metric that goes up and down.
+pub const fn gauge(
+    name: &'static str,
+    unit: Unit,
+    labels: &'static [&'static str],
+    help: &'static str,
+) -> Metric {
+    Metric { name, kind: Kind::Gauge, unit, labels, help }
+}
+
+/// Describes a metric that is a distribution.
+pub const fn histogram(
+    name: &'static str,
+    unit: Unit,
+    labels: &'static [&'static str],
+    help: &'static str,
+) -> Metric {
+    Metric { name, kind: Kind::Histogram, unit, labels, help }
+}
+
+/// All metrics of a node.
+pub const METRICS: &[Metric] = &[
+    gauge("raft_term", Unit::Count, &[], "The current term."),
+    gauge("raft_is_leader", Unit::Count, &[], "1 on a server that leads, else 0."),
+    counter(
+        "raft_pre_votes_started_total",
+        &[],
+        "How often this server became a pre-candidate, to ask whether others would vote for it.",
+    ),
+    counter("raft_elections_started_total", &[], "Elections that this server called."),
+    counter(
+        "raft_step_downs_total",
+        &["reason"],
+        "How often this server ceased to lead: because of a higher term, because no majority answered, \
+         or because it handed over.",
+    ),
+    counter(
+        "raft_leadership_transfers_total",
+        &["outcome"],
+        "Transfers of the leadership that this server was asked for when it led.",
+    ),
+    counter(
+        "raft_leader_changes_total",
+        &[],
+        "How often this server came to know another leader than before, or one of another term.",
+    ),
+    gauge("raft_last_index", Unit::Count, &[], "The index of the last entry of the log."),
+    gauge("raft_commit_index", Unit::Count, &[], "The highest index known to be committed."),
+    gauge("raft_applied_index", Unit::Count, &[], "The last index that the state reflects."),
+    gauge(
+        "raft_snapshot_index",
+        Unit::Count,
+        &[],
+        "The last index that the snapshot at the base of the log covers.",
+    ),
+    gauge("raft_log_bytes", Unit::Bytes, &[], "Memory that the entries of the log take, about."),
+    gauge(
+        "raft_follower_lag_entries",
+        Unit::Count,
+        &["peer"],
+        "Entries of this leader's log that the peer is not known to have. 0 on others than the leader.",
+    ),
+    gauge(
+        "raft_follower_lag_bytes",
+        Unit::Bytes,
+        &["peer"],
+        "The same in bytes, without what the snapshot covers. 0 on others than the leader.",
+    ),
+    counter("raft_proposals_total", &[], "Commands that clients asked this server to replicate."),
+    gauge("raft_unanswered_proposals", Unit::Count, &[], "Commands that wait for their answer."),
+    counter(
+        "raft_overloaded_total",
+        &[],
+        "Commands of clients that were refused, and entries of a leader that were dropped, because \
+         too much was under way.",
+    ),
+    counter("raft_messages_sent_total", &["peer"], "Messages that were queued for the peer."),
+    counter(
+        "raft_messages_dropped_total",
+        &["peer"],
+        "Messages that were dropped because the queue for the peer was full.",
+    ),
+    counter("raft_messages_received_total", &[], "Messages that were received from peers."),
+    counter(
+        "raft_rejected_messages_total",
+        &["reason"],
+        "Messages that no correct server can have sent.",
+    ),
+    counter(
+        "raft_rejected_frames_total",
+        &["reason"],
+        "What came to the port for servers and was refused, damaged, or broke off.",
+    ),
+    gauge(
+        "raft_peer_connections",
+        Unit::Count,
+        &["direction"],
+        "Connections with peers, after their greeting, by who dialled: this server (outgoing) or the \
+         peer (incoming).",
+    ),
+    gauge(
+        "raft_disk_free_bytes",
+        Unit::Bytes,
+        &[],
+        "Space that the server can still use on its disk.",
+    ),
+    gauge(
+        "raft_disk_reserve_bytes",
+        Unit::Bytes,
+        &[],
+        "Free space below which the server has none for writes that add data.",
+    ),
+    histogram(
+        "raft_disk_commit_seconds",
+        Unit::Seconds,
+        &[],
+        "How long one transaction of the log took to be written and synced.",
+    ),
+    histogram(
+        "raft_snapshot_duration_seconds",
+        Unit::Seconds,
+        &["operation"],
+        "How long it took to take, send, receive or restore a snapshot, when that succeeded.",
+    ),
+    histogram(
+        "raft_snapshot_size_bytes",
+        Unit::Bytes,
+        &["operation"],
+        "The sizes of the snapshots that were taken, sent, received or restored.",
+    ),
+    counter(
+        "raft_snapshot_failures_total",
+        &["operation"],
+        "Snapshots that could not be sent or received to the end.",
+    ),
+];
+
+/// Gives the descriptions of the metrics to the installed recorder.
+pub fn describe<'m>(metrics: impl IntoIterator<Item = &'m Metric>) {
+    for Metric { name, kind, unit, help, .. } in metrics {
+        match kind {
+            Kind::Counter => metrics::describe_counter!(*name, *unit, *help),
+            Kind::Gauge => metrics::describe_gauge!(*name, *unit, *help),
+            Kind::Histogram => metrics::describe_histogram!(*name, *unit, *help),
+        }
+    }
+}

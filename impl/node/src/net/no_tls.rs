@@ -1,0 +1,35 @@
+//! What stands in the place of `tls.rs` without the feature `tls`: types without a value.
+
+#![expect(clippy::unused_async, reason = "they are async with the feature")]
+
+use std::io;
+
+use raft_core::NodeId;
+use tokio::net::TcpStream;
+
+use super::stream::Stream;
+
+/// Certificates for the connections between servers. They need the feature `tls`.
+#[derive(Clone, Debug)]
+pub struct Security(std::convert::Infallible);
+
+pub(super) enum Certificate {}
+
+impl Security {
+    pub(super) async fn dial_tls(&self, _: TcpStream, _: NodeId) -> io::Result<Box<dyn Stream>> {
+        match self.0 {}
+    }
+
+    pub(super) async fn accept_tls(
+        &self,
+        _: TcpStream,
+    ) -> io::Result<(Box<dyn Stream>, Option<Certificate>)> {
+        match self.0 {}
+    }
+}
+
+impl Certificate {
+    pub(super) fn names(&self, _: NodeId) -> bool {
+        match *self {}
+    }
+}

@@ -1,0 +1,53 @@
+//! TLS between servers.
+
+use std::io;
+use std::sync::Arc;
+
+use raft_core::NodeId;
+use rustls::pki_types::{CertificateDer, ServerName};
+use tokio::net::TcpStream;
+
+use super::stream::{Stream, certificate_name};
+
+/// Certificates for the connections between servers. Both sides present one, which has to be signed
+/// by an authority that the other side trusts, and has to name the server: `node-1`, `node-2`, ..
+#[derive(Clone, Debug)]
+pub struct Security {
+    /// For connections that this server dials.
+    pub dial: Arc<rustls::ClientConfig>,
+    /// For those that it accepts; must demand a client certificate.
+    pub accept: Arc<rustls::ServerConfig>,
+}
+
+/// The certificate that the other side has presented.
+pub(super) struct Certificate(CertificateDer<'static>);
+
+impl Security {
+    pub(super) async fn dial_tls(
+        &self,
+        stream: TcpStream,
+        to: NodeId,
+    ) -> io::Result<Box<dyn Stream>> {
+        let name = ServerName::try_from(certificate_name(to)).map_err(io::Error::other)?;
+        let connector = tokio_rustls::TlsConnector::from(self.dial.clone());
+        Ok(Box::new(connector.connect(name, stream).await?))
+    }
+
+    pub(super) async fn accept_tls(
+        &self,
+        stream: TcpStream,
+    ) -> io::Result<(Box<dyn Stream>, Option<Certificate>)> {
+        let stream = tokio_rustls::TlsAcceptor::from(self.accept.clone()).accept(stream).await?;
+        let presented = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+        let certificate = presented.map(|it| Certificate(it.clone().into_owned()));
+        Ok((Box::new(stream), certificate))
+    }
+}
+
+impl Certificate {
+    pub(super) fn names(&self, id: NodeId) -> bool {
+        let Ok(name) = ServerName::try_from(certificate_name(id)) else { return false };
+        webpki::EndEntityCert::try_from(&self.0)
+            .is_ok_and(|certificate| certificate.verify_is_valid_for_subject_name(&name).is_ok())
+    }
+}

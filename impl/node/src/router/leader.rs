@@ -1,0 +1,81 @@
+//! The leader's side of calls: it gives them to the replica, and says what came of them.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use raft_core::NodeId;
+
+use crate::handle::ProposeError;
+use crate::protocol::forwarded::{Ask, Outcome};
+use crate::protocol::wire::MAX_COMMAND;
+use crate::replica::Replica;
+use crate::replica::effect::ReplicaEffect;
+
+/// A call at any server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct CallId {
+    pub(super) server: NodeId,
+    pub(super) session: u64,
+    pub(super) number: u64,
+}
+
+/// The calls that the replica works on.
+#[derive(Debug, Default)]
+pub(super) struct Served {
+    /// By the number in the replica's id, which is unique among all kinds of requests.
+    calls: HashMap<u64, CallId>,
+    /// Those of other servers. They come again if they take long, and must not fill the log then.
+    forwarded: HashSet<CallId>,
+}
+
+impl Served {
+    /// Gives a call to the replica. Returns its outcome if that is known at once.
+    pub(super) fn begin(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        call: CallId,
+        ask: Ask,
+    ) -> Option<Outcome> {
+        let is_forwarded = call.server != replica.stepper().node().id();
+        if is_forwarded && self.forwarded.contains(&call) {
+            return None;
+        }
+        let id = match ask {
+            _ if self.calls.len() >= replica.bounds().unanswered => None,
+            Ask::Command(entry) if entry.as_slice().len() > MAX_COMMAND => None,
+            Ask::Command(entry) => replica.propose(now, entry).ok().map(|id| id.0),
+            Ask::Read => Some(replica.read(now).0),
+            Ask::ChangeMember(change) => Some(replica.change_member(now, change).0),
+        };
+        let Some(id) = id else { return Some(Outcome::Refused) };
+        self.calls.insert(id, call);
+        if is_forwarded {
+            self.forwarded.insert(call);
+        }
+        None
+    }
+
+    /// Takes the replica's answer to one of these calls. Gives any other effect back.
+    pub(super) fn end(
+        &mut self,
+        effect: ReplicaEffect,
+    ) -> Result<(CallId, Outcome), ReplicaEffect> {
+        let id = match &effect {
+            ReplicaEffect::AnswerProposal(id, _) => id.0,
+            ReplicaEffect::AnswerRead(id, _) => id.0,
+            ReplicaEffect::AnswerMemberChange(id, _) => id.0,
+            _ => return Err(effect),
+        };
+        let Some(call) = self.calls.remove(&id) else { return Err(effect) };
+        self.forwarded.remove(&call);
+        let outcome = match effect {
+            ReplicaEffect::AnswerProposal(_, Ok(answer)) => Outcome::Applied(answer),
+            ReplicaEffect::AnswerProposal(_, Err(ProposeError::Unknown)) => Outcome::Unknown,
+            ReplicaEffect::AnswerRead(_, Ok(index)) => Outcome::ReadIndex(index),
+            ReplicaEffect::AnswerMemberChange(_, result) => Outcome::Changed(result),
+            _ => Outcome::Refused,
+        };
+        Ok((call, outcome))
+    }
+}

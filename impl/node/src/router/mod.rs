@@ -1,0 +1,410 @@
+//! The way of a call from any server to the leader and back, without threads, sockets and clocks.
+//!
+//! A [`Router`] stands beside a [`Replica`]. It gives each [`Call`] to the leader, which may be that replica, and asks
+//! again when the leader changes, refuses, or is silent. Sessions make the repetition of a command harmless. A read
+//! gets the leader's read index, and waits until this server has applied it (thesis, section 6.4).
+//!
+//! In each turn its caller passes on calls and messages, [advances](Router::advance) it before the replica, shows it the
+//! [effects](Router::take_effect) of the replica, and takes its [messages](Router::take_messages) and
+//! [replies](Router::take_replies).
+
+mod leader;
+mod open_call;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use raft_core::{Bytes, Index, NodeId, Term};
+
+use crate::call::{Call, CallError, MAX_CALL, MAX_NAME, Name, Reply};
+use crate::membership::{MemberChange, MemberChangeError};
+use crate::protocol::forwarded::{Ask, Forwarded, Outcome, Part};
+use crate::protocol::wire::BATCH_BYTES;
+use crate::replica::Replica;
+use crate::replica::effect::ReplicaEffect;
+use crate::sessions::envelope::{Client, unwrap_answer};
+use leader::{CallId, Served};
+use open_call::{Caller, OpenCall, Work};
+
+/// The pause after a refusal, and between two looks for a leader.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// The bytes of the commands that may be under way at one server.
+const COMMAND_BYTES: usize = 64 << 20;
+
+/// The number of commands without a name that may follow the oldest one without a reply. The cluster remembers them all.
+const WINDOW: u64 = 1 << 15;
+
+/// The number of calls that may wait for a snapshot.
+const SNAPSHOT_CALLS: usize = 64;
+
+/// The time within which reads count as having arrived together.
+const TOGETHER: Duration = Duration::from_millis(1);
+
+/// The calls at one server. `T` is what its caller needs to deliver a reply.
+#[derive(Debug)]
+pub struct Router<T> {
+    own: NodeId,
+    founders: BTreeSet<NodeId>,
+    session: u64,
+    /// By their numbers, so the oldest is first.
+    calls: BTreeMap<u64, OpenCall<T>>,
+    last_number: u64,
+    /// The callers of those calls, and the bytes of their commands.
+    load: (usize, usize),
+    /// The serial numbers of the commands without a name among them.
+    serials: BTreeSet<u64>,
+    last_serial: u64,
+    /// The next attempts, by their times.
+    due: BTreeSet<(Duration, u64)>,
+    /// The reads that have their index, and wait until it is applied.
+    read_indexes: BTreeSet<(Index, u64)>,
+    /// The calls for a snapshot, each with the index that it has to cover.
+    snapshots: Vec<(Index, T)>,
+    leader: Option<(Term, NodeId)>,
+    served: Served,
+    /// The parts for each server, by the session that they concern.
+    outbox: BTreeMap<(NodeId, u64), Vec<(u64, Part)>>,
+    replies: Vec<(T, Result<Reply, CallError>)>,
+}
+
+impl<T> Router<T> {
+    /// Creates the router of a server that starts. `session` is a fresh random number.
+    pub fn new(own: NodeId, founders: BTreeSet<NodeId>, session: u64) -> Router<T> {
+        Router {
+            own,
+            founders,
+            session,
+            calls: BTreeMap::new(),
+            last_number: 0,
+            load: (0, 0),
+            serials: BTreeSet::new(),
+            last_serial: 0,
+            due: BTreeSet::new(),
+            read_indexes: BTreeSet::new(),
+            snapshots: Vec::new(),
+            leader: None,
+            served: Served::default(),
+            outbox: BTreeMap::new(),
+            replies: Vec::new(),
+        }
+    }
+
+    /// Accepts a call. Its reply comes within [`Bounds::request_timeout`](crate::Bounds::request_timeout), except that
+    /// of a snapshot. A command needs [sessions](crate::startup::start_with_sessions) on all servers.
+    pub fn call(&mut self, replica: &Replica, now: Duration, call: Call, caller: T) {
+        if let Some(error) = self.refusal(replica, &call) {
+            return self.replies.push((caller, Err(error)));
+        }
+        let ask = match call {
+            Call::Command(name, command) => return self.open_command(now, name, command, caller),
+            Call::Snapshot => {
+                return self.snapshots.push((replica.stepper().node().last_applied, caller));
+            }
+            Call::Read => {
+                // The read index must be one from after the read has arrived, so a read that was sent is closed.
+                let is_joinable = |last: &&mut OpenCall<T>| {
+                    last.is_read() && last.attempts == 0 && now < last.began + TOGETHER
+                };
+                if let Some(last) = self.calls.values_mut().next_back().filter(is_joinable) {
+                    self.load.0 += 1;
+                    return last.callers.push(Caller::Program(caller));
+                }
+                Ask::Read
+            }
+            Call::ChangeMember(change) => Ask::ChangeMember(change),
+        };
+        self.open(OpenCall::new(now, Work::Sent(ask), Caller::Program(caller)));
+    }
+
+    fn refusal(&self, replica: &Replica, call: &Call) -> Option<CallError> {
+        let is_full = match call {
+            _ if replica.is_stopping() => return Some(CallError::Stopped),
+            Call::Command(name, command) => {
+                let bytes = command.as_slice().len();
+                if bytes > MAX_CALL || name.as_ref().is_some_and(|it| it.client.len() > MAX_NAME) {
+                    return Some(CallError::TooLarge);
+                }
+                self.load.1 + bytes > COMMAND_BYTES || self.last_serial >= self.floor() + WINDOW
+            }
+            Call::ChangeMember(change) => {
+                // What no leader would do is refused here, and need not fit into a frame.
+                match change.applied_to(&replica.stepper().node().membership) {
+                    Err(error @ MemberChangeError::LongAddress) => {
+                        return Some(CallError::Members(error));
+                    }
+                    _ if change.is_forced() && !replica.leads() => {
+                        let leader = replica.stepper().node().known_leader();
+                        return Some(CallError::Members(MemberChangeError::NotLeader { leader }));
+                    }
+                    _ => false,
+                }
+            }
+            Call::Snapshot => self.snapshots.len() >= SNAPSHOT_CALLS,
+            Call::Read => false,
+        };
+        (is_full || self.load.0 >= replica.bounds().unanswered).then_some(CallError::Overloaded)
+    }
+
+    fn open_command(&mut self, now: Duration, name: Option<Name>, command: Bytes, caller: T) {
+        let own_serial = name.is_none().then(|| {
+            self.last_serial += 1;
+            self.serials.insert(self.last_serial);
+            self.last_serial
+        });
+        let (client, serial) = match name {
+            Some(Name { client, serial }) => (Client::Named(client), serial),
+            None => (Client::Server(self.session), self.last_serial),
+        };
+        let (bytes, work) = (command.as_slice().len(), Work::Unsent { client, serial, command });
+        self.open(OpenCall {
+            own_serial,
+            bytes,
+            ..OpenCall::new(now, work, Caller::Program(caller))
+        });
+    }
+
+    fn open(&mut self, call: OpenCall<T>) {
+        self.last_number += 1;
+        self.load = (self.load.0 + 1, self.load.1 + call.bytes);
+        self.due.insert((call.began, self.last_number));
+        self.calls.insert(self.last_number, OpenCall { due: Some(call.began), ..call });
+    }
+
+    /// Returns the lowest serial number that this server waits for.
+    fn floor(&self) -> u64 {
+        self.serials.first().copied().unwrap_or(self.last_serial)
+    }
+
+    /// Plans the next attempt of a call, in the place of the one that was planned.
+    fn plan(&mut self, number: u64, time: Duration) {
+        let Some(call) = self.calls.get_mut(&number) else { return };
+        if let Some(former) = call.due.replace(time) {
+            self.due.remove(&(former, number));
+        }
+        self.due.insert((time, number));
+    }
+
+    fn close(&mut self, number: u64, result: &Result<Reply, CallError>) {
+        let Some(call) = self.calls.remove(&number) else { return };
+        self.load = (self.load.0 - call.callers.len(), self.load.1 - call.bytes);
+        if let Some(serial) = call.own_serial {
+            self.serials.remove(&serial);
+        }
+        if let Some(time) = call.due {
+            self.due.remove(&(time, number));
+        }
+        for caller in call.callers {
+            match (caller, result) {
+                (Caller::Program(caller), _) => self.replies.push((caller, result.clone())),
+                (Caller::Newcomer(id), Ok(_)) => self.tell(id, Outcome::Changed(Ok(()))),
+                (Caller::Newcomer(id), Err(CallError::Members(error))) => {
+                    self.tell(id, Outcome::Changed(Err(error.clone())));
+                }
+                (Caller::Newcomer(id), Err(_)) => self.tell(id, Outcome::Unknown),
+            }
+        }
+    }
+
+    fn tell(&mut self, call: CallId, outcome: Outcome) {
+        let parts = self.outbox.entry((call.server, call.session)).or_default();
+        parts.push((call.number, Part::Outcome(outcome)));
+    }
+
+    /// Handles the calls of another server, or its replies.
+    pub fn receive(&mut self, replica: &mut Replica, now: Duration, from: NodeId, it: Forwarded) {
+        for (number, part) in it.parts {
+            let call = CallId { server: from, session: it.session, number };
+            match part {
+                Part::Ask(ask @ Ask::ChangeMember(_)) if self.speaks_for(replica, from) => {
+                    self.open(OpenCall::new(now, Work::Sent(ask), Caller::Newcomer(call)));
+                }
+                Part::Ask(ask) => {
+                    if let Some(outcome) = self.served.begin(replica, now, call, ask) {
+                        self.tell(call, outcome);
+                    }
+                }
+                Part::Outcome(outcome) if it.session == self.session => {
+                    self.conclude(replica, now, number, outcome);
+                }
+                Part::Outcome(_) => {}
+            }
+        }
+    }
+
+    /// Returns whether this server is a member that asks its leader in the place of a server that is none.
+    fn speaks_for(&self, replica: &Replica, server: NodeId) -> bool {
+        let members = replica.stepper().node().membership.members();
+        !replica.leads()
+            && members.contains(&self.own)
+            && !members.contains(&server)
+            && self.load.0 < replica.bounds().unanswered
+    }
+
+    /// Takes the replica's answer to a call. Gives any other effect back.
+    pub fn take_effect(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        effect: ReplicaEffect,
+    ) -> Option<ReplicaEffect> {
+        match self.served.end(effect) {
+            Ok((call, outcome)) if call.server == self.own => {
+                self.conclude_own(replica, now, call.number, outcome);
+            }
+            Ok((call, outcome)) => self.tell(call, outcome),
+            Err(effect) => return Some(effect),
+        }
+        None
+    }
+
+    /// Handles the outcome of an attempt at this server's own replica.
+    fn conclude_own(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        number: u64,
+        outcome: Outcome,
+    ) {
+        if let (Outcome::Refused, Some(call)) = (&outcome, self.calls.get_mut(&number)) {
+            call.refused += 1;
+        }
+        self.conclude(replica, now, number, outcome);
+    }
+
+    fn conclude(&mut self, replica: &mut Replica, now: Duration, number: u64, outcome: Outcome) {
+        let Some(call) = self.calls.get_mut(&number) else { return };
+        match outcome {
+            Outcome::Applied(answer) => {
+                self.close(number, &unwrap_answer(answer).map(Reply::Answer));
+            }
+            Outcome::ReadIndex(index) => {
+                replica.apply_without_delay(index);
+                self.read_indexes.insert((index, number));
+            }
+            Outcome::Changed(Ok(())) if call.change().is_some_and(|it| is_seen(replica, it)) => {
+                self.close(number, &Ok(Reply::Done));
+            }
+            Outcome::Changed(Err(error)) if !error.may_pass() => {
+                self.close(number, &Err(CallError::Members(error)));
+            }
+            Outcome::Changed(result) => {
+                call.objection = result.err();
+                self.plan(number, now + PAUSE);
+            }
+            Outcome::Refused | Outcome::Unknown => self.plan(number, now + PAUSE),
+        }
+    }
+
+    /// Does what is due: ends the calls whose time is over, makes attempts, and asks for snapshots.
+    pub fn advance(&mut self, replica: &mut Replica, now: Duration) {
+        let timeout = replica.bounds().request_timeout;
+        while let Some((&number, oldest)) = self.calls.first_key_value()
+            && now >= oldest.began.saturating_add(timeout)
+        {
+            self.close(number, &Err(oldest.error_at_the_end()));
+        }
+        let node = replica.stepper().node();
+        let leader = node.known_leader().map(|leader| (node.current_term, leader));
+        if std::mem::replace(&mut self.leader, leader) != leader && leader.is_some() {
+            for number in self.calls.keys().copied().collect::<Vec<_>>() {
+                self.plan(number, now);
+            }
+        }
+        while let Some(&(time, number)) = self.due.first()
+            && time <= now
+        {
+            self.due.pop_first();
+            self.attempt(replica, now, number);
+        }
+        let stored = replica.stored_snapshot();
+        let covered = self.snapshots.extract_if(.., |(index, _)| *index <= stored);
+        self.replies.extend(covered.map(|(_, caller)| (caller, Ok(Reply::Index(stored)))));
+        if !self.snapshots.is_empty() {
+            replica.take_snapshot();
+        }
+    }
+
+    fn attempt(&mut self, replica: &mut Replica, now: Duration, number: u64) {
+        let (floor, node) = (self.floor(), replica.stepper().node());
+        let Some(call) = self.calls.get_mut(&number) else { return };
+        call.due = None;
+        // A server that is no member hears from no leader. It asks the founders in turn.
+        let any_founder = || {
+            let joins = call.change().is_some() && !node.membership.members().contains(&self.own);
+            let turn = call.attempts as usize % self.founders.len().max(1);
+            self.founders.iter().nth(turn).copied().filter(|_| joins)
+        };
+        let Some(to) = node.known_leader().or_else(any_founder) else {
+            return self.plan(number, now + PAUSE);
+        };
+        let ask = call.attempt(floor, node.commit_index);
+        if to == self.own {
+            let id = CallId { server: to, session: self.session, number };
+            if let Some(outcome) = self.served.begin(replica, now, id, ask) {
+                self.conclude_own(replica, now, number, outcome);
+            }
+        } else {
+            self.outbox.entry((to, self.session)).or_default().push((number, Part::Ask(ask)));
+            self.plan(number, now + replica.timing().election_max);
+        }
+    }
+
+    /// Ends the calls that wait for a snapshot, because it was not stored.
+    pub fn snapshot_failed(&mut self, reason: &str) {
+        let failed = |(_, caller)| (caller, Err(CallError::Snapshot(reason.to_owned())));
+        self.replies.extend(self.snapshots.drain(..).map(failed));
+    }
+
+    /// Returns the time at which [`advance`](Router::advance) must be called even if nothing happens.
+    pub fn deadline(&self, replica: &Replica) -> Option<Duration> {
+        let oldest = self.calls.first_key_value()?.1;
+        let end = oldest.began.saturating_add(replica.bounds().request_timeout);
+        Some(self.due.first().map_or(end, |(time, _)| end.min(*time)))
+    }
+
+    /// Returns whether a command waits for its reply.
+    pub(crate) fn has_commands(&self) -> bool {
+        self.calls.values().any(|call| !call.is_read() && call.change().is_none())
+    }
+
+    /// Returns the messages for other servers. Each fits into a frame.
+    pub fn take_messages(&mut self) -> Vec<(NodeId, Forwarded)> {
+        let mut messages = Vec::new();
+        for ((to, session), all) in std::mem::take(&mut self.outbox) {
+            let mut all = all.into_iter().peekable();
+            while all.peek().is_some() {
+                let (mut parts, mut bytes) = (Vec::new(), 0);
+                while let Some((number, part)) = all.next_if(|_| bytes < BATCH_BYTES) {
+                    bytes += part.bytes();
+                    parts.push((number, part));
+                }
+                messages.push((to, Forwarded { session, parts }));
+            }
+        }
+        messages
+    }
+
+    /// Returns the replies that are ready. After that of a read, the state machine may be read.
+    pub fn take_replies(&mut self, replica: &Replica) -> Vec<(T, Result<Reply, CallError>)> {
+        let applied = replica.stepper().node().last_applied;
+        while let Some(&(index, number)) = self.read_indexes.first()
+            && index <= applied
+        {
+            self.read_indexes.pop_first();
+            let differs = replica.differs().then_some(CallError::Differs);
+            self.close(number, &differs.map_or(Ok(Reply::Index(index)), Err));
+        }
+        // A server that is far behind would collect the reads that it has given up.
+        if self.read_indexes.len() > 2 * self.calls.len() {
+            self.read_indexes.retain(|(_, number)| self.calls.contains_key(number));
+        }
+        std::mem::take(&mut self.replies)
+    }
+}
+
+/// Returns whether the log of this server shows a promotion that is done. A server that has joined votes only then.
+fn is_seen(replica: &Replica, change: &MemberChange) -> bool {
+    let MemberChange::Promote { server, .. } = change else { return true };
+    replica.stepper().node().membership.is_voter(*server)
+}

@@ -1,0 +1,105 @@
+//! A call at this server that has no reply yet, and what its attempts have shown.
+
+use std::time::Duration;
+
+use raft_core::{Bytes, Index};
+
+use super::leader::CallId;
+use crate::call::CallError;
+use crate::membership::{MemberChange, MemberChangeError};
+use crate::protocol::forwarded::Ask;
+use crate::sessions::envelope::{Client, Envelope};
+
+/// Who waits for a reply.
+#[derive(Debug)]
+pub(super) enum Caller<T> {
+    Program(T),
+    /// A server that wants to join. It knows no leader, so a member asks in its place.
+    Newcomer(CallId),
+}
+
+#[derive(Debug)]
+pub(super) enum Work {
+    /// A command that was not sent yet, and what will be in its envelope.
+    Unsent {
+        client: Client,
+        serial: u64,
+        command: Bytes,
+    },
+    Sent(Ask),
+}
+
+#[derive(Debug)]
+pub(super) struct OpenCall<T> {
+    pub(super) work: Work,
+    /// Reads that arrive together share one read index.
+    pub(super) callers: Vec<Caller<T>>,
+    /// The serial number of a command in the session of this server.
+    pub(super) own_serial: Option<u64>,
+    /// The length of its command.
+    pub(super) bytes: usize,
+    pub(super) began: Duration,
+    /// The time of the next attempt, if one is planned.
+    pub(super) due: Option<Duration>,
+    pub(super) attempts: u32,
+    /// The attempts that this server has refused itself. A refusal of another server proves nothing, because the
+    /// network may have repeated the attempt.
+    pub(super) refused: u32,
+    /// Why the leader has put off a change of the members last.
+    pub(super) objection: Option<MemberChangeError>,
+}
+
+impl<T> OpenCall<T> {
+    pub(super) fn new(now: Duration, work: Work, caller: Caller<T>) -> OpenCall<T> {
+        OpenCall {
+            work,
+            callers: vec![caller],
+            own_serial: None,
+            bytes: 0,
+            began: now,
+            due: None,
+            attempts: 0,
+            refused: 0,
+            objection: None,
+        }
+    }
+
+    /// Counts an attempt, and returns what it asks for. `floor` is the lowest serial number that this server waits
+    /// for, and `committed` its commit index.
+    pub(super) fn attempt(&mut self, floor: u64, committed: Index) -> Ask {
+        self.attempts += 1;
+        let ask = match &self.work {
+            Work::Sent(ask) => return ask.clone(),
+            Work::Unsent { client, serial, command } => {
+                let floor = if self.own_serial.is_some() { floor } else { *serial };
+                let envelope =
+                    Envelope { client: client.clone(), serial: *serial, floor, since: committed };
+                Ask::Command(envelope.around(command.as_slice()))
+            }
+        };
+        self.work = Work::Sent(ask.clone());
+        ask
+    }
+
+    pub(super) fn is_read(&self) -> bool {
+        matches!(self.work, Work::Sent(Ask::Read))
+    }
+
+    pub(super) fn change(&self) -> Option<&MemberChange> {
+        match &self.work {
+            Work::Sent(Ask::ChangeMember(change)) => Some(change),
+            _ => None,
+        }
+    }
+
+    /// Returns what is known of it when its time is over.
+    pub(super) fn error_at_the_end(&self) -> CallError {
+        match &self.objection {
+            Some(why @ (MemberChangeError::Behind(_) | MemberChangeError::Silent(_))) => {
+                CallError::Members(why.clone())
+            }
+            _ if self.is_read() || self.attempts == self.refused => CallError::Unavailable,
+            _ => CallError::Unknown,
+        }
+    }
+}

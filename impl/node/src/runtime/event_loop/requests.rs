@@ -1,0 +1,66 @@
+//! The part of the event loop that takes the requests and calls of handles.
+
+use super::EventLoop;
+use crate::call::{Call, CallError};
+use crate::handle::{PendingCall, Request};
+
+impl EventLoop {
+    pub(super) fn request(&mut self, request: Request) {
+        let now = self.now();
+        match request {
+            Request::Propose(command, answer) => {
+                self.polling.note_command(now);
+                self.waiting.propose(&mut self.replica, now, command, answer);
+            }
+            Request::Read(answer) => self.waiting.read(&mut self.replica, now, answer),
+            Request::Status(answer) => {
+                let _ = answer.send(self.status());
+            }
+            Request::TakeSnapshot(answer) => {
+                self.replica.take_snapshot();
+                let _ = answer.send(self.replica.stepper().node().last_applied);
+            }
+            Request::Transfer(to, answer) => {
+                // A follower may just have begun to drain.
+                self.monitor();
+                let now = self.now();
+                self.waiting.transfer(&mut self.replica, now, to, answer);
+            }
+            Request::ChangeMember(change, answer) => {
+                self.waiting.change_member(&mut self.replica, now, change, answer);
+            }
+            Request::Drain(draining) => self.replica.drain(draining),
+            Request::Shutdown => self.replica.begin_to_stop(now),
+        }
+    }
+
+    pub(super) fn call(&mut self, (call, caller): PendingCall) {
+        let now = self.now();
+        let leader = self.replica.stepper().node().known_leader();
+        match (&call, leader) {
+            (Call::Command(..), _) => self.polling.note_command(now),
+            (Call::Read | Call::ChangeMember(_), Some(leader))
+                if !self.replica.leads() && self.monitor.lock().refuses_calls(leader) =>
+            {
+                let _ = caller.send(Err(CallError::EarlierRelease(leader)));
+                return;
+            }
+            _ => {}
+        }
+        self.router.call(&self.replica, now, call, caller);
+    }
+
+    /// Gives the router's replies to their callers, and its messages to the other servers.
+    pub(super) fn pass_calls_on(&mut self) {
+        for (caller, reply) in self.router.take_replies(&self.replica) {
+            // The send fails only if the caller no longer waits.
+            let _ = caller.send(reply);
+        }
+        for (to, forwarded) in self.router.take_messages() {
+            let takes_it = self.monitor.lock().may_take_calls(to);
+            if let Some(peer) = self.peer(to).filter(|_| takes_it) {
+                peer.link.forward(forwarded);
+            }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The bytes around a command in the log, and around its answer.
+//!
+//! An entry is the byte [`FORMAT`], an [`Envelope`] in postcard's encoding, and the command. Logs outlive the program
+//! that wrote them, so fields and variants keep their order.
+
+use raft_core::{Bytes, Index};
+use serde::{Deserialize, Serialize};
+
+use crate::call::{CallError, MAX_CALL};
+
+const FORMAT: u8 = 1;
+
+/// Whose commands a session has.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Client {
+    /// Those without a name at one server, from its start to its end. The number is random.
+    Server(u64),
+    /// Those of a client in a [`Name`](crate::Name).
+    Named(String),
+}
+
+/// What tells a command from its repetitions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Envelope {
+    pub(crate) client: Client,
+    pub(crate) serial: u64,
+    /// The client waits for no command with a lower serial number.
+    pub(crate) floor: u64,
+    /// An index that was committed before the command was first sent. So every copy has a later one.
+    pub(crate) since: Index,
+}
+
+impl Envelope {
+    pub(crate) fn around(&self, command: &[u8]) -> Bytes {
+        let mut bytes = Vec::with_capacity(48 + command.len());
+        bytes.push(FORMAT);
+        let mut bytes = postcard::to_extend(self, bytes).expect("memory takes numbers and text");
+        bytes.extend_from_slice(command);
+        bytes.into()
+    }
+
+    /// Returns the envelope and the command of an entry.
+    pub(super) fn open(entry: &[u8]) -> Option<(Envelope, &[u8])> {
+        postcard::take_from_bytes(entry.strip_prefix(&[FORMAT])?).ok()
+    }
+}
+
+/// An answer travels as it is, unless it begins with this byte, which no value in CBOR does. Then a tag follows.
+const ESCAPE: u8 = 0xff;
+
+pub(super) mod tag {
+    pub(crate) const ANSWER: u8 = 0;
+    pub(crate) const LOST: u8 = 1;
+    pub(crate) const OVERTAKEN: u8 = 2;
+    pub(crate) const FORGOTTEN: u8 = 3;
+}
+
+/// Returns the answer of the state machine as it travels.
+pub(super) fn wrap_answer(answer: Bytes) -> Bytes {
+    match answer.as_slice() {
+        bytes if bytes.len() > MAX_CALL => without_answer(tag::LOST),
+        bytes @ [ESCAPE, ..] => [&[ESCAPE, tag::ANSWER], bytes].concat().into(),
+        _ => answer,
+    }
+}
+
+pub(super) fn without_answer(tag: u8) -> Bytes {
+    Bytes::from([ESCAPE, tag].as_slice())
+}
+
+pub(crate) fn unwrap_answer(wrapped: Bytes) -> Result<Bytes, CallError> {
+    match wrapped.as_slice() {
+        [ESCAPE, tag::ANSWER, answer @ ..] => Ok(answer.into()),
+        [ESCAPE, tag::LOST] => Err(CallError::AnswerLost),
+        [ESCAPE, tag::OVERTAKEN] => Err(CallError::Overtaken),
+        [ESCAPE, ..] => Err(CallError::Unknown),
+        _ => Ok(wrapped),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_comes_back_as_it_was_also_if_it_looks_like_a_tag() {
+        for answer in
+            [&[][..], &[tag::LOST], &[ESCAPE], &[ESCAPE, tag::LOST], &[ESCAPE, tag::ANSWER, 7]]
+        {
+            assert_eq!(unwrap_answer(wrap_answer(answer.into())), Ok(answer.into()));
+        }
+    }
+
+    /// Logs of this release have to be read by every later one.
+    #[test]
+    fn the_bytes_of_an_entry_never_change() {
+        let envelope = |client| Envelope { client, serial: 300, floor: 2, since: Index(3) };
+        let of_server = envelope(Client::Server(9)).around(b"x");
+        assert_eq!(of_server.as_slice(), [1, 0, 9, 172, 2, 2, 3, b'x']);
+        let named = envelope(Client::Named("n".to_owned())).around(b"x");
+        assert_eq!(named.as_slice(), [1, 1, 1, b'n', 172, 2, 2, 3, b'x']);
+    }
+}

@@ -1,0 +1,236 @@
+//! Sessions: a state machine around that of a program, which passes each command on once (thesis, section 6.3).
+//!
+//! The inner state machine gets a repetition as a blank entry, and knows nothing of sessions. The [`Table`] is in
+//! memory and in each snapshot. A state on a disk may be ahead of the snapshot at a start. Then the table follows from
+//! the log, but the answers do not. So they are written into a file before each sync. A crash can lose the answers to
+//! commands that the state made durable by itself, and never the knowledge that they were applied.
+//!
+//! A snapshot is the table, the answers, and the bytes of the inner state. The first two are *parts*: a byte for the
+//! format, a length of 8 bytes, a CRC-32, and a value in postcard's encoding.
+
+pub(crate) mod envelope;
+mod table;
+
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+use std::sync::Arc;
+
+use raft_core::{Bytes, Entry, Index, Log, Payload};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::state_machine::{SnapshotView, StateMachine, StateMachineError};
+use crate::storage::directory::{Directory, read_file, replace_file};
+use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use envelope::{Envelope, tag, without_answer, wrap_answer};
+use table::{Admission, Table};
+
+/// The number of commands that a cluster remembers, so that it does not apply them again. Each [`Name`](crate::Name)
+/// takes one place until its client has a later command. A command without a name takes one only while it is under way.
+pub const REMEMBERED: usize = 100_000;
+
+/// The bytes of answers that a server remembers. Beyond them, it forgets the oldest.
+const ANSWER_BYTES: usize = 64 << 20;
+
+/// The file of answers in the data directory.
+const ANSWERS_FILE: &str = "answers";
+
+const PART_FORMAT: u8 = 1;
+
+/// The answers to commands in the table, by the index of each.
+#[derive(Debug, Default)]
+struct Answers {
+    by_index: BTreeMap<Index, Bytes>,
+    bytes: usize,
+}
+
+impl Answers {
+    fn insert(&mut self, index: Index, answer: Bytes) {
+        self.bytes += answer.as_slice().len();
+        self.by_index.insert(index, answer);
+        while self.bytes > ANSWER_BYTES
+            && let Some(oldest) = self.by_index.keys().next().copied()
+        {
+            self.remove(oldest);
+        }
+    }
+
+    fn remove(&mut self, index: Index) {
+        self.bytes -= self.by_index.remove(&index).map_or(0, |answer| answer.as_slice().len());
+    }
+
+    /// Returns those of the known answers that a table needs.
+    fn of(table: &Table, mut known: BTreeMap<Index, Bytes>) -> Answers {
+        let mut answers = Answers::default();
+        for (index, answer) in table.indexes().filter_map(|index| known.remove_entry(&index)) {
+            answers.insert(index, answer);
+        }
+        answers
+    }
+}
+
+/// A state machine that passes each command on once.
+pub(crate) struct Sessions {
+    inner: Box<dyn StateMachine>,
+    table: Table,
+    answers: Answers,
+    remembered: usize,
+    directory: Arc<dyn Directory>,
+}
+
+impl Sessions {
+    /// Returns the sessions as they were at the last index that `inner` reflects. If that is before the snapshot of the
+    /// log, they come with the restore.
+    pub(crate) fn open(
+        inner: Box<dyn StateMachine>,
+        remembered: usize,
+        directory: Arc<dyn Directory>,
+        snapshots: &SnapshotStore,
+        log: &Log,
+    ) -> Result<Sessions, StateMachineError> {
+        let (base, applied) = (log.base().index, inner.applied());
+        let (mut table, mut known) = (Table::default(), BTreeMap::new());
+        if base > Index::ZERO && applied >= base {
+            let mut data = snapshots.read(SnapshotName::of(log.snapshot())?)?;
+            (table, known) = (read_part(&mut data)?, read_part(&mut data)?);
+        }
+        for (index, entry) in (base.0 + 1..=applied.0).map(Index).zip(log.entries()) {
+            if let Some((envelope, _)) = open_entry(index, entry)? {
+                table.admit(index, envelope, remembered, &mut Vec::new());
+            }
+        }
+        let file = read_file(&*directory, ANSWERS_FILE, 2 * ANSWER_BYTES as u64)?;
+        // Without this file, answers are lost and nothing is wrong.
+        known.extend(read_part::<BTreeMap<Index, Bytes>>(&mut &*file).unwrap_or_default());
+        let answers = Answers::of(&table, known);
+        Ok(Sessions { inner, table, answers, remembered, directory })
+    }
+
+    fn answer(&mut self, index: Index, admission: Option<Admission>, inner: Bytes) -> Bytes {
+        match admission {
+            None => inner,
+            Some(Admission::New) => {
+                let answer = wrap_answer(inner);
+                self.answers.insert(index, answer.clone());
+                answer
+            }
+            Some(Admission::Repeated(first)) => {
+                let known = self.answers.by_index.get(&first).cloned();
+                known.unwrap_or_else(|| without_answer(tag::LOST))
+            }
+            Some(Admission::Overtaken) => without_answer(tag::OVERTAKEN),
+            Some(Admission::Forgotten) => without_answer(tag::FORGOTTEN),
+        }
+    }
+}
+
+/// Returns the envelope and the command of an entry, if it has a command.
+fn open_entry(index: Index, entry: &Entry) -> Result<Option<(Envelope, &[u8])>, StateMachineError> {
+    let Payload::Command(bytes) = &entry.payload else { return Ok(None) };
+    let unknown = || {
+        format!("the entry of index {index} belongs to no session. Has another program written it?")
+    };
+    Ok(Some(Envelope::open(bytes.as_slice()).ok_or_else(unknown)?))
+}
+
+impl StateMachine for Sessions {
+    fn applied(&self) -> Index {
+        self.inner.applied()
+    }
+
+    fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
+        let indexes = || (first.0..).map(Index);
+        let mut passed = Vec::with_capacity(entries.len());
+        let (mut admissions, mut released) = (Vec::with_capacity(entries.len()), Vec::new());
+        for (index, entry) in indexes().zip(entries) {
+            let (admission, payload) = match open_entry(index, entry)? {
+                None => (None, entry.payload.clone()),
+                Some((envelope, command)) => {
+                    match self.table.admit(index, envelope, self.remembered, &mut released) {
+                        Admission::New => (Some(Admission::New), Payload::Command(command.into())),
+                        other => (Some(other), Payload::Noop),
+                    }
+                }
+            };
+            admissions.push(admission);
+            passed.push(Entry { term: entry.term, payload });
+        }
+        let answers = self.inner.apply(first, &passed)?;
+        // A wrong number of answers stays wrong, for the applier to report.
+        let admissions = admissions.into_iter().chain(std::iter::repeat(None));
+        let answer = |((index, admission), inner)| self.answer(index, admission, inner);
+        let answers = indexes().zip(admissions).zip(answers).map(answer).collect();
+        for index in released {
+            self.answers.remove(index);
+        }
+        Ok(answers)
+    }
+
+    fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
+        let (table, answers) = (part(&self.table)?, part(&self.answers.by_index)?);
+        Ok(Box::new(View { table, answers, inner: self.inner.snapshot()? }))
+    }
+
+    fn restore(&mut self, index: Index, mut data: &mut dyn Read) -> Result<(), StateMachineError> {
+        self.table = read_part(&mut data)?;
+        self.answers = Answers::of(&self.table, read_part(&mut data)?);
+        self.inner.restore(index, data)
+    }
+
+    fn sync(&mut self) -> Result<(), StateMachineError> {
+        let answers = part(&self.answers.by_index)?;
+        if let Err(error) = replace_file(&*self.directory, ANSWERS_FILE, &answers) {
+            tracing::warn!(%error, "the answers to the latest commands may not outlast a restart");
+        }
+        self.inner.sync()
+    }
+}
+
+struct View {
+    table: Vec<u8>,
+    answers: Vec<u8>,
+    inner: Box<dyn SnapshotView>,
+}
+
+impl SnapshotView for View {
+    fn index(&self) -> Index {
+        self.inner.index()
+    }
+
+    fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        out.write_all(&self.table)?;
+        out.write_all(&self.answers)?;
+        self.inner.write_to(out)
+    }
+
+    /// Leaves out the answers, which a server may have lost.
+    fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        out.write_all(&self.table)?;
+        self.inner.write_canonical(out)
+    }
+}
+
+fn part(value: &impl Serialize) -> postcard::Result<Vec<u8>> {
+    let body = postcard::to_stdvec(value)?;
+    let (length, checksum) = (body.len() as u64, crc32fast::hash(&body));
+    Ok([&[PART_FORMAT][..], &length.to_le_bytes(), &checksum.to_le_bytes(), &body].concat())
+}
+
+fn read_part<T: DeserializeOwned>(data: &mut dyn Read) -> io::Result<T> {
+    let damaged = || {
+        let why = "the sessions in the snapshot are damaged, or are those of another program";
+        io::Error::new(io::ErrorKind::InvalidData, why)
+    };
+    let (mut format, mut length, mut checksum, mut body) = ([0], [0; 8], [0; 4], Vec::new());
+    for field in [&mut format[..], &mut length, &mut checksum] {
+        data.read_exact(field)?;
+    }
+    if format != [PART_FORMAT] {
+        return Err(damaged());
+    }
+    data.take(u64::from_le_bytes(length)).read_to_end(&mut body)?;
+    if crc32fast::hash(&body).to_le_bytes() != checksum {
+        return Err(damaged());
+    }
+    postcard::from_bytes(&body).map_err(|_| damaged())
+}

@@ -1,0 +1,150 @@
+//! Which commands have been applied. The table depends on the log alone, so it is equal on all servers.
+
+use std::collections::BTreeMap;
+
+use raft_core::Index;
+use serde::{Deserialize, Serialize};
+
+use super::envelope::{Client, Envelope};
+
+/// What is to be done with a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Admission {
+    /// It has to be applied.
+    New,
+    /// It was applied at this index.
+    Repeated(Index),
+    /// Its client no longer waits for it.
+    Overtaken,
+    /// It may have been applied in a session that has ended.
+    Forgotten,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Session {
+    /// It has every command of its client that was applied after this index, unless that is below the floor.
+    knows_since: Index,
+    last_use: Index,
+    floor: u64,
+    /// The index of each serial number from the floor on.
+    applied: BTreeMap<u64, Index>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Table {
+    sessions: BTreeMap<Client, Session>,
+    /// The last use of the latest session that has ended.
+    forgotten: Index,
+    /// The number of commands in all sessions.
+    commands: usize,
+    by_last_use: BTreeMap<Index, Client>,
+}
+
+impl Table {
+    /// Decides about the command at an index. While the table has more than `most` commands, the session that was
+    /// used least recently ends. The indexes of the commands that leave the table are added to `released`.
+    pub(super) fn admit(
+        &mut self,
+        index: Index,
+        Envelope { client, serial, floor, since }: Envelope,
+        most: usize,
+        released: &mut Vec<Index>,
+    ) -> Admission {
+        let known = self.sessions.get(&client);
+        if let Some(first) = known.and_then(|session| session.applied.get(&serial)) {
+            return Admission::Repeated(*first);
+        }
+        if known.is_some_and(|session| serial < session.floor) {
+            return Admission::Overtaken;
+        }
+        let knows_since = known.map_or(self.forgotten, |session| session.knows_since);
+        if since < knows_since {
+            return Admission::Forgotten;
+        }
+
+        let new = || Session { knows_since, last_use: index, floor, applied: BTreeMap::new() };
+        let session = self.sessions.entry(client.clone()).or_insert_with(new);
+        self.by_last_use.remove(&std::mem::replace(&mut session.last_use, index));
+        self.by_last_use.insert(index, client);
+        session.floor = session.floor.max(floor);
+        while let Some(oldest) = session.applied.first_entry().filter(|it| *it.key() < floor) {
+            released.push(oldest.remove());
+            self.commands -= 1;
+        }
+        session.applied.insert(serial, index);
+        self.commands += 1;
+        self.make_room(most, released);
+        Admission::New
+    }
+
+    fn make_room(&mut self, most: usize, released: &mut Vec<Index>) {
+        while self.commands > most
+            && let Some((last_use, client)) = self.by_last_use.pop_first()
+            && let Some(session) = self.sessions.remove(&client)
+        {
+            self.forgotten = last_use;
+            self.commands -= session.applied.len();
+            released.extend(session.applied.into_values());
+        }
+    }
+
+    /// Returns the indexes of its commands.
+    pub(super) fn indexes(&self) -> impl Iterator<Item = Index> {
+        self.sessions.values().flat_map(|session| session.applied.values().copied())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A table with room for two commands, and the end of its log.
+    #[derive(Default)]
+    struct Log(Table, Index, Vec<Index>);
+
+    impl Log {
+        fn admit(&mut self, client: u64, serial: u64, floor: u64, since: u64) -> Admission {
+            let (client, since) = (Client::Server(client), Index(since));
+            self.1 = self.1.next();
+            self.0.admit(self.1, Envelope { client, serial, floor, since }, 2, &mut self.2)
+        }
+    }
+
+    #[test]
+    fn commands_of_a_client_may_overtake_each_other_and_count_once() {
+        let mut log = Log::default();
+        assert_eq!(log.admit(7, 2, 1, 0), Admission::New);
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::New);
+        assert_eq!(log.admit(7, 2, 1, 0), Admission::Repeated(Index(1)));
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::Repeated(Index(2)));
+    }
+
+    #[test]
+    fn a_command_below_the_floor_is_released_and_never_applied_again() {
+        let mut log = Log::default();
+        log.admit(7, 1, 1, 0);
+        log.admit(7, 2, 2, 0);
+        assert_eq!(log.2, [Index(1)]);
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::Overtaken);
+    }
+
+    #[test]
+    fn a_late_copy_is_not_applied_after_its_session_has_ended_or_begun_anew() {
+        let mut log = Log::default();
+        for client in [7, 8, 9] {
+            log.admit(client, 1, 1, 0);
+        }
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::Forgotten);
+        assert_eq!(log.admit(7, 2, 1, 4), Admission::New);
+        assert_eq!(log.admit(7, 1, 1, 0), Admission::Forgotten);
+    }
+
+    #[test]
+    fn the_session_that_was_used_least_recently_ends() {
+        let mut log = Log::default();
+        for (client, serial) in [(7, 1), (8, 1), (7, 2), (9, 1)] {
+            log.admit(client, serial, serial, 0);
+        }
+        assert_eq!(log.0.indexes().collect::<Vec<_>>(), [Index(3), Index(4)]);
+    }
+}
