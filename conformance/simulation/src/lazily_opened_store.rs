@@ -11,6 +11,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use raft_core::{Bytes, Entry, Index};
 use raft_kv::store::{KvReader, KvStore, MAX_SESSIONS, Versioned};
 use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use raft_testbed::server::OnDisk;
 
 use crate::disk::{DirectoryContents, Disk};
 use crate::failure::Failure;
@@ -172,6 +173,18 @@ fn whole(store: &KvStore) -> Result<Reference, Failure> {
     let mut bytes = Vec::new();
     store.snapshot()?.write_to(&mut bytes)?;
     Reference::read(&bytes).ok_or_else(|| "the store writes something that is no snapshot".into())
+}
+
+impl OnDisk for LazyStore {
+    type Reference = Reference;
+
+    fn open(disk: &Disk) -> Result<LazyStore, Failure> {
+        LazyStore::new(disk)
+    }
+
+    fn of_reference(reference: Reference) -> LazyStore {
+        LazyStore::reference(reference)
+    }
 }
 
 impl StateMachine for LazyStore {

@@ -16,12 +16,12 @@ use std::time::Duration;
 
 use raft_core::NodeId;
 use raft_kv::command::ClientId;
+use raft_testbed::event_queue::EventQueue;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use crate::cluster::http::{ExchangeId, HttpRequest, HttpResponse};
 use crate::cluster::{Answered, Cluster};
-use crate::event_queue::EventQueue;
 use crate::failure::Failure;
 use client::{Client, Doing};
 use http::Reply;

@@ -4,9 +4,11 @@
 //! The routes wait for answers and for time-outs as they do in production. Their futures are polled
 //! after they were woken. Tokio's clock stands still until the simulation moves it.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
@@ -17,21 +19,24 @@ use axum::body::{self, Body};
 use axum::http::header::{ETAG, HOST, LOCATION};
 use axum::http::{HeaderMap, HeaderName, Request};
 use metrics_exporter_prometheus::PrometheusBuilder;
-use raft_core::{Bytes, NodeId};
+use raft_core::NodeId;
 use raft_kv::command::MAX_VALUE;
 use raft_kv::config::Config;
 use raft_kv::server::Service as Routes;
 use raft_kv::store::KvReader;
-use raft_node::node_stepper::ProposalId;
 use raft_node::replica::Replica;
 use raft_node::replica::pending_requests::Waiting;
 use raft_node::{self as node, Members, NodeHandle};
+pub use raft_testbed::application::ExchangeId;
+use raft_testbed::application::{Frontend, Proposed};
 use serde_json::json;
 use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
 use tower_service::Service;
 
 use crate::failure::Failure;
+use crate::lazily_opened_store::LazyStore;
+use crate::server::{ClientAnswer, Setup};
 
 /// The number of requests that may wait for the replica, as in production.
 const REQUESTS: usize = 8192;
@@ -46,9 +51,6 @@ pub fn server_at(url: &str) -> Option<NodeId> {
     let (name, _) = url.strip_prefix("http://")?.split_once(':')?;
     Some(NodeId(name.strip_prefix('n')?.parse().ok()?))
 }
-
-/// Commands that wait for an answer, each with the time of its arrival on the server's clock.
-pub(super) type Proposed = BTreeMap<ProposalId, (Duration, Bytes)>;
 
 /// An HTTP request of a client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,10 +77,6 @@ pub struct HttpResponse {
     /// Its body.
     pub body: Vec<u8>,
 }
-
-/// The id of a request at a server, from its arrival until it is answered or its client hangs up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ExchangeId(pub u64);
 
 /// Tokio's clock, which shows the simulation's time as of the last move.
 pub(super) struct HttpClock {
@@ -117,19 +115,107 @@ struct Exchange {
     woken: Arc<Woken>,
 }
 
+/// What the clients of a process talk to. Its server begins with the first request, because that opens the store.
+pub struct HttpFrontend {
+    id: NodeId,
+    servers: u64,
+    request_timeout: Duration,
+    store: LazyStore,
+    clock: Rc<RefCell<HttpClock>>,
+    server: Option<HttpServer>,
+}
+
+impl HttpFrontend {
+    pub(super) fn new(
+        setup: &Setup,
+        servers: u64,
+        store: LazyStore,
+        clock: Rc<RefCell<HttpClock>>,
+    ) -> HttpFrontend {
+        let (id, request_timeout) = (setup.id, setup.bounds.request_timeout);
+        HttpFrontend { id, servers, request_timeout, store, clock, server: None }
+    }
+}
+
+impl Frontend for HttpFrontend {
+    type Request = HttpRequest;
+    type Response = HttpResponse;
+
+    const LISTS_COMMANDS: bool = true;
+
+    fn receive(
+        &mut self,
+        replica: &Replica,
+        now: Duration,
+        exchange: ExchangeId,
+        request: &HttpRequest,
+    ) -> Result<(), Failure> {
+        let server = if let Some(server) = &mut self.server {
+            server
+        } else {
+            let reader = self.store.reader()?;
+            self.server.insert(HttpServer::new(
+                self.id,
+                self.servers,
+                self.request_timeout,
+                reader,
+            )?)
+        };
+        replica.inform(now, &server.handle);
+        server.receive(exchange, request)
+    }
+
+    fn hang_up(&mut self, exchange: ExchangeId) {
+        if let Some(server) = &mut self.server {
+            server.exchanges.remove(&exchange);
+        }
+    }
+
+    fn has(&self, exchange: ExchangeId) -> bool {
+        self.server.as_ref().is_some_and(|server| server.exchanges.contains_key(&exchange))
+    }
+
+    fn advance(&mut self, replica: &mut Replica, now: Duration, proposed: &mut Proposed) {
+        let Some(server) = &mut self.server else { return };
+        while let Ok(request) = server.requests.try_recv() {
+            server.ask(replica, now, request, proposed);
+        }
+        server.waiting.forget_abandoned_reads(replica);
+        server.waiting.forget_abandoned_changes(replica);
+    }
+
+    fn tell(&mut self, _: &mut Replica, _: Duration, told: ClientAnswer) {
+        let Some(HttpServer { waiting, .. }) = &mut self.server else { return };
+        match told {
+            ClientAnswer::Proposal(id, answer) => waiting.answer_proposal(id, answer),
+            ClientAnswer::Read(id, answer) => waiting.answer_read(id, answer),
+            ClientAnswer::MemberChange(id, answer) => waiting.answer_member_change(id, answer),
+            ClientAnswer::Transfer(id, answer) => waiting.answer_transfer(id, answer),
+        }
+    }
+
+    fn poll(&mut self, _: &Replica) -> Vec<(ExchangeId, HttpResponse)> {
+        self.server.as_mut().map_or_else(Vec::new, |server| server.poll(&self.clock.borrow()))
+    }
+
+    fn reads(&self) -> usize {
+        self.server.as_ref().map_or(0, |server| server.waiting.reads())
+    }
+}
+
 /// The HTTP server of one process.
-pub(super) struct HttpServer {
+struct HttpServer {
     router: Router,
-    pub(super) handle: NodeHandle,
+    handle: NodeHandle,
     address: String,
     requests: mpsc::Receiver<node::Request>,
     /// The clients that wait for the replica.
-    pub(super) waiting: Waiting,
+    waiting: Waiting,
     exchanges: BTreeMap<ExchangeId, Exchange>,
 }
 
 impl HttpServer {
-    pub(super) fn new(
+    fn new(
         id: NodeId,
         servers: u64,
         request_timeout: Duration,
@@ -152,7 +238,7 @@ impl HttpServer {
     }
 
     /// Passes a request that arrives to the routes.
-    pub(super) fn receive(&mut self, id: ExchangeId, request: &HttpRequest) -> Result<(), Failure> {
+    fn receive(&mut self, id: ExchangeId, request: &HttpRequest) -> Result<(), Failure> {
         let HttpRequest { method, path, headers, body } = request;
         let mut builder = Request::builder().method(*method).uri(path);
         builder = builder.header(HOST, &self.address);
@@ -176,24 +262,9 @@ impl HttpServer {
         Ok(())
     }
 
-    /// Drops a request whose client is gone.
-    pub(super) fn hang_up(&mut self, id: ExchangeId) {
-        self.exchanges.remove(&id);
-    }
-
-    /// Returns whether a request is not answered yet.
-    pub(super) fn has(&self, id: ExchangeId) -> bool {
-        self.exchanges.contains_key(&id)
-    }
-
-    /// Returns the next request of the routes to the replica.
-    pub(super) fn next_request(&mut self) -> Option<node::Request> {
-        self.requests.try_recv().ok()
-    }
-
     /// Passes a request of the routes to the replica, as the owner task does in production. A
     /// command that the replica has accepted is kept among `proposed`.
-    pub(super) fn ask(
+    fn ask(
         &mut self,
         replica: &mut Replica,
         now: Duration,
@@ -224,7 +295,7 @@ impl HttpServer {
     }
 
     /// Polls the futures that were woken. Returns the answers that are ready.
-    pub(super) fn poll(&mut self, clock: &HttpClock) -> Vec<(ExchangeId, HttpResponse)> {
+    fn poll(&mut self, clock: &HttpClock) -> Vec<(ExchangeId, HttpResponse)> {
         let _context = clock.runtime.enter();
         let mut ready = Vec::new();
         self.exchanges.retain(|id, Exchange { response, woken }| {

@@ -16,8 +16,6 @@ use raft_trace::{Action, Envelope, NodeDigest, NodeRecord};
 use raft_view::monitor::{self, Monitor};
 use raft_view::{LogView, Role, View};
 
-use super::http::HttpResponse;
-
 /// A property that does not hold, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broken {
@@ -72,7 +70,7 @@ impl Checks {
     }
 
     /// Records an answer to a client.
-    pub fn note_response(&mut self, id: NodeId, response: &HttpResponse) {
+    pub fn note_response(&mut self, id: NodeId, response: &impl Hash) {
         (id, response).hash(&mut self.hash);
     }
 

@@ -12,6 +12,7 @@ use rand::RngExt;
 use super::Cluster;
 use super::event::Event;
 use super::network::place;
+use crate::application::Application;
 use crate::failure::Failure;
 use crate::server::{SMALL_CHUNK, over_the_wire};
 
@@ -93,7 +94,7 @@ impl Transfers {
     }
 }
 
-impl Cluster {
+impl<A: Application> Cluster<A> {
     /// Begins to send a snapshot, or continues with an unfinished one, unless one is already under
     /// way.
     pub(super) fn begin_transfer(&mut self, from: NodeId, to: NodeId, offer: InstallSnapshot) {

@@ -13,13 +13,13 @@ use rand::RngExt;
 
 use super::event::Event;
 use super::host::Survives;
-use super::http::ExchangeId;
 use super::network::place;
 use super::{Answered, Cluster};
+use crate::application::{Application, ExchangeId, Frontend};
 use crate::failure::Failure;
 use crate::server::{Applied, Sent, frames};
 
-impl Cluster {
+impl<A: Application> Cluster<A> {
     pub(super) fn happen(&mut self, event: Event) -> Result<(), Failure> {
         let (server, incarnation) = match &event {
             Event::Transfer(number) => return self.go_on_with_transfer(*number),
@@ -83,7 +83,12 @@ impl Cluster {
 
     fn arrive(&mut self, from: NodeId, to: NodeId, bytes: &[u8]) -> Result<(), Failure> {
         self.counters.delivered += 1;
-        let Some((running, clock)) = self.hosts[place(to)].up(self.now) else { return Ok(()) };
+        let Some((running, frontend, clock)) = self.hosts[place(to)].serving(self.now) else {
+            return Ok(());
+        };
+        if frontend.arrive(&mut running.replica, clock, from, bytes) {
+            return Ok(());
+        }
         running.receive(clock, from, bytes)
     }
 
@@ -113,10 +118,7 @@ impl Cluster {
         match running.apply(clock, usize::MAX)? {
             None => {}
             Some(Applied::Entries { first, entries, answers }) => {
-                let mut wrong = host.reference.applied.next() != first;
-                for (entry, answer) in entries.iter().zip(&answers) {
-                    wrong |= host.reference.apply(entry) != *answer;
-                }
+                let wrong = !A::follow(&mut host.reference, first, &entries, &answers);
                 host.volatile.last_applied = entries.iter().cloned().zip(answers).collect();
                 if wrong {
                     let what = format!("{id} answers entries from {first} on wrongly");
@@ -127,7 +129,7 @@ impl Cluster {
                 let last = usize::try_from(snapshot.last_included_index.0).unwrap_or(usize::MAX);
                 let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
                 let outcome = match checks.decided.get(..last) {
-                    Some(entries) => self.hosts[place(id)].check_state(entries),
+                    Some(entries) => self.hosts[place(id)].check_state(&self.application, entries),
                     None => Err(format!("{id} restores what nobody has decided")),
                 };
                 if let Err(what) = outcome {
@@ -170,12 +172,8 @@ impl Cluster {
         let host = &mut self.hosts[place(id)];
         let clock = host.clock(self.now);
         let Some(running) = host.running.as_mut().filter(|_| !host.paused) else { return };
-        if let Some(http) = &mut host.http {
-            while let Some(request) = http.next_request() {
-                http.ask(&mut running.replica, clock, request, &mut host.volatile.proposed);
-            }
-            http.waiting.forget_abandoned_reads(&mut running.replica);
-            http.waiting.forget_abandoned_changes(&mut running.replica);
+        if let Some(frontend) = &mut host.frontend {
+            frontend.advance(&mut running.replica, clock, &mut host.volatile.proposed);
         }
         running.replica.advance(clock, sending);
         if let Err(failure) = running.take_orders(clock) {
@@ -184,14 +182,16 @@ impl Cluster {
         self.transfers.end_unless(id, running.replica.led_term());
         self.spread_condition(id);
         self.see_to_orders(id);
-        self.send_all(id);
         self.tell_all(id);
-        self.let_routes_go_on(id);
+        self.send_all(id);
+        self.take_responses(id);
         self.check_cluster();
         let host = &mut self.hosts[place(id)];
         host.look_at_timer(clock);
-        let Some(running) = &host.running else { return };
-        let wake = host.when(running.replica.deadline(running.free)).max(self.now);
+        let Some((running, frontend, _)) = host.serving(self.now) else { return };
+        let deadline = running.replica.deadline(running.free);
+        let deadline = frontend.deadline(&running.replica).map_or(deadline, |it| it.min(deadline));
+        let wake = host.when(deadline).max(self.now);
         if host.volatile.wakes_at.is_none_or(|time| wake < time) {
             host.volatile.wakes_at = Some(wake);
             self.events.push(wake, Event::Wake(id));
@@ -224,8 +224,8 @@ impl Cluster {
     }
 
     fn send_all(&mut self, id: NodeId) {
-        let Some(running) = &mut self.hosts[place(id)].running else { return };
-        for sent in std::mem::take(&mut running.sent) {
+        let Some((running, frontend, _)) = self.hosts[place(id)].serving(self.now) else { return };
+        for sent in std::mem::take(&mut running.sent).into_iter().chain(frontend.take_sent()) {
             match sent {
                 Sent::Snapshot(to, offer) => self.begin_transfer(id, to, offer),
                 Sent::Frames(to, bytes) => {
@@ -266,7 +266,7 @@ impl Cluster {
     fn tell_all(&mut self, id: NodeId) {
         let Some((running, clock)) = self.hosts[place(id)].up(self.now) else { return };
         for told in std::mem::take(&mut running.told) {
-            if !self.hosts[place(id)].tell(told) {
+            if !self.hosts[place(id)].tell(self.now, told) {
                 let what = format!("{id} answers a command that it has not just applied");
                 self.checks().complain("answers", what);
             }
@@ -276,10 +276,10 @@ impl Cluster {
         }
     }
 
-    /// Polls the futures of requests that were woken, and takes the answers that are ready.
-    pub(super) fn let_routes_go_on(&mut self, id: NodeId) {
-        let Some(http) = &mut self.hosts[place(id)].http else { return };
-        for (exchange, response) in http.poll(&self.http_clock) {
+    /// Takes the responses to clients that are ready.
+    pub(super) fn take_responses(&mut self, id: NodeId) {
+        let Some((running, frontend, _)) = self.hosts[place(id)].serving(self.now) else { return };
+        for (exchange, response) in frontend.poll(&running.replica) {
             self.checks().note_response(id, &response);
             self.answered.push(Answered { server: id, exchange, response });
         }
@@ -287,10 +287,10 @@ impl Cluster {
 
     /// Checks that a server that is up has answered a request within its time.
     fn check_deadline(&mut self, id: NodeId, exchange: ExchangeId) {
-        self.http_clock.advance_to(self.now);
-        self.let_routes_go_on(id);
+        self.application.set_time(self.now);
+        self.take_responses(id);
         let host = &self.hosts[place(id)];
-        if host.http.as_ref().is_some_and(|http| http.has(exchange)) {
+        if host.frontend.as_ref().is_some_and(|frontend| frontend.has(exchange)) {
             let timeout = self.options.request_timeout.as_millis();
             let what = format!("{id} has not answered a request within {timeout} ms");
             self.checks().complain("requests-answered", what);

@@ -2,7 +2,7 @@
 
 use raft_core::NodeId;
 
-use super::http::ExchangeId;
+use crate::application::ExchangeId;
 
 /// A future event.
 pub(super) enum Event {

@@ -9,11 +9,12 @@ use rand::seq::IndexedRandom as _;
 use super::Cluster;
 use super::host::{Host, Survives};
 use super::network::place;
+use crate::application::Application;
 use crate::disk::Moment;
 use crate::failure::Failure;
 use crate::server::open_log;
 
-impl Cluster {
+impl<A: Application> Cluster<A> {
     /// Kills a server, flips a bit in a copy of its log, and opens the copy like a start would. The
     /// start must fail, or have the same state. Does nothing if a transaction is on its way to the
     /// disk, because a flipped bit could then look like the end of an incomplete transaction.

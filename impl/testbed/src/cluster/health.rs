@@ -7,13 +7,14 @@ use raft_node::Space;
 
 use super::Cluster;
 use super::network::place;
+use crate::application::Application;
 
 /// The time between two health reports, as in production.
 const REPORT_INTERVAL: Duration = Duration::from_millis(200);
 
 const RESERVE: u64 = 1 << 20;
 
-impl Cluster {
+impl<A: Application> Cluster<A> {
     /// Fills a server's disk, or gives it space again. The reserve that is left takes the writes of the log and of the
     /// state machine, and no snapshot.
     pub fn set_disk_full(&mut self, id: NodeId, full: bool) {

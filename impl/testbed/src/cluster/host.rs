@@ -11,10 +11,9 @@ use rand::RngExt;
 use rand::rngs::SmallRng;
 
 use super::event::Event;
-use super::http::{HttpServer, Proposed};
+use crate::application::{Application, Frontend, Proposed, Start};
 use crate::disk::Disk;
 use crate::failure::Failure;
-use crate::reference_store::Reference;
 use crate::server::{ClientAnswer, Running, Setup, open_log};
 
 /// The part of the unsynced data that survives a crash.
@@ -58,16 +57,20 @@ pub(super) struct Volatile {
     pub(super) last_applied: Vec<(Entry, Bytes)>,
 }
 
+/// A process, what its clients talk to, and the time on its clock.
+type Serving<'h, A> =
+    (&'h mut Running<<A as Application>::Machine>, &'h mut <A as Application>::Frontend, Duration);
+
 /// A machine of the cluster.
-pub struct Host {
+pub struct Host<A: Application> {
     /// The set-up of its server.
     pub setup: Setup,
     /// Its disk.
     pub disk: Disk,
     /// The process, if it is up.
-    pub running: Option<Running>,
-    /// The HTTP server of its clients, from the first request on.
-    pub(super) http: Option<HttpServer>,
+    pub running: Option<Running<A::Machine>>,
+    /// What the clients of that process talk to.
+    pub(super) frontend: Option<A::Frontend>,
     /// The number of times that it was started.
     pub incarnation: u64,
     /// Whether the process is paused.
@@ -81,15 +84,13 @@ pub struct Host {
     /// The condition that it has told last, and when.
     pub(super) health_report: (Duration, ServerHealth),
     /// The expected state of the state machine.
-    pub reference: Reference,
+    pub reference: A::Reference,
     /// The state of the disk that was reported durable.
     pub(super) durable: PersistentState,
     /// The state of the disk when the process ended.
     pub left: PersistentState,
     /// The position of its last crash in the record.
     pub(super) crashed_at: Option<usize>,
-    /// The greatest number of client sessions that it keeps.
-    sessions: u64,
     /// The election timeouts that it has drawn: their number, the shortest and the longest.
     timeouts: Option<(u64, Duration, Duration)>,
     /// The time at which its election timer runs out, as of the last look.
@@ -98,14 +99,19 @@ pub struct Host {
     rate: u32,
 }
 
-impl Host {
-    pub(super) fn new(setup: Setup, sessions: u64, drift: u32, random: &mut SmallRng) -> Host {
+impl<A: Application> Host<A> {
+    pub(super) fn new(
+        setup: Setup,
+        reference: A::Reference,
+        drift: u32,
+        random: &mut SmallRng,
+    ) -> Host<A> {
         let drift = drift * 1000;
         Host {
             setup,
             disk: Disk::default(),
             running: None,
-            http: None,
+            frontend: None,
             incarnation: 0,
             paused: false,
             stopped: None,
@@ -113,11 +119,10 @@ impl Host {
             troubles: Troubles::default(),
             stalled: None,
             health_report: (Duration::ZERO, ServerHealth::default()),
-            reference: Reference::new(sessions),
+            reference,
             durable: PersistentState::default(),
             left: PersistentState::default(),
             crashed_at: None,
-            sessions,
             timeouts: None,
             election: Duration::ZERO,
             rate: 1_000_000 + random.random_range(0..=2 * drift) - drift,
@@ -148,13 +153,19 @@ impl Host {
     }
 
     /// Returns the process if it is up, and the time on its clock.
-    pub(super) fn up(&mut self, now: Duration) -> Option<(&mut Running, Duration)> {
+    pub(super) fn up(&mut self, now: Duration) -> Option<(&mut Running<A::Machine>, Duration)> {
         let clock = self.clock(now);
         Some((self.running.as_mut()?, clock))
     }
 
+    /// Does what [`up`](Host::up) does, and returns the frontend too.
+    pub(super) fn serving(&mut self, now: Duration) -> Option<Serving<'_, A>> {
+        let clock = self.clock(now);
+        Some((self.running.as_mut()?, self.frontend.as_mut()?, clock))
+    }
+
     /// Does what [`up`](Host::up) does, unless the process is paused.
-    pub(super) fn awake(&mut self, now: Duration) -> Option<(&mut Running, Duration)> {
+    pub(super) fn awake(&mut self, now: Duration) -> Option<(&mut Running<A::Machine>, Duration)> {
         if self.paused { None } else { self.up(now) }
     }
 
@@ -165,19 +176,19 @@ impl Host {
 
     pub(super) fn start(
         &mut self,
+        application: &mut A,
         now: Duration,
         seed: u64,
         observer: Observer,
     ) -> Result<(), Failure> {
         self.disk.fail(None);
-        let running =
-            Running::start(&self.setup, &self.disk, self.clock(now), seed, Some(observer))?;
-        running.reader.set_max_sessions(self.sessions);
+        let (setup, disk, now) = (&self.setup, &self.disk, self.clock(now));
+        let (running, frontend) = application.start(Start { setup, disk, now, seed, observer })?;
         self.incarnation += 1;
         self.stopped = None;
         self.paused = false;
         self.volatile = Volatile::default();
-        self.running = Some(running);
+        (self.running, self.frontend) = (Some(running), Some(frontend));
         Ok(())
     }
 
@@ -189,7 +200,7 @@ impl Host {
         random: &mut SmallRng,
     ) -> Result<Result<usize, String>, Failure> {
         let Some(mut running) = self.running.take() else { return Ok(Ok(0)) };
-        self.http = None;
+        self.frontend = None;
         let queued = running.replica.stepper().queues().writes.to_vec();
         let pending: Vec<Write> =
             running.writes.iter().map(|(_, write)| write.clone()).chain(queued).collect();
@@ -239,7 +250,7 @@ impl Host {
 
     /// Passes an answer of the replica to its client. Returns false if it confirms a command that the state machine
     /// has not just applied with this answer.
-    pub(super) fn tell(&mut self, told: ClientAnswer) -> bool {
+    pub(super) fn tell(&mut self, now: Duration, told: ClientAnswer) -> bool {
         let mut right = true;
         if let ClientAnswer::Proposal(id, answer) = &told {
             let command =
@@ -248,15 +259,14 @@ impl Host {
                 self.volatile.done.insert(*id);
                 let mut applied =
                     self.volatile.last_applied.iter().filter(|(_, given)| given == answer);
-                right = applied.any(|(entry, _)| command.as_ref() == Some(&entry.payload));
+                right = match command {
+                    Some(command) => applied.any(|(entry, _)| command == entry.payload),
+                    None => !A::Frontend::LISTS_COMMANDS,
+                };
             }
         }
-        let Some(HttpServer { waiting, .. }) = &mut self.http else { return right };
-        match told {
-            ClientAnswer::Proposal(id, answer) => waiting.answer_proposal(id, answer),
-            ClientAnswer::Read(id, answer) => waiting.answer_read(id, answer),
-            ClientAnswer::MemberChange(id, answer) => waiting.answer_member_change(id, answer),
-            ClientAnswer::Transfer(id, answer) => waiting.answer_transfer(id, answer),
+        if let Some((running, frontend, clock)) = self.serving(now) {
+            frontend.tell(&mut running.replica, clock, told);
         }
         right
     }
@@ -273,7 +283,7 @@ impl Host {
         }
         let replica = &self.running.as_ref()?.replica;
         let commands = (self.volatile.proposed.len(), replica.commands());
-        let reads = (self.http.as_ref().map_or(0, |http| http.waiting.reads()), replica.reads());
+        let reads = (self.frontend.as_ref().map_or(0, Frontend::reads), replica.reads());
         let [commands, reads] =
             [("commands", commands), ("reads", reads)].map(|(what, (waiting, known))| {
                 (waiting > known).then(|| format!("{waiting} {what} wait, and it knows of {known}"))
@@ -284,21 +294,20 @@ impl Host {
     /// Returns whether a client waits for the replica.
     pub fn owes_answers(&self) -> bool {
         !self.volatile.proposed.is_empty()
-            || self.http.as_ref().is_some_and(|http| http.waiting.reads() > 0)
+            || self.frontend.as_ref().is_some_and(|frontend| frontend.reads() > 0)
     }
 
     /// Compares the state machine with the state after these entries, which it should reflect
     /// exactly.
-    pub(super) fn check_state(&mut self, entries: &[Entry]) -> Result<(), String> {
-        self.reference = Reference::new(self.sessions).after(entries);
+    pub(super) fn check_state(&mut self, application: &A, entries: &[Entry]) -> Result<(), String> {
+        self.reference = application.reference(entries);
         self.compare_state()
     }
 
     /// Compares the state machine with the reference. The two must be equal.
     pub(super) fn compare_state(&self) -> Result<(), String> {
         let Some(running) = &self.running else { return Ok(()) };
-        let found = running.reader.whole().map_err(|error| error.to_string())?;
-        match self.reference.difference(&found) {
+        match A::difference(&self.reference, &running.reader).map_err(|error| error.to_string())? {
             None => Ok(()),
             Some(difference) => Err(format!("{}: {difference}", self.id())),
         }
