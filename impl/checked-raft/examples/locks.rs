@@ -1,0 +1,109 @@
+//! A lock service in memory. Start `cargo run -p checked-raft --example locks -- ID` for the ids 1, 2 and 3, and later
+//! for 4. Server `ID` takes lines at port `7400 + ID`: `NAME lock LOCK OWNER`, `NAME unlock LOCK OWNER`, `who LOCK`.
+
+use std::collections::HashMap;
+use std::error::Error;
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
+use std::time::Duration;
+
+use checked_raft::{CallError, Config, Service, State, block_on};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Locks {
+    /// The owner of each lock, and its fencing token.
+    held: HashMap<String, (String, u64)>,
+    last_token: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Command {
+    Lock { lock: String, owner: String },
+    Unlock { lock: String, owner: String },
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+enum Answer {
+    Granted { token: u64 },
+    Released,
+    Refused,
+}
+
+impl State for Locks {
+    type Command = Command;
+    type Answer = Answer;
+    type Query = String;
+    type Reply = Option<(String, u64)>;
+
+    fn apply(&mut self, command: Command) -> Answer {
+        match command {
+            Command::Lock { lock, owner } if !self.held.contains_key(&lock) => {
+                self.last_token += 1;
+                self.held.insert(lock, (owner, self.last_token));
+                Answer::Granted { token: self.last_token }
+            }
+            Command::Unlock { lock, owner }
+                if self.held.get(&lock).is_some_and(|it| it.0 == owner) =>
+            {
+                self.held.remove(&lock);
+                Answer::Released
+            }
+            _ => Answer::Refused,
+        }
+    }
+
+    fn query(&self, lock: String) -> Option<(String, u64)> {
+        self.held.get(&lock).cloned()
+    }
+}
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let id: u64 = std::env::args().nth(1).ok_or("usage: locks ID")?.parse()?;
+    let address = |id: u64| format!("127.0.0.1:{}", 7300 + id);
+    let founders = [1, 2, 3].map(|id| (id, address(id)));
+    let config =
+        Config::new("locks", id, format!("locks-data/{id}"), founders).address(address(id));
+    let service = Service::<Locks>::start(config).map_err(|error| error.to_string())?;
+    block_on(service.join(Duration::from_mins(1)))?;
+
+    let (clients, shared) =
+        (TcpListener::bind(format!("127.0.0.1:{}", 7400 + id))?, service.clone());
+    std::thread::spawn(move || {
+        for client in clients.incoming().flatten() {
+            let service = shared.clone();
+            std::thread::spawn(move || serve(&service, &client));
+        }
+    });
+    Ok(service.wait().map_err(|error| error.to_string())?)
+}
+
+fn serve(service: &Service<Locks>, mut client: &TcpStream) -> std::io::Result<()> {
+    for line in BufReader::new(client).lines() {
+        let reply = block_on(reply(service, &line?));
+        writeln!(client, "{}", reply.unwrap_or_else(|error| format!("error: {error}")))?;
+    }
+    Ok(())
+}
+
+async fn reply(service: &Service<Locks>, line: &str) -> Result<String, CallError> {
+    use Command::{Lock, Unlock};
+    let (name, command) = match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [name, "lock", lock, owner] => (name, Lock { lock: lock.into(), owner: owner.into() }),
+        [name, "unlock", lock, owner] => (name, Unlock { lock: lock.into(), owner: owner.into() }),
+        ["who", lock] => return Ok(format!("{:?}", service.query(lock.into()).await?)),
+        _ => return Ok("usage: NAME lock|unlock LOCK OWNER, or: who LOCK".into()),
+    };
+    Ok(format!("{:?}", service.submit_as(name, command).await?))
+}
+
+#[test]
+fn the_locks_are_the_same_on_every_server() {
+    use checked_raft::proptest::prelude::*;
+
+    let commands = prop_oneof![
+        ("[ab]", "[xy]").prop_map(|(lock, owner)| Command::Lock { lock, owner }),
+        ("[ab]", "[xy]").prop_map(|(lock, owner)| Command::Unlock { lock, owner }),
+    ];
+    checked_raft::check::<Locks>(commands, "[ab]");
+}

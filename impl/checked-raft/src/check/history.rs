@@ -1,0 +1,125 @@
+//! What the clients of a cluster have seen, and whether it is linearizable.
+//!
+//! The log gives the order, so nothing has to be searched. A command takes effect at its index, and a query at the index
+//! that its server had applied. That order has to keep real time, and a fresh copy has to give the same results in it.
+
+use std::collections::BTreeMap;
+
+use raft_core::{Bytes, Index, NodeId};
+
+use super::application::Given;
+use super::instance::{Instance, answer_text, canonical_bytes, reply_text};
+use super::mismatch::{Cause, Mismatch, wrong_result};
+use super::step::{Checkable, Step, StepOf};
+
+/// What the client of a step knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Seen {
+    /// The command has had no effect, and will have none.
+    NotDone,
+    Unknown,
+    /// The command was applied. Its answer may be lost.
+    Done(Option<Bytes>),
+    Read(Index, String),
+}
+
+/// The state of a member at the end.
+pub(super) struct Final {
+    pub(super) server: NodeId,
+    pub(super) state: Vec<u8>,
+    pub(super) description: Option<String>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct History {
+    /// By the number of the step.
+    pub(super) seen: BTreeMap<usize, Seen>,
+    /// The latest index that a call which has ended has seen.
+    latest: Index,
+    /// That index, when each call began.
+    after: BTreeMap<usize, Index>,
+}
+
+pub(super) fn wrong(line: String) -> Mismatch {
+    Mismatch::new(Cause::Cluster, line)
+}
+
+impl History {
+    pub(super) fn begin(&mut self, step: usize) {
+        self.after.insert(step, self.latest);
+    }
+
+    pub(super) fn end(&mut self, step: usize, seen: Seen, given: &Given) -> Result<(), Mismatch> {
+        let number = step + 1;
+        let index = match &seen {
+            Seen::Read(index, _) => *index,
+            Seen::Done(_) => indexes(given, step).next().ok_or_else(|| {
+                wrong(format!("The command of step {number} is answered, and was not applied."))
+            })?,
+            Seen::NotDone | Seen::Unknown => self.latest,
+        };
+        let after = self.after[&step];
+        if index < after {
+            return Err(wrong(format!(
+                "Step {number} is stale: it sees index {index}, and an earlier call has seen {after}."
+            )));
+        }
+        self.latest = self.latest.max(index);
+        self.seen.insert(step, seen);
+        Ok(())
+    }
+
+    /// Gives a fresh copy what the servers were given, and compares all results and the final states with its own.
+    pub(super) fn judge<S: Checkable>(
+        &self,
+        steps: &[StepOf<S>],
+        given: &Given,
+        finals: &[Final],
+    ) -> Result<(), Mismatch> {
+        for step in 0..steps.len() {
+            let most = usize::from(self.seen.get(&step) != Some(&Seen::NotDone));
+            if let count = indexes(given, step).count()
+                && count > most
+            {
+                let number = step + 1;
+                return Err(wrong(format!(
+                    "The command of step {number} was applied {count} times; {most} would be right."
+                )));
+            }
+        }
+        let mut copy = Instance::<S>::fresh()?;
+        for (index, (step, entry)) in given {
+            let expected = copy.apply(std::slice::from_ref(entry))?.remove(0);
+            for (number, seen) in &self.seen {
+                let line = match (&steps[*number], seen) {
+                    (Step::Command(_, command), Seen::Done(Some(found)))
+                        if *step == Some(*number) =>
+                    {
+                        wrong_result(
+                            command,
+                            &answer_text::<S>(&expected)?,
+                            &answer_text::<S>(found)?,
+                        )
+                    }
+                    (Step::Query(_, query), Seen::Read(at, found)) if at == index => {
+                        wrong_result(query, &reply_text::<S>(&copy.reader, query)?, found)
+                    }
+                    _ => None,
+                };
+                line.map_or(Ok(()), |line| Err(wrong(line)))?;
+            }
+        }
+        let expected = canonical_bytes(&*copy.view()?)?;
+        let Some(Final { server, description, .. }) = finals.iter().find(|it| it.state != expected)
+        else {
+            return Ok(());
+        };
+        let mismatch = wrong(format!("The state of {server} is not that of a fresh copy."));
+        Err(mismatch.with("At the end", copy.describe().as_deref(), description.as_deref()))
+    }
+}
+
+/// Returns the indexes at which the command of a step was applied.
+fn indexes(given: &Given, step: usize) -> impl Iterator<Item = Index> {
+    given.iter().filter(move |(_, (of, _))| *of == Some(step)).map(|(index, _)| *index)
+}

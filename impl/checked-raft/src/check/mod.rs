@@ -1,0 +1,232 @@
+//! The test of a user's state. The state is its own specification: a server has to behave as a fresh copy that applies
+//! the same commands one by one.
+
+mod alone;
+mod application;
+mod cluster;
+mod debug_text;
+mod draw;
+mod folder;
+mod history;
+mod instance;
+mod mismatch;
+mod regressions;
+mod shrink;
+mod step;
+
+use std::any::type_name;
+use std::fmt;
+use std::path::PathBuf;
+
+use proptest::strategy::{BoxedStrategy, Strategy};
+use raft_support::printable::printable_line;
+use rand::RngExt;
+
+pub use cluster::Coverage;
+use draw::{Drawn, Source};
+use instance::Instance;
+pub use mismatch::Cause;
+use mismatch::{Mismatch, catching};
+use shrink::Shrinking;
+pub use step::Checkable;
+use step::{RunOf, Step, StepOf};
+
+/// The number of steps of the longest run of one server, and of each run of a cluster.
+const LONGEST: usize = 60;
+
+/// The number of runs that share the pause of a real second.
+const PAUSED_RUNS: usize = 40;
+
+/// Tests a state with random commands and queries, under all that Raft can do to it. Call it in a `#[test]`.
+///
+/// One server gets batches, snapshots, crashes and lost writes, and is compared with a fresh copy. Then clusters of
+/// production nodes run in a simulation, with partitions and changes of the members too, and what their clients see
+/// has to be linearizable. A run that fails is shrunk, and stored in `raft-regressions/` for all later tests.
+///
+/// Draw keys from a few values, so that commands meet each other. [`Check`] has the settings.
+///
+/// # Panics
+///
+/// If a run fails. The message has the run, and the parts of the state that differ.
+#[track_caller]
+pub fn check<S: Checkable>(
+    commands: impl Strategy<Value = S::Command> + 'static,
+    queries: impl Strategy<Value = S::Query> + 'static,
+) {
+    if let Err(finding) = Check::<S>::new(commands, queries).run() {
+        panic!("{finding}");
+    }
+}
+
+/// The test that [`check`] runs, with its settings.
+pub struct Check<S: Checkable> {
+    commands: BoxedStrategy<S::Command>,
+    queries: BoxedStrategy<S::Query>,
+    runs_alone: usize,
+    cluster_runs: usize,
+    seed: u64,
+    regressions: Option<PathBuf>,
+}
+
+/// A short run in which a state goes wrong. Its `Display` is the report.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Finding {
+    /// The kind of mistake.
+    pub cause: Cause,
+    /// The number of commands in the run.
+    pub commands: usize,
+    report: String,
+}
+
+impl<S: Checkable> Check<S> {
+    /// Returns the test with its defaults: 3,000 runs of one server, 30 of a cluster, and a random seed. A state that makes
+    /// files when it is opened is slower, and gets 100 and 5.
+    pub fn new(
+        commands: impl Strategy<Value = S::Command> + 'static,
+        queries: impl Strategy<Value = S::Query> + 'static,
+    ) -> Check<S> {
+        let words = type_name::<S>().split(|it: char| !it.is_alphanumeric() && it != '_');
+        let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+        // A state that cannot be opened fails in its first run.
+        let is_slow = catching(|| Ok(Instance::<S>::makes_files()?)).unwrap_or(true);
+        let (runs_alone, cluster_runs) = if is_slow { (100, 5) } else { (3000, 30) };
+        Check {
+            commands: commands.boxed(),
+            queries: queries.boxed(),
+            runs_alone,
+            cluster_runs,
+            seed: rand::random(),
+            regressions: Some(format!("raft-regressions/{name}.ron").into()),
+        }
+    }
+
+    /// Sets the number of runs of one server against a fresh copy. Unless that is 0, forty more look for a clock, which
+    /// takes a second.
+    pub fn runs_alone(self, runs_alone: usize) -> Check<S> {
+        Check { runs_alone, ..self }
+    }
+
+    /// Sets the number of runs of a cluster.
+    pub fn cluster_runs(self, cluster_runs: usize) -> Check<S> {
+        Check { cluster_runs, ..self }
+    }
+
+    /// Sets the seed, so that each test tries the same runs.
+    pub fn seed(self, seed: u64) -> Check<S> {
+        Check { seed, ..self }
+    }
+
+    /// Sets the file of runs that have failed. With none, no run is read or stored.
+    pub fn regressions(self, regressions: Option<PathBuf>) -> Check<S> {
+        Check { regressions, ..self }
+    }
+
+    /// Runs the test. Random runs are no proof: they show only what the strategies can produce.
+    ///
+    /// # Errors
+    ///
+    /// The first run that fails, after it was shrunk.
+    ///
+    /// # Panics
+    ///
+    /// If the file of regressions cannot be read.
+    pub fn run(self) -> Result<Coverage, Finding> {
+        if let Some(path) = &self.regressions {
+            for run in regressions::read::<S>(path).unwrap_or_else(|why| panic!("{why}")) {
+                // A hash map may have the right order by chance.
+                let attempts = if run.steps.iter().any(Step::is_pause) { 1 } else { 8 };
+                let tried =
+                    (0..attempts).try_for_each(|_| shrink::try_run::<S>(run.cluster, &run.steps));
+                let stored = format!("The run is one of those in {}.", path.display());
+                tried.map_err(|mismatch| Finding::new::<S>(&run, &mismatch, &stored))?;
+            }
+        }
+        let (run, mismatch) = match self.search() {
+            Ok(coverage) => return Ok(coverage),
+            Err((cluster, drawn, mismatch)) => Shrinking::<S>::of(cluster, drawn, mismatch),
+        };
+        let stored = self.regressions.map(|path| match regressions::append::<S>(&path, &run) {
+            Ok(()) => {
+                format!("The run is stored in {}, and is tried first from now on.", path.display())
+            }
+            Err(error) => format!("The run cannot be stored in {}: {error}.", path.display()),
+        });
+        Err(Finding::new::<S>(&run, &mismatch, &stored.unwrap_or_default()))
+    }
+
+    fn search(&self) -> Result<Coverage, Failed<S>> {
+        let mut source = Source::new(self.commands.clone(), self.queries.clone(), self.seed);
+        let mut coverage = Coverage::default();
+        let steps = |drawn: &[Drawn<_, _>]| -> Vec<StepOf<S>> {
+            drawn.iter().map(|drawn| drawn.step.clone()).collect()
+        };
+        let mut alone = |all: Vec<Vec<Drawn<_, _>>>| {
+            coverage.runs_alone += all.len() as u64;
+            let runs = all.iter().map(|drawn| steps(drawn)).collect::<Vec<_>>();
+            let shown = alone::try_all::<S>(&runs.iter().map(Vec::as_slice).collect::<Vec<_>>());
+            all.into_iter()
+                .zip(shown)
+                .try_for_each(|(drawn, it)| it.map_err(|it| (None, drawn, it)))
+        };
+        // Short runs come first: they are cheap, and leave little to shrink.
+        for number in 0..self.runs_alone {
+            let longest = LONGEST.min(8 + number);
+            let length = source.random.random_range(longest / 2..=longest);
+            alone(vec![source.alone(length)])?;
+        }
+        if self.runs_alone > 0 {
+            alone((0..PAUSED_RUNS).map(|number| source.with_pause(4 + number)).collect())?;
+        }
+        for _ in 0..self.cluster_runs {
+            let (seed, drawn) = (source.random.random(), source.cluster(LONGEST));
+            coverage.cluster_runs += 1;
+            let tried = cluster::try_run::<S>(seed, &steps(&drawn), &mut coverage);
+            tried.map_err(|mismatch| (Some(seed), drawn, mismatch))?;
+        }
+        Ok(coverage)
+    }
+}
+
+/// A run that has failed: the seed of its cluster, its steps, and what it has shown.
+type Failed<S> = (
+    Option<u64>,
+    Vec<Drawn<<S as crate::Replicated>::Command, <S as crate::Replicated>::Query>>,
+    Mismatch,
+);
+
+impl Finding {
+    fn new<S: Checkable>(run: &RunOf<S>, mismatch: &Mismatch, stored: &str) -> Finding {
+        let (what, advice) = mismatch.cause.words();
+        let steps = run.steps.iter().zip(1..).map(|(step, number)| format!("{number:>3}. {step}"));
+        let lines = |lines: Vec<String>| {
+            lines.iter().map(|it| printable_line(it)).collect::<Vec<_>>().join("\n")
+        };
+        let paragraphs = [
+            format!("`{}` {what}.", type_name::<S>()),
+            lines(steps.collect()),
+            lines(mismatch.lines.clone()),
+            textwrap::fill(advice, 100),
+            stored.to_owned(),
+        ];
+        let report =
+            paragraphs.into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join("\n\n");
+        let commands = run.steps.iter().filter(|step| matches!(step, Step::Command(..))).count();
+        Finding { cause: mismatch.cause, commands, report }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.report)
+    }
+}
+
+/// The report too, so that `unwrap` shows it.
+impl fmt::Debug for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.report)
+    }
+}
+
+impl std::error::Error for Finding {}

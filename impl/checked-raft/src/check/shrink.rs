@@ -1,0 +1,156 @@
+//! Makes a run that fails short and simple. A state may fail only at times, so what a run has shown once is kept.
+
+use raft_support::shrink::shrink;
+
+use super::draw::Drawn;
+use super::mismatch::{Cause, Mismatch};
+use super::step::{Checkable, Event, Run, RunOf, Step, StepOf};
+use super::{alone, cluster};
+
+/// How often a short run is tried before it counts as one that passes. Two hash maps agree half of the time.
+const ATTEMPTS: usize = 8;
+
+/// The number of simpler values that are tried for one step.
+const SIMPLIFICATIONS: usize = 48;
+
+/// The number of pauses that shrinking may take.
+const PAUSES: usize = 8;
+
+pub(super) fn try_run<S: Checkable>(
+    cluster: Option<u64>,
+    steps: &[StepOf<S>],
+) -> Result<(), Mismatch> {
+    match cluster {
+        Some(seed) => cluster::try_run::<S>(seed, steps, &mut cluster::Coverage::default()),
+        None => alone::try_all::<S>(&[steps]).remove(0),
+    }
+}
+
+pub(super) struct Shrinking<S: Checkable> {
+    cluster: Option<u64>,
+    drawn: Vec<Drawn<S::Command, S::Query>>,
+    /// The places of the steps that are left.
+    kept: Vec<usize>,
+    mismatch: Mismatch,
+}
+
+impl<S: Checkable> Shrinking<S> {
+    /// Returns the smallest run that was found to fail, and what it has shown.
+    pub(super) fn of(
+        cluster: Option<u64>,
+        drawn: Vec<Drawn<S::Command, S::Query>>,
+        mismatch: Mismatch,
+    ) -> (RunOf<S>, Mismatch) {
+        let kept = (0..drawn.len()).collect();
+        let mut it = Shrinking::<S> { cluster, drawn, kept, mismatch };
+        it.leave_out_steps();
+        if cluster.is_none() && it.mismatch.cause != Cause::Fails {
+            it.leave_out_steps_with_a_pause();
+            it.leave_out_steps();
+        }
+        if !it.has_pause() {
+            it.simplify_values();
+            it.leave_out_steps();
+            it.tell_batches_from_chance();
+        }
+        (Run { cluster, steps: it.steps(&it.kept) }, it.mismatch)
+    }
+
+    fn steps(&self, places: &[usize]) -> Vec<StepOf<S>> {
+        places.iter().map(|place| self.drawn[*place].step.clone()).collect()
+    }
+
+    fn has_pause(&self) -> bool {
+        self.kept.iter().any(|place| self.drawn[*place].step.is_pause())
+    }
+
+    fn fails(&mut self, steps: &[StepOf<S>], attempts: usize) -> bool {
+        let shown = (0..attempts).find_map(|_| try_run::<S>(self.cluster, steps).err());
+        shown.map(|mismatch| self.mismatch = mismatch).is_some()
+    }
+
+    /// Leaves out steps, if the run fails without a pause.
+    fn leave_out_steps(&mut self) {
+        let mut kept = self.kept.clone();
+        kept.retain(|place| !self.drawn[*place].step.is_pause());
+        if self.has_pause() && !self.fails(&self.steps(&kept), ATTEMPTS) {
+            return;
+        }
+        kept = shrink(kept, |kept| self.fails(&self.steps(kept), 1));
+        if (0..ATTEMPTS).any(|_| try_run::<S>(self.cluster, &self.steps(&kept)).is_ok())
+            || self.mismatch.cause == Cause::NotDeterministic
+        {
+            kept = shrink(kept, |kept| self.fails(&self.steps(kept), ATTEMPTS));
+        }
+        self.kept = kept;
+    }
+
+    /// Tries many shorter runs during each pause. A short run may end before a clock has moved.
+    fn leave_out_steps_with_a_pause(&mut self) {
+        let mut best = self.kept.clone();
+        if !self.has_pause() {
+            best.insert(0, self.drawn.len());
+            self.drawn.push(Step::Alone(Event::Pause).into());
+        }
+        for _ in 0..PAUSES {
+            let is_pause = |place: usize| self.drawn[place].step.is_pause();
+            let candidates = shorter(&best, is_pause);
+            let runs: Vec<_> = candidates.iter().map(|kept| self.steps(kept)).collect();
+            let shown = alone::try_all::<S>(&runs.iter().map(Vec::as_slice).collect::<Vec<_>>());
+            let failed = candidates
+                .into_iter()
+                .zip(shown)
+                .filter_map(|(it, shown)| Some((it, shown.err()?)));
+            let Some((kept, mismatch)) = failed.min_by_key(|(kept, _)| kept.len()) else { return };
+            (best, self.mismatch) = (kept, mismatch);
+            self.kept.clone_from(&best);
+        }
+    }
+
+    fn simplify_values(&mut self) {
+        for place in self.kept.clone() {
+            let Some(mut tree) = self.drawn[place].simpler.take() else { continue };
+            let mut has_changed = tree.simplify();
+            for _ in 0..SIMPLIFICATIONS {
+                if !has_changed {
+                    break;
+                }
+                let former = std::mem::replace(&mut self.drawn[place].step, tree.current());
+                has_changed = if self.fails(&self.steps(&self.kept), 1) {
+                    tree.simplify()
+                } else {
+                    self.drawn[place].step = former;
+                    tree.complicate()
+                };
+            }
+        }
+    }
+
+    /// A run without faults that always fails, and never if each entry is applied by itself, depends on the batches.
+    fn tell_batches_from_chance(&mut self) {
+        let steps = self.steps(&self.kept);
+        let singly = steps.iter().flat_map(|step| [step.clone(), Step::Alone(Event::Apply)]);
+        let singly = singly.collect::<Vec<_>>();
+        let differs =
+            |_| try_run::<S>(None, &steps).is_err() && try_run::<S>(None, &singly).is_ok();
+        if self.mismatch.cause == Cause::NotDeterministic && (0..ATTEMPTS).all(differs) {
+            self.mismatch.cause = Cause::Batches;
+        }
+    }
+}
+
+/// Returns shorter runs, all with the pause: each step alone, and the run without each half, quarter and so on.
+fn shorter(run: &[usize], is_pause: impl Fn(usize) -> bool) -> Vec<Vec<usize>> {
+    let only = |keeps: &dyn Fn(usize) -> bool| {
+        let kept = run.iter().enumerate().filter(|(at, place)| keeps(*at) || is_pause(**place));
+        kept.map(|(_, place)| *place).collect::<Vec<_>>()
+    };
+    let mut runs: Vec<_> = (0..run.len()).map(|one| only(&|at| at == one)).collect();
+    for size in
+        std::iter::successors(Some(run.len().div_ceil(2)), |size| (*size > 1).then_some(size / 2))
+    {
+        runs.extend((0..run.len().div_ceil(size)).map(|part| only(&|at| at / size != part)));
+    }
+    runs.retain(|kept| (2..run.len()).contains(&kept.len()));
+    runs
+}

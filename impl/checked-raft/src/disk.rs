@@ -1,0 +1,45 @@
+//! What a state on a disk needs.
+//!
+//! It implements [`StateMachine`], with [`decode`](crate::decode) for commands and [`encode`](crate::encode) for
+//! answers, and [`Replicated`](crate::Replicated). `examples/queue` has one on redb.
+
+use std::io;
+
+pub use raft_core::{Bytes, Entry, Index, Payload};
+pub use raft_node::storage::directory::{Directory, File};
+pub use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use redb::StorageBackend;
+
+/// Returns a file of a [`Directory`] in the form that `redb::Builder::create_with_backend` takes.
+pub fn redb_backend(file: File) -> impl StorageBackend {
+    Backend(file)
+}
+
+#[derive(Debug)]
+struct Backend(File);
+
+impl StorageBackend for Backend {
+    fn len(&self) -> io::Result<u64> {
+        self.0.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.0.read(offset, out)
+    }
+
+    fn set_len(&self, length: u64) -> io::Result<()> {
+        self.0.set_len(length)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.0.sync_data()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.0.write(offset, data)
+    }
+
+    fn close(&self) -> io::Result<()> {
+        self.0.close()
+    }
+}

@@ -1,0 +1,225 @@
+//! Commands, queries and snapshots at real servers.
+
+use std::time::Duration;
+
+use checked_raft::node::{MAX_CALL, MAX_NAME, NodeError, Options, ProposeError, RunningNode};
+use checked_raft::{Alarm, CallError, Config, NodeId, Service, State, block_on};
+use raft_testing::wait_for;
+use serde::{Deserialize, Serialize};
+
+use crate::queue::{Command, Queue};
+use crate::support::{Site, Sum, leader};
+
+#[test]
+fn every_server_takes_commands_and_its_queries_see_those_of_the_others() {
+    let site = Site::of(3);
+    let servers = site.start_all::<Sum>();
+    for sum in 1..=30 {
+        assert_eq!(block_on(servers[&(sum % 3 + 1)].submit(1)), Ok(sum));
+        for server in servers.values() {
+            assert_eq!(block_on(server.query(())), Ok(sum));
+        }
+    }
+}
+
+#[test]
+fn a_name_counts_once_at_every_server_also_after_a_snapshot_and_a_restart_of_all() {
+    let site = Site::of(3);
+    let servers = site.start_all::<Sum>();
+    assert_eq!(block_on(servers[&1].submit_as("first", 5)), Ok(5));
+    for server in servers.values() {
+        assert_eq!(block_on(server.submit_as("first", 5)), Ok(5));
+        block_on(server.query(())).unwrap();
+        block_on(server.snapshot()).unwrap();
+    }
+    assert_eq!(block_on(servers[&2].submit_as("second", 1)), Ok(6));
+    drop(servers);
+    let servers = site.start_all::<Sum>();
+    assert_eq!(block_on(servers[&3].submit_as("first", 5)), Ok(5));
+    assert_eq!(block_on(servers[&3].submit_as("second", 1)), Ok(6));
+    assert_eq!(block_on(servers[&3].query(())), Ok(6));
+}
+
+#[test]
+fn a_state_on_a_disk_keeps_names_and_answers_over_a_restart() {
+    let site = Site::of(1);
+    let queue = site.start::<Queue>(1);
+    for job in ["a", "b", "c"] {
+        block_on(queue.submit(Command::Push(job.into()))).unwrap();
+    }
+    let pop = |queue: &Service<Queue>, name| block_on(queue.submit_as(name, Command::Pop));
+    pop(&queue, "before").unwrap();
+    let index = block_on(queue.snapshot()).unwrap();
+    wait_for("the compaction", || {
+        block_on(queue.node().status()).filter(|it| it.snapshot_index == index)
+    });
+    pop(&queue, "after").unwrap();
+    drop(queue);
+    let queue = site.start::<Queue>(1);
+    assert_eq!(
+        [pop(&queue, "before"), pop(&queue, "after")],
+        ["a", "b"].map(|it| Ok(Some(it.into())))
+    );
+
+    drop(queue);
+    std::fs::write(site.home.path().join("1/raft/answers"), "damaged").unwrap();
+    let queue = site.start::<Queue>(1);
+    assert_eq!(pop(&queue, "after"), Err(CallError::AnswerLost));
+    assert_eq!(block_on(queue.query(())), Ok(1));
+}
+
+#[test]
+fn of_a_client_with_numbers_only_the_latest_command_is_answered_again() {
+    let site = Site::of(1);
+    let server = site.start::<Sum>(1);
+    let submit = |serial| block_on(server.submit_as(("till", serial), 1));
+    assert_eq!(
+        [submit(1), submit(2), submit(2), submit(1)],
+        [Ok(1), Ok(2), Ok(2), Err(CallError::Overtaken)]
+    );
+}
+
+#[test]
+fn commands_under_way_count_once_when_their_leader_stops() {
+    let site = Site::of(3);
+    let servers = site.start_all::<Sum>();
+    let first = leader(&servers);
+    let follower = &servers[&(first % 3 + 1)];
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| assert!((0..50).all(|_| block_on(follower.submit(1)).is_ok())));
+        }
+        wait_for("some commands", || follower.query_stale(()).ok().filter(|sum| *sum > 10));
+        servers[&first].stop().unwrap();
+    });
+    assert_eq!(block_on(follower.query(())), Ok(200));
+}
+
+#[test]
+fn without_a_majority_calls_end_and_say_that_nothing_was_done() {
+    let site = Site::of(3);
+    let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_millis(50));
+    let server = Service::<Sum>::start(config).unwrap();
+    assert_eq!(block_on(server.submit(1)), Err(CallError::Unavailable));
+    assert_eq!(block_on(server.query(())), Err(CallError::Unavailable));
+    assert_eq!(server.query_stale(()), Ok(0));
+}
+
+#[tokio::test]
+async fn a_call_beyond_the_limit_is_refused_at_once() {
+    let site = Site::of(3);
+    let server = Service::<Sum>::start(site.config(1).tune(|it| it.bounds.unanswered = 1)).unwrap();
+    tokio::select! {
+        biased;
+        first = server.submit(1) => panic!("{first:?} without a majority"),
+        second = server.submit(1) => assert_eq!(second, Err(CallError::Overloaded)),
+    }
+}
+
+#[test]
+fn a_panic_stops_the_server_with_its_reason_and_nobody_reads_its_state() {
+    let site = Site::of(1);
+    let server = site.start::<Sum>(1);
+    block_on(server.submit(1)).unwrap();
+    assert_eq!(block_on(server.submit(u64::MAX)), Err(CallError::Unknown));
+    assert!(server.wait().unwrap_err().to_string().contains("a sum that fits"));
+    assert_eq!(server.query_stale(()), Err(CallError::Stopped));
+}
+
+/// Takes values that have no bytes.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Odd {
+    #[expect(clippy::option_option, reason = "that is what has no bytes")]
+    nested: Option<Option<u8>>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum OddCommand {
+    Nest,
+    Answer(usize),
+    Text(String),
+    #[serde(skip_deserializing)]
+    Unreadable,
+}
+
+impl State for Odd {
+    type Command = OddCommand;
+    type Answer = String;
+    type Query = ();
+    type Reply = ();
+
+    fn apply(&mut self, command: OddCommand) -> String {
+        match command {
+            OddCommand::Nest => self.nested = Some(None),
+            OddCommand::Answer(length) => return "x".repeat(length),
+            OddCommand::Text(_) | OddCommand::Unreadable => {}
+        }
+        String::new()
+    }
+
+    fn query(&self, (): ()) {}
+}
+
+#[test]
+fn a_command_that_no_server_could_read_never_reaches_the_log() {
+    let site = Site::of(1);
+    let server = site.start::<Odd>(1);
+    assert!(matches!(block_on(server.submit(OddCommand::Unreadable)), Err(CallError::State(_))));
+    assert_eq!(
+        block_on(server.node().propose("raw".into())),
+        Err(ProposeError::NotLeader { leader: None })
+    );
+    block_on(server.submit(OddCommand::Answer(0))).unwrap();
+}
+
+#[test]
+fn the_longest_command_name_and_answer_pass_through_a_follower_and_longer_ones_do_not() {
+    let site = Site::of(3);
+    let servers = site.start_all::<Odd>();
+    let follower = &servers[&(leader(&servers) % 3 + 1)];
+    let text = |length| OddCommand::Text("x".repeat(length));
+    let submit = |name: usize, command| {
+        block_on(follower.submit_as("n".repeat(name), command)).map(|it| it.len())
+    };
+    assert_eq!(submit(MAX_NAME, text(MAX_CALL - 11)), Ok(0));
+    assert_eq!(submit(1, text(MAX_CALL - 10)), Err(CallError::TooLarge));
+    assert_eq!(submit(MAX_NAME + 1, text(0)), Err(CallError::TooLarge));
+    assert_eq!(submit(2, OddCommand::Answer(MAX_CALL - 5)), Ok(MAX_CALL - 5));
+    assert_eq!(submit(3, OddCommand::Answer(MAX_CALL - 4)), Err(CallError::AnswerLost));
+}
+
+#[test]
+fn a_snapshot_that_could_not_be_restored_fails_with_its_reason_and_an_alarm() {
+    let site = Site::of(1);
+    let server = site.start::<Odd>(1);
+    block_on(server.submit(OddCommand::Nest)).unwrap();
+    let Err(CallError::Snapshot(why)) = block_on(server.snapshot()) else { panic!("it is stored") };
+    assert!(why.contains("Some(None)"), "{why}");
+    assert!(block_on(server.alarms()).contains(&(NodeId(1), Alarm::SnapshotFailed(why))));
+}
+
+#[test]
+fn a_wrong_configuration_is_refused_with_what_to_do() {
+    let site = Site::of(1);
+    let folder = site.home.path().join("1");
+    let refusal = |config| Service::<Sum>::start(config).unwrap_err().to_string();
+    let founders = [(1, site.address(1))];
+    for (config, words) in [
+        (Config::new("test", 2, &folder, founders.clone()), "`Config::address`"),
+        (Config::new("", 1, &folder, founders), "1 to 56 bytes"),
+        (Config::new("test", 1, &folder, [(1, "127.0.0.1")]), "`host:port`"),
+        (site.config(1).existing_data_only(), "there is no data"),
+    ] {
+        assert!(refusal(config).contains(words), "{words}");
+    }
+    assert!(!folder.exists());
+}
+
+#[test]
+fn a_service_does_not_open_the_data_of_a_node_without_sessions() {
+    let site = Site::of(1);
+    let (founders, data) = ([(NodeId(1), site.address(1))].into(), site.home.path().join("1/raft"));
+    let options = Options::new("test", NodeId(1), founders, site.address(1).parse().unwrap(), data);
+    RunningNode::create_data(&options).unwrap();
+    assert!(matches!(Service::<Sum>::start(site.config(1)), Err(NodeError::OpenLog { .. })));
+}

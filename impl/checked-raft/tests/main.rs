@@ -1,0 +1,16 @@
+//! The tests of checked-raft, as one program.
+
+mod calls;
+mod clusters;
+mod guide;
+mod kills;
+#[path = "../examples/locks.rs"]
+#[expect(dead_code, reason = "only its test is used here")]
+mod locks;
+mod members;
+mod mistakes;
+#[path = "../examples/queue/state.rs"]
+mod queue;
+mod right_states;
+mod support;
+mod upgrades;

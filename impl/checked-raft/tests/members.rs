@@ -1,0 +1,62 @@
+//! Servers that join and leave, and what a watch shows of that.
+
+use std::time::Duration;
+
+use checked_raft::node::MemberChangeError;
+use checked_raft::{CallError, NodeId, Role, Service, block_on};
+use raft_testing::{PATIENCE, wait_for};
+
+use crate::support::{Site, Sum, leader};
+
+#[test]
+fn a_server_votes_when_its_join_returns_also_under_a_leader_that_is_no_founder() {
+    let site = Site::of(2);
+    let mut servers = site.start_all::<Sum>();
+    block_on(servers[&1].submit_as("early", 7)).unwrap();
+    for id in [3, 4] {
+        let new = site.start::<Sum>(id);
+        block_on(new.join(PATIENCE)).unwrap();
+        assert!(new.watch().now().members.is_voter(NodeId(id)));
+        assert_eq!(block_on(new.submit_as("early", 7)), Ok(7));
+        servers.insert(id, new);
+        let hand_over = || block_on(servers[&leader(&servers)].node().transfer(Some(NodeId(3))));
+        wait_for("the new leader", || hand_over().ok());
+    }
+}
+
+#[test]
+fn a_server_that_removes_itself_sees_that_and_its_id_is_not_taken_again() {
+    let site = Site::of(3);
+    let mut servers = site.start_all::<Sum>();
+    let first = leader(&servers);
+    let leaving = servers.remove(&first).unwrap();
+    block_on(leaving.query(())).unwrap();
+    block_on(leaving.remove_server(first)).unwrap();
+    assert!(block_on(leaving.watch().until(|it| it.is_removed)).is_some());
+    let other = &servers[&(first % 3 + 1)];
+    let refusal = CallError::Members(MemberChangeError::WasRemoved(NodeId(first)));
+    assert_eq!(block_on(other.add_server(first, &site.address(first), PATIENCE)), Err(refusal));
+    assert_eq!(block_on(other.submit(1)), Ok(1));
+}
+
+#[test]
+fn a_server_that_does_not_run_never_votes() {
+    let site = Site::of(1);
+    let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
+    let server = Service::<Sum>::start(config).unwrap();
+    assert!(block_on(server.add_server(2, &site.address(2), Duration::ZERO)).is_err());
+    assert!(!server.watch().now().members.is_voter(NodeId(2)));
+}
+
+#[test]
+fn a_watch_shows_the_leader_and_the_applied_index_and_ends_with_its_server() {
+    let site = Site::of(1);
+    let server = site.start::<Sum>(1);
+    let mut watch = server.watch();
+    let elected = block_on(watch.until(|it| it.role == Role::Leader && it.applied.0 > 0)).unwrap();
+    assert_eq!(elected.leader, Some(NodeId(1)));
+    block_on(server.submit(1)).unwrap();
+    assert_eq!(block_on(watch.changed()).unwrap().applied, elected.applied.next());
+    drop(server);
+    assert_eq!(block_on(watch.until(|_| false)), None);
+}

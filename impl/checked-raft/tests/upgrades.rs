@@ -1,0 +1,192 @@
+//! Two versions of a program in one service, and states that differ.
+
+use std::collections::{BTreeMap, HashSet};
+
+use checked_raft::node::Digest;
+use checked_raft::{
+    Alarm, CallError, NodeId, Replicated, Service, State, block_on, decode, encode,
+};
+use raft_testing::wait_for;
+use serde::{Deserialize, Serialize};
+
+use crate::support::Site;
+
+mod first {
+    use super::{Deserialize, HashSet, Serialize, State};
+
+    #[derive(Debug, Default, Serialize, Deserialize)]
+    pub(super) struct Guests<const IS_WRONG: bool = false> {
+        present: HashSet<u32>,
+    }
+
+    #[derive(Debug, Serialize, Deserialize)]
+    pub(super) enum Command {
+        Arrive { guest: u32 },
+    }
+
+    impl<const IS_WRONG: bool> State for Guests<IS_WRONG> {
+        type Command = Command;
+        type Answer = usize;
+        type Query = ();
+        type Reply = usize;
+
+        fn apply(&mut self, Command::Arrive { guest }: Command) -> usize {
+            self.present.insert(guest + u32::from(IS_WRONG));
+            self.present.len()
+        }
+
+        fn query(&self, (): ()) -> usize {
+            self.present.len()
+        }
+    }
+}
+
+mod second {
+    use super::{Deserialize, HashSet, Serialize, State};
+
+    #[derive(Debug, Default, Serialize, Deserialize)]
+    pub(super) struct Guests {
+        #[serde(default)]
+        departures: u32,
+        present: HashSet<u32>,
+    }
+
+    #[derive(Debug, Serialize, Deserialize)]
+    pub(super) enum Command {
+        Leave { guest: u32 },
+        Arrive { guest: u32 },
+    }
+
+    impl State for Guests {
+        type Command = Command;
+        type Answer = usize;
+        type Query = ();
+        type Reply = usize;
+
+        const VERSION: u32 = 1;
+
+        fn apply(&mut self, command: Command) -> usize {
+            match command {
+                Command::Leave { guest } => {
+                    self.departures += u32::from(self.present.remove(&guest));
+                }
+                Command::Arrive { guest } => drop(self.present.insert(guest)),
+            }
+            self.present.len()
+        }
+
+        fn query(&self, (): ()) -> usize {
+            self.present.len()
+        }
+    }
+}
+
+fn fill(server: &Service<first::Guests>) {
+    for guest in 0..20 {
+        block_on(server.submit(first::Command::Arrive { guest })).unwrap();
+    }
+}
+
+/// Has `server` lead and compare the states, until that has `known` digests. Returns the servers that differ.
+fn compare<S: Replicated>(
+    server: &Service<S>,
+    id: u64,
+    others: &[&checked_raft::node::NodeHandle],
+    known: usize,
+) -> Vec<NodeId> {
+    let is_known = |digest: &&Digest| matches!(digest, Digest::Known { .. });
+    let comparison = wait_for("the comparison", || {
+        for other in others {
+            let _ = block_on(other.transfer(Some(NodeId(id))));
+        }
+        server.node().compare_states();
+        let latest = wait_for("its end", || {
+            let leads = server.watch().now().leader == Some(NodeId(id));
+            let latest =
+                server.node().comparison().filter(checked_raft::node::Comparison::is_complete);
+            (latest.is_some() || !leads).then_some(latest)
+        })?;
+        (latest.digests.values().filter(is_known).count() == known).then_some(latest)
+    });
+    comparison.differing().into_iter().collect()
+}
+
+#[test]
+fn servers_are_upgraded_one_by_one_without_an_alarm_and_then_take_the_new_command() {
+    let site = Site::of(3);
+    let mut old = site.start_all::<first::Guests>();
+    fill(&old[&1]);
+    block_on(old[&1].query(())).unwrap();
+    block_on(old[&1].snapshot()).unwrap();
+    let mut new = BTreeMap::new();
+    for id in 1..=3 {
+        old.remove(&id);
+        new.insert(id, site.start::<second::Guests>(id));
+        assert_eq!(block_on(new[&id].query(())), Ok(20));
+        let others = old
+            .values()
+            .map(Service::node)
+            .chain(new.values().map(Service::node))
+            .collect::<Vec<_>>();
+        assert_eq!(compare(&new[&1], 1, &others, new.len()), []);
+    }
+    assert_eq!(block_on(new[&2].submit(second::Command::Leave { guest: 0 })), Ok(19));
+}
+
+#[test]
+fn a_server_that_does_not_know_a_command_stops_and_goes_on_when_it_is_upgraded() {
+    let site = Site::of(3);
+    let new = [1, 2].map(|id| site.start::<second::Guests>(id));
+    let old = site.start::<first::Guests>(3);
+    block_on(new[0].submit_as("new", second::Command::Leave { guest: 0 })).unwrap();
+    let end = old.wait().unwrap_err().to_string();
+    assert!(
+        end.contains("unknown variant `Leave`") && end.contains("upgrade this server"),
+        "{end}"
+    );
+    assert_eq!(block_on(site.start::<second::Guests>(3).query(())), Ok(0));
+}
+
+#[test]
+fn a_server_stops_at_the_snapshot_of_a_later_version() {
+    let site = Site::of(1);
+    let new = site.start::<second::Guests>(1);
+    block_on(new.query(())).unwrap();
+    let index = block_on(new.snapshot()).unwrap();
+    wait_for("the compaction", || {
+        block_on(new.node().status()).filter(|it| it.snapshot_index == index)
+    });
+    drop(new);
+    let refusal = Service::<first::Guests>::start(site.config(1)).unwrap_err().to_string();
+    assert!(refusal.contains("the snapshot has version 1, and this program 0"), "{refusal}");
+}
+
+#[test]
+fn a_field_that_a_type_does_not_know_is_not_dropped() {
+    let bytes = encode(&second::Guests::default()).unwrap();
+    let error = decode::<first::Guests>(bytes.as_slice()).unwrap_err().to_string();
+    assert!(error.contains("the field `departures`"), "{error}");
+}
+
+#[test]
+fn a_server_whose_state_differs_raises_an_alarm_and_answers_no_query() {
+    let site = Site::of(3);
+    let right = [1, 2].map(|id| site.start::<first::Guests>(id));
+    let wrong = site.start::<first::Guests<true>>(3);
+    fill(&right[0]);
+    assert_eq!(compare(&right[0], 1, &[right[1].node(), wrong.node()], 3), [NodeId(3)]);
+    block_on(wrong.watch().until(|it| it.differs)).unwrap();
+    assert_eq!(
+        [block_on(wrong.query(())), wrong.query_stale(())],
+        [const { Err(CallError::Differs) }; 2]
+    );
+    assert!(matches!(block_on(wrong.alarms())[..], [(NodeId(3), Alarm::Differs(_)), ..]));
+}
+
+#[test]
+fn states_are_compared_without_a_request() {
+    let site = Site::of(1);
+    let server = site.start::<first::Guests>(1);
+    assert_eq!(server.node().comparison(), None);
+    assert_eq!(wait_for("a comparison", || server.node().comparison()).digests.len(), 1);
+}
