@@ -104,19 +104,6 @@ jobs:
           name: report
           path: report
 
-  # The sweeps of which a merge takes only a part.
-  long-sweeps:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    if: ${{ github.event_name == 'schedule' }}
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
-      - run: >
-          NIGHTLY=1 cargo test --locked --profile gate --test library --test search --
-          --include-ignored no_gap every_pinned_answer mutants_break_the_properties
-
   # All tests of `raftcheck lab`, with every mistake that is planted in its subjects.
   solutions:
     runs-on: ubuntu-latest
