@@ -9,7 +9,7 @@ use std::any::type_name;
 use serde::de::value::Error;
 use serde::ser::{self, Error as _, Serialize, Serializer};
 
-/// The hash of `None`.
+/// The hash of `None` and of `()`, which have the same bytes.
 const NONE: u64 = 0x6e6f_6e65;
 
 pub(crate) fn fingerprint<T: Serialize + ?Sized>(value: &T) -> Result<u64, Error> {
@@ -106,13 +106,15 @@ impl Serializer for Hasher {
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<u64, Error> {
         match fingerprint(value)? {
-            NONE => Err(Error::custom("`Some(None)` would come back as `None`; use an enum")),
+            NONE => Err(Error::custom(
+                "`Some(None)` and `Some(())` would come back as `None`; use an enum",
+            )),
             hash => Ok(mix(NONE, hash)),
         }
     }
 
     fn serialize_unit(self) -> Result<u64, Error> {
-        Ok(0)
+        Ok(NONE)
     }
 
     fn serialize_unit_struct(self, _: &str) -> Result<u64, Error> {

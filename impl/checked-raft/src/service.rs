@@ -12,7 +12,7 @@ use raft_node::{
 };
 
 use crate::config::Config;
-use crate::encoding::{EncodingError, decode, encode};
+use crate::encoding::{EncodingError, decode, decode_known_fields, encode};
 use crate::replicated::Replicated;
 
 /// A server of a replicated service. Every call works at every server, and ends within 5 s unless it says otherwise.
@@ -108,7 +108,7 @@ impl<S: Replicated> Service<S> {
         // In the log, a command that cannot be read would stop every server.
         decode::<S::Command>(bytes.as_slice()).map_err(refused)?;
         let answer = self.0.handle.submit(name, bytes).await?;
-        decode(answer.as_slice()).map_err(|_| CallError::AnswerLost)
+        decode_known_fields(answer.as_slice()).map_err(|_| CallError::AnswerLost)
     }
 
     /// Reads the state of this server, when that reflects every command which was answered before the call. The read is
@@ -185,7 +185,8 @@ impl<S: Replicated> Service<S> {
     }
 
     /// Takes a snapshot now, and returns its last index when it is on the disk, however long that takes. Servers also
-    /// take snapshots by themselves.
+    /// take snapshots by themselves. The log is shortened afterwards, when no follower needs it. A start before that
+    /// still applies the log.
     ///
     /// # Errors
     ///

@@ -11,7 +11,7 @@ use raft_node::{SnapshotView, StateMachine, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::encoding::{decode, encode, encode_with_fingerprint};
+use crate::encoding::{decode, decode_known_fields, encode, encode_with_fingerprint};
 use crate::replicated::Replicated;
 
 /// A state in memory. Every server begins with its `Default`, and applies the same commands in the same order. A
@@ -112,7 +112,7 @@ impl<S: State> StateMachine for InMemory<S> {
             return Err(why.into());
         }
         data.read_to_end(&mut bytes)?;
-        let restored = decode(&bytes)?;
+        let restored = decode_known_fields(&bytes)?;
         *self.state.write().map_err(|_| POISONED)? = restored;
         self.applied = index;
         Ok(())
@@ -138,7 +138,7 @@ impl<S: State> SnapshotView for View<S> {
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         let (bytes, _) = self.encoded.as_ref().map_err(String::as_str)?;
         // The log is removed for this snapshot, so it has to be one that can be restored.
-        decode::<S>(bytes)?;
+        decode_known_fields::<S>(bytes)?;
         out.write_all(&<S as State>::VERSION.to_le_bytes())?;
         Ok(out.write_all(bytes)?)
     }

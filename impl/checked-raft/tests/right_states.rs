@@ -15,6 +15,7 @@ struct Shop {
     bids: BinaryHeap<u128>,
     #[serde(default, skip_serializing_if = "VecDeque::is_empty")]
     visitors: VecDeque<IpAddr>,
+    notes: Vec<serde_json::Value>,
     #[serde(flatten)]
     prices: Prices,
     /// A cache, which queries fill and a snapshot leaves out.
@@ -46,7 +47,7 @@ enum Answer {
     Tags(HashSet<String>),
     Sold(Result<u128, ()>),
     Rate(f64),
-    Seen(Option<()>),
+    Seen(Option<Duration>),
 }
 
 impl State for Shop {
@@ -70,8 +71,9 @@ impl State for Shop {
             Command::Sell => Answer::Sold(self.bids.pop().ok_or(())),
             Command::Rate { rate } => Answer::Rate(std::mem::replace(&mut self.prices.rate, rate)),
             Command::Visit { host, now } => {
+                self.notes.push(serde_json::json!({ "host": host, "name": null }));
                 self.visitors.push_back([10, 0, 0, host].into());
-                Answer::Seen(self.prices.lease.replace(now).map(drop))
+                Answer::Seen(self.prices.lease.replace(now))
             }
         }
     }

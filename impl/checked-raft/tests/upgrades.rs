@@ -162,10 +162,26 @@ fn a_server_stops_at_the_snapshot_of_a_later_version() {
 }
 
 #[test]
-fn a_field_that_a_type_does_not_know_is_not_dropped() {
-    let bytes = encode(&second::Guests::default()).unwrap();
-    let error = decode::<first::Guests>(bytes.as_slice()).unwrap_err().to_string();
-    assert!(error.contains("the field `departures`"), "{error}");
+fn an_old_server_reads_a_command_with_a_new_field_only_while_that_is_left_out() {
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "kind")]
+    enum Old {
+        Arrive { guest: u32 },
+    }
+    #[derive(Serialize)]
+    #[serde(tag = "kind")]
+    enum New {
+        Arrive {
+            guest: u32,
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            room: Option<u32>,
+        },
+    }
+    let read = |room| decode::<Old>(encode(&New::Arrive { guest: 1, room }).unwrap().as_slice());
+    read(None).unwrap();
+    assert!(
+        read(Some(0)).unwrap_err().to_string().contains("a field that this program would drop")
+    );
 }
 
 #[test]

@@ -52,7 +52,7 @@ pub enum Call {
     /// Wait until this server has applied all that was committed before the call. The reply is that
     /// [`Index`](Reply::Index).
     Read,
-    /// Change a member. The reply is [`Done`](Reply::Done).
+    /// Change a member. The reply is [`Done`](Reply::Done). A forced change is not forwarded.
     ChangeMember(MemberChange),
     /// Store a snapshot of all that this server has applied. The reply is the [`Index`](Reply::Index) of the snapshot.
     Snapshot,

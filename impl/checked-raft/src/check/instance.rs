@@ -7,7 +7,7 @@ use raft_testbed::failure::Failure;
 
 use super::folder::Folder;
 use super::step::Checkable;
-use crate::encoding::{decode, encode};
+use crate::encoding::{decode, decode_known_fields, encode};
 
 pub(super) struct Instance<S: Checkable> {
     pub(super) machine: Box<dyn StateMachine>,
@@ -82,9 +82,12 @@ pub(super) fn command_bytes<S: Checkable>(command: &S::Command) -> Result<Bytes,
 /// Returns an answer as `{:?}` shows it.
 pub(super) fn answer_text<S: Checkable>(answer: &Bytes) -> Result<String, Failure> {
     if answer.as_slice().is_empty() {
-        return Err("an answer has no bytes. Does it contain `Some(None)`? Use an enum".into());
+        return Err(
+            "an answer has no bytes. Does it contain `Some(None)` or `Some(())`? Use an enum"
+                .into(),
+        );
     }
-    Ok(format!("{:?}", decode::<S::Answer>(answer.as_slice())?))
+    Ok(format!("{:?}", decode_known_fields::<S::Answer>(answer.as_slice())?))
 }
 
 /// Returns the reply to a query as `{:?}` shows it.

@@ -199,9 +199,9 @@ impl Finding {
     fn new<S: Checkable>(run: &RunOf<S>, mismatch: &Mismatch, stored: &str) -> Finding {
         let (what, advice) = mismatch.cause.words();
         let steps = run.steps.iter().zip(1..).map(|(step, number)| format!("{number:>3}. {step}"));
-        let lines = |lines: Vec<String>| {
-            lines.iter().map(|it| printable_line(it)).collect::<Vec<_>>().join("\n")
-        };
+        let layout = textwrap::Options::new(100).subsequent_indent("        ");
+        let line = |line: &String| textwrap::fill(&printable_line(line), &layout);
+        let lines = |lines: Vec<String>| lines.iter().map(line).collect::<Vec<_>>().join("\n");
         let paragraphs = [
             format!("`{}` {what}.", type_name::<S>()),
             lines(steps.collect()),

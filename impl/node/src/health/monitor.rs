@@ -236,6 +236,22 @@ mod tests {
     }
 
     #[test]
+    fn a_server_whose_reports_end_before_the_word_on_calls_is_sent_none() {
+        let monitor = SharedMonitor::default();
+        let two = monitor.connected(TWO);
+        assert!(!monitor.lock().may_take_calls(TWO), "it may know no reports");
+        two.asks_for_reports();
+        let mut frame = Vec::new();
+        HealthReport { takes_calls: true, ..report(1, 0, 0) }.encode(&mut frame);
+        for (end, takes_calls) in [(frame.len() - 1, false), (frame.len(), true)] {
+            two.receive_report(
+                HealthReport::decode(&frame[crate::protocol::wire::HEADER..end]).unwrap(),
+            );
+            assert_eq!(monitor.lock().may_take_calls(TWO), takes_calls);
+        }
+    }
+
+    #[test]
     fn a_state_may_go_back_at_a_start_and_a_log_may_not() {
         let monitor = SharedMonitor::default();
         for told in [report(1, 0, 40), report(1, 0, 50), report(2, 50, 10)] {

@@ -14,7 +14,7 @@ mod open_call;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raft_core::{Bytes, Index, NodeId, Term};
+use raft_core::{Bytes, Index, NodeId, Term, TermAt};
 
 use crate::call::{Call, CallError, MAX_CALL, MAX_NAME, Name, Reply};
 use crate::membership::{MemberChange, MemberChangeError};
@@ -22,7 +22,7 @@ use crate::protocol::forwarded::{Ask, Forwarded, Outcome, Part};
 use crate::protocol::wire::BATCH_BYTES;
 use crate::replica::Replica;
 use crate::replica::effect::ReplicaEffect;
-use crate::sessions::envelope::{Client, unwrap_answer};
+use crate::sessions::envelope::Client;
 use leader::{CallId, Served};
 use open_call::{Caller, OpenCall, Work};
 
@@ -62,6 +62,9 @@ pub struct Router<T> {
     /// The calls for a snapshot, each with the index that it has to cover.
     snapshots: Vec<(Index, T)>,
     leader: Option<(Term, NodeId)>,
+    /// Whether the commit index has reached a leader's term since the start. A command that names an older one could be
+    /// taken for a late copy.
+    knows_commits: bool,
     served: Served,
     /// The parts for each server, by the session that they concern.
     outbox: BTreeMap<(NodeId, u64), Vec<(u64, Part)>>,
@@ -84,6 +87,7 @@ impl<T> Router<T> {
             read_indexes: BTreeSet::new(),
             snapshots: Vec::new(),
             leader: None,
+            knows_commits: false,
             served: Served::default(),
             outbox: BTreeMap::new(),
             replies: Vec::new(),
@@ -128,17 +132,12 @@ impl<T> Router<T> {
                 self.load.1 + bytes > COMMAND_BYTES || self.last_serial >= self.floor() + WINDOW
             }
             Call::ChangeMember(change) => {
-                // What no leader would do is refused here, and need not fit into a frame.
-                match change.applied_to(&replica.stepper().node().membership) {
-                    Err(error @ MemberChangeError::LongAddress) => {
-                        return Some(CallError::Members(error));
-                    }
-                    _ if change.is_forced() && !replica.leads() => {
-                        let leader = replica.stepper().node().known_leader();
-                        return Some(CallError::Members(MemberChangeError::NotLeader { leader }));
-                    }
-                    _ => false,
+                // It would not fit into a frame.
+                let applied = change.applied_to(&replica.stepper().node().membership);
+                if let Err(error @ MemberChangeError::LongAddress) = applied {
+                    return Some(CallError::Members(error));
                 }
+                false
             }
             Call::Snapshot => self.snapshots.len() >= SNAPSHOT_CALLS,
             Call::Read => false,
@@ -276,7 +275,8 @@ impl<T> Router<T> {
         let Some(call) = self.calls.get_mut(&number) else { return };
         match outcome {
             Outcome::Applied(answer) => {
-                self.close(number, &unwrap_answer(answer).map(Reply::Answer));
+                let reply = call.reply(answer);
+                self.close(number, &reply);
             }
             Outcome::ReadIndex(index) => {
                 replica.apply_without_delay(index);
@@ -292,7 +292,10 @@ impl<T> Router<T> {
                 call.objection = result.err();
                 self.plan(number, now + PAUSE);
             }
-            Outcome::Refused | Outcome::Unknown => self.plan(number, now + PAUSE),
+            Outcome::Refused | Outcome::Unknown => {
+                let pause = call.pause(PAUSE);
+                self.plan(number, now + pause);
+            }
         }
     }
 
@@ -306,6 +309,8 @@ impl<T> Router<T> {
         }
         let node = replica.stepper().node();
         let leader = node.known_leader().map(|leader| (node.current_term, leader));
+        let committed = node.log.term_at(node.commit_index);
+        self.knows_commits |= leader.is_some_and(|(term, _)| committed == TermAt::Present(term));
         if std::mem::replace(&mut self.leader, leader) != leader && leader.is_some() {
             for number in self.calls.keys().copied().collect::<Vec<_>>() {
                 self.plan(number, now);
@@ -338,6 +343,15 @@ impl<T> Router<T> {
         let Some(to) = node.known_leader().or_else(any_founder) else {
             return self.plan(number, now + PAUSE);
         };
+        if to != self.own && call.change().is_some_and(MemberChange::is_forced) {
+            let refusal = MemberChangeError::NotLeader { leader: node.known_leader() };
+            let error =
+                if call.attempts == 0 { CallError::Members(refusal) } else { CallError::Unknown };
+            return self.close(number, &Err(error));
+        }
+        if !self.knows_commits && matches!(call.work, Work::Unsent { .. }) {
+            return self.plan(number, now + PAUSE);
+        }
         let ask = call.attempt(floor, node.commit_index);
         if to == self.own {
             let id = CallId { server: to, session: self.session, number };
@@ -345,8 +359,9 @@ impl<T> Router<T> {
                 self.conclude_own(replica, now, number, outcome);
             }
         } else {
+            let pause = call.pause(replica.timing().election_max);
             self.outbox.entry((to, self.session)).or_default().push((number, Part::Ask(ask)));
-            self.plan(number, now + replica.timing().election_max);
+            self.plan(number, now + pause);
         }
     }
 

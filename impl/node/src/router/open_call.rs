@@ -5,10 +5,13 @@ use std::time::Duration;
 use raft_core::{Bytes, Index};
 
 use super::leader::CallId;
-use crate::call::CallError;
+use crate::call::{CallError, Reply};
 use crate::membership::{MemberChange, MemberChangeError};
 use crate::protocol::forwarded::Ask;
-use crate::sessions::envelope::{Client, Envelope};
+use crate::sessions::envelope::{Client, Envelope, unwrap_answer};
+
+/// How often the pause between two attempts is doubled.
+const DOUBLINGS: u32 = 2;
 
 /// Who waits for a reply.
 #[derive(Debug)]
@@ -45,7 +48,7 @@ pub(super) struct OpenCall<T> {
     /// The attempts that this server has refused itself. A refusal of another server proves nothing, because the
     /// network may have repeated the attempt.
     pub(super) refused: u32,
-    /// Why the leader has put off a change of the members last.
+    /// Why the leader has put off the latest attempt to change the members.
     pub(super) objection: Option<MemberChangeError>,
 }
 
@@ -67,7 +70,7 @@ impl<T> OpenCall<T> {
     /// Counts an attempt, and returns what it asks for. `floor` is the lowest serial number that this server waits
     /// for, and `committed` its commit index.
     pub(super) fn attempt(&mut self, floor: u64, committed: Index) -> Ask {
-        self.attempts += 1;
+        (self.attempts, self.objection) = (self.attempts + 1, None);
         let ask = match &self.work {
             Work::Sent(ask) => return ask.clone(),
             Work::Unsent { client, serial, command } => {
@@ -79,6 +82,22 @@ impl<T> OpenCall<T> {
         };
         self.work = Work::Sent(ask.clone());
         ask
+    }
+
+    /// Returns the pause before the next attempt. It grows, because each one carries the whole command.
+    pub(super) fn pause(&self, first: Duration) -> Duration {
+        first * (1 << self.attempts.saturating_sub(1).min(DOUBLINGS))
+    }
+
+    /// Returns the reply to a command that the state machine has answered.
+    pub(super) fn reply(&self, answer: Bytes) -> Result<Reply, CallError> {
+        match unwrap_answer(answer) {
+            // An earlier attempt may have been applied before the later command.
+            Err(CallError::Overtaken) if self.attempts - self.refused > 1 => {
+                Err(CallError::Unknown)
+            }
+            answer => answer.map(Reply::Answer),
+        }
     }
 
     pub(super) fn is_read(&self) -> bool {
@@ -100,6 +119,25 @@ impl<T> OpenCall<T> {
             }
             _ if self.is_read() || self.attempts == self.refused => CallError::Unavailable,
             _ => CallError::Unknown,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sessions::envelope::{tag, without_answer};
+
+    #[test]
+    fn a_command_that_was_sent_twice_and_then_overtaken_may_have_been_applied() {
+        let mut call = OpenCall::new(
+            Duration::ZERO,
+            Work::Sent(Ask::Command(Bytes::empty())),
+            Caller::Program(()),
+        );
+        for error in [CallError::Overtaken, CallError::Unknown] {
+            call.attempt(0, Index::ZERO);
+            assert_eq!(call.reply(without_answer(tag::OVERTAKEN)), Err(error));
         }
     }
 }

@@ -45,10 +45,10 @@ impl Envelope {
     }
 }
 
-/// An answer travels as it is, unless it begins with this byte, which no value in CBOR does. Then a tag follows.
-const ESCAPE: u8 = 0xff;
+/// An answer travels as it is, unless it begins with this byte, which no value in MessagePack does. Then a tag follows.
+const ESCAPE: u8 = 0xc1;
 
-pub(super) mod tag {
+pub(crate) mod tag {
     pub(crate) const ANSWER: u8 = 0;
     pub(crate) const LOST: u8 = 1;
     pub(crate) const OVERTAKEN: u8 = 2;
@@ -64,7 +64,7 @@ pub(super) fn wrap_answer(answer: Bytes) -> Bytes {
     }
 }
 
-pub(super) fn without_answer(tag: u8) -> Bytes {
+pub(crate) fn without_answer(tag: u8) -> Bytes {
     Bytes::from([ESCAPE, tag].as_slice())
 }
 

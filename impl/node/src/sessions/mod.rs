@@ -25,8 +25,8 @@ use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use envelope::{Envelope, tag, without_answer, wrap_answer};
 use table::{Admission, Table};
 
-/// The number of commands that a cluster remembers, so that it does not apply them again. Each [`Name`](crate::Name)
-/// takes one place until its client has a later command. A command without a name takes one only while it is under way.
+/// The number of [names](crate::Name) that a cluster remembers, so that it does not apply their commands again. A client
+/// with numbers counts once. There is as much room again for the commands without a name that are under way.
 pub const REMEMBERED: usize = 100_000;
 
 /// The bytes of answers that a server remembers. Beyond them, it forgets the oldest.

@@ -30,8 +30,16 @@ struct Session {
     applied: BTreeMap<u64, Index>,
 }
 
+/// Names have room of their own, so that no other command makes the cluster forget one.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Table {
+    of_servers: Room,
+    named: Room,
+}
+
+/// The sessions of one kind of client.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Room {
     sessions: BTreeMap<Client, Session>,
     /// The last use of the latest session that has ended.
     forgotten: Index,
@@ -41,9 +49,31 @@ pub(super) struct Table {
 }
 
 impl Table {
-    /// Decides about the command at an index. While the table has more than `most` commands, the session that was
+    /// Decides about the command at an index. While its room has more than `most` commands, the session that was
     /// used least recently ends. The indexes of the commands that leave the table are added to `released`.
     pub(super) fn admit(
+        &mut self,
+        index: Index,
+        envelope: Envelope,
+        most: usize,
+        released: &mut Vec<Index>,
+    ) -> Admission {
+        let room = match envelope.client {
+            Client::Server(_) => &mut self.of_servers,
+            Client::Named(_) => &mut self.named,
+        };
+        room.admit(index, envelope, most, released)
+    }
+
+    /// Returns the indexes of its commands.
+    pub(super) fn indexes(&self) -> impl Iterator<Item = Index> {
+        let sessions = self.of_servers.sessions.values().chain(self.named.sessions.values());
+        sessions.flat_map(|session| session.applied.values().copied())
+    }
+}
+
+impl Room {
+    fn admit(
         &mut self,
         index: Index,
         Envelope { client, serial, floor, since }: Envelope,
@@ -86,11 +116,6 @@ impl Table {
             self.commands -= session.applied.len();
             released.extend(session.applied.into_values());
         }
-    }
-
-    /// Returns the indexes of its commands.
-    pub(super) fn indexes(&self) -> impl Iterator<Item = Index> {
-        self.sessions.values().flat_map(|session| session.applied.values().copied())
     }
 }
 
@@ -137,6 +162,18 @@ mod tests {
         assert_eq!(log.admit(7, 1, 1, 0), Admission::Forgotten);
         assert_eq!(log.admit(7, 2, 1, 4), Admission::New);
         assert_eq!(log.admit(7, 1, 1, 0), Admission::Forgotten);
+    }
+
+    #[test]
+    fn commands_without_a_name_push_out_no_name() {
+        let client = Client::Named("kept".to_owned());
+        let named = Envelope { client, serial: 0, floor: 0, since: Index::ZERO };
+        let mut log = Log(Table::default(), Index(1), Vec::new());
+        log.0.admit(Index(1), named.clone(), 2, &mut log.2);
+        for client in 0..5 {
+            log.admit(client, 1, 1, log.1.0);
+        }
+        assert_eq!(log.0.admit(Index(7), named, 2, &mut log.2), Admission::Repeated(Index(1)));
     }
 
     #[test]

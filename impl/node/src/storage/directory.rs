@@ -71,7 +71,7 @@ pub trait Directory: Debug + Send + Sync {
         Ok(inside)
     }
 
-    /// Returns the path of a file, for messages to people.
+    /// Returns the path of a file, for messages to people and for libraries that open files themselves.
     fn path(&self, name: &str) -> PathBuf;
 }
 

@@ -138,7 +138,11 @@ fn answered(users: Vec<Thread<u8>>) -> u8 {
 }
 
 fn wait_a_little() {
-    let end = explored::now() + Duration::from_millis(pick(&[0, 1, 3, 10]));
+    wait(pick(&[0, 1, 3, 10]));
+}
+
+fn wait(milliseconds: u64) {
+    let end = explored::now() + Duration::from_millis(milliseconds);
     until(|| (explored::now() >= end).then_some(()));
 }
 
@@ -223,6 +227,8 @@ fn a_node_answers_while_any_call_hangs_and_keeps_its_files_until_that_returns() 
     explore(3, || {
         let server = Server::new();
         let node = server.start();
+        // After a while without work, the standby thread sleeps.
+        wait(pick(&[0, 30]));
         server.witness.notes().trap = Some(any_trap(&[Trouble::Hangs]));
         let users = users(&node.handle);
         let hangs = || server.witness.notes().hangs;
