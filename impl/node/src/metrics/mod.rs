@@ -1,5 +1,14 @@
 //! The metrics of a node. With the feature `metrics`, they go to the recorder that the program has installed.
 
+#![cfg_attr(
+    not(feature = "metrics"),
+    expect(
+        clippy::drop_non_drop,
+        clippy::zero_sized_map_values,
+        reason = "metrics are empty without the feature"
+    )
+)]
+
 #[cfg(feature = "metrics")]
 mod catalog;
 #[cfg(not(feature = "metrics"))]
