@@ -256,13 +256,29 @@ reads = ["core"]
         Plan::read(&repository("")).unwrap_or_else(|failure| panic!("{failure}"))
     }
 
+    /// Returns the crates that the checks of these tiers give to one of these steps of `.ci/check`.
+    fn tested(tiers: &[Tier], steps: &[&str]) -> Vec<String> {
+        let plan = ours();
+        let checks = tiers.iter().flat_map(|tier| plan.of_tier(*tier));
+        let crates = checks.filter_map(|check| {
+            let mut words = check.command.iter().skip_while(|word| *word != ".ci/check").skip(1);
+            steps.contains(&words.next()?.as_str()).then_some(words)
+        });
+        crates.flatten().cloned().sorted().dedup().collect()
+    }
+
+    fn all_crates() -> Vec<String> {
+        Crates::of_workspace(&repository("")).unwrap().names().map(ToString::to_string).collect()
+    }
+
     #[test]
     fn the_tests_of_every_crate_run_before_a_merge() {
-        let plan = ours();
-        let commands = plan.of_tier(Tier::Merge).into_iter().map(|check| &check.command);
-        let tested = commands.filter(|words| words.iter().take(2).eq([".ci/check", "tests"]));
-        let tested = tested.flat_map(|words| &words[2..]).sorted().collect_vec();
-        assert_eq!(tested, Crates::of_workspace(&repository("")).unwrap().names().collect_vec());
+        assert_eq!(tested(&[Tier::Merge], &["tests", "sweeps"]), all_crates());
+    }
+
+    #[test]
+    fn the_sweeps_of_every_crate_run_before_a_merge_or_at_night() {
+        assert_eq!(tested(&[Tier::Merge, Tier::Nightly], &["sweeps"]), all_crates());
     }
 
     #[test]
