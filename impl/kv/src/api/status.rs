@@ -55,7 +55,7 @@ pub struct Alarm {
 }
 
 /// The kind of an [`Alarm`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum AlarmKind {
@@ -75,11 +75,28 @@ pub enum AlarmKind {
     LowSpace,
     /// It applies entries too slowly, and takes no further ones for now.
     Slow,
+    /// A kind of a later release.
+    Other,
     /// Its latest snapshot could not be written. It tries again.
     SnapshotFailed,
-    /// A kind of a later release.
-    #[serde(other)]
-    Other,
+}
+
+// `#[serde(other)]` has to be on the last variant, so each new kind would change the released number of `Other`.
+impl<'de> Deserialize<'de> for AlarmKind {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<AlarmKind, D::Error> {
+        Ok(match String::deserialize(deserializer)?.as_str() {
+            "went_back" => AlarmKind::WentBack,
+            "differs" => AlarmKind::Differs,
+            "not_reached" => AlarmKind::NotReached,
+            "refused" => AlarmKind::Refused,
+            "stranger" => AlarmKind::Stranger,
+            "moved" => AlarmKind::Moved,
+            "low_space" => AlarmKind::LowSpace,
+            "slow" => AlarmKind::Slow,
+            "snapshot_failed" => AlarmKind::SnapshotFailed,
+            _ => AlarmKind::Other,
+        })
+    }
 }
 
 /// A server's view of itself and of its cluster.
@@ -190,4 +207,38 @@ pub enum Replication {
     /// The follower refuses the leader's connections, or the leader refuses the follower's
     /// connections.
     Refused,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::AlarmKind::{self, *};
+
+    const KINDS: [AlarmKind; 10] = [
+        WentBack,
+        Differs,
+        NotReached,
+        Refused,
+        Stranger,
+        Moved,
+        LowSpace,
+        Slow,
+        Other,
+        SnapshotFailed,
+    ];
+
+    #[test]
+    fn the_kinds_of_alarms_keep_their_numbers() {
+        assert!(KINDS.map(|kind| kind as u8).into_iter().eq(0..10));
+    }
+
+    #[test]
+    fn every_kind_of_alarm_is_read_as_it_is_written() {
+        let json = serde_json::to_string(&KINDS).unwrap();
+        assert_eq!(serde_json::from_str::<[AlarmKind; 10]>(&json).unwrap(), KINDS);
+    }
+
+    #[test]
+    fn a_kind_of_a_later_release_is_read_as_other() {
+        assert_eq!(serde_json::from_str::<AlarmKind>("\"on_fire\"").unwrap(), Other);
+    }
 }
