@@ -37,6 +37,7 @@
 
 mod completed_tests;
 mod crash_states;
+mod denied_acknowledgement;
 mod fault_variant;
 pub mod first_start;
 mod former_paths;

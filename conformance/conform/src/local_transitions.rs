@@ -9,6 +9,7 @@ use raft_trace::{Action, ClusterTrace, Settings};
 use raft_view::notation::{action_kind, role_name};
 
 use super::completed_tests::CompletedTests;
+use super::denied_acknowledgement::denies_an_acknowledgement;
 use super::fault_variant::{
     DivergedIn, FaultVariant, ServerUnderTest, is_batch, plainly, stable_hash,
 };
@@ -128,9 +129,14 @@ impl<'a> Trial<'a> {
         let first_way = self.paths.is_first_way(number);
         own.second_ways += u64::from(!first_way);
         let mut has_new_pairs = false;
+        let can_follow =
+            |later: &[Action]| !denies_an_acknowledgement(self.settings, server.id, path, later);
         for next in self.paths.next(step) {
             let batch = is_batch(action, &next);
-            if !batch && first_way || !self.is_new_pair(&hashes, &next) {
+            if !batch && first_way
+                || !can_follow(std::slice::from_ref(&next))
+                || !self.is_new_pair(&hashes, &next)
+            {
                 continue;
             }
             has_new_pairs = true;
@@ -149,7 +155,7 @@ impl<'a> Trial<'a> {
         }
         let longest = 2 + stable_hash((action, number)) % (LONGEST - 1);
         let run = self.paths.run(self.settings, step, usize::try_from(longest).unwrap_or(2));
-        if run.len() > 1 {
+        if run.len() > 1 && can_follow(&run) {
             let actions: Vec<&Action> = std::iter::once(action).chain(&run).collect();
             let outcome = together(server, at_state()?, before, &actions, own);
             own.longer += 1;
