@@ -34,6 +34,7 @@ pub use raft_view::verdict::Verdict;
 pub use bounds::{ANY, Bounds, Members, Recovery};
 pub use check::{CheckError, check, check_with};
 pub use interface::driver::{About, Answer, Connection, Driver, DriverError, Request, Start};
+pub use interface::host::{HostInput, HostOutput, Offers, Timing};
 pub use interface::in_process::{Raft, Server};
 pub use interface::input::Input;
 pub use interface::output::{Broken, Output, ReadAnswer, Sent};

@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 use crate::bounds::Bounds;
 use crate::check::{CheckError, check_with};
 use crate::interface::driver::{About, Answer, Connection, Driver, DriverError, Request};
+use crate::interface::host::{HostOutput, Offers};
 use crate::interface::wire::{AnswerLine, Greeting, VERSION};
 use crate::report::{Obstacle, Report};
 use crate::search::Options;
@@ -103,7 +104,10 @@ impl<'p> Launcher<'p> {
         let mut process =
             process.map_err(|it| it.into_driver_error(None, &StderrTail::default()))?;
         match self.await_greeting(&mut process).and_then(|()| greeting(process.line())) {
-            Ok(greeting) => Ok(Link { launcher: self, process, greeting, starts: 0, runs: true }),
+            Ok(greeting) => {
+                let host = HostOutput::default();
+                Ok(Link { launcher: self, process, greeting, starts: 0, runs: true, host })
+            }
             Err(error) => Err(error.into_driver_error(None, &process.kill())),
         }
     }
@@ -146,6 +150,8 @@ struct Link<'p> {
     /// The number of servers that the process has started.
     starts: u64,
     runs: bool,
+    /// What the host has shown with the last answer.
+    host: HostOutput,
 }
 
 impl Connection for Link<'_> {
@@ -155,6 +161,14 @@ impl Connection for Link<'_> {
 
     fn needs_order(&self) -> bool {
         self.greeting.ordered
+    }
+
+    fn offers(&self) -> Offers {
+        self.greeting.host.clone()
+    }
+
+    fn host_output(&mut self) -> HostOutput {
+        std::mem::take(&mut self.host)
     }
 
     fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {
@@ -186,7 +200,9 @@ impl Link<'_> {
         line.push(b'\n');
         let read = process.write(&line, timeout).and_then(|()| process.read(timeout));
         read.map_err(|no_line| explain(no_line, process, timeout))?;
-        let answer = parse::<AnswerLine>(process.line())?.answer();
+        let mut answer = parse::<AnswerLine>(process.line())?;
+        self.host = std::mem::take(&mut answer.host);
+        let answer = answer.answer();
         match process.surplus() {
             [] => answer.ok_or_else(|| ProtocolError::lacks(process.line(), "`view` or `panic`")),
             surplus => Err(ProtocolError::Surplus(quote(surplus, 0))),

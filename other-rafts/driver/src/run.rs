@@ -1,6 +1,7 @@
 //! A run of real servers, from their first starts on.
 
 use itertools::Itertools as _;
+use raft_support::printable::printable_line;
 use raft_view::properties::{Property, PropertySet};
 use serde::{Deserialize, Serialize};
 
@@ -122,6 +123,9 @@ impl RunStep {
 
 /// Describes the input of a server as raft-view describes an action.
 pub fn describe(server: u64, input: &Input, message: Option<&Sent>) -> String {
+    if let Some(input) = input.of_host() {
+        return format!("n{server} {}", printable_line(&input.to_string()));
+    }
     let message = message.map(Sent::line).unwrap_or_default();
     let what = match input {
         Input::Receive { from, .. } => &format!("<- n{from} {message}"),

@@ -5,6 +5,7 @@ use std::fmt;
 use raft_support::printable::printable;
 use serde::{Deserialize, Serialize};
 
+use crate::interface::host::{HostOutput, Offers, on_the_wire};
 use crate::interface::input::Input;
 use crate::interface::output::Output;
 use crate::interface::view::View;
@@ -27,6 +28,16 @@ pub trait Connection: Send {
     /// Returns whether the Raft [needs an ordered network](crate::Raft::needs_order).
     fn needs_order(&self) -> bool {
         false
+    }
+
+    /// Returns what the driver offers of its host.
+    fn offers(&self) -> Offers {
+        Offers::default()
+    }
+
+    /// Takes what the host has shown with the last answer.
+    fn host_output(&mut self) -> HostOutput {
+        HostOutput::default()
     }
 
     /// Gives inputs to the server. The first request starts one, and so does the request after a panic.
@@ -54,6 +65,7 @@ pub struct Request {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<Start>,
     /// The inputs for the server, in order.
+    #[serde(with = "on_the_wire")]
     pub inputs: Vec<std::sync::Arc<Input>>,
 }
 
@@ -62,7 +74,7 @@ pub struct Request {
 pub struct Start {
     /// The server, from 1 on.
     pub id: u64,
-    /// All servers of the cluster. All of them vote.
+    /// The founders of the cluster. All of them vote. A server that [joins](Offers::joining) is not among them.
     pub servers: Vec<u64>,
 }
 

@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, Location, catch_unwind};
 use std::sync::Once;
 
 use crate::interface::driver::{About, Answer, Connection, Driver, DriverError, Request, Start};
+use crate::interface::host::{HostInput, HostOutput, Offers};
 use crate::interface::input::Input;
 use crate::interface::output::Output;
 use crate::interface::view::View;
@@ -28,6 +29,11 @@ pub trait Raft {
     fn needs_order(&self) -> bool {
         false
     }
+
+    /// Returns what its servers offer of their host. A hunt then uses [`Server::host_input`] and [`Server::host_output`].
+    fn offers(&self) -> Offers {
+        Offers::default()
+    }
 }
 
 /// A server that does nothing by itself: no clock, random number or thread decides what it does.
@@ -37,6 +43,14 @@ pub trait Server {
 
     /// Returns everything that decides what the server does later.
     fn view(&self) -> View;
+
+    /// Takes an input of the host, like any [other](Server::input). It gets only those that its Raft [offers](Raft::offers).
+    fn host_input(&mut self, _input: &HostInput, _out: &mut Output) {}
+
+    /// Returns what the host shows now. It is called once after the start, and once after each input of either kind.
+    fn host_output(&mut self) -> HostOutput {
+        HostOutput::default()
+    }
 }
 
 impl<R: Raft<Server: Send> + Sync> Driver for R {
@@ -49,24 +63,30 @@ impl<R: Raft<Server: Send> + Sync> Driver for R {
 pub(crate) struct InProcess<'r, R: Raft> {
     raft: &'r R,
     server: Option<R::Server>,
+    /// What the host of that server has shown last.
+    pub(crate) host: HostOutput,
 }
 
 impl<'r, R: Raft> InProcess<'r, R> {
     pub(crate) fn new(raft: &'r R) -> InProcess<'r, R> {
-        InProcess { raft, server: None }
+        InProcess { raft, server: None, host: HostOutput::default() }
     }
 
     pub(crate) fn answer(&mut self, request: &Request) -> Result<Answer, DriverError> {
         let answer = caught(|| {
             if let Some(Start { id, servers }) = &request.start {
                 drop(self.server.take());
-                self.server = Some(self.raft.start(*id, servers));
+                self.host = self.server.insert(self.raft.start(*id, servers)).host_output();
             }
             let server = self.server.as_mut()?;
             let mut out = Output::default();
             for input in &request.inputs {
                 out = Output::default();
-                server.input(input, &mut out);
+                match input.of_host() {
+                    Some(input) => server.host_input(&input, &mut out),
+                    None => server.input(input, &mut out),
+                }
+                self.host = server.host_output();
             }
             Some(Answer::Done(out, Box::new(server.view())))
         });
@@ -85,6 +105,14 @@ impl<R: Raft<Server: Send> + Sync> Connection for InProcess<'_, R> {
 
     fn needs_order(&self) -> bool {
         self.raft.needs_order()
+    }
+
+    fn offers(&self) -> Offers {
+        self.raft.offers()
+    }
+
+    fn host_output(&mut self) -> HostOutput {
+        std::mem::take(&mut self.host)
     }
 
     fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {

@@ -2,6 +2,7 @@
 
 pub(crate) mod common_view;
 pub(crate) mod driver;
+pub(crate) mod host;
 pub(crate) mod in_process;
 pub(crate) mod input;
 pub(crate) mod output;

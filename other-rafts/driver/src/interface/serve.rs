@@ -16,12 +16,12 @@ use crate::interface::wire::{AnswerLine, Greeting, VERSION};
 /// If a line is not a request, or an answer cannot be written.
 pub fn serve(raft: &impl Raft) -> io::Result<()> {
     let About { name, limits } = raft.about();
-    let ordered = raft.needs_order();
-    say(&Greeting { protocol: VERSION, name, limits, ordered, ..Greeting::default() })?;
+    let (ordered, host) = (raft.needs_order(), raft.offers());
+    say(&Greeting { protocol: VERSION, name, limits, ordered, host, ..Greeting::default() })?;
     let mut servers = InProcess::new(raft);
     for line in io::stdin().lines() {
         let answer = servers.answer(&serde_json::from_str(&line?)?).map_err(io::Error::other)?;
-        say(&AnswerLine::new(answer))?;
+        say(&AnswerLine::new(answer, std::mem::take(&mut servers.host)))?;
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use raft_view::properties::Property;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::interface::driver::Answer;
+use crate::interface::host::{HostOutput, Offers};
 use crate::interface::output::{Broken, Output, ReadAnswer, Sent};
 use crate::interface::view::{
     Call, Entry, Follower, Position, Role, View, as_optional_text, as_texts, is_default,
@@ -30,6 +31,8 @@ pub(crate) struct Greeting {
     /// Whether the Raft needs connections that keep the order of messages.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) ordered: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) host: Offers,
 }
 
 /// Every other line. It repeats the fields of [`Output`], because serde would copy all that it flattens.
@@ -49,14 +52,16 @@ pub(crate) struct AnswerLine {
     broken: Option<Broken>,
     #[serde(skip_serializing_if = "Option::is_none")]
     panic: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) host: HostOutput,
 }
 
 impl AnswerLine {
-    pub(crate) fn new(answer: Answer) -> AnswerLine {
+    pub(crate) fn new(answer: Answer, host: HostOutput) -> AnswerLine {
         match answer {
             Answer::Done(Output { sent, writes, reads, refused_reads, broken }, view) => {
                 let (view, panic) = (Some(view), None);
-                AnswerLine { view, sent, writes, reads, refused_reads, broken, panic }
+                AnswerLine { view, sent, writes, reads, refused_reads, broken, panic, host }
             }
             Answer::Panicked(text) => AnswerLine { panic: Some(text), ..AnswerLine::default() },
         }
@@ -64,7 +69,7 @@ impl AnswerLine {
 
     /// Returns the answer; none if the line has neither a view nor a panic.
     pub(crate) fn answer(self) -> Option<Answer> {
-        let AnswerLine { view, sent, writes, reads, refused_reads, broken, panic } = self;
+        let AnswerLine { view, sent, writes, reads, refused_reads, broken, panic, .. } = self;
         let output = Output { sent, writes, reads, refused_reads, broken };
         panic.map(Answer::Panicked).or_else(|| Some(Answer::Done(output, view?)))
     }
