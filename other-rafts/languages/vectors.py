@@ -27,13 +27,23 @@ def plain(value: Any) -> Any:
 def agrees(answer: Any, expected: Any) -> bool:
     if "panic" in expected:
         return list(answer) == ["panic"] and expected["panic"] in answer["panic"]
-    return bool(plain(answer) == plain(expected))
+    return bool(plain(answer) == plain(expected)) and ("host" in answer) == ("host" in expected)
 
 
-def mistakes(command: list[str]) -> list[str]:
-    lines = pathlib.Path(__file__).with_name("vectors.txt").read_text(encoding="utf-8").splitlines()
-    requests = "".join(line[2:] + "\n" for line in lines if line.startswith(">"))
-    vectors = [(number, json.loads(line[2:])) for number, line in enumerate(lines, 1) if line.startswith("<")]
+def processes(command: list[str]) -> list[tuple[list[str], dict[int, str]]]:
+    """Returns the command of each process, and its lines by their numbers."""
+    text = pathlib.Path(__file__).with_name("vectors.txt").read_text(encoding="utf-8")
+    found: list[tuple[list[str], dict[int, str]]] = [(command, {})]
+    for number, line in enumerate(text.splitlines(), 1):
+        if line.startswith("$"):
+            found.append((command + line.split()[1:], {}))
+        found[-1][1][number] = line
+    return found
+
+
+def mistakes(command: list[str], lines: dict[int, str]) -> list[str]:
+    requests = "".join(line[2:] + "\n" for line in lines.values() if line.startswith(">"))
+    vectors = [(number, json.loads(line[2:])) for number, line in lines.items() if line.startswith("<")]
     probe = subprocess.run(command, input=requests, capture_output=True, encoding="utf-8", timeout=60, check=False)
     answers = [json.loads(line) for line in probe.stdout.split("\n")[:-1]]
     if probe.returncode != 0 or len(answers) != len(vectors):
@@ -48,4 +58,6 @@ def mistakes(command: list[str]) -> list[str]:
 
 
 if __name__ == "__main__":
-    sys.exit(__doc__ if len(sys.argv) < 2 else "\n".join(mistakes(sys.argv[1:])) or None)
+    if len(sys.argv) < 2:
+        sys.exit(__doc__)
+    sys.exit("\n".join(it for process in processes(sys.argv[1:]) for it in mistakes(*process)) or None)

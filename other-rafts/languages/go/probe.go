@@ -3,6 +3,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 
@@ -13,13 +14,34 @@ type probe struct {
 	host   *rd.Host
 	seen   []string
 	isFull bool
+	timer  uint64
+	alarm  func()
 }
 
 func start(host *rd.Host) rd.Server {
-	if rd.Load[string](host, "b") == "greet" {
-		host.Send(rd.Sent{To: 1, Message: "back"})
+	verb := "start"
+	if host.IsJoiner() {
+		verb = "join"
 	}
-	return &probe{host: host, seen: []string{fmt.Sprintf("start %d of %d", host.ID, len(host.Servers))}}
+	p := &probe{host: host, seen: []string{fmt.Sprintf("%s %d of %d", verb, host.ID, len(host.Servers))}}
+	switch rd.Load[string](host, "b") {
+	case "greet":
+		p.obey(1, "send 1 back")
+	case "load":
+		p.obey(1, "job write 0 try load send 1 loaded")
+	}
+	return p
+}
+
+func (p *probe) Timer() uint64 { return p.timer }
+
+func (p *probe) Wait(ms uint64) {
+	p.seen = append(p.seen, fmt.Sprint("wait ", ms))
+	if p.timer > 0 {
+		if p.timer -= ms; p.timer == 0 {
+			p.alarm()
+		}
+	}
 }
 
 func (p *probe) Step(in rd.Input) {
@@ -45,7 +67,24 @@ func (p *probe) Step(in rd.Input) {
 func (p *probe) obey(from uint64, order string) {
 	words := strings.Split(order, " ")
 	number := func(place int) uint64 { return rd.Must(strconv.ParseUint(words[place], 10, 64)) }
+	rest := func(place int) func() { return func() { p.obey(from, strings.Join(words[place:], " ")) } }
 	switch words[0] {
+	case "job":
+		p.host.Job(words[1]+" "+words[2], rest(3))
+	case "anyjob":
+		p.host.JobInAnyOrder(words[1]+" "+words[2], rest(3))
+	case "try":
+		if !p.host.Fails(words[1]) {
+			rest(2)()
+		}
+	case "timer":
+		p.timer, p.alarm = number(1), rest(2)
+	case "done":
+		p.host.Done(words[1])
+	case "refused":
+		p.host.Refused(words[1])
+	case "unknown":
+		p.host.Unknown(words[1])
 	case "store":
 		p.host.Store(words[1], words[2])
 	case "send":
@@ -85,5 +124,12 @@ func (p *probe) View() rd.View {
 }
 
 func main() {
-	rd.Serve(rd.Driver{Name: "probe", Limits: []string{"a limit"}, Start: start}.Ordered())
+	driver := rd.Driver{Name: "probe", Limits: []string{"a limit"}, Start: start}
+	if drift := 10; len(os.Args) > 1 {
+		driver.Offers = rd.Offers{
+			Jobs: []string{"write", "apply"}, Errors: true, Joining: true, Outcomes: true, Retries: true, AnyServer: true,
+			Clock: rd.Timing{ElectionTimeout: 300, Drift: &drift, Recovery: 20}, Threads: true,
+		}
+	}
+	rd.Serve(driver.Ordered())
 }

@@ -31,6 +31,12 @@ func TestMain(m *testing.M) {
 	case "two calls":
 		driver.OpenCalls = 2
 		rd.ServeInBubble(driver)
+	case "clock":
+		driver.Offers.Clock.ElectionTimeout = 300
+		rd.ServeInBubble(driver)
+	case "clock without time":
+		driver.Offers.Clock.ElectionTimeout = 300
+		rd.Serve(driver)
 	case "bubble":
 		rd.ServeInBubble(driver)
 	}
@@ -98,6 +104,14 @@ func (p *puppet) obey(verb, word string) {
 		began := time.Now()
 		sent := p.host.PassTime(time.Hour, func() bool { return p.host.Sends() > 0 })
 		p.see(sent, time.Since(began), ticks)
+	case "await":
+		go func() {
+			p.host.AwaitJob("write " + word)
+			p.see(word)
+		}()
+	case "alarm":
+		began := time.Now()
+		time.AfterFunc(20*time.Millisecond, func() { p.host.Job("write", func() { p.see(time.Since(began)) }) })
 	case "lock":
 		go p.callWithLock()
 	case "block":
@@ -203,6 +217,20 @@ func TestACrashKeepsAPrefixOfTheWrites(t *testing.T) {
 
 func TestOnlyTheDiskSurvivesACrash(t *testing.T) {
 	expect(t, "bubble", first("see a, store x1, insist q", restart, "load x"), `["1"],"disk":"{\"x\":\"1\"}"}}`)
+}
+
+func TestAGoroutineWaitsForItsJobOnlyIfThatIsHeld(t *testing.T) {
+	const hold = `{"input":"hold","kind":"write"}`
+	expect(t, "bubble", first("await a"), `"commands":["a"]`)
+	expect(t, "bubble", first(hold, "await a", "await b", `{"input":"finish","job":"write a"}`), `["a"]`, `["write b"]`)
+	expect(t, "bubble", first(hold, "await a", "await b", `{"input":"release"}`), `"commands":["a","b"]`)
+}
+
+func TestAWaitRunsTheTimersOfABubbleAndTheirJobs(t *testing.T) {
+	const wait = `{"input":"wait","ms":15}`
+	expect(t, "clock", first("see a, alarm", wait), `"commands":["a"]`, `"host":{"timer":15}`)
+	expect(t, "clock", first("alarm", wait, wait), `"commands":["20ms"]`)
+	expect(t, "clock without time", first(), "Offers.Clock needs ServeInBubble")
 }
 
 func TestPrintsStayOffThePipe(t *testing.T) {
