@@ -1,11 +1,13 @@
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.IntFunction;
 import java.util.stream.Collectors;
+import raftdriver.Clocked;
 import raftdriver.Host;
 import raftdriver.Members;
+import raftdriver.Offers;
 import raftdriver.RaftDriver;
-import raftdriver.Server;
 import raftdriver.View;
 
 /** The driver of ../vectors.txt. */
@@ -14,42 +16,86 @@ public final class Probe {
 
     /** Serves the vectors. */
     public static void main(String[] arguments) throws IOException {
-        new RaftDriver("probe").limit("a limit").ordered().serve(Obedient::new);
+        Offers offers = new Offers();
+        if (arguments.length > 0) {
+            offers.jobs("write", "apply").errors().joining().outcomes().retries().anyServer().threads();
+            offers.clock(300).drift(10).recovery(20);
+        }
+        new RaftDriver("probe").limit("a limit").ordered().offers(offers).serve(Obedient::new);
     }
 
     /** A server that takes messages for orders. */
-    private static final class Obedient implements Server {
+    private static final class Obedient implements Clocked {
         private final Host host;
         private final List<String> seen = new ArrayList<>();
         private boolean isFull;
+        private long timer;
+        private Runnable alarm;
 
         Obedient(Host host) {
             this.host = host;
-            seen.add("start " + host.id() + " of " + host.servers().size());
+            seen.add((host.isJoiner() ? "join " : "start ") + host.id() + " of " + host.servers().size());
             if (host.disk().load("b", "").equals("greet")) {
-                host.send(1, "back");
+                obey(1, "send 1 back");
+            } else if (host.disk().load("b", "").equals("load")) {
+                obey(1, "job write 0 try load send 1 loaded");
             }
         }
 
         @Override
         public void receive(int from, String message) {
             for (String order : message.split(";")) {
-                String[] words = order.split(" ");
-                switch (words[0]) {
-                    case "store" -> host.disk().store(words[1], words[2]);
-                    case "send" -> host.send(Integer.parseInt(words[1]), words[2]);
-                    case "answer" -> host.reply(from, message, words[1]).term(7).text("in words");
-                    case "read" -> host.answerRead(Long.parseLong(words[1]), Long.parseLong(words[2]));
-                    case "refuse" -> host.refuseRead(Long.parseLong(words[1]));
-                    case "broken" -> host.broken(words[1], words[2]);
-                    case "print" -> System.out.println(words[1]);
-                    case "panic" -> throw new IllegalStateException(words[1]);
-                    case "full" -> isFull = true;
-                    default -> {
-                        assert !order.equals("assert");
+                obey(from, order);
+            }
+        }
+
+        private void obey(int from, String order) {
+            String[] words = order.split(" ");
+            IntFunction<Runnable> rest = place -> () -> obey(from, order.split(" ", place + 1)[place]);
+            switch (words[0]) {
+                case "job" -> host.job(words[1] + " " + words[2], rest.apply(3));
+                case "anyjob" -> host.jobInAnyOrder(words[1] + " " + words[2], rest.apply(3));
+                case "try" -> {
+                    if (!host.fails(words[1])) {
+                        rest.apply(2).run();
                     }
                 }
+                case "timer" -> {
+                    timer = Long.parseLong(words[1]);
+                    alarm = rest.apply(2);
+                }
+                case "done" -> host.done(words[1]);
+                case "refused" -> host.refused(words[1]);
+                case "unknown" -> host.unknown(words[1]);
+                case "store" -> host.disk().store(words[1], words[2]);
+                case "send" -> host.send(Integer.parseInt(words[1]), words[2]);
+                case "answer" -> host.reply(from, order, words[1]).term(7).text("in words");
+                case "read" -> host.answerRead(Long.parseLong(words[1]), Long.parseLong(words[2]));
+                case "refuse" -> host.refuseRead(Long.parseLong(words[1]));
+                case "broken" -> host.broken(words[1], words[2]);
+                case "print" -> System.out.println(words[1]);
+                case "panic" -> throw new IllegalStateException(words[1]);
+                case "full" -> isFull = true;
+                default -> {
+                    assert !order.equals("assert");
+                }
             }
+        }
+
+        @Override
+        public void waitFor(long ms) {
+            seen.add("wait " + ms);
+            if (timer > 0) {
+                timer -= ms;
+                if (timer == 0) {
+                    alarm.run();
+                }
+            }
+        }
+
+        @Override
+        public long timer() {
+            return timer;
         }
 
         @Override

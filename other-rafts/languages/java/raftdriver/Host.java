@@ -3,10 +3,12 @@ package raftdriver;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 
 /** The network, the disk, the time and the clients of a server, from one start to the next crash. */
@@ -31,6 +33,8 @@ public final class Host {
     private final List<Sent> sent = new ArrayList<>();
     private final List<Object> reads = new ArrayList<>();
     private final List<Long> refusedReads = new ArrayList<>();
+    private final Map<String, List<String>> noted = new LinkedHashMap<>(); // Fallible operations, and outcomes.
+    private String failing;
     private Object broken;
     private boolean replaying;
 
@@ -46,9 +50,14 @@ public final class Host {
         return id;
     }
 
-    /** Returns all servers of the cluster, this one too. */
+    /** Returns the founders of the cluster. This server is among them unless it is a joiner. */
     public List<Integer> servers() {
         return servers;
+    }
+
+    /** Tells whether the server is no founder: it began outside the cluster, and waits to be added. */
+    public boolean isJoiner() {
+        return !servers.contains(id);
     }
 
     /** Returns what survives a crash. */
@@ -128,6 +137,55 @@ public final class Host {
         refusedReads.add(read);
     }
 
+    /**
+     * Begins work in the background, such as {@code "write 3..4"}. The first word is its kind; see {@link Offers#jobs}.
+     *
+     * <p>The work runs when the job ends: after the present step, or later if a hunt holds the kind. Jobs of one kind
+     * end in order, and a crash drops them. A task of {@link #blockingExecutor} can wait for the future.
+     */
+    public CompletableFuture<Void> job(String name, Runnable work) {
+        return begin(name, false, work);
+    }
+
+    /** Is {@link #job} for work that may end before or after any other of its kind. */
+    public CompletableFuture<Void> jobInAnyOrder(String name, Runnable work) {
+        return begin(name, true, work);
+    }
+
+    private CompletableFuture<Void> begin(String name, boolean anyOrder, Runnable work) {
+        Task<Void> task = new Task<>(time, work, Executors.callable(work, null));
+        time.jobs.add(name, anyOrder, task);
+        return task;
+    }
+
+    /** Notes an operation that can fail, such as {@code "write"}, and tells whether it fails now. */
+    public synchronized boolean fails(String operation) {
+        if (noted.getOrDefault("fallible", List.of()).contains(operation)) {
+            return false;
+        }
+        note("fallible", operation);
+        return operation.equals(failing);
+    }
+
+    /** Tells the client of a proposal that its command has taken effect. */
+    public void done(String command) {
+        note("done", command);
+    }
+
+    /** Tells it that the proposal has no effect, and never will. */
+    public void refused(String command) {
+        note("refused", command);
+    }
+
+    /** Tells it that nothing is certain. */
+    public void unknown(String command) {
+        note("unknown", command);
+    }
+
+    private synchronized void note(String list, String text) {
+        noted.computeIfAbsent(list, any -> new ArrayList<>()).add(text);
+    }
+
     /** Reports that a check of your own is broken. A hunt lists it under its name. The first of an input counts. */
     public void broken(String check, String text) {
         if (broken == null) {
@@ -140,8 +198,11 @@ public final class Host {
         time.fail(failure);
     }
 
-    void beginInput(boolean replaying) {
+    /** Forgets what the last input did. The operation that fails in the new one may be null. */
+    synchronized void beginInput(boolean replaying, String failing) {
         this.replaying = replaying;
+        this.failing = failing;
+        noted.clear();
         sent.clear();
         reads.clear();
         refusedReads.clear();
@@ -163,7 +224,15 @@ public final class Host {
         calls.removeIf(call -> call.answer().isDone());
     }
 
-    Map<String, Object> answer(View view) {
+    /** Returns the operations and outcomes of the present input, as far as they are offered. */
+    synchronized Map<String, Object> noted(Offers offers) {
+        Map<String, Object> offered = new LinkedHashMap<>(noted);
+        offered.keySet().removeIf(list -> !offers.has(list.equals("fallible") ? "errors" : "outcomes"));
+        return offered;
+    }
+
+    /** Returns a view with the disk and the open calls. */
+    Map<String, Object> shown(View view) {
         Map<String, Object> shown = view.json();
         shown.putIfAbsent("disk", disk.records());
         if (!calls.isEmpty()) {
@@ -174,9 +243,13 @@ public final class Host {
                     .distinct()
                     .toList());
         }
+        return shown;
+    }
+
+    Map<String, Object> answer(View view) {
         // A Raft may go through its peers in the order of a hash map, which differs between processes.
         sent.sort(Sent.BY_CONNECTION);
-        return Json.object("view", shown, "sent", sent.stream().map(Sent::json).toList(), "writes", disk.writes(),
-                "reads", reads, "refused_reads", refusedReads, "broken", broken);
+        return Json.object("view", shown(view), "sent", sent.stream().map(Sent::json).toList(),
+                "writes", disk.writes(), "reads", reads, "refused_reads", refusedReads, "broken", broken);
     }
 }

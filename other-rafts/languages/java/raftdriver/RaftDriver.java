@@ -24,6 +24,7 @@ public final class RaftDriver {
 
     private final String name;
     private final List<String> limits = new ArrayList<>();
+    private Offers offers = new Offers();
     private boolean ordered;
     private Integer mostStarts;
     private Pattern fatalOutput;
@@ -43,6 +44,12 @@ public final class RaftDriver {
     /** Asks for connections like those of TCP, which keep the order and end with {@link Server#disconnect}. */
     public RaftDriver ordered() {
         ordered = true;
+        return this;
+    }
+
+    /** Says what a hunt may do to the host: hold jobs, let operations fail, add servers, let time pass. */
+    public RaftDriver offers(Offers offers) {
+        this.offers = offers;
         return this;
     }
 
@@ -76,7 +83,7 @@ public final class RaftDriver {
      * <p>From now on {@code System.out} goes to standard error, and classes are initialized with assertions on.
      */
     public void serve(Start start) throws IOException {
-        Session session = new Session(start);
+        Session session = new Session(start, offers);
         if (fatalOutput != null) {
             System.setErr(new PrintStream(new OutputWatch(System.err, fatalOutput, session::fail), true, UTF_8));
         }
@@ -91,7 +98,7 @@ public final class RaftDriver {
         });
         OutputStream pipe = new FileOutputStream(FileDescriptor.out);
         write(pipe, Json.object("protocol", 1, "name", name, "limits", limits, "ordered", ordered,
-                "most_starts", mostStarts, "exit_is_panic", true));
+                "most_starts", mostStarts, "exit_is_panic", true, "host", offers.json()));
         BufferedReader requests = new BufferedReader(new InputStreamReader(System.in, UTF_8), 1 << 16);
         for (String line = requests.readLine(); line != null; line = requests.readLine()) {
             write(pipe, session.answer(Json.parse(line)));

@@ -24,6 +24,7 @@ public final class VirtualTime extends Clock {
     private final TreeSet<Task<?>> tasks = new TreeSet<>();
     private final List<Promise<?>> promises = new ArrayList<>();
     private final Turns turns = new Turns();
+    final Jobs jobs = new Jobs();
     private final AtomicReference<Throwable> failure = new AtomicReference<>();
     private long now; // The nanoseconds for which timers have run.
     private long skipped;
@@ -103,7 +104,7 @@ public final class VirtualTime extends Clock {
         return false;
     }
 
-    /** Runs tasks until none can go on without time or an input. The host does so after each input. */
+    /** Runs tasks and jobs until none can go on without time or an input. The host does so after each input. */
     public void rest() {
         runUntil(() -> false);
     }
@@ -126,7 +127,7 @@ public final class VirtualTime extends Clock {
     private void runUntil(BooleanSupplier until) {
         checkThread();
         for (int i = 0; i < MOST_TASKS; i++) {
-            if (failure() != null || until.getAsBoolean() || !(turns.resumeOne() || runOne())) {
+            if (failure() != null || until.getAsBoolean() || !(turns.resumeOne() || runOne() || jobs.runOne())) {
                 return;
             }
         }
@@ -161,6 +162,11 @@ public final class VirtualTime extends Clock {
 
     List<Task<?>> tasks() {
         return List.copyOf(tasks);
+    }
+
+    /** Returns the time until the next task in whole ms, rounded up, or 0 if there is none. */
+    long timer() {
+        return tasks.isEmpty() ? 0 : Math.max(1, (timeLeft(tasks.first()) + 999_999) / 1_000_000);
     }
 
     long timeLeft(Task<?> task) {

@@ -8,6 +8,7 @@ import java.io.PrintStream;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.logging.Level;
 import java.util.logging.LogManager;
@@ -21,6 +22,10 @@ final class SessionTest {
 
     /** Returns the answer of a server that does something at a heartbeat, and then gets more inputs. */
     private static String answer(Consumer<Host> heartbeat, String inputs) {
+        return answer(new Offers(), heartbeat, inputs);
+    }
+
+    private static String answer(Offers offers, Consumer<Host> heartbeat, String inputs) {
         Session session = new Session(host -> new Server() {
             @Override
             public void heartbeat() {
@@ -31,7 +36,7 @@ final class SessionTest {
             public View view() {
                 return new View();
             }
-        });
+        }, offers);
         String request = "{'start':{'id':1,'servers':[1,2,3]},'inputs':[{'input':'heartbeat'}" + inputs + "]}";
         StringBuilder answer = new StringBuilder();
         Json.write(session.answer(Json.parse(request.replace('\'', '"'))), answer);
@@ -114,10 +119,33 @@ final class SessionTest {
         Session session = new Session(host -> {
             host.send(2, "pre-vote?");
             return View::new;
-        });
+        }, new Offers());
         String start = "{\"start\":{\"id\":1,\"servers\":[1,2]},\"inputs\":[]}";
         equal(false, session.answer(Json.parse(start)).toString().contains("pre-vote?"));
         contains("pre-vote?", session.answer(Json.parse("{\"inputs\":[{\"input\":\"restart\"}]}")));
+    }
+
+    void aWaitRunsTheTimersOfExecutorsAndTheirJobs() {
+        Offers clock = new Offers().clock(300);
+        Consumer<Host> timers = host -> host.executor().scheduleAtFixedRate(
+                () -> host.job("write", () -> host.send(2, "at " + host.time().nanos() / 1000)),
+                20_500, 30_000, TimeUnit.MICROSECONDS);
+        contains("'host':{'timer':21}", answer(clock, timers, ""));
+        String later = answer(clock, timers, ",{'input':'wait','ms':60}");
+        contains("'at 20500'", later);
+        contains("'at 50500'", later);
+        contains("'host':{'timer':21}", later);
+    }
+
+    void aBlockingTaskWaitsForItsJob() {
+        Consumer<Host> write = host -> host.blockingExecutor().execute(() -> {
+            host.job("write 1", () -> {}).join();
+            host.send(2, "stored");
+        });
+        String held = ",{'input':'hold','kind':'write'},{'input':'heartbeat'}";
+        contains("'stored'", answer(write, ""));
+        equal(false, answer(write, held).contains("'stored'"));
+        contains("'stored'", answer(write, held + ",{'input':'finish','job':'write 1'}"));
     }
 
     void randomNumbersBeginAgainAtEachStart() {
