@@ -9,6 +9,8 @@ import (
 	rd "raftdriver"
 )
 
+const diskKey = "raft"
+
 // part is a part of a Ready that has to be stored.
 type part string
 
@@ -40,13 +42,18 @@ type durable struct {
 // disk is the stable storage of a server. A crash can come between any two calls of sync.
 type disk struct {
 	durable
-	waiting *pb.HardState // written, and not synced
-	host    *rd.Host
+	waiting   *pb.HardState // written, and not synced
+	hasFailed bool          // the server has stopped at an error, and nothing more is written
+	host      *rd.Host
 }
 
 func openDisk(host *rd.Host) disk {
-	d := disk{durable: rd.Load[durable](host, "raft"), host: host}
+	d := disk{durable: rd.Load[durable](host, diskKey), host: host}
 	d.incoming = nil
+	// With AsyncStorageWrites, the server's own snapshot can overtake the write of its commit index.
+	if index := end(d.snapshot).Index; index > d.state.GetCommit() {
+		d.state = &pb.HardState{Term: d.state.Term, Vote: d.state.Vote, Commit: new(index)}
+	}
 	return d
 }
 
@@ -78,11 +85,11 @@ func (d *disk) store(ready raft.Ready) {
 			d.snapshot, d.log, d.incoming = d.incoming, nil, nil
 		}
 		if !atomic {
-			d.sync()
+			d.sync("write " + string(next))
 		}
 	}
 	if atomic && (hasSnapshot || len(ready.Entries) > 0 || hasState) {
-		d.sync()
+		d.sync("write")
 	}
 }
 
@@ -90,7 +97,7 @@ func (d *disk) store(ready raft.Ready) {
 func (d *disk) compact(snapshot *pb.Snapshot) {
 	d.syncWaiting()
 	d.snapshot, d.log = snapshot, d.log[end(snapshot).Index-end(d.snapshot).Index:]
-	d.sync()
+	d.sync("save snapshot")
 }
 
 func (d *disk) setState(state *pb.HardState) {
@@ -103,11 +110,15 @@ func (d *disk) setState(state *pb.HardState) {
 func (d *disk) syncWaiting() {
 	if d.waiting != nil {
 		d.setState(d.waiting)
-		d.sync()
+		d.sync("write " + string(statePart))
 	}
 }
 
-func (d *disk) sync() { d.host.Store("raft", d.durable) }
+func (d *disk) sync(operation string) {
+	if d.hasFailed = d.hasFailed || d.host.Fails(operation); !d.hasFailed {
+		d.host.Store(diskKey, d.durable)
+	}
+}
 
 // end returns the last entry that a snapshot replaces. The snapshot may be nil.
 func end(snapshot *pb.Snapshot) rd.Position {

@@ -14,15 +14,17 @@ import (
 //
 // If it concerns several servers, the library enters joint consensus, and leaves it by itself. A change lists only
 // differences, so its context has the members for the view.
-func changeTo(voters, learners []uint64, present *pb.ConfState, servers []uint64) *pb.ConfChangeV2 {
+func (s *server) changeTo(voters, learners []uint64) *pb.ConfChangeV2 {
 	var changes []*pb.ConfChangeSingle
-	from := membersIn(present)
-	for _, id := range servers {
+	from := membersIn(s.members)
+	servers := slices.Concat(voters, learners, from.Voters, from.Learners)
+	slices.Sort(servers)
+	for _, id := range slices.Compact(servers) {
 		before, after := place(id, from.Voters, from.Learners), place(id, voters, learners)
 		if before == after {
 			continue
 		}
-		if before == pb.ConfChangeRemoveNode && !*reuseIDs {
+		if before == pb.ConfChangeRemoveNode && !s.isNew(id) && !*reuseIDs {
 			return nil
 		}
 		changes = append(changes, &pb.ConfChangeSingle{Type: after.Enum(), NodeId: new(id)})

@@ -5,10 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math"
-	"reflect"
-	"strconv"
-	"strings"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -16,9 +12,6 @@ import (
 
 	rd "raftdriver"
 )
-
-// electionTicks is more than a run has heartbeats, so that only an input ends an election timeout.
-const electionTicks = 1 << 20
 
 // quiet is a logger that does not spend time on formatting the usual lines. It still panics where the library asks.
 type quiet struct{ raft.Logger }
@@ -28,41 +21,40 @@ func (quiet) Infof(string, ...any)  {}
 
 var logger = quiet{&raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)}}
 
-// server is a node of the library with its storage and its state machine.
+// server is a node of the library with its storage, its state machine and its clients.
 type server struct {
-	host     *rd.Host
-	disk     disk
-	storage  *raft.MemoryStorage
-	node     *raft.RawNode
-	members  *pb.ConfState // as of the applied entries
-	commands []string
+	machine
+	host      *rd.Host
+	disk      disk
+	storage   *raft.MemoryStorage
+	node      *raft.RawNode
+	queues    map[string][]*pb.Message // the open jobs of each kind
+	proposals map[string]bool          // the commands whose clients wait
+	reads     map[uint64]bool          // the reads whose clients wait
+	confirmed []raft.ReadState         // reads that wait for the state machine
+	sinceTick uint64                   // in ms
 }
 
 // start fills a MemoryStorage from the disk, as the README does for a restart.
 func start(host *rd.Host) rd.Server {
-	s := &server{host: host, disk: openDisk(host), storage: raft.NewMemoryStorage()}
+	s := &server{host: host, disk: openDisk(host), storage: raft.NewMemoryStorage(),
+		queues: map[string][]*pb.Message{}, proposals: map[string]bool{}, reads: map[uint64]bool{}}
 	snapshot := s.disk.snapshot
-	if snapshot == nil {
+	if snapshot == nil { // No entry names the founders, so a joiner has to be told too.
 		snapshot = &pb.Snapshot{Metadata: &pb.SnapshotMetadata{ConfState: &pb.ConfState{Voters: host.Servers}}}
 	}
-	s.restore(snapshot)
+	s.stored(raft.Ready{Snapshot: snapshot, Entries: s.disk.log})
 	rd.Check(s.storage.SetHardState(s.disk.state))
-	rd.Check(s.storage.Append(s.disk.log))
-	config := raft.Config{
-		ID: host.ID, Storage: s.storage, Logger: logger, ElectionTick: electionTicks, HeartbeatTick: 1,
-		MaxSizePerMsg: math.MaxUint64, MaxCommittedSizePerReady: math.MaxUint64, MaxInflightMsgs: int(*window),
-		PreVote: *preVote, CheckQuorum: *checkQuorum, StepDownOnRemoval: *stepDown,
-	}
-	if *oneEntry {
-		config.MaxSizePerMsg = 0
-	}
-	s.node = rd.Must(raft.NewRawNode(&config))
+	s.node = rd.Must(raft.NewRawNode(config(host.ID, s.storage)))
 	s.work()
 	return s
 }
 
 // Step ignores the errors of the node: they say that it has refused the input.
 func (s *server) Step(in rd.Input) {
+	if s.disk.hasFailed {
+		return
+	}
 	switch in.Kind {
 	case rd.Receive:
 		m := new(pb.Message)
@@ -74,21 +66,22 @@ func (s *server) Step(in rd.Input) {
 	case rd.LeaderSilent:
 		s.electionElapsed().SetInt(electionTicks)
 	case rd.Heartbeat:
-		for _, id := range s.host.Servers { // a snapshot that has no answer by now is lost
-			s.node.ReportSnapshot(id, raft.SnapshotFailure)
-		}
-		s.tickLeader()
+		s.beat()
 	case rd.CheckQuorum, rd.EndTransfer: // one timer serves both
 		s.electionElapsed().SetInt(electionTicks)
-		s.tickLeader()
+		if s.leads() {
+			s.node.Tick()
+		}
 	case rd.Propose:
-		_ = s.node.Propose([]byte(in.Command))
+		s.propose(in.Command)
 	case rd.Read:
+		s.reads[in.ID] = true
 		s.node.ReadIndex(fmt.Append(nil, in.ID))
 	case rd.Transfer:
 		s.node.TransferLeader(in.To)
 	case rd.ChangeMembers:
-		if change := changeTo(in.Voters, in.Learners, s.members, s.host.Servers); change != nil {
+		// A change lists differences, and a follower may not know the present members.
+		if change := s.changeTo(in.Voters, in.Learners); change != nil && s.leads() {
 			_ = s.node.ProposeConfChange(change)
 		}
 	case rd.Snapshot:
@@ -97,61 +90,52 @@ func (s *server) Step(in rd.Input) {
 	s.work()
 }
 
-func (s *server) electionElapsed() reflect.Value { return rd.Field(s.node, "raft", "electionElapsed") }
+func (s *server) leads() bool { return s.node.BasicStatus().RaftState == raft.StateLeader }
 
-// tickLeader leaves other servers alone: their timeouts are random.
-func (s *server) tickLeader() {
-	if s.node.BasicStatus().RaftState == raft.StateLeader {
-		s.node.Tick()
-	}
-}
-
-func (s *server) takeSnapshot() {
-	if applied := s.node.BasicStatus().Applied; *snapshots && applied > end(s.disk.snapshot).Index {
-		s.disk.compact(rd.Must(s.storage.CreateSnapshot(applied, s.members, []byte(strings.Join(s.commands, " ")))))
-		rd.Check(s.storage.Compact(applied))
-	}
-}
-
-func (s *server) restore(snapshot *pb.Snapshot) {
-	rd.Check(s.storage.ApplySnapshot(snapshot))
-	s.members, s.commands = snapshot.GetMetadata().GetConfState(), strings.Fields(string(snapshot.GetData()))
-}
-
-// work handles each Ready, until the node is at rest.
+// work handles each Ready, until the node is at rest or a write has failed.
 func (s *server) work() {
-	for s.node.HasReady() {
+	for s.node.HasReady() && !s.disk.hasFailed {
 		ready := s.node.Ready()
-		if *sendFirst || *parallelLeader && s.node.BasicStatus().RaftState == raft.StateLeader {
-			s.send(ready.Messages)
-			s.disk.store(ready)
+		s.confirmed = append(s.confirmed, ready.ReadStates...)
+		if *async {
+			s.route(ready.Messages)
 		} else {
-			s.disk.store(ready)
-			s.send(ready.Messages)
+			s.handle(ready)
 		}
-		if !raft.IsEmptySnap(ready.Snapshot) {
-			s.restore(ready.Snapshot)
-		}
-		rd.Check(s.storage.Append(ready.Entries))
-		s.apply(ready.CommittedEntries)
-		for _, read := range ready.ReadStates { // all that is committed is applied by now
-			s.host.AnswerRead(rd.Must(strconv.ParseUint(string(read.RequestCtx), 10, 64)), read.Index)
-		}
-		s.node.Advance(ready)
+	}
+	if !s.disk.hasFailed {
+		s.answerReads()
+		s.renewSnapshot()
 	}
 }
 
-func (s *server) apply(entries []*pb.Entry) {
-	for _, e := range entries {
-		if e.GetType() == pb.EntryConfChangeV2 {
-			s.members = s.node.ApplyConfChange(changeIn(e))
-		} else if len(e.GetData()) > 0 {
-			s.commands = append(s.commands, string(e.GetData()))
-		}
+// handle takes the steps of the README: store, send, apply, advance.
+func (s *server) handle(ready raft.Ready) {
+	sendsFirst := *sendFirst || *parallelLeader && s.leads()
+	if sendsFirst {
+		s.send(ready.Messages...)
 	}
+	if s.disk.store(ready); s.disk.hasFailed {
+		return
+	}
+	if !sendsFirst {
+		s.send(ready.Messages...)
+	}
+	s.stored(ready)
+	s.apply(ready.CommittedEntries)
+	s.node.Advance(ready)
 }
 
-func (s *server) send(messages []*pb.Message) {
+// stored passes what the disk has got on to the node's storage, and a snapshot to the state machine too.
+func (s *server) stored(ready raft.Ready) {
+	if ready.Snapshot != nil {
+		rd.Check(s.storage.ApplySnapshot(ready.Snapshot))
+		s.machine = machineIn(ready.Snapshot)
+	}
+	rd.Check(s.storage.Append(ready.Entries))
+}
+
+func (s *server) send(messages ...*pb.Message) {
 	if s.host.Replaying() {
 		return
 	}

@@ -37,6 +37,14 @@ func text(m *pb.Message) string {
 		return fmt.Sprint(head, " c", m.GetCommit(), readText(m))
 	case pb.MsgHeartbeatResp:
 		return head + readText(m)
+	case pb.MsgProp:
+		return fmt.Sprintf("propose %s", m.GetEntries()[0].GetData())
+	case pb.MsgReadIndex:
+		return fmt.Sprintf("read? %s of n%d", m.GetEntries()[0].GetData(), m.GetFrom())
+	case pb.MsgReadIndexResp:
+		return fmt.Sprintf("read %s at %d t%d", m.GetEntries()[0].GetData(), m.GetIndex(), m.GetTerm())
+	case pb.MsgTransferLeader:
+		return fmt.Sprintf("transfer to n%d t%d", m.GetFrom(), m.GetTerm())
 	case pb.MsgSnap:
 		return fmt.Sprint(head, " ", end(m.GetSnapshot()))
 	}

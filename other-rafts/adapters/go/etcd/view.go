@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -17,18 +19,21 @@ var (
 	protobufCaches = rd.Named("state", "sizeCache", "unknownFields")
 )
 
-// View shows the log of the disk: at rest, the node has no other entries.
 func (s *server) View() rd.View {
-	status, stored := s.node.BasicStatus(), s.disk.durable
-	members := membersIn(stored.snapshot.GetMetadata().GetConfState())
+	status := s.node.BasicStatus()
+	snapshot, log := s.log()
+	members := membersIn(snapshot.GetMetadata().GetConfState())
 	view := rd.View{
 		Term: status.GetTerm(), VotedFor: status.GetVote(), Role: roles[status.RaftState], Leader: status.Lead,
-		Snapshot: end(stored.snapshot), Log: entries(stored.log, members), Commit: status.GetCommit(),
-		Applied: status.Applied, Commands: s.commands, More: map[string]string{},
+		Snapshot: end(snapshot), Log: entries(log, members), Commit: status.GetCommit(),
+		Applied: s.applied, Commands: s.commands, More: map[string]string{},
+		Disk: rd.Load[durable](s.host, diskKey).String(),
 	}
 	view.SetSnapshotMembers(members)
-	view.Disk = fmt.Sprint(stored.state.GetTerm(), stored.state.GetVote(), stored.state.GetCommit(),
-		view.Snapshot, members, stored.snapshot.GetData(), view.Log)
+	if s.disk.hasFailed {
+		view.Role = rd.Stopped
+		return view
+	}
 
 	inner := rd.Field(s.node, "raft")
 	peers := rd.Field(inner, "trk").Addr().Interface().(*tracker.ProgressTracker)
@@ -45,15 +50,46 @@ func (s *server) View() rd.View {
 	more("no change before", change > status.Applied, change)
 	more("hands over to", status.LeadTransferee != raft.None, status.LeadTransferee)
 	more("in contact", *checkQuorum && status.Lead != raft.None, s.electionElapsed().Int() < electionTicks)
+	more("uncommitted bytes", *uncommittedBytes > 0, rd.Field(inner, "uncommittedSize"))
+	more("ms of the timeout", *clock, uint64(min(s.electionElapsed().Int(), 2*electionTicks))*tickMs+s.sinceTick)
+	more("proposals", len(s.proposals) > 0, s.proposals)
+	more("open reads", (*forward || *async) && len(s.reads) > 0, s.reads)
+	more("confirmed reads", len(s.confirmed) > 0, s.confirmed)
+	for kind, queue := range s.queues {
+		more(kind, len(queue) > 0, queue)
+	}
 	if view.Role == rd.Leader {
 		showFollowers(&view, status.ID, peers.Progress)
 	}
 	return view
 }
 
+// log returns the node's log, with what is not stored yet.
+func (s *server) log() (*pb.Snapshot, []*pb.Entry) {
+	unstable := rd.Field(s.node, "raft", "raftLog", "unstable")
+	log := rd.Field(unstable, "entries").Interface().([]*pb.Entry)
+	if incoming := s.incomingSnapshot(); incoming != nil {
+		return incoming, log
+	}
+	snapshot := rd.Must(s.storage.Snapshot())
+	if first, offset := end(snapshot).Index+1, rd.Field(unstable, "offset").Uint(); first < offset {
+		log = slices.Concat(rd.Must(s.storage.Entries(first, offset, math.MaxUint64)), log)
+	}
+	if end(snapshot).Index == 0 { // it only holds the founders
+		return nil, log
+	}
+	return snapshot, log
+}
+
+func (d durable) String() string {
+	members := membersIn(d.snapshot.GetMetadata().GetConfState())
+	return fmt.Sprint(d.state.GetTerm(), d.state.GetVote(), d.state.GetCommit(),
+		end(d.snapshot), members, d.snapshot.GetData(), entries(d.log, members))
+}
+
 func showFollowers(view *rd.View, leader uint64, all tracker.ProgressMap) {
 	hidden := []string{"Match", "Next", "IsLearner"}
-	if *window >= wideWindow {
+	if *window >= wideWindow && *inflightBytes == 0 {
 		hidden = append(hidden, "Inflights")
 	}
 	if !*checkQuorum && !*snapshots {
