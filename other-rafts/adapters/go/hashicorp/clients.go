@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -11,6 +12,33 @@ import (
 
 // patience is how long an operator waits for the leader to begin a change.
 const patience = time.Millisecond
+
+func (s *server) propose(command string) {
+	future := s.node.Apply([]byte(command), 0)
+	if !*outcomes {
+		return
+	}
+	s.proposals[command] = true
+	go func() {
+		defer delete(s.proposals, command)
+		switch err := future.Error(); {
+		case err == nil:
+			s.host.Done(command)
+		case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+			s.host.Refused(command)
+		default: // ErrLeadershipLost, or an error of the log store
+			s.host.Unknown(command)
+		}
+	}()
+}
+
+// takeSnapshot asks only an idle state machine: a busy one would choose between the request and its entries by chance.
+// The library refuses if nothing is new, and during a transfer.
+func (s *server) takeSnapshot() {
+	if *snapshots && s.machine.applying == nil && s.machine.saving == nil {
+		s.node.Snapshot()
+	}
+}
 
 func (s *server) beginRead(id uint64) {
 	var future raft.Future
@@ -44,8 +72,8 @@ func (s *server) hasAppliedOwnEntry() bool {
 
 // applied returns the index up to which the state machine reflects the log. AppliedIndex counts what is queued for it.
 func (s *server) applied() uint64 {
-	if waiting := s.delays.apply; waiting != nil {
-		return waiting.entry.Index - 1
+	if waiting := s.machine.applying; waiting != nil {
+		return waiting.Index - 1
 	}
 	return s.node.AppliedIndex()
 }
@@ -56,7 +84,9 @@ func (s *server) change(voters, nonVoters []uint64) {
 		return
 	}
 	now := s.members()
-	different := slices.DeleteFunc(slices.Clone(s.host.Servers), func(id uint64) bool {
+	all := slices.Concat(voters, nonVoters, now.Voters, now.Learners)
+	slices.Sort(all)
+	different := slices.DeleteFunc(slices.Compact(all), func(id uint64) bool {
 		return slices.Contains(voters, id) == slices.Contains(now.Voters, id) &&
 			slices.Contains(nonVoters, id) == slices.Contains(now.Learners, id)
 	})

@@ -29,6 +29,15 @@ var (
 	fastPath  = flag.Bool("fast-path", false, "handle heartbeats beside the main loop, as NetworkTransport does")
 )
 
+// What the host offers to a hunt.
+var (
+	jobs     = flag.Bool("jobs", false, "offer a state machine that lags, and snapshots that take long to save")
+	failing  = flag.Bool("errors", false, "offer errors of the three stores, and of the state machine's Restore")
+	joiners  = flag.Bool("joiners", false, "offer servers that start outside the cluster; implies -members")
+	outcomes = flag.Bool("outcomes", false, "tell clients what became of their proposals")
+	timed    = flag.Bool("clock", false, "offer virtual time; implies -lease")
+)
+
 // The faults and delays of the host.
 var (
 	slowApply = flag.Bool("slow-apply", false, "a leader's state machine applies commands only at a heartbeat")
@@ -48,9 +57,25 @@ func main() {
 		fmt.Fprintf(os.Stderr, "%v; -help lists the flags\n", err)
 		os.Exit(2)
 	}
-	*members = *members || *learners
+	*members, *lease = *members || *learners || *joiners, *lease || *timed
 	name := strings.Join(append([]string{"hashicorp/raft", version()}, os.Args[1:]...), " ")
-	rd.ServeInBubble(rd.Driver{Name: name, Limits: limits(), Start: start, WholeSteps: *wholeSteps, MostStarts: 1e6})
+	rd.ServeInBubble(rd.Driver{
+		Name: name, Limits: limits(), Start: start, Offers: offers(), WholeSteps: *wholeSteps, MostStarts: 1e6,
+	})
+}
+
+func offers() rd.Offers {
+	all := rd.Offers{Errors: *failing, Joining: *joiners, Outcomes: *outcomes}
+	if *jobs {
+		all.Jobs = []string{applyJob}
+		if *snapshots {
+			all.Jobs = append(all.Jobs, snapshotJob)
+		}
+	}
+	if *timed {
+		all.Clock.ElectionTimeout = longestSilenceMs
+	}
+	return all
 }
 
 func checkFlags() error {
@@ -64,6 +89,8 @@ func checkFlags() error {
 		return fmt.Errorf("%q is no flag", flag.Arg(0))
 	case *reads && *barrier:
 		return fmt.Errorf("-reads and -barrier are two ways to read: choose one")
+	case *jobs && *slowApply:
+		return fmt.Errorf("-jobs and -slow-apply are two ways to delay the state machine: choose one")
 	case *batch < 1 || *batch > 1024:
 		return fmt.Errorf("-batch is %d, and the library takes 1 to 1024", *batch)
 	}

@@ -12,21 +12,24 @@ import (
 
 // server is a node of the library with all that surrounds it, from one start to the next crash.
 type server struct {
-	host     *rd.Host
-	node     *raft.Raft
-	stores   *stores
-	machine  *machine
-	net      *transport
-	delays   *delays
-	triggers triggers
-	reads    map[uint64]bool // those that wait for the library
+	host      *rd.Host
+	node      *raft.Raft // nil if it has not started
+	stores    *stores
+	machine   *machine
+	net       *transport
+	delays    *delays
+	triggers  triggers
+	clock     clock
+	reads     map[uint64]bool // those that wait for the library
+	proposals map[string]bool // the same, with -outcomes
+	loaded    uint64          // the highest index of a snapshot that the node has used
 }
 
 func start(host *rd.Host) rd.Server {
-	s := &server{host: host, triggers: triggers{}, reads: map[uint64]bool{}}
+	s := &server{host: host, triggers: triggers{}, reads: map[uint64]bool{}, proposals: map[string]bool{}}
 	s.delays = &delays{}
 	s.stores = &stores{host: host, delays: s.delays}
-	s.machine = &machine{delays: s.delays, leads: s.leads}
+	s.machine = &machine{stores: s.stores, delays: s.delays, leads: s.leads}
 	s.net = &transport{server: s, requests: make(chan raft.RPC),
 		awaited: map[raft.ServerID]*raft.AppendEntriesRequest{}}
 
@@ -35,13 +38,18 @@ func start(host *rd.Host) rd.Server {
 	c.PreVoteDisabled, c.TrailingLogs, c.MaxAppendEntries = !*preVote, *trailing, *batch
 	c.ShutdownOnRemove, c.NoLegacyTelemetry = false, true
 	stopTimers(c)
-	if s.stores.term() == 0 {
+	if s.stores.term() == 0 && !host.IsJoiner() {
 		rd.Check(raft.BootstrapCluster(c, s.stores, s.stores, s.stores, s.net, founders(host.Servers)))
 	} else if *forgetVote {
 		host.Store(voteTermKey, uint64(0))
 	}
-	s.node = rd.Must(raft.NewRaft(c, s.machine, s.stores, s.stores, s.stores, s.net))
+	node, err := raft.NewRaft(c, s.machine, s.stores, s.stores, s.stores, s.net)
+	if err != nil && s.stores.hasErred {
+		return s
+	}
+	s.node = rd.Must(node, err)
 	s.shortenElections()
+	s.observe()
 	return s
 }
 
@@ -56,6 +64,10 @@ func founders(ids []uint64) (all raft.Configuration) {
 }
 
 func (s *server) Step(in rd.Input) {
+	if s.node == nil {
+		return
+	}
+	s.observe() // a job may have ended
 	// The main loop waits for the state machine in an installation, and a snapshot would race with its commands.
 	s.delays.begin(in.Kind == rd.Heartbeat, in.Kind == rd.Receive || in.Kind == rd.Snapshot)
 	switch in.Kind {
@@ -70,13 +82,11 @@ func (s *server) Step(in rd.Input) {
 	case rd.CheckQuorum:
 		s.checkQuorum()
 	case rd.Propose:
-		s.node.Apply([]byte(in.Command), 0)
+		s.propose(in.Command)
 	case rd.Read:
 		s.beginRead(in.ID)
 	case rd.Snapshot:
-		if *snapshots {
-			_ = s.node.Snapshot().Error() // the library refuses if nothing is new, and during a transfer
-		}
+		s.takeSnapshot()
 	case rd.ChangeMembers:
 		s.change(in.Voters, in.Learners)
 	case rd.Transfer:
@@ -86,10 +96,23 @@ func (s *server) Step(in rd.Input) {
 	}
 	// The main loop has not seen a heartbeat on the fast path, and may still wait for its calls.
 	s.settle(*fastPath && in.Kind == rd.Receive && kindOf(in.Message) == heartbeatKind)
+	s.observe()
 	if !s.host.Replaying() {
 		s.checkInvariants()
 	}
 }
+
+// observe notes what a later view cannot read from the node.
+func (s *server) observe() {
+	if *failing {
+		s.loaded = max(s.loaded, s.raftState("lastSnapshotIndex"))
+	}
+	if *timed {
+		s.followClock()
+	}
+}
+
+func (s *server) raftState(field string) uint64 { return rd.Field(s.node, "raftState", field).Uint() }
 
 // settle lets the goroutines do all that follows from an input.
 func (s *server) settle(keepsCalls bool) {
@@ -108,7 +131,9 @@ func (s *server) settle(keepsCalls bool) {
 }
 
 func (s *server) Stop() {
-	s.node.Shutdown()
+	if s.node != nil {
+		s.node.Shutdown()
+	}
 	s.delays.begin(true, true)
 }
 

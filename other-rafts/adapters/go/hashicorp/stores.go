@@ -24,12 +24,36 @@ const (
 	snapshotsKey = "snapshots"
 )
 
+// writes names the operations that write the library's keys.
+var writes = map[string]string{termKey: "write term", voteTermKey: "write term of vote", candidateKey: "write vote"}
+
+var errDisk = errors.New("the disk has failed")
+
 // stores is the StableStore, the LogStore and the SnapshotStore. Each call that changes one is one atomic write.
 // The log may have gaps, like that of raft-boltdb.
 type stores struct {
 	host      *rd.Host
 	delays    *delays
 	hasFailed bool // with -failing-deletes: whether the last one has
+	hasErred  bool // whether a hunt has let any operation fail
+}
+
+// attempt returns an error if a hunt lets an operation fail.
+func (s *stores) attempt(operation string) error {
+	if s.host.Fails(operation) {
+		s.hasErred = true
+		return errDisk
+	}
+	return nil
+}
+
+// write changes nothing if it fails.
+func (s *stores) write(operation, key string, value any) error {
+	err := s.attempt(operation)
+	if err == nil {
+		s.host.Store(key, value)
+	}
+	return err
 }
 
 func (s *stores) Get(key []byte) ([]byte, error) { return rd.Load[[]byte](s.host, string(key)), nil }
@@ -39,13 +63,11 @@ func (s *stores) GetUint64(key []byte) (uint64, error) {
 }
 
 func (s *stores) Set(key, value []byte) error {
-	s.host.Store(string(key), value)
-	return nil
+	return s.write(writes[string(key)], string(key), value)
 }
 
 func (s *stores) SetUint64(key []byte, value uint64) error {
-	s.host.Store(string(key), value)
-	return nil
+	return s.write(writes[string(key)], string(key), value)
 }
 
 func (s *stores) term() uint64 { return rd.Load[uint64](s.host, termKey) }
@@ -110,25 +132,23 @@ func (s *stores) GetLog(index uint64, result *raft.Log) error {
 func (s *stores) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
 func (s *stores) StoreLogs(entries []*raft.Log) error {
-	s.replace(entries[0].Index, entries[len(entries)-1].Index, entries)
-	return nil
+	return s.replace("write entries", entries[0].Index, entries[len(entries)-1].Index, entries)
 }
 
 func (s *stores) DeleteRange(first, last uint64) error {
 	if *failingDeletes {
 		if s.hasFailed = !s.hasFailed; s.hasFailed {
-			return errors.New("the disk has failed")
+			return errDisk
 		}
 	}
-	s.replace(first, last, nil)
-	return nil
+	return s.replace("delete entries", first, last, nil)
 }
 
-func (s *stores) replace(first, last uint64, entries []*raft.Log) {
+func (s *stores) replace(operation string, first, last uint64, entries []*raft.Log) error {
 	log := s.log()
 	begin, _ := place(log, first)
 	end, _ := place(log, last+1)
-	s.host.Store(logKey, slices.Concat(log[:begin], entries, log[end:]))
+	return s.write(operation, logKey, slices.Concat(log[:begin], entries, log[end:]))
 }
 
 // snapshot is a stored snapshot.
@@ -156,6 +176,9 @@ func (s *stores) List() (all []*raft.SnapshotMeta, _ error) {
 }
 
 func (s *stores) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if err := s.attempt("open snapshot"); err != nil {
+		return nil, nil, err
+	}
 	for _, stored := range s.snapshots() {
 		if stored.ID == id {
 			return &stored.SnapshotMeta, io.NopCloser(strings.NewReader(stored.state)), nil
@@ -194,6 +217,6 @@ func (s *sink) Close() error {
 	slices.SortStableFunc(all, func(a, b snapshot) int {
 		return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index))
 	})
-	s.stores.host.Store(snapshotsKey, slices.CompactFunc(all, func(a, b snapshot) bool { return a.ID == b.ID }))
-	return nil
+	all = slices.CompactFunc(all, func(a, b snapshot) bool { return a.ID == b.ID })
+	return s.stores.write("save snapshot", snapshotsKey, all)
 }

@@ -131,13 +131,22 @@ func (t *transport) receive(in rd.Input) {
 	if install, ok := request.(*installation); ok {
 		rpc.Command, rpc.Reader = &install.InstallSnapshotRequest, strings.NewReader(string(install.State))
 	}
+	if kind == snapshotKind && t.server.machine.applying != nil {
+		return // The main loop would wait for the state machine, and take no further input. So the request is lost.
+	}
 	if *fastPath && kind == heartbeatKind {
 		t.fastPath(rpc)
 	} else {
 		t.requests <- rpc
 	}
 	answer := <-answers
-	rd.Check(answer.Error) // no request is damaged, and no snapshot fails
+	if answer.Error != nil && t.server.stores.hasErred {
+		return // the call fails
+	}
+	rd.Check(answer.Error) // no request is damaged
+	if preVote, ok := answer.Response.(*raft.RequestPreVoteResponse); ok && !preVote.Granted {
+		t.server.checkPreVote(request.(*raft.RequestPreVoteRequest))
+	}
 	if host := t.server.host; isAnswered(kind) && !host.Replaying() {
 		trim(request, answer.Response)
 		host.Send(rd.Sent{To: in.From, Message: rd.JSON(answer.Response), Answers: in.Message,

@@ -13,7 +13,10 @@ import (
 )
 
 func (s *server) View() rd.View {
-	base := s.stores.newestSnapshot()
+	if s.node == nil {
+		return s.stoppedView()
+	}
+	base := s.base()
 	view := rd.View{
 		Term: s.node.CurrentTerm(), Role: s.shownRole(), Leader: number(s.node.Leader()),
 		Snapshot: rd.Position{Index: base.Index, Term: base.Term}, Log: shownEntries(s.logAfter(base.Index)),
@@ -22,15 +25,12 @@ func (s *server) View() rd.View {
 		Followers: s.followers(), More: map[string]string{},
 	}
 	view.SetSnapshotMembers(shownMembers(base.Configuration))
-	candidate := number(rd.Load[[]byte](s.host, candidateKey))
-	hasVoted := rd.Load[uint64](s.host, voteTermKey) == view.Term
-	if hasVoted {
-		view.VotedFor = candidate
-	}
-	// The candidate of an older term counts again if a crash tears the next vote.
-	view.Disk = fmt.Sprintf("T%d %s voted %t, last for %d", s.stores.term(), s.storedLog(), hasVoted, candidate)
+	s.showDisk(&view)
 	s.showMemory(view.More)
 	s.showDelays(view.More)
+	if *timed {
+		s.showClock(view.More)
+	}
 	if s.node.State() == raft.Candidate {
 		view.More["votes"] = strconv.Itoa(s.net.ballot.granted)
 		view.More["transfer"] = rd.Text(rd.Field(s.node, "candidateFromLeadershipTransfer"))
@@ -38,6 +38,37 @@ func (s *server) View() rd.View {
 		s.showLeader(view.More)
 	}
 	return view
+}
+
+// stoppedView shows the disk of a node that has not started.
+func (s *server) stoppedView() rd.View {
+	base := s.stores.newestSnapshot()
+	view := rd.View{
+		Term: s.stores.term(), Role: rd.Stopped, Commit: base.Index,
+		Snapshot: rd.Position{Index: base.Index, Term: base.Term}, Log: shownEntries(s.logAfter(base.Index)),
+	}
+	s.showDisk(&view)
+	return view
+}
+
+func (s *server) showDisk(view *rd.View) {
+	candidate := number(rd.Load[[]byte](s.host, candidateKey))
+	hasVoted := rd.Load[uint64](s.host, voteTermKey) == view.Term
+	if hasVoted {
+		view.VotedFor = candidate
+	}
+	// The candidate of an older term counts again if a crash tears the next vote.
+	view.Disk = fmt.Sprintf("T%d %s voted %t, last for %d", s.stores.term(), s.storedLog(), hasVoted, candidate)
+}
+
+// base returns the newest snapshot, except for those that the node has failed to restore.
+func (s *server) base() snapshot {
+	for _, stored := range s.stores.snapshots() {
+		if !*failing || stored.Index <= max(s.loaded, s.raftState("lastSnapshotIndex")) {
+			return stored
+		}
+	}
+	return snapshot{}
 }
 
 func (s *server) shownRole() rd.Role {
@@ -88,9 +119,9 @@ func (s *server) followers() map[uint64]rd.Progress {
 	return all
 }
 
-// showMemory adds what follows from the rest of the view unless there are snapshots or changes.
+// showMemory adds what follows from the rest of the view unless there are snapshots, changes or errors.
 func (s *server) showMemory(more map[string]string) {
-	if *snapshots {
+	if *snapshots || *failing {
 		for _, name := range []string{"commitIndex", "lastLogIndex", "lastLogTerm", "lastSnapshotIndex"} {
 			more[name] = rd.Text(rd.Field(s.node, "raftState", name))
 		}
@@ -106,6 +137,12 @@ func (s *server) showMemory(more map[string]string) {
 func (s *server) showDelays(more map[string]string) {
 	if len(s.reads) > 0 {
 		more["reads"] = rd.Text(s.reads)
+	}
+	if len(s.proposals) > 0 {
+		more["proposals"] = rd.Text(s.proposals)
+	}
+	if *jobs && s.machine.applying != nil {
+		more["queued up to"] = strconv.FormatUint(s.node.AppliedIndex(), 10)
 	}
 	if s.net.reads > 0 {
 		more["reads begun"] = strconv.Itoa(s.net.reads)
