@@ -1,7 +1,9 @@
 """The server of ../vectors.txt."""
 
+import sys
+
 import raftdriver
-from raftdriver import Host, Json
+from raftdriver import Host, Json, Offers, Timing
 
 FULL: Json = {
     "term": 3,
@@ -19,39 +21,74 @@ FULL: Json = {
     "commands": ["z"],
     "followers": {1: {"match": 6, "next": 8}},
 }
+EVERYTHING = Offers(
+    jobs=["write", "apply"],
+    errors=True,
+    joining=True,
+    outcomes=True,
+    retries=True,
+    any_server=True,
+    clock=Timing(300, drift=10, recovery=20),
+    threads=True,
+)
 
 
-class Probe(raftdriver.Server):
+class Probe(raftdriver.Clocked):
     def __init__(self, host: Host) -> None:
         self.host, self.is_full = host, False
-        self.seen = [f"start {host.id} of {len(host.servers)}"]
+        self.left, self.alarm = 0, ""
+        self.seen = [f"{'join' if host.is_joiner else 'start'} {host.id} of {len(host.servers)}"]
         if host.disk.load("b") == "greet":
-            host.send(1, "back")
+            self.obey(1, "send 1 back")
+        if host.disk.load("b") == "load":
+            self.obey(1, "job write 0 try load send 1 loaded")
 
     def receive(self, sender: int, message: str) -> None:
-        host = self.host
         for order in message.split(";"):
-            match order.split(" "):
-                case ["store", key, value]:
-                    host.disk.store(key, value)
-                case ["send", to, text]:
-                    host.send(int(to), text)
-                case ["answer", text]:
-                    host.send(sender, text, term=7, text="in words", answers=message)
-                case ["read", number, index]:
-                    host.answer_read(int(number), int(index))
-                case ["refuse", number]:
-                    host.refuse_read(int(number))
-                case ["broken", name, text]:
-                    host.broken(name, text)
-                case ["print", text]:
-                    print(text)
-                case ["panic", text]:
-                    raise ValueError(text)
-                case ["full"]:
-                    self.is_full = True
-                case _:
-                    assert order != "assert"
+            self.obey(sender, order)
+
+    def obey(self, sender: int, order: str) -> None:
+        host = self.host
+        match order.split(" "):
+            case ["store", key, value]:
+                host.disk.store(key, value)
+            case ["send", to, text]:
+                host.send(int(to), text)
+            case ["answer", text]:
+                host.send(sender, text, term=7, text="in words", answers=order)
+            case ["read", number, index]:
+                host.answer_read(int(number), int(index))
+            case ["refuse", number]:
+                host.refuse_read(int(number))
+            case ["broken", name, text]:
+                host.broken(name, text)
+            case ["print", text]:
+                print(text)
+            case ["panic", text]:
+                raise ValueError(text)
+            case ["job" | "anyjob" as how, kind, number, *rest]:
+                host.job(f"{kind} {number}", lambda: self.obey(sender, " ".join(rest)), any_order=how == "anyjob")
+            case ["try", operation, *rest]:
+                if not host.fails(operation):
+                    self.obey(sender, " ".join(rest))
+            case ["timer", ms, *rest]:
+                self.left, self.alarm = int(ms), " ".join(rest)
+            case ["done" | "refused" | "unknown" as outcome, command]:
+                getattr(host, outcome)(command)
+            case ["full"]:
+                self.is_full = True
+            case _:
+                assert order != "assert"
+
+    def wait(self, ms: int) -> None:
+        self.seen.append(f"wait {ms}")
+        if self.left:
+            self.left -= ms
+            if not self.left:
+                self.obey(self.host.id, self.alarm)
+
+    def timer(self) -> int:
+        return self.left
 
     def election_timeout(self) -> None:
         self.seen.append("election_timeout")
@@ -91,4 +128,4 @@ class Probe(raftdriver.Server):
         return FULL if self.is_full else {"commands": self.seen, "more": stored}
 
 
-raftdriver.serve("probe", Probe, limits=["a limit"], ordered=True)
+raftdriver.serve("probe", Probe, limits=["a limit"], ordered=True, offers=EVERYTHING if sys.argv[1:] else None)

@@ -5,9 +5,10 @@ its clock. `isolate` gives these to code that reaches for `time`, `open` and `os
 """
 
 from .host import Host
+from .offers import Offers, Timing
 from .reflection import fields, show
-from .server import Json, Server
+from .server import Clocked, Json, Server
 from .session import serve
 from .surroundings import isolate
 
-__all__ = ["Host", "Json", "Server", "fields", "isolate", "serve", "show"]
+__all__ = ["Clocked", "Host", "Json", "Offers", "Server", "Timing", "fields", "isolate", "serve", "show"]

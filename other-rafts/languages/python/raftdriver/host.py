@@ -1,7 +1,7 @@
 """What surrounds a server."""
 
 import functools
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from .clock import Clock
@@ -34,7 +34,9 @@ class Host:
         self.id = me
         """The server, from 1 on."""
         self.servers = servers
-        """All servers of the cluster."""
+        """The founders of the cluster."""
+        self.is_joiner = me not in servers
+        """Whether the server is no founder: it began outside the cluster, and waits to be added."""
         self.disk = disk
         """What survives a crash."""
         self.clock = Clock()
@@ -43,6 +45,9 @@ class Host:
         """Whether the present input only leads to a later one, as most do. Nobody reads its messages then."""
         self._files = Files(disk)
         self._out: Json = {}
+        self._fallible: list[str] = []
+        self._outcomes: dict[str, list[str]] = {}
+        self._failing: str | None = None
         self._calls: dict[tuple[int, str], list[Future[str]]] = {}
         self._loop: Loop | None = None
         if has_loop:
@@ -81,6 +86,39 @@ class Host:
         """Refuses a read."""
         self._out.setdefault("refused_reads", []).append(number)
 
+    def job(self, name: str, work: Callable[[], object], *, any_order: bool = False) -> None:
+        """Begins work in the background, such as "write 3..4". The first word is its kind; see `Offers.jobs`.
+
+        The function runs when the job ends: after the present step, or later if a hunt holds the kind. Jobs of one
+        kind end in order, except those with `any_order`. A crash drops them.
+        """
+        self.clock._jobs.add(name, any_order, work)
+
+    def await_job(self, name: str, *, any_order: bool = False) -> "Future[None]":
+        """Begins a `job` for a task. The future is done when the job ends."""
+        future: Future[None] = self._loop_for("await_job").create_future()
+        self.job(name, lambda: future.done() or future.set_result(None), any_order=any_order)
+        return future
+
+    def fails(self, operation: str) -> bool:
+        """Notes an operation that can fail, such as "write", and returns whether it fails now."""
+        if operation in self._fallible:
+            return False
+        self._fallible.append(operation)
+        return operation == self._failing
+
+    def done(self, command: str) -> None:
+        """Tells the client of a proposal that its command has taken effect."""
+        self._outcomes.setdefault("done", []).append(command)
+
+    def refused(self, command: str) -> None:
+        """Tells it that the proposal has no effect, and never will."""
+        self._outcomes.setdefault("refused", []).append(command)
+
+    def unknown(self, command: str) -> None:
+        """Tells it that nothing is certain."""
+        self._outcomes.setdefault("unknown", []).append(command)
+
     def broken(self, check: str, text: str) -> None:
         """Reports that a check of your own is broken. A hunt lists it under its name. The first of an input counts."""
         self._out.setdefault("broken", {"check": check, "text": text})
@@ -93,8 +131,9 @@ class Host:
     def _spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
         self._loop_for("an input that is `async`").create_task(coroutine)
 
-    def _begin_input(self, replaying: bool) -> None:
-        self._out, self.replaying = {}, replaying
+    def _begin_input(self, replaying: bool, failing: str | None = None) -> None:
+        self._out, self._fallible, self._outcomes = {}, [], {}
+        self.replaying, self._failing = replaying, failing
         self.disk._begin_input()
 
     def _end_input(self) -> None:

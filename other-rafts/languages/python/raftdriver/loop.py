@@ -46,7 +46,7 @@ class Loop(asyncio.AbstractEventLoop):
 
     def call_at(self, when: float, callback: Callback, *args: Any, context: Any = None) -> asyncio.TimerHandle:
         timer = asyncio.TimerHandle(when, callback, args, self, context)
-        self._clock.call_at(when, functools.partial(_run, timer))
+        self._clock.call_at(when, functools.partial(_run, timer), timer.cancelled)
         return timer
 
     def call_later(self, delay: float, callback: Callback, *args: Any, context: Any = None) -> asyncio.TimerHandle:

@@ -60,3 +60,15 @@ class Server(ABC):
 
     def disconnect(self, peer: int) -> Task:
         """On an ordered network, the connection to a peer has broken. A new one is there at once."""
+
+
+class Clocked(Server):
+    """A server that keeps its own time, such as one that counts ticks. Timers on `Host.clock` need no such code."""
+
+    @abstractmethod
+    def wait(self, ms: int) -> None:
+        """Moves the clock on, at most up to the next timer, and fires that timer if it is due."""
+
+    @abstractmethod
+    def timer(self) -> int:
+        """Returns the time until the next timer in ms, or 0 if none is set."""

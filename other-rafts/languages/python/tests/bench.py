@@ -51,7 +51,7 @@ class Bench(unittest.TestCase):
     def start(self) -> None:
         self.session.answer({"start": START, "inputs": []})
 
-    def give(self, kind: str, **fields: object) -> Json:
+    def give(self, kind: str, /, **fields: object) -> Json:
         """Gives an input, and returns the answer."""
         answer: Json = json.loads(self.session.answer({"inputs": [{"input": kind, **fields}]}))
         return answer
