@@ -13,6 +13,8 @@ typedef struct {
     rd_host *host;
     char seen[MOST_SEEN][64];
     size_t count;
+    uint64_t timer;
+    char alarm[64];
     bool is_full, fails_to_stop;
 } probe;
 
@@ -34,12 +36,15 @@ static const char *stored(const probe *self, const char *key) {
     return value ? value : "";
 }
 
+static void obey(probe *self, uint64_t from, const char *text);
+
 static void *start(rd_host *host) {
     static probe self;
     memset(&self, 0, sizeof self);
     self.host = host;
-    note(&self, "start %" PRIu64 " of %" PRIu64, host->id, host->servers);
-    if (!strcmp(stored(&self, "b"), "greet")) rd_send(host, message_to(1, "back"));
+    note(&self, "%s %" PRIu64 " of %" PRIu64, rd_is_joiner(host) ? "join" : "start", host->id, host->servers);
+    if (!strcmp(stored(&self, "b"), "greet")) obey(&self, 1, "send 1 back");
+    if (!strcmp(stored(&self, "b"), "load")) obey(&self, 1, "job write 0 try load send 1 loaded");
     return &self;
 }
 
@@ -75,7 +80,38 @@ static void obey_in_c(probe *self, const char *order, const char *word) {
 #endif
 }
 
-static void obey(probe *self, const rd_input *input, const char *const *words) {
+static void work(void *server, const void *order) { obey((probe *)server, 0, (const char *)order); }
+
+static uint64_t timer(void *server) { return ((probe *)server)->timer; }
+
+static void wait_for(void *server, uint64_t ms) {
+    probe *self = (probe *)server;
+    note(self, "wait %" PRIu64, ms);
+    if (self->timer && !(self->timer -= ms)) obey(self, 0, self->alarm);
+}
+
+// Returns a text without its first words.
+static const char *after(const char *text, int words) { return words ? after(strchr(text, ' ') + 1, words - 1) : text; }
+
+static void obey_of_host(probe *self, const char *text, const char *const *words) {
+    rd_host *host = self->host;
+    const char *order = words[0];
+    if (!strcmp(order, "done")) rd_done(host, words[1]);
+    if (!strcmp(order, "refused")) rd_refused(host, words[1]);
+    if (!strcmp(order, "unknown")) rd_unknown(host, words[1]);
+    if (!strcmp(order, "timer")) self->timer = number(words[1]), strcpy(self->alarm, after(text, 2));
+    if (!strcmp(order, "job") || !strcmp(order, "anyjob")) {
+        char name[64];
+        snprintf(name, sizeof name, "%s %s", words[1], words[2]);
+        (*order == 'j' ? rd_job : rd_job_in_any_order)(host, name, work, after(text, 3), strlen(after(text, 3)) + 1);
+    }
+    if (!strcmp(order, "try") && !rd_fails(host, words[1])) obey(self, 0, after(text, 2)); // Overwrites the words.
+}
+
+static void obey(probe *self, uint64_t from, const char *text) {
+    static char copy[RD_MOST_BYTES];
+    const char *words[MOST_WORDS] = {"", "", ""}, *word = strtok(strcpy(copy, text), " ");
+    for (size_t i = 0; i < MOST_WORDS && word; i++, word = strtok(NULL, " ")) words[i] = word;
     rd_host *host = self->host;
     const char *order = words[0];
     if (!strcmp(order, "store")) rd_store(host, words[1], words[2], strlen(words[2]));
@@ -87,22 +123,20 @@ static void obey(probe *self, const rd_input *input, const char *const *words) {
     if (!strcmp(order, "panic")) rd_panic("%s", words[1]);
     if (!strcmp(order, "full")) self->is_full = true;
     if (!strcmp(order, "answer")) {
-        rd_message answer = {input->from, words[1], NULL, 0, 7, "in words", input->message};
+        rd_message answer = {from, words[1], NULL, 0, 7, "in words", text};
         rd_send(host, answer);
     }
     assert(strcmp(order, "assert") != 0);
     obey_in_c(self, order, words[1]);
+    obey_of_host(self, text, words);
 }
 
 static void receive(probe *self, const rd_input *input) {
     static char orders[RD_MOST_BYTES];
     char *rest = NULL;
     strcpy(orders, input->message);
-    for (char *order = strtok_r(orders, ";", &rest); order; order = strtok_r(NULL, ";", &rest)) {
-        const char *words[MOST_WORDS] = {"", "", ""}, *word = strtok(order, " ");
-        for (size_t i = 0; i < MOST_WORDS && word; i++, word = strtok(NULL, " ")) words[i] = word;
-        obey(self, input, words);
-    }
+    for (char *order = strtok_r(orders, ";", &rest); order; order = strtok_r(NULL, ";", &rest))
+        obey(self, input->from, order);
 }
 
 static const char *digits(rd_set servers, char *text) {
@@ -160,8 +194,10 @@ static void show(void *server, rd_view *view) {
     if (*stored(self, "call")) rd_show_call(view, message_to(2, stored(self, "call")));
 }
 
-int main(void) {
+int main(int count, char **arguments) {
     static const char *const limits[] = {"a limit", NULL};
     const rd_driver driver = {"probe", start, step, show, stop, limits, true, 1000};
-    return rd_serve(&driver);
+    static const char *const kinds[] = {"write", "apply", NULL};
+    const rd_offers offers = {kinds, true, true, true, true, true, true, {300, wait_for, timer, true, 10, 20}};
+    return count > 1 && !strcmp(arguments[1], "host") ? rd_serve_offering(&driver, &offers) : rd_serve(&driver);
 }

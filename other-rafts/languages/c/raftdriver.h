@@ -81,14 +81,24 @@ typedef struct {
     rd_lists_ *lists_;
 } rd_view;
 
+// The work of a job. `data` is the copy that `rd_job` has made, aligned for any type.
+typedef void rd_work(void *server, const void *data);
+
+typedef struct { rd_text_ name, data; rd_work *work; bool any_order, has_ended; } rd_job_;
+
 // What surrounds a server. Names that end with `_` are private, here and below.
 typedef struct {
-    uint64_t id, servers; // This server is one of 1 to `servers`.
+    uint64_t id, servers; // The founders are 1 to `servers`. This server is one of them, unless `rd_is_joiner`.
     bool replaying;       // The present input only leads to a later one, as most do. Nobody reads its messages.
 
     rd_named_ disk_[RD_MOST_KEYS], *undo_; // The disk is sorted. `undo_` has what this input's writes have replaced.
     size_t keys_, writes_, undo_room_;
     rd_text_ sent_, reads_, refused_, broken_, bytes_, answer_;
+    rd_job_ *jobs_; // The oldest first. Those that have ended stay until the next input.
+    size_t job_count_, job_room_;
+    rd_text_ held_, fallible_, failing_, failing_next_, done_, refused_commands_, unknown_; // See `rd_add_name_`.
+    rd_text_ next_jobs_, fields_; // For the field `host` of a line.
+    const struct rd_offers *offers_;
     rd_lists_ lists_;
     void *server_;
     bool is_crashing_;
@@ -108,6 +118,26 @@ typedef struct {
     bool ordered;                                      // Asks for connections like those of TCP.
     uint64_t most_starts;                              // For servers that leak: so many starts get a new process.
 } rd_driver;
+
+// What a hunt may do to the host of a server. docs/driver-host.md describes each part. The functions of a part also
+// work if it is not offered.
+typedef struct rd_offers {
+    const char *const *jobs; // The kinds of `rd_job` that may end late, such as "write"; the last is NULL.
+    bool errors;             // Lets operations fail; see `rd_fails`.
+    bool joining;            // Lets servers start outside the cluster; see `rd_is_joiner`.
+    bool outcomes;           // Has `rd_done`, `rd_refused` and `rd_unknown` checked.
+    bool retries;            // Promises that a command which is proposed again counts once.
+    bool any_server;         // Servers that do not lead take the requests of clients and operators too.
+    bool threads;            // One request may get two answers now and then.
+    struct {
+        uint64_t election_timeout;               // A follower without a leader campaigns after at most so many ms.
+        void (*wait)(void *server, uint64_t ms); // Moves the clock, at most up to the next timer. Fires that if due.
+        uint64_t (*timer)(void *server);         // Returns the time until the next timer in ms, or 0 if none is set.
+        bool lease;                              // A lease answers reads, and
+        uint64_t drift;                          // one clock may run so many percent faster than another.
+        uint64_t recovery;                       // Optional: a majority recovers within so many election timeouts.
+    } clock;                                     // Lets time pass, unless all of it is 0.
+} rd_offers;
 
 // ---- Failures ----
 
@@ -244,6 +274,24 @@ static inline void rd_list_(rd_text_ *out, const char *open, rd_text_ *list, con
     list->size = 0;
 }
 
+// Names are kept one after the other, each with its 0.
+static inline void rd_add_name_(rd_text_ *names, const char *name) { rd_copy_(names, name, strlen(name) + 1); }
+
+static inline bool rd_has_name_(const rd_text_ *names, const char *name, size_t length) {
+    for (size_t at = 0; at < names->size; at += strlen(names->data + at) + 1)
+        if (strncmp(names->data + at, name, length) == 0 && !names->data[at + length]) return true;
+    return false;
+}
+
+// Adds a field with names to an object, unless there are none.
+static inline void rd_names_(rd_text_ *fields, const char *field, const rd_text_ *names) {
+    if (!names->size) return;
+    rd_string_(rd_item_(fields), "", field);
+    for (size_t at = 0; at < names->size; at += strlen(names->data + at) + 1)
+        rd_string_(fields, at ? "," : ":[", names->data + at);
+    rd_put_(fields, "]");
+}
+
 static inline void rd_address_(rd_text_ *out, const rd_message *message) {
     rd_number_(out, "{\"to\":", message->to);
     if (message->message) rd_string_(out, ",\"message\":", message->message);
@@ -285,6 +333,14 @@ static inline void rd_answer_read(rd_host *host, uint64_t id, uint64_t index) {
 
 // Refuses a read.
 static inline void rd_refuse_read(rd_host *host, uint64_t id) { rd_number_(rd_item_(&host->refused_), "", id); }
+
+// Tells the client of a proposal that its command has taken effect; that it never will; or that nothing is certain.
+static inline void rd_done(rd_host *host, const char *command) { rd_add_name_(&host->done_, command); }
+static inline void rd_refused(rd_host *host, const char *command) { rd_add_name_(&host->refused_commands_, command); }
+static inline void rd_unknown(rd_host *host, const char *command) { rd_add_name_(&host->unknown_, command); }
+
+// Returns whether the server is no founder: it began outside the cluster, and waits to be added.
+static inline bool rd_is_joiner(const rd_host *host) { return host->id > host->servers; }
 
 // Reports that a check of your own is broken. A hunt lists it under its name. The first of an input counts.
 static inline void rd_broken(rd_host *host, const char *check, const char *text) {
@@ -354,6 +410,73 @@ static inline void rd_store(rd_host *host, const char *key, const void *data, si
 static inline void rd_remove(rd_host *host, const char *key) {
     rd_text_ none = {NULL, 0, 0};
     if (!host->is_crashing_ && rd_load(host, key, NULL)) rd_write_(host, key, none);
+}
+
+// ---- Jobs and errors ----
+
+// Begins work in the background, such as "write 3..4". The first word is its kind; see `rd_offers`. `work` gets a copy
+// of `size` bytes when the job ends: after the present step, or later if a hunt holds the kind. Jobs of one kind end
+// in order, and a crash drops them.
+static inline void rd_job(rd_host *host, const char *name, rd_work *work, const void *data, size_t size) {
+    if (host->job_count_ == host->job_room_)
+        host->jobs_ = (rd_job_ *)rd_resize_(host->jobs_, (host->job_room_ += 16) * sizeof *host->jobs_);
+    rd_job_ *job = &host->jobs_[host->job_count_++];
+    memset(job, 0, sizeof *job), job->work = work;
+    rd_put_(&job->name, name), rd_copy_(&job->data, data, size);
+}
+
+// The same, for work that may end before or after any other of its kind.
+static inline void rd_job_in_any_order(rd_host *host, const char *name, rd_work *work, const void *data, size_t size) {
+    rd_job(host, name, work, data, size);
+    host->jobs_[host->job_count_ - 1].any_order = true;
+}
+
+static inline bool rd_is_held_(const rd_host *host, const rd_job_ *job) {
+    return rd_has_name_(&host->held_, job->name.data, strcspn(job->name.data, " "));
+}
+
+static inline bool rd_may_end_(const rd_host *host, const rd_job_ *job) {
+    size_t length = strcspn(job->name.data, " ");
+    for (const rd_job_ *old = host->jobs_; old < job && !job->any_order; old++) {
+        bool is_of_kind = strcspn(old->name.data, " ") == length && !strncmp(old->name.data, job->name.data, length);
+        if (is_of_kind && !old->any_order && !old->has_ended) return false;
+    }
+    return !job->has_ended;
+}
+
+// Ends the oldest job of a name, or with NULL the oldest that is not held. Returns whether there was one.
+static inline bool rd_end_job_(rd_host *host, const char *name) {
+    for (size_t i = 0; i < host->job_count_; i++) {
+        rd_job_ *job = &host->jobs_[i];
+        if (job->has_ended || (name ? strcmp(job->name.data, name) != 0 : rd_is_held_(host, job))) continue;
+        if (!rd_may_end_(host, job)) continue;
+        job->has_ended = true, job->work(host->server_, job->data.data);
+        return true;
+    }
+    return false;
+}
+
+// Ends the jobs that are not held. The library does so after every input, so `step` needs it only in between.
+static inline void rd_run_jobs(rd_host *host) {
+    while (host->server_ && rd_end_job_(host, NULL)) {}
+}
+
+// Frees the jobs that have ended, or all.
+static inline void rd_free_jobs_(rd_host *host, bool all) {
+    size_t kept = 0;
+    for (size_t i = 0; i < host->job_count_; i++) {
+        rd_job_ job = host->jobs_[i];
+        if (all || job.has_ended) free(job.name.data), free(job.data.data);
+        else host->jobs_[kept++] = job;
+    }
+    host->job_count_ = kept;
+}
+
+// Notes an operation that can fail, such as "write" or "load snapshot", and returns whether it fails now.
+static inline bool rd_fails(rd_host *host, const char *operation) {
+    if (rd_has_name_(&host->fallible_, operation, strlen(operation))) return false;
+    rd_add_name_(&host->fallible_, operation);
+    return rd_has_name_(&host->failing_, operation, strlen(operation));
 }
 
 // ---- The view ----
@@ -431,11 +554,18 @@ static inline void rd_write_view_(rd_host *host, const rd_view *view) {
 
 // ---- Reading a request. `*at` is the rest of its line; strings are decoded in their place. ----
 
-static const char *const rd_kinds_[] = {
-    "receive", "election_timeout", "heartbeat", "propose", "snapshot", "read", "transfer", "end_transfer",
-    "change_members", "check_quorum", "leader_silent", "fail", "restart", "disconnect"};
+// The inputs of the host follow those of `rd_kind`. A server never sees them.
+enum { RD_HOLD_ = RD_DISCONNECT + 1, RD_FINISH_, RD_RELEASE_, RD_ERROR_, RD_WAIT_, RD_KINDS_ };
 
-typedef struct { uint64_t id, servers; rd_input *inputs; size_t count, room; } rd_request_; // No start: `id` is 0.
+static const char *const rd_kinds_[RD_KINDS_] = {
+    "receive", "election_timeout", "heartbeat", "propose", "snapshot", "read", "transfer", "end_transfer",
+    "change_members", "check_quorum", "leader_silent", "fail", "restart", "disconnect",
+    "hold", "finish", "release", "error", "wait"};
+
+// An input of a server or of its host. `name` is that of a kind, a job or an operation.
+typedef struct { int kind; rd_input input; const char *name; uint64_t ms; } rd_event_;
+
+typedef struct { uint64_t id, servers; rd_event_ *inputs; size_t count, room; } rd_request_; // No start: `id` is 0.
 
 static inline bool rd_accept_(char **at, char token) {
     while (**at && (uint8_t)**at <= ' ') ++*at;
@@ -508,9 +638,10 @@ static inline const char *rd_read_field_(char **at) {
     return name;
 }
 
-static inline void rd_read_input_(char **at, rd_input *input) {
+static inline void rd_read_input_(char **at, rd_event_ *event) {
     const char *name = NULL;
-    memset(input, 0, sizeof *input), input->writes = UINT64_MAX;
+    rd_input *input = &event->input;
+    memset(event, 0, sizeof *event), input->writes = UINT64_MAX;
     rd_expect_(at, '{');
     for (const char *field; (field = rd_read_field_(at));) {
         if (!strcmp(field, "input")) name = rd_read_string_(at);
@@ -522,16 +653,21 @@ static inline void rd_read_input_(char **at, rd_input *input) {
         else if (!strcmp(field, "id")) input->id = rd_read_number_(at);
         else if (!strcmp(field, "voters")) input->voters = rd_read_servers_(at);
         else if (!strcmp(field, "learners")) input->learners = rd_read_servers_(at);
+        else if (!strcmp(field, "ms")) event->ms = rd_read_number_(at);
+        else if (!strcmp(field, "kind") || !strcmp(field, "job") || !strcmp(field, "operation"))
+            event->name = rd_read_string_(at);
         else if (strcmp(field, "writes")) rd_give_up("an input has the unknown field `%s`", field);
         else if (rd_accept_(at, 'n')) --*at, rd_read_string_(at); // null
         else input->writes = rd_read_number_(at);
     }
     int kind = 0;
-    while (name && kind <= RD_RESTART && strcmp(name, rd_kinds_[kind]) != 0) kind++;
-    if (!name || kind > RD_RESTART) rd_give_up("the input `%s` is unknown", name ? name : "");
+    while (name && kind < RD_KINDS_ && strcmp(name, rd_kinds_[kind]) != 0) kind++;
+    if (!name || kind == RD_KINDS_) rd_give_up("the input `%s` is unknown", name ? name : "");
     if (!input->message) input->message = "";
     if (!input->command) input->command = "";
-    input->kind = kind == RD_FAIL && !*input->message ? RD_DISCONNECT : (rd_kind)kind;
+    if (!event->name) event->name = "";
+    event->kind = kind == RD_FAIL && !*input->message ? (int)RD_DISCONNECT : kind;
+    if (event->kind < RD_HOLD_) input->kind = (rd_kind)event->kind;
 }
 
 static inline void rd_read_request_(char **at, rd_request_ *request) {
@@ -548,7 +684,7 @@ static inline void rd_read_request_(char **at, rd_request_ *request) {
         if (strcmp(field, "inputs")) rd_give_up("a request has the unknown field `%s`", field);
         for (rd_expect_(at, '['); rd_next_(at, ']');) {
             if (request->count == request->room)
-                request->inputs = (rd_input *)rd_resize_(request->inputs, (request->room += 256) * sizeof(rd_input));
+                request->inputs = (rd_event_ *)rd_resize_(request->inputs, (request->room += 256) * sizeof(rd_event_));
             rd_read_input_(at, &request->inputs[request->count++]);
         }
     }
@@ -559,14 +695,19 @@ static inline void rd_read_request_(char **at, rd_request_ *request) {
 static inline void rd_begin_input_(rd_host *host, const char *doing, bool replaying) {
     while (host->writes_) free(host->undo_[--host->writes_].value.data);
     host->sent_.size = host->reads_.size = host->refused_.size = host->broken_.size = 0;
+    host->fallible_.size = host->failing_.size = 0;
+    host->done_.size = host->refused_commands_.size = host->unknown_.size = 0;
     host->doing_ = doing, host->replaying = replaying;
+    rd_free_jobs_(host, false);
 }
 
 // Drops the server, and all but the first writes of its last input.
 static inline void rd_crash_(const rd_driver *driver, rd_host *host, uint64_t writes) {
-    host->is_crashing_ = true;
-    if (host->server_ && driver->stop) driver->stop(host->server_);
-    host->is_crashing_ = false, host->server_ = NULL;
+    void *server = host->server_;
+    host->is_crashing_ = true, host->server_ = NULL;
+    if (server && driver->stop) driver->stop(server);
+    host->is_crashing_ = false, host->held_.size = 0;
+    rd_free_jobs_(host, true);
     while (host->writes_ > writes) {
         const rd_named_ *undo = &host->undo_[--host->writes_];
         free(rd_exchange_(host, undo->key, undo->value).data);
@@ -578,29 +719,72 @@ static inline void rd_boot_(const rd_driver *driver, rd_host *host) {
     if (!(host->server_ = driver->start(host))) rd_give_up("`start` returns NULL; return the server");
 }
 
+// Lets time pass from timer to timer.
+static inline void rd_wait_(const rd_offers *offers, rd_host *host, uint64_t ms) {
+    for (uint64_t part; offers->clock.election_timeout && ms; ms -= part) {
+        part = offers->clock.timer(host->server_);
+        if (!part || part > ms) part = ms;
+        offers->clock.wait(host->server_, part), rd_run_jobs(host);
+    }
+}
+
+static inline void rd_take_(const rd_driver *driver, rd_host *host, const rd_event_ *event, bool replaying) {
+    rd_text_ *next = &host->failing_next_;
+    if (event->kind == RD_ERROR_) { // No input begins, because a crash may still undo the one before.
+        next->size = 0, rd_add_name_(next, event->name);
+        return;
+    }
+    if (event->kind == RD_RESTART) rd_crash_(driver, host, event->input.writes);
+    rd_begin_input_(host, rd_kinds_[event->kind], replaying);
+    rd_copy_(&host->failing_, next->data, next->size), next->size = 0;
+    switch (event->kind) {
+    case RD_RESTART: rd_boot_(driver, host); break;
+    case RD_HOLD_: rd_add_name_(&host->held_, event->name); break;
+    case RD_FINISH_: rd_end_job_(host, event->name); break;
+    case RD_RELEASE_: host->held_.size = 0; break;
+    case RD_WAIT_: rd_wait_(host->offers_, host, event->ms); break;
+    default: driver->step(host->server_, &event->input);
+    }
+    rd_run_jobs(host);
+}
+
+// Collects the fields of `host` in an answer.
+static inline void rd_show_host_(rd_host *host) {
+    const rd_offers *offers = host->offers_;
+    rd_text_ *fields = &host->fields_, *jobs = &host->next_jobs_;
+    fields->size = jobs->size = 0;
+    for (size_t i = 0; i < host->job_count_; i++) {
+        const rd_job_ *job = &host->jobs_[i];
+        if (rd_may_end_(host, job) && !rd_has_name_(jobs, job->name.data, job->name.size))
+            rd_add_name_(jobs, job->name.data);
+    }
+    rd_names_(fields, "jobs", jobs);
+    uint64_t timer = offers->clock.election_timeout ? offers->clock.timer(host->server_) : 0;
+    if (timer) rd_number_(rd_item_(fields), "\"timer\":", timer);
+    if (host->failing_next_.size) return;
+    if (offers->errors) rd_names_(fields, "fallible", &host->fallible_);
+    if (!offers->outcomes) return;
+    rd_names_(fields, "done", &host->done_), rd_names_(fields, "refused", &host->refused_commands_);
+    rd_names_(fields, "unknown", &host->unknown_);
+}
+
 static inline void rd_play_(const rd_driver *driver, rd_host *host, const rd_request_ *request) {
     if (request->id) {
         rd_crash_(driver, host, UINT64_MAX);
         while (host->keys_) free(host->disk_[--host->keys_].value.data);
-        host->id = request->id, host->servers = request->servers;
+        host->id = request->id, host->servers = request->servers, host->failing_next_.size = 0;
         rd_begin_input_(host, "the first start", true);
-        rd_boot_(driver, host);
+        rd_boot_(driver, host), rd_run_jobs(host);
     }
     if (!host->server_) rd_give_up("there is no server; the request needs a `start`");
     if (!request->count) rd_begin_input_(host, "no input", false);
-    for (size_t i = 0; i < request->count; i++) {
-        const rd_input *input = &request->inputs[i];
-        if (input->kind == RD_RESTART) rd_crash_(driver, host, input->writes);
-        rd_begin_input_(host, rd_kinds_[input->kind], i + 1 < request->count);
-        if (input->kind == RD_RESTART) rd_boot_(driver, host);
-        else driver->step(host->server_, input);
-    }
+    for (size_t i = 0; i < request->count; i++) rd_take_(driver, host, &request->inputs[i], i + 1 < request->count);
     rd_view view;
     rd_lists_ *lists = &host->lists_;
     lists->log.size = lists->commands.size = lists->followers.size = lists->calls.size = lists->names = 0;
     memset(&view, 0, sizeof view), view.lists_ = lists, host->doing_ = "the view";
     driver->view(host->server_, &view);
-    rd_write_view_(host, &view);
+    rd_show_host_(host), rd_write_view_(host, &view);
 }
 
 // Plays a request. Returns whether the server has come through it without a panic.
@@ -628,13 +812,16 @@ static inline void rd_answer_(const rd_driver *driver, rd_host *host, const rd_r
     bool survives = rd_survives_(driver, host, request);
     rd_running_ = NULL;
     if (host->is_crashing_) rd_give_up("`stop` fails: %s; repair it, or use most_starts instead", host->panic_);
-    if (survives) {
+    if (!survives) {
+        host->server_ = NULL, rd_string_(out, "{\"panic\":", host->panic_);
+        return;
+    }
+    if (!host->failing_next_.size) { // An error does nothing.
         rd_number_(out, ",\"writes\":", host->writes_), rd_list_(out, ",\"sent\":[", &host->sent_, "]");
         rd_list_(out, ",\"reads\":[", &host->reads_, "]"), rd_list_(out, ",\"refused_reads\":[", &host->refused_, "]");
         rd_list_(out, ",\"broken\":{", &host->broken_, "}");
-    } else {
-        host->server_ = NULL, rd_string_(out, "{\"panic\":", host->panic_);
     }
+    rd_list_(out, ",\"host\":{", &host->fields_, "}");
 }
 
 // Ends an object, and sends it as a line.
@@ -644,8 +831,27 @@ static inline void rd_flush_(rd_text_ *out, FILE *pipe) {
     out->size = 0;
 }
 
-// Answers the checker until standard input ends, and returns 0. What servers print goes to standard error.
-static inline int rd_serve(const rd_driver *driver) {
+// Collects the fields of `host` in the greeting.
+static inline void rd_show_offers_(rd_text_ *fields, const rd_offers *offers) {
+    const char *const names[] = {"errors", "joining", "outcomes", "retries", "any_server", "threads"};
+    const bool flags[] = {
+        offers->errors, offers->joining, offers->outcomes, offers->retries, offers->any_server, offers->threads};
+    rd_text_ kinds = {NULL, 0, 0};
+    for (size_t i = 0; offers->jobs && offers->jobs[i]; i++) rd_add_name_(&kinds, offers->jobs[i]);
+    rd_names_(fields, "jobs", &kinds), free(kinds.data);
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
+        if (flags[i]) rd_string_(rd_item_(fields), "", names[i]), rd_put_(fields, ":true");
+    int parts = !!offers->clock.election_timeout + !!offers->clock.wait + !!offers->clock.timer;
+    if (parts == 0) return;
+    if (parts < 3) rd_give_up("a clock needs `election_timeout`, `wait` and `timer`");
+    rd_number_(rd_item_(fields), "\"clock\":{\"election_timeout\":", offers->clock.election_timeout);
+    if (offers->clock.lease || offers->clock.drift) rd_number_(fields, ",\"drift\":", offers->clock.drift);
+    if (offers->clock.recovery) rd_number_(fields, ",\"recovery\":", offers->clock.recovery);
+    rd_put_(fields, "}");
+}
+
+// Is `rd_serve` for a driver that offers parts of its host.
+static inline int rd_serve_offering(const rd_driver *driver, const rd_offers *offers) {
     static rd_host host;
     static rd_request_ request;
     static char line[RD_MOST_BYTES + 2];
@@ -660,12 +866,19 @@ static inline int rd_serve(const rd_driver *driver) {
     if (driver->most_starts) rd_number_(out, ",\"most_starts\":", driver->most_starts);
     rd_put_(out, driver->ordered ? ",\"ordered\":true,\"limits\":[" : ",\"limits\":[");
     for (size_t i = 0; driver->limits && driver->limits[i]; i++) rd_string_(out, i ? "," : "", driver->limits[i]);
-    rd_put_(out, "]"), rd_flush_(out, pipe);
+    rd_show_offers_(&host.fields_, host.offers_ = offers);
+    rd_put_(out, "]"), rd_list_(out, ",\"host\":{", &host.fields_, "}"), rd_flush_(out, pipe);
     for (char *at; (at = fgets(line, sizeof line, stdin));) {
         if (strcspn(line, "\n") > RD_MOST_BYTES) rd_give_up("a request has more than 4 MiB; make messages smaller");
         rd_read_request_(&at, &request), rd_answer_(driver, &host, &request), rd_flush_(out, pipe);
     }
     return 0;
+}
+
+// Answers the checker until standard input ends, and returns 0. What servers print goes to standard error.
+static inline int rd_serve(const rd_driver *driver) {
+    static rd_offers nothing;
+    return rd_serve_offering(driver, &nothing);
 }
 
 #endif

@@ -76,10 +76,19 @@ def test_refusals(probe: str) -> None:
         assert result.returncode == 2 and text in result.stdout.splitlines()[-1], (text, result.stdout, result.stderr)
 
 
+def test_rest(compiler: list[str], program: str) -> None:
+    subprocess.run([*compiler, *STRICT, "-pthread", HERE / "rest_test.c", "-o", program], check=True)
+    subprocess.run(program, timeout=60, check=True)
+    busy = subprocess.run([program, "spin"], capture_output=True, encoding="utf-8", timeout=60, check=False)
+    assert busy.returncode == 2 and "within 50 ms: the thread `spinner` keeps running" in busy.stdout, busy
+
+
 def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         probe = os.path.join(folder, "probe")
         for language, compiler in COMPILERS.items():
+            if sys.platform == "linux":
+                test_rest(compiler, probe)
             for sanitizers in ([], SANITIZERS):
                 subprocess.run([*compiler, *STRICT, *sanitizers, HERE / "probe.c", "-o", probe], check=True)
                 subprocess.run([sys.executable, HERE.parent / "vectors.py", probe], check=True)
