@@ -3,22 +3,31 @@
 mod raftdriver;
 
 use raftdriver::{
-    About, Entry, Follower, Host, Input, Members, Role, Sent, Server, Snapshot, View,
+    About, Entry, Follower, Host, Input, Members, Offers, Role, Sent, Server, Snapshot, Timing,
+    View,
 };
 
 struct Probe {
     host: Host,
     seen: Vec<String>,
     is_full: bool,
+    /// The name and the order of each job.
+    jobs: Vec<(String, String)>,
+    /// The time until the timer, and its order.
+    alarm: Option<(u64, String)>,
 }
 
 impl Probe {
     fn start(host: Host) -> Probe {
-        if host.load::<String>("b").is_some_and(|it| it == "greet") {
-            host.send(Sent { to: 1, message: "back".into(), ..Sent::default() });
+        let verb = if host.is_joiner() { "join" } else { "start" };
+        let seen = vec![format!("{verb} {} of {}", host.id, host.servers.len())];
+        let mut probe = Probe { host, seen, is_full: false, jobs: vec![], alarm: None };
+        match probe.host.load::<String>("b").as_deref() {
+            Some("greet") => probe.obey(1, "send 1 back"),
+            Some("load") => probe.obey(1, "job write 0 try load send 1 loaded"),
+            _ => {}
         }
-        let seen = vec![format!("start {} of {}", host.id, host.servers.len())];
-        Probe { host, seen, is_full: false }
+        probe
     }
 
     fn obey(&mut self, from: u64, order: &str) {
@@ -37,6 +46,20 @@ impl Probe {
             ["broken", name, text] => host.broken(name, text),
             ["print", text] => println!("{text}"),
             ["panic", text] => panic!("{text}"),
+            [how @ ("job" | "anyjob"), kind, id, ref rest @ ..] => {
+                let name = format!("{kind} {id}");
+                (if how == "job" { Host::job } else { Host::job_in_any_order })(host, &name);
+                self.jobs.push((name, rest.join(" ")));
+            }
+            ["try", operation, ref rest @ ..] => {
+                if !host.fails(operation) {
+                    self.obey(from, &rest.join(" "));
+                }
+            }
+            ["timer", ms, ref rest @ ..] => self.alarm = Some((number(ms), rest.join(" "))),
+            ["done", command] => host.done(command),
+            ["refused", command] => host.refused(command),
+            ["unknown", command] => host.unknown(command),
             ["full"] => self.is_full = true,
             _ => assert_ne!(order, "assert"),
         }
@@ -66,6 +89,23 @@ impl Server for Probe {
             Input::Restart { .. } => "restart".into(),
         };
         self.seen.push(seen);
+    }
+
+    fn end_job(&mut self, name: &str) {
+        let (_, order) = self.jobs.remove(self.jobs.iter().position(|it| it.0 == name).unwrap());
+        self.obey(0, &order);
+    }
+
+    fn wait(&mut self, ms: u64) {
+        self.seen.push(format!("wait {ms}"));
+        match self.alarm.take() {
+            Some((left, order)) if left == ms => self.obey(0, &order),
+            alarm => self.alarm = alarm.map(|(left, order)| (left - ms, order)),
+        }
+    }
+
+    fn timer(&self) -> Option<u64> {
+        self.alarm.as_ref().map(|it| it.0)
     }
 
     fn view(&self) -> View {
@@ -103,5 +143,18 @@ fn full() -> View {
 
 fn main() -> std::io::Result<()> {
     let about = About { name: "probe".into(), limits: vec!["a limit".into()], ordered: true };
-    raftdriver::serve(&about, Probe::start)
+    if std::env::args().len() == 1 {
+        return raftdriver::serve(&about, Probe::start);
+    }
+    let offers = Offers {
+        jobs: vec!["write".into(), "apply".into()],
+        errors: true,
+        joining: true,
+        outcomes: true,
+        retries: true,
+        any_server: true,
+        clock: Some(Timing { election_timeout: 300, drift: Some(10), recovery: Some(20) }),
+        threads: true,
+    };
+    raftdriver::serve_offering(&about, &offers, Probe::start)
 }

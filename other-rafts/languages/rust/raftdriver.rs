@@ -6,7 +6,7 @@
 // A driver uses only a part of this module.
 #![allow(dead_code, unreachable_pub)]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::io::{self, BufRead as _, Write as _};
 use std::os::fd::AsFd as _;
@@ -23,6 +23,19 @@ pub trait Server {
 
     /// Shows the server, and changes nothing.
     fn view(&self) -> View;
+
+    /// Does the work of a [job](Host::job) that ends now.
+    fn end_job(&mut self, name: &str) {
+        panic!("the job `{name}` needs Server::end_job");
+    }
+
+    /// Moves the [clock](Offers::clock) on, at most up to the next timer, and fires that timer if it is due.
+    fn wait(&mut self, _ms: u64) {}
+
+    /// Returns the time until the next timer in ms, at least 1, if one is set.
+    fn timer(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// An input of a server.
@@ -170,7 +183,7 @@ pub struct Sent {
 pub struct Host {
     /// The server.
     pub id: u64,
-    /// All servers of the cluster.
+    /// The founders of the cluster.
     pub servers: Vec<u64>,
     state: Arc<Mutex<State>>,
 }
@@ -184,6 +197,30 @@ struct State {
     /// The disk before each write of the present input.
     earlier: Vec<Disk>,
     done: Done,
+    /// The oldest first.
+    jobs: Vec<Job>,
+    /// Kinds of jobs.
+    held: Vec<String>,
+    /// The operation that fails in the present input.
+    failing: Option<String>,
+}
+
+#[derive(Debug)]
+struct Job {
+    name: String,
+    kind: String,
+    any_order: bool,
+}
+
+impl State {
+    /// Returns the jobs that may end next, with their places.
+    fn next_jobs(&self) -> impl Iterator<Item = (usize, &Job)> {
+        let mut kinds = BTreeSet::new();
+        self.jobs
+            .iter()
+            .enumerate()
+            .filter(move |(_, job)| job.any_order || kinds.insert(&job.kind))
+    }
 }
 
 /// What the present input has done.
@@ -194,6 +231,18 @@ struct Done {
     reads: Vec<serde_json::Value>,
     refused_reads: Vec<u64>,
     broken: Option<serde_json::Value>,
+    #[serde(skip_serializing_if = "is_default")]
+    host: OfHost,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize)]
+struct OfHost {
+    jobs: Vec<String>,
+    fallible: Vec<String>,
+    done: Vec<String>,
+    refused: Vec<String>,
+    unknown: Vec<String>,
+    timer: Option<u64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -249,6 +298,60 @@ impl Host {
         self.state().done.broken.get_or_insert(broken);
     }
 
+    /// Returns whether the server is no founder: it began outside the cluster, and waits to be added.
+    pub fn is_joiner(&self) -> bool {
+        !self.servers.contains(&self.id)
+    }
+
+    /// Begins work in the background, such as "write 3..4". The first word is its [kind](Offers::jobs).
+    ///
+    /// [`Server::end_job`] gets the name after the present step, or later if a hunt holds the kind. Jobs of one kind
+    /// end in order, and a crash drops them.
+    pub fn job(&self, name: &str) {
+        self.begin_job(name, false);
+    }
+
+    /// Begins a [job](Host::job) that may end before or after any other of its kind.
+    pub fn job_in_any_order(&self, name: &str) {
+        self.begin_job(name, true);
+    }
+
+    /// Notes an operation that can fail, such as "write" or "load snapshot", and returns whether it fails now.
+    pub fn fails(&self, operation: &str) -> bool {
+        let mut state = self.state();
+        if !state.done.host.fallible.iter().any(|it| it == operation) {
+            state.done.host.fallible.push(operation.to_owned());
+        }
+        state.failing.take_if(|it| it == operation).is_some()
+    }
+
+    /// Tells the client of a proposal that its command has taken effect.
+    pub fn done(&self, command: &str) {
+        self.state().done.host.done.push(command.to_owned());
+    }
+
+    /// Tells it that the proposal has no effect, and never will.
+    pub fn refused(&self, command: &str) {
+        self.state().done.host.refused.push(command.to_owned());
+    }
+
+    /// Tells it that nothing is certain.
+    pub fn unknown(&self, command: &str) {
+        self.state().done.host.unknown.push(command.to_owned());
+    }
+
+    fn begin_job(&self, name: &str, any_order: bool) {
+        let kind = name.split(' ').next().unwrap_or(name).to_owned();
+        self.state().jobs.push(Job { name: name.to_owned(), kind, any_order });
+    }
+
+    /// Removes the oldest of the chosen jobs that may end next, and returns its name.
+    fn take_job(&self, choose: impl Fn(&State, &Job) -> bool) -> Option<String> {
+        let mut state = self.state();
+        let (place, _) = state.next_jobs().find(|(_, job)| choose(&state, job))?;
+        Some(state.jobs.remove(place).name)
+    }
+
     fn new(id: u64, servers: Vec<u64>, disk: Disk) -> Host {
         Host { id, servers, state: Arc::new(Mutex::new(State { disk, ..State::default() })) }
     }
@@ -257,9 +360,10 @@ impl Host {
         lock(&self.state)
     }
 
-    fn begin_input(&self) {
+    fn begin_input(&self, failing: Option<String>) {
         let mut state = self.state();
         (state.earlier, state.done) = Default::default();
+        state.failing = failing;
     }
 
     fn after_crash(&self, writes: Option<usize>) -> Host {
@@ -280,10 +384,61 @@ pub struct About {
     pub ordered: bool,
 }
 
+/// What a hunt may do to the host of a server. `docs/driver-host.md` describes each part.
+/// The methods of [`Host`] also work if their part is not offered.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
+pub struct Offers {
+    /// The kinds of [jobs](Host::job) that may end late, such as `write` and `apply`.
+    pub jobs: Vec<String>,
+    /// Whether operations [can fail](Host::fails).
+    pub errors: bool,
+    /// Whether a server can start [outside the cluster](Host::is_joiner).
+    pub joining: bool,
+    /// Whether [`Host::done`], [`Host::refused`] and [`Host::unknown`] are checked.
+    pub outcomes: bool,
+    /// Whether a command that is proposed again counts once.
+    pub retries: bool,
+    /// Whether servers that do not lead take the requests of clients and operators too.
+    pub any_server: bool,
+    /// Lets time pass, by [`Server::wait`] and [`Server::timer`].
+    pub clock: Option<Timing>,
+    /// Whether one request may get two answers now and then.
+    pub threads: bool,
+}
+
+/// What a Raft promises about time, and what it assumes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Timing {
+    /// The longest time for which a follower without a leader waits before it campaigns, in ms.
+    pub election_timeout: u32,
+    /// If a lease answers reads: by how many percent one clock may run faster than another.
+    pub drift: Option<u16>,
+    /// The number of election timeouts within which a majority recovers.
+    pub recovery: Option<u16>,
+}
+
 #[derive(Deserialize)]
 struct Request {
     start: Option<Start>,
-    inputs: Vec<Input>,
+    inputs: Vec<AnyInput>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "an input of protocol 1")]
+enum AnyInput {
+    Server(Input),
+    Host(HostInput),
+}
+
+#[derive(Deserialize)]
+#[serde(tag = "input", rename_all = "snake_case")]
+enum HostInput {
+    Hold { kind: String },
+    Finish { job: String },
+    Release,
+    Error { operation: String },
+    Wait { ms: u64 },
 }
 
 #[derive(Deserialize)]
@@ -301,7 +456,7 @@ enum Answer {
     Done {
         view: Box<View>,
         #[serde(flatten)]
-        done: Done,
+        done: Box<Done>,
     },
 }
 
@@ -316,16 +471,32 @@ static PANIC: Mutex<Option<String>> = Mutex::new(None);
 ///
 /// If the pipe fails, or a line is no request of protocol 1.
 pub fn serve<S: Server>(about: &About, start: impl Fn(Host) -> S) -> io::Result<()> {
+    serve_offering(about, &Offers::default(), start)
+}
+
+/// Is [`serve`] for a driver that offers parts of its host.
+///
+/// # Errors
+///
+/// As [`serve`].
+pub fn serve_offering<S: Server>(
+    about: &About,
+    offers: &Offers,
+    start: impl Fn(Host) -> S,
+) -> io::Result<()> {
     let mut pipe = std::fs::File::from(io::stdout().as_fd().try_clone_to_owned()?);
     rustix::stdio::dup2_stdout(io::stderr())?;
     std::panic::set_hook(Box::new(note_panic));
     let mut greeting = serde_json::to_value(about)?;
     (greeting["protocol"], greeting["exit_is_panic"]) = (1.into(), true.into());
+    if !is_default(offers) {
+        greeting["host"] = serde_json::to_value(offers)?;
+    }
     pipe.write_all(format!("{greeting}\n").as_bytes())?;
     let mut running = None;
     for line in io::stdin().lock().lines() {
         let request: Request = serde_json::from_str(&line?)?;
-        let play = AssertUnwindSafe(|| play(request, &mut running, &start));
+        let play = AssertUnwindSafe(|| play(request, &mut running, offers, &start));
         let played = std::panic::catch_unwind(play).ok().flatten();
         let panic = lock(&PANIC).take().map(|panic| Answer::Panic { panic });
         let answer = panic.or(played).ok_or_else(|| io::Error::other("a request needs a start"))?;
@@ -337,35 +508,115 @@ pub fn serve<S: Server>(about: &About, start: impl Fn(Host) -> S) -> io::Result<
 /// Does a request. Returns nothing if it needs a server, and none runs.
 fn play<S: Server>(
     request: Request,
-    running: &mut Option<(Host, S)>,
+    running: &mut Option<Running<S>>,
+    offers: &Offers,
     start: impl Fn(Host) -> S,
 ) -> Option<Answer> {
-    let boot = |host: Host| (host.clone(), start(host));
     if let Some(Start { id, servers }) = request.start {
         // What the former server does at its end is no panic of this one.
         let _ = std::panic::catch_unwind(AssertUnwindSafe(|| drop(running.take())));
         lock(&PANIC).take();
-        *running = Some(boot(Host::new(id, servers, Disk::new())));
+        *running = Some(Running::boot(Host::new(id, servers, Disk::new()), &start));
     }
-    let (mut host, mut server) = running.take()?;
+    let mut present = running.take()?;
     if request.inputs.is_empty() {
-        host.begin_input();
+        present.host.begin_input(None);
     }
     for input in request.inputs {
-        if let Input::Restart { writes } = input {
-            let next = host.after_crash(writes);
-            drop(server);
-            (host, server) = boot(next);
-        } else {
-            host.begin_input();
-            server.step(input);
+        present = present.take(input, &start);
+    }
+    Some(running.insert(present).answer(offers))
+}
+
+/// A server on its host.
+struct Running<S> {
+    host: Host,
+    server: S,
+    /// The operation that fails in the next input.
+    failing: Option<String>,
+}
+
+impl<S: Server> Running<S> {
+    fn boot(host: Host, start: impl Fn(Host) -> S) -> Running<S> {
+        let mut running = Running { server: start(host.clone()), host, failing: None };
+        running.run_jobs();
+        running
+    }
+
+    fn take(mut self, input: AnyInput, start: impl Fn(Host) -> S) -> Running<S> {
+        // An error begins no input, because a crash may still undo the one before it.
+        if !matches!(
+            input,
+            AnyInput::Server(Input::Restart { .. }) | AnyInput::Host(HostInput::Error { .. })
+        ) {
+            self.host.begin_input(self.failing.take());
+        }
+        match input {
+            AnyInput::Server(Input::Restart { writes }) => {
+                let next = self.host.after_crash(writes);
+                next.begin_input(self.failing);
+                drop(self.server);
+                return Running::boot(next, start);
+            }
+            AnyInput::Server(input) => self.server.step(input),
+            AnyInput::Host(HostInput::Hold { kind }) => self.host.state().held.push(kind),
+            AnyInput::Host(HostInput::Finish { job }) => {
+                if self.host.take_job(|_, it| it.name == job).is_some() {
+                    self.server.end_job(&job);
+                }
+            }
+            AnyInput::Host(HostInput::Release) => self.host.state().held.clear(),
+            AnyInput::Host(HostInput::Error { operation }) => {
+                self.host.state().done = Done::default();
+                self.failing = Some(operation);
+            }
+            AnyInput::Host(HostInput::Wait { ms }) => self.wait(ms),
+        }
+        self.run_jobs();
+        self
+    }
+
+    /// Lets time pass from timer to timer.
+    fn wait(&mut self, mut ms: u64) {
+        while ms > 0 {
+            let part = self.server.timer().map_or(ms, |timer| timer.clamp(1, ms));
+            self.server.wait(part);
+            self.run_jobs();
+            ms -= part;
         }
     }
-    let mut view = Box::new(server.view());
-    view.disk.get_or_insert_with(|| format!("{:?}", host.state().disk));
-    let done = std::mem::take(&mut host.state().done);
-    *running = Some((host, server));
-    Some(Answer::Done { view, done })
+
+    fn run_jobs(&mut self) {
+        while let Some(name) = self.host.take_job(|state, job| !state.held.contains(&job.kind)) {
+            self.server.end_job(&name);
+        }
+    }
+
+    fn answer(&self, offers: &Offers) -> Answer {
+        let mut view = Box::new(self.server.view());
+        let timer = offers.clock.and_then(|_| self.server.timer());
+        let mut state = self.host.state();
+        view.disk.get_or_insert_with(|| format!("{:?}", state.disk));
+        let mut done = Box::new(std::mem::take(&mut state.done));
+        let shown = &mut done.host;
+        shown.timer = timer;
+        for (_, job) in state.next_jobs() {
+            if !shown.jobs.contains(&job.name) {
+                shown.jobs.push(job.name.clone());
+            }
+        }
+        if !offers.errors {
+            shown.fallible.clear();
+        }
+        if !offers.outcomes {
+            (shown.done, shown.refused, shown.unknown) = Default::default();
+        }
+        Answer::Done { view, done }
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 fn note_panic(info: &PanicHookInfo<'_>) {
