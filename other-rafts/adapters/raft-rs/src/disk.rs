@@ -22,8 +22,13 @@ impl Disk {
         self.state = ready.hs().unwrap_or(&self.state).clone();
     }
 
-    pub(crate) fn compact(&mut self, mut members: ConfState, data: &[u8]) -> Result<()> {
-        let (index, term) = (self.state.commit, self.term(self.state.commit)?);
+    pub(crate) fn compact(
+        &mut self,
+        index: u64,
+        mut members: ConfState,
+        data: &[u8],
+    ) -> Result<()> {
+        let term = self.term(index)?;
         members.voters.sort_unstable();
         let last = self.snapshot.mut_metadata();
         (last.index, last.term, last.conf_state) = (index, term, Some(members).into());
@@ -45,8 +50,17 @@ impl Storage for Disk {
         Ok(RaftState::new(self.state.clone(), members.clone()))
     }
 
-    fn entries(&self, a: u64, z: u64, _: impl Into<Option<u64>>, _: Context) -> Result<Vec<Entry>> {
-        Ok(self.log.iter().filter(|entry| (a..z).contains(&entry.index)).cloned().collect())
+    fn entries(
+        &self,
+        a: u64,
+        z: u64,
+        bytes: impl Into<Option<u64>>,
+        _: Context,
+    ) -> Result<Vec<Entry>> {
+        let mut entries =
+            self.log.iter().filter(|it| (a..z).contains(&it.index)).cloned().collect();
+        raft::util::limit_size(&mut entries, bytes.into());
+        Ok(entries)
     }
 
     fn term(&self, index: u64) -> Result<u64> {

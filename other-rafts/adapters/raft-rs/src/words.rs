@@ -63,9 +63,9 @@ pub(crate) fn send(messages: Vec<Message>, out: &mut Output) {
             m.commit = 0; // A leader only notes it for its host.
         }
         let sent = out.send(m.to, hex::encode(m.write_to_bytes().expect("it fits into memory")));
-        // A pre-vote names a term that the sender is not in yet.
+        // A pre-vote names a term that the sender is not in yet, and a forwarded read names none.
         let early = matches!(m.msg_type, Type::MsgRequestPreVote | Type::MsgRequestPreVoteResponse);
-        sent.text(text(&m)).term = (!early).then_some(m.term);
+        sent.text(text(&m)).term = (!early && m.msg_type != Type::MsgReadIndex).then_some(m.term);
     }
 }
 
@@ -86,6 +86,8 @@ fn text(m: &Message) -> String {
         Type::MsgHeartbeatResponse => format!("ack heartbeat t{term}"),
         Type::MsgSnapshot => format!("snapshot t{term} {}@{}", last.index, last.term),
         Type::MsgTimeoutNow => format!("timeout now t{term}"),
+        Type::MsgReadIndex => "read?".to_owned(),
+        Type::MsgReadIndexResp => format!("read at {index} t{term}"),
         other => format!("{other:?} t{term}"),
     }
 }
