@@ -9,4 +9,5 @@ pub mod cluster;
 pub mod disk;
 pub mod event_queue;
 pub mod failure;
+pub mod routed;
 pub mod server;
