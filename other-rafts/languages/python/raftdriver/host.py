@@ -97,7 +97,7 @@ class Host:
     def await_job(self, name: str, *, any_order: bool = False) -> "Future[None]":
         """Begins a `job` for a task. The future is done when the job ends."""
         future: Future[None] = self._loop_for("await_job").create_future()
-        self.job(name, lambda: future.done() or future.set_result(None), any_order=any_order)
+        self.job(name, lambda: None if future.done() else future.set_result(None), any_order=any_order)
         return future
 
     def fails(self, operation: str) -> bool:
