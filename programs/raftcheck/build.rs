@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// What `init` writes: the language, a file or folder of the repository, and its place in the new folder.
-const STARTERS: [(&str, &str, &str); 11] = [
+const STARTERS: [(&str, &str, &str); 12] = [
     ("Rust", "other-rafts/languages/rust/starter", ""),
     ("Rust", "other-rafts/languages/rust/raftdriver.rs", "src/raftdriver.rs"),
     ("Go", "other-rafts/languages/go/starter", ""),
@@ -21,11 +21,12 @@ const STARTERS: [(&str, &str, &str); 11] = [
     ("Java", "other-rafts/languages/java/raftdriver", "src/main/java/raftdriver"),
     ("C", "other-rafts/languages/c/starter", ""),
     ("C", "other-rafts/languages/c/raftdriver.h", "raftdriver.h"),
+    ("C", "other-rafts/languages/c/raftdriver_rest.h", "raftdriver_rest.h"),
 ];
 
 /// The pages that `init` writes for every language, at their paths in the repository. Messages name them.
-const PAGES: [&str; 4] =
-    ["docs/driver-protocol.md", "docs/hunt.md", "docs/notation.md", "docs/your-own-raft.md"];
+const PAGES: [&str; 5] =
+    ["docs/driver-host.md", "docs/driver-protocol.md", "docs/hunt.md", "docs/notation.md", "docs/your-own-raft.md"];
 
 /// The endings of sources. Other files in those folders come from a build.
 const SOURCES: [&str; 12] = [

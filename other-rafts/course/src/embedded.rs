@@ -15,5 +15,5 @@ pub(crate) const REST_OF_HARNESS: &[(&str, &str)] = embedded!("../go/";
 
 pub(crate) const RAFTDRIVER: &[(&str, &str)] = embedded!(
     concat!("../", env!("REPOSITORY"), "/other-rafts/languages/go/raftdriver/");
-    "go.mod" "bubble.go" "calls.go" "disk.go" "driver.go" "host.go" "notation.go" "protocol.go"
-    "reflect.go" "requests.go" "serve.go" "session.go" "stacks.go");
+    "go.mod" "bubble.go" "calls.go" "disk.go" "driver.go" "host.go" "jobs.go" "notation.go"
+    "offers.go" "protocol.go" "reflect.go" "requests.go" "serve.go" "session.go" "stacks.go");

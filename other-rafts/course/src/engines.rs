@@ -32,6 +32,8 @@ pub(crate) fn hunt(
     (options.time, options.method) = (deadline.left(), Method::LongRuns);
     // Many safe solutions let a commit index or a match index fall.
     options.known.extend(["monotonic", "next-above-match"].map(str::to_owned));
+    // The tests of the labs repeat a command until all have it.
+    options.quiet_recovery = false;
     let stop_if = |is_due: bool| _ = is_due.then(|| control.stop(StopReason::Interrupted));
     let listener = |finding: &Finding| stop_if(is_enough(finding));
     let look = || stop_if(deadline.is_interrupted());

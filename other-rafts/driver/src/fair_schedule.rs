@@ -67,6 +67,7 @@ pub struct FairSchedule<'m, M> {
     up: &'m mut M,
     rounds: usize,
     trusts_views: bool,
+    is_quiet: bool,
 }
 
 impl<'m, M: Majority> FairSchedule<'m, M> {
@@ -74,12 +75,18 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
     /// view.
     pub fn new(up: &'m mut M, servers: usize) -> Self {
         let rounds = PATIENCE * liveness::rounds_to_recover(servers);
-        FairSchedule { up, rounds, trusts_views: true }
+        FairSchedule { up, rounds, trusts_views: true, is_quiet: false }
     }
 
     /// Returns a schedule with more rounds, which takes them all: a server may count where its view does not show it.
     pub fn patient(self) -> Self {
         FairSchedule { rounds: PATIENCE * self.rounds, trusts_views: false, ..self }
+    }
+
+    /// Returns a schedule in which heartbeats alone have to bring a leader's last entry to all members, before it gets
+    /// the new command. A leader without an entry of its own term may wait for one (paper, 5.4.2).
+    pub fn quiet(self) -> Self {
+        FairSchedule { is_quiet: true, ..self }
     }
 
     /// Does what [`FairSchedule::recover_or_stall`] does, for a caller that only shows the reason.
@@ -99,13 +106,21 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
     pub fn recover_or_stall(&mut self) -> Result<Result<usize, Stall>, M::Error> {
         self.give_to(|view| view.role == Role::Leader, Prompt::EndTransfer)?;
         let (mut turn, mut accepted_in) = (0, None);
+        // It is told only if the command mends it. Any other stall is worse.
+        let (mut is_quiet, mut idleness) = (self.is_quiet, None);
         for _ in 0..self.rounds {
             self.give_to(|view| view.role == Role::Stopped, Prompt::Restart)?;
             let before = self.views();
             self.heartbeats()?;
             if let Some(leader) = self.leader() {
-                if self.members_without_command(leader).is_empty() && !self.is_joint(leader) {
-                    return Ok(Ok(leader));
+                if self.has_recovered(leader) {
+                    return Ok(idleness.map_or(Ok(leader), Err));
+                }
+                if std::mem::take(&mut is_quiet) {
+                    idleness = self.catch_up_quietly(leader)?;
+                    if self.leader() != Some(leader) {
+                        continue;
+                    }
                 }
                 let view = Arc::clone(self.up.view(leader));
                 if accepted_in != Some(view.term) {
@@ -132,6 +147,49 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
             }
         }
         Ok(Err(self.stall(accepted_in.is_some())))
+    }
+
+    /// Returns whether all members that are up have applied the new command, outside a joint configuration.
+    pub fn has_recovered(&self, leader: usize) -> bool {
+        self.members_without_command(leader).is_empty() && !self.is_joint(leader)
+    }
+
+    /// Gives heartbeats until no member lags behind a leader. Returns the stall if some still do.
+    fn catch_up_quietly(&mut self, leader: usize) -> Result<Option<Stall>, M::Error> {
+        for _ in 0..self.rounds {
+            let before = self.views();
+            if self.idleness(leader).is_none() {
+                break;
+            }
+            self.heartbeats()?;
+            if self.trusts_views && self.views() == before {
+                break;
+            }
+        }
+        Ok(self.idleness(leader))
+    }
+
+    /// Returns the stall that a cluster has if its members stay as far behind a leader as they are.
+    fn idleness(&self, leader: usize) -> Option<Stall> {
+        let view = self.up.view(leader);
+        let last_term = view.log.last().map_or(view.snapshot.term, |entry| entry.term);
+        if last_term != view.term || self.leader() != Some(leader) {
+            return None;
+        }
+        let index = view.last_index();
+        // Not every state machine gets the entries without a command.
+        let entries = (view.snapshot.index + 1..).zip(&view.log);
+        let last_command = entries.filter(|(_, it)| it.command.is_some()).last();
+        let lags = |it: &View| {
+            it.role != Role::Stopped
+                && (it.commit.max(it.snapshot.index) < index
+                    || it.applied < last_command.map_or(0, |(index, _)| index)
+                    || it.commands.len() < view.commands.len())
+        };
+        let members = self.members(leader, true).into_iter().filter(|it| lags(self.up.view(*it)));
+        let lacking: Vec<u64> = members.map(|it| self.up.servers()[it]).collect();
+        let leader = self.up.servers()[leader];
+        (!lacking.is_empty()).then_some(Stall::OnlyByCommand { leader, index, lacking })
     }
 
     /// Returns whether a leader that had this view has taken up the new command.
@@ -226,7 +284,7 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
     }
 
     /// Returns the server that leads the newest term of its members. During a change, the former voters count too.
-    fn leader(&self) -> Option<usize> {
+    pub fn leader(&self) -> Option<usize> {
         let term = |place: usize| self.up.view(place).term;
         let leads =
             |place: &usize| self.up.view(*place).role == Role::Leader && self.has_majority(*place);

@@ -41,6 +41,20 @@ pub enum Stall {
         /// The members that are up and do not apply it.
         lacking: Vec<u64>,
     },
+    /// The servers recover, but heartbeats alone did not bring the leader's last entry to all members.
+    OnlyByCommand {
+        /// The leader.
+        leader: u64,
+        /// The index of that entry, which is of the leader's term.
+        index: u64,
+        /// The members that are up, and did not commit and apply it.
+        lacking: Vec<u64>,
+    },
+    /// The servers recover if their timers are fired by hand, and not in time by themselves.
+    TooLate {
+        /// The number of election timeouts that have passed.
+        timeouts: u64,
+    },
 }
 
 impl Stall {
@@ -52,6 +66,8 @@ impl Stall {
             Stall::RemovedLeader { .. } => "removed leader",
             Stall::NoCommand { .. } => "no command",
             Stall::NoProgress { .. } => "no progress",
+            Stall::OnlyByCommand { .. } => "only by a command",
+            Stall::TooLate { .. } => "too late",
         }
     }
 }
@@ -79,8 +95,23 @@ impl fmt::Display for Stall {
             Stall::NoProgress { leader, term, lacking } => write!(
                 out,
                 "n{leader} leads term {term}, but its new command is never applied by {}.",
-                lacking.iter().map(|server| format!("n{server}")).join(" and ")
+                names(lacking)
+            ),
+            Stall::OnlyByCommand { leader, index, lacking } => write!(
+                out,
+                "n{leader} leads, but its entry at index {index} is not committed and applied by {} until a \
+                 client proposes another command.",
+                names(lacking)
+            ),
+            Stall::TooLate { timeouts } => write!(
+                out,
+                "By their own timers, the servers do not apply a new command within {timeouts} election \
+                 timeouts. They do if the timers are fired by hand."
             ),
         }
     }
+}
+
+fn names(servers: &[u64]) -> String {
+    servers.iter().map(|server| format!("n{server}")).join(" and ")
 }

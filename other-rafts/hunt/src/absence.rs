@@ -54,6 +54,11 @@ impl Walk<'_, '_> {
     pub(crate) fn absence(&mut self, theme: Theme) -> Result<Option<Absence>, Stop> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
+        if self.cluster.roster.has_joiners() && self.happens(Mostly) {
+            self.may_snapshot(leader, theme, Half)?;
+            self.admit(leader)?;
+            self.settle(leader, Group::ALL)?;
+        }
         let plot = self.plot(theme);
         let server = if matches!(plot, Plot::Overwritten | Plot::Unheard) {
             leader

@@ -1,9 +1,11 @@
 //! What the threads of a hunt share: the findings so far, and the time.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use raft_driver::DriverError;
 
 use crate::check::{Breach, Harm};
 use crate::clock::Clock;
@@ -17,6 +19,9 @@ const MOST_FINDINGS: usize = 50;
 /// The most time at the end in which runs are only shortened.
 const RESERVE: Duration = Duration::from_secs(2);
 
+const UNREPEATED: &str =
+    "look for a clock, random numbers, the order of a hash map, or what an earlier server left";
+
 /// Gets each finding when it is new, and again whenever it has a better run.
 pub type Listener<'l> = &'l (dyn Fn(&Finding) + Sync);
 
@@ -27,8 +32,8 @@ pub(crate) struct Board<'b> {
     /// The runs of each cause, each better than the one before it.
     findings: Mutex<BTreeMap<String, Vec<Finding>>>,
     is_closed: AtomicBool,
-    /// The names of the breaches that new servers have not repeated.
-    unconfirmed: Mutex<BTreeSet<String>>,
+    /// The names of the breaches that new servers have not repeated, each with a request that has got two answers.
+    unconfirmed: Mutex<BTreeMap<String, Option<DriverError>>>,
 }
 
 impl<'b> Board<'b> {
@@ -87,17 +92,24 @@ impl<'b> Board<'b> {
     }
 
     /// Notes a breach that new servers have not repeated.
-    pub(crate) fn doubt(&self, cause: &Breach) {
+    pub(crate) fn doubt(&self, cause: &Breach, difference: Option<DriverError>) {
         let mut names = self.unconfirmed.lock().unwrap_or_else(PoisonError::into_inner);
         if names.len() < MOST_FINDINGS {
-            names.insert(cause.name());
+            let known = names.entry(cause.name()).or_default();
+            *known = known.take().or(difference);
         }
     }
 
-    /// Returns the name of a breach that was seen, and that new servers have never repeated.
-    pub(crate) fn never_confirmed(&self) -> Option<String> {
+    /// Returns the error of the driver, if a breach was seen that new servers have never repeated.
+    pub(crate) fn never_confirmed(&self) -> Option<DriverError> {
         let names = self.unconfirmed.lock().unwrap_or_else(PoisonError::into_inner);
-        names.iter().find(|name| !self.findings().contains_key(*name)).cloned()
+        let all = names.iter().filter(|(name, _)| !self.findings().contains_key(*name));
+        let (name, difference) = all.min_by_key(|(_, difference)| difference.is_none())?;
+        let problem = format!("a run has broken {name}, and new servers do not repeat it");
+        Some(match difference.clone() {
+            Some(it) => DriverError { problem: format!("{}\n{problem}", it.problem), ..it },
+            None => DriverError { problem, request: None, advice: UNREPEATED.to_owned() },
+        })
     }
 
     /// Returns the findings: the new ones first, and of those the worst.

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use raft_driver::{About, Input};
+use raft_driver::{About, HostInput, Input, Offers};
 use serde::Serialize;
 
-use crate::cluster::Conventions;
+use crate::conventions::Conventions;
+use crate::path::Roster;
+use crate::script::Trigger;
 
 /// Something that not every Raft, or not every driver, has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -32,6 +34,24 @@ pub enum Feature {
     CheckQuorum,
     /// A follower notices that its leader is silent.
     LeaderSilent,
+    /// Writes and other work can end late.
+    Jobs,
+    /// Writes and other operations can fail.
+    Errors,
+    /// A server can start outside the cluster, and be added.
+    Joining,
+    /// Clients are told what became of their commands.
+    Outcomes,
+    /// A retry counts once.
+    Retries,
+    /// Servers that do not lead take requests too.
+    AnyServer,
+    /// Servers have virtual clocks.
+    Clock,
+    /// Reads rest on a lease.
+    Leases,
+    /// Servers have threads of their own.
+    Threads,
 }
 
 impl Feature {
@@ -48,7 +68,32 @@ impl Feature {
             Feature::Transfers => "transfers",
             Feature::CheckQuorum => "check quorum",
             Feature::LeaderSilent => "silent leaders",
+            Feature::Jobs => "jobs that end late",
+            Feature::Errors => "errors",
+            Feature::Joining => "joining",
+            Feature::Outcomes => "outcomes",
+            Feature::Retries => "retries",
+            Feature::AnyServer => "requests at any server",
+            Feature::Clock => "time",
+            Feature::Leases => "leases",
+            Feature::Threads => "real threads",
         }
+    }
+
+    /// Returns the features that a greeting offers.
+    pub(crate) fn offered(offers: &Offers) -> impl Iterator<Item = Feature> + use<> {
+        let all = [
+            (Feature::Jobs, !offers.jobs.is_empty()),
+            (Feature::Errors, offers.errors),
+            (Feature::Joining, offers.joining),
+            (Feature::Outcomes, offers.outcomes),
+            (Feature::Retries, offers.retries),
+            (Feature::AnyServer, offers.any_server),
+            (Feature::Clock, offers.clock.is_some()),
+            (Feature::Leases, offers.clock.is_some_and(|it| it.drift.is_some())),
+            (Feature::Threads, offers.threads),
+        ];
+        all.into_iter().filter_map(|(feature, is_offered)| is_offered.then_some(feature))
     }
 }
 
@@ -57,6 +102,12 @@ impl Feature {
 pub(crate) struct Optional(pub(crate) &'static str, pub(crate) Feature);
 
 impl Optional {
+    /// The offers of a greeting that may come to nothing, each with the field of an answer that shows otherwise.
+    pub(crate) const JOBS: Optional = Optional("jobs", Feature::Jobs);
+    pub(crate) const FALLIBLE: Optional = Optional("fallible", Feature::Errors);
+    pub(crate) const DONE: Optional = Optional("done", Feature::Outcomes);
+    pub(crate) const TIMER: Optional = Optional("timer", Feature::Clock);
+
     pub(crate) fn of(input: &Input) -> Option<Optional> {
         Some(match input {
             Input::Snapshot => Optional("snapshot", Feature::Snapshots),
@@ -80,9 +131,12 @@ impl Optional {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Capabilities {
     pub(crate) about: About,
+    pub(crate) offers: Offers,
     pub(crate) conventions: Conventions,
     /// The numbers of servers with which a calm cluster works.
     pub(crate) sizes: Vec<u64>,
+    /// The clusters with joiners that are worth a hunt.
+    pub(crate) growing: Vec<Roster>,
     pub(crate) features: Vec<Feature>,
     /// The optional inputs that it has taken.
     pub(crate) taken: BTreeSet<Optional>,
@@ -95,6 +149,20 @@ pub(crate) struct Capabilities {
 impl Capabilities {
     pub(crate) fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    /// Returns the rosters of all clusters of a hunt.
+    pub(crate) fn rosters(&self) -> impl Iterator<Item = Roster> {
+        self.sizes.iter().copied().map(Roster::of_founders).chain(self.growing.iter().copied())
+    }
+
+    /// Returns whether the driver offers what a step of a script needs of its host.
+    pub(crate) fn offers(&self, trigger: &Trigger) -> bool {
+        match trigger {
+            Trigger::Host(HostInput::Hold { kind }) => self.offers.jobs.contains(kind),
+            Trigger::Host(HostInput::Wait { .. }) => self.offers.clock.is_some(),
+            _ => true,
+        }
     }
 
     /// Returns whether an input may be given. It need not have an effect.

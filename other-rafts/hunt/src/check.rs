@@ -23,6 +23,18 @@ pub enum Check {
     MembersCanChange,
     /// A check of the driver, by its name.
     Own(String),
+    /// A server that never was a voter does not lead.
+    OnlyVotersLead,
+    /// A client is told that its command is done only when that is committed.
+    DoneIsCommitted,
+    /// A command that was done is never lost.
+    DoneIsNeverLost,
+    /// A command that was refused is never applied.
+    RefusedIsNeverApplied,
+    /// A command is applied once, however often its client tries.
+    RetryCountsOnce,
+    /// The election timer of a follower runs out if it hears no leader and grants no vote.
+    TimerRunsOut,
 }
 
 /// What the breach of a check means for the users of a Raft. The worst comes first.
@@ -30,7 +42,7 @@ pub enum Check {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Harm {
-    /// A property of Figure 3 is broken, or a read is stale.
+    /// A property of Figure 3 is broken, a read is stale, or a client was told what is not so.
     Damage,
     /// A server panics, or a check of the driver fails.
     Halt,
@@ -38,7 +50,7 @@ pub enum Harm {
     Stall,
     /// An obligation is broken, so damage can follow.
     Danger,
-    /// A number breaks a rule of Figure 2 on which no obligation rests.
+    /// A number or a timer breaks a rule of Figure 2 on which no obligation rests.
     Slip,
 }
 
@@ -54,6 +66,12 @@ impl Check {
             Check::CandidateKnowsItsMembers => "candidate-knows-its-members",
             Check::MembersCanChange => "members-can-change",
             Check::Own(name) => name,
+            Check::OnlyVotersLead => "only-voters-lead",
+            Check::DoneIsCommitted => "done-is-committed",
+            Check::DoneIsNeverLost => "done-is-never-lost",
+            Check::RefusedIsNeverApplied => "refused-is-never-applied",
+            Check::RetryCountsOnce => "retry-counts-once",
+            Check::TimerRunsOut => "timer-runs-out",
         }
     }
 
@@ -86,6 +104,20 @@ impl Check {
                 "A leader that all servers follow removes a server when it is asked to (6; thesis 4.1)."
             }
             Check::Own(_) => "The driver checks this itself.",
+            Check::OnlyVotersLead => {
+                "A server that never was a voter does not lead (thesis 4.2.1)."
+            }
+            Check::DoneIsCommitted => {
+                "A client is told that its command is done only when the command is committed (5.3)."
+            }
+            Check::DoneIsNeverLost => "A command that was done is never lost.",
+            Check::RefusedIsNeverApplied => "A command that was refused is never applied.",
+            Check::RetryCountsOnce => {
+                "A command is applied once, however often its client tries (8; thesis 6.3)."
+            }
+            Check::TimerRunsOut => {
+                "A follower that hears no leader and grants no vote for an election timeout campaigns (Figure 2, Followers)."
+            }
         };
         sentence.to_owned()
     }
@@ -102,12 +134,17 @@ impl Check {
                 | P::StateMachineSafety
                 | P::SnapshotIsPrefix
                 | P::Reads,
-            ) => Harm::Damage,
+            )
+            | Check::DoneIsNeverLost
+            | Check::RefusedIsNeverApplied
+            | Check::RetryCountsOnce => Harm::Damage,
             Check::Property(P::NobodyHalts) | Check::Own(_) => Harm::Halt,
             Check::Property(P::CanRecover | P::TransferEnds) | Check::MembersCanChange => {
                 Harm::Stall
             }
-            Check::Property(P::Monotonic) | Check::NextAboveMatch => Harm::Slip,
+            Check::Property(P::Monotonic) | Check::NextAboveMatch | Check::TimerRunsOut => {
+                Harm::Slip
+            }
             _ => Harm::Danger,
         }
     }
@@ -161,6 +198,7 @@ impl Breach {
                 | O::PromiseWaitsForDisk,
             ) => 3,
             Check::Obligation(obligation) if *obligation != O::ChangeAfterCommit => 4,
+            Check::DoneIsCommitted => 5,
             _ => 1,
         };
         place(self) >= place(cause)

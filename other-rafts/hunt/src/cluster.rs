@@ -3,37 +3,47 @@
 use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_core::{Membership, NodeId, ReadId};
-use raft_driver::{Action, DriverError, Input, Output, PropertySet, Role, RunStep, View};
+use raft_core::{Index, LogPosition, Membership, NodeId, ReadId};
+use raft_driver::{
+    Action, DriverError, HostInput, HostOutput, Input, PropertySet, Role, RunStep, View,
+};
 use raft_view::history::Fact;
 use raft_view::properties::Property;
 
 use crate::check::{Breach, Check, Harm};
-use crate::hosts::{Hosts, Path, Reaction, place};
+use crate::conventions::Conventions;
+use crate::hosts::Hosts;
+use crate::judge::clients::Clients;
 use crate::judge::ledger::{Ledger, log};
+use crate::judge::time::Clocks;
 use crate::judge::{self, Shown};
 use crate::network::{Fate, Network, Packet};
-use crate::script::{Event, Mention, Script, Trigger};
+use crate::path::{Path, Roster, place};
+use crate::reaction::Reaction;
+use crate::script::{Event, Mention, Mishap, Script, Trigger};
 
-/// What all clusters of a hunt have in common.
-#[derive(Clone, Copy, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
-pub(crate) struct Conventions {
-    pub(crate) is_ordered: bool,
-    pub(crate) never_crashes: bool,
-    pub(crate) never_repeats: bool,
-    /// Whether a change of the members may have an effect that no entry shows.
-    pub(crate) hides_members: bool,
+/// A server as the run has seen it last.
+#[derive(Clone)]
+struct Server {
+    path: Path,
+    view: Arc<View>,
+    host: Arc<HostOutput>,
+    /// The kinds of the jobs that it holds.
+    held: Vec<Arc<str>>,
+    /// Whether it has had an error since it started.
+    has_failed: bool,
 }
 
 #[derive(Clone)]
 pub(crate) struct Cluster {
     conventions: Conventions,
-    servers: Vec<(Path, Arc<View>)>,
+    pub(crate) roster: Roster,
+    servers: Vec<Server>,
     pub(crate) network: Network,
     pub(crate) ledger: Ledger,
+    pub(crate) clocks: Option<Clocks>,
     pub(crate) events: Vec<Event>,
-    /// The number of steps. An event with a crash in it is two.
+    /// The number of steps. An event with a mishap in it is two.
     pub(crate) steps: usize,
     /// What the run has broken, in its order: each slip once, the first obligation, and what has ended the run.
     pub(crate) breaches: Vec<Arc<Breach>>,
@@ -55,6 +65,13 @@ pub(crate) enum Stimulus {
     Arrival(usize),
     /// The call with this letter fails.
     Failure(usize),
+    Host(HostInput),
+}
+
+impl From<HostInput> for Stimulus {
+    fn from(input: HostInput) -> Stimulus {
+        Stimulus::Host(input)
+    }
 }
 
 impl From<Input> for Stimulus {
@@ -66,14 +83,15 @@ impl From<Input> for Stimulus {
 impl Cluster {
     pub(crate) fn start(
         hosts: &mut Hosts<'_>,
-        size: u64,
+        roster: Roster,
         conventions: Conventions,
     ) -> Result<Cluster, DriverError> {
         let start = |id| {
-            let path = Path::first_start(id, size);
+            let path = Path::first_start(id, roster);
             let problem = match &*hosts.reaction(&path)? {
-                Reaction::Done { view, sent, .. } if sent.is_empty() => {
-                    return Ok((path, Arc::clone(view)));
+                Reaction::Done { view, sent, host, .. } if sent.is_empty() => {
+                    let (view, host) = (Arc::clone(view), Arc::clone(host));
+                    return Ok(Server { path, view, host, held: Vec::new(), has_failed: false });
                 }
                 Reaction::Done { .. } => "a server sends messages at its first start".to_owned(),
                 Reaction::Panicked(text) => format!("a server panics at its first start: {text}"),
@@ -81,13 +99,19 @@ impl Cluster {
             let advice = "let it start as a follower that waits".to_owned();
             Err(DriverError { problem, request: None, advice })
         };
-        let servers: Vec<_> = (1..=size).map(start).try_collect()?;
-        let views = servers.iter().map(|(_, view)| Arc::clone(view)).collect_vec();
+        let servers: Vec<_> = (1..=roster.servers).map(start).try_collect()?;
+        let views = servers.iter().map(|server| Arc::clone(&server.view)).collect_vec();
+        let mut ledger = judge::open(&views, roster.founders);
+        ledger.clients = conventions.tells_outcomes.then(Clients::default);
+        ledger.learners_campaign = conventions.learners_campaign;
+        ledger.has_retries = conventions.has_retries;
         Ok(Cluster {
             conventions,
+            roster,
             servers,
             network: Network { is_ordered: conventions.is_ordered, ..Network::default() },
-            ledger: judge::open(&views),
+            ledger,
+            clocks: conventions.timing.map(Clocks::new),
             events: Vec::new(),
             steps: 0,
             breaches: Vec::new(),
@@ -99,7 +123,7 @@ impl Cluster {
     }
 
     pub(crate) fn size(&self) -> u64 {
-        self.servers.len() as u64
+        self.roster.servers
     }
 
     pub(crate) fn ids(&self) -> std::ops::RangeInclusive<u64> {
@@ -107,7 +131,21 @@ impl Cluster {
     }
 
     pub(crate) fn view(&self, server: u64) -> &Arc<View> {
-        &self.servers[place(server)].1
+        &self.servers[place(server)].view
+    }
+
+    pub(crate) fn host(&self, server: u64) -> &HostOutput {
+        &self.servers[place(server)].host
+    }
+
+    /// Returns the kinds of the jobs that a server holds.
+    pub(crate) fn held(&self, server: u64) -> &[Arc<str>] {
+        &self.servers[place(server)].held
+    }
+
+    /// Returns the servers that have not stopped.
+    pub(crate) fn up(&self) -> impl Iterator<Item = u64> + Clone {
+        self.ids().filter(|id| self.view(*id).role != Role::Stopped)
     }
 
     pub(crate) fn leads(&self, server: u64) -> bool {
@@ -120,7 +158,7 @@ impl Cluster {
     }
 
     pub(crate) fn script(&self) -> Script {
-        Script { servers: self.size(), events: self.events.clone() }
+        Script { roster: self.roster, events: self.events.clone() }
     }
 
     /// Returns the first breach that is more than a slip.
@@ -155,6 +193,7 @@ impl Cluster {
     /// Returns whether the protocol allows a stimulus now.
     pub(crate) fn allows(&self, server: u64, stimulus: &Stimulus) -> bool {
         let view = self.view(server);
+        let takes_requests = self.leads(server) || self.conventions.asks_any_server;
         let is_possible = match stimulus {
             Stimulus::Arrival(letter) => {
                 let is_repeated = self.network.letters[*letter].fate == Fate::Arrived;
@@ -162,13 +201,24 @@ impl Cluster {
                     && !(is_repeated && self.conventions.never_repeats)
             }
             Stimulus::Failure(letter) => self.calls(server).contains(letter),
+            Stimulus::Host(HostInput::Hold { kind }) => {
+                !self.held(server).iter().any(|held| **held == **kind)
+            }
+            Stimulus::Host(HostInput::Finish { job }) => self.host(server).jobs.contains(job),
+            Stimulus::Host(HostInput::Release) => !self.held(server).is_empty(),
+            Stimulus::Host(HostInput::Wait { .. }) => self.clocks.is_some(),
+            // An error is the mishap of another step.
+            Stimulus::Host(_) => false,
             Stimulus::Local(input) => match **input {
                 Input::Restart { writes } => {
                     return writes.is_none() && !self.is_over && !self.conventions.never_crashes;
                 }
                 Input::Snapshot => view.applied > view.snapshot.index,
                 Input::Fail { to, .. } => self.conventions.is_ordered && to != server,
-                Input::Transfer { to } => self.leads(server) && to != server,
+                Input::Transfer { to } => takes_requests && to != server,
+                Input::Propose { .. } | Input::Read { .. } | Input::ChangeMembers { .. } => {
+                    takes_requests
+                }
                 Input::ElectionTimeout | Input::LeaderSilent => !self.leads(server),
                 _ => self.leads(server),
             },
@@ -176,33 +226,77 @@ impl Cluster {
         is_possible && view.role != Role::Stopped && !self.is_over
     }
 
-    /// Takes a step that is [allowed](Cluster::allows). `crash` sees what the server would do, and says after how many
-    /// writes it crashes instead. That counts only if the step has more.
+    /// Takes a step that is [allowed](Cluster::allows). `mishap` sees what the server would do, which is returned, and says
+    /// what goes wrong instead. That counts only if the step has such a write or such an operation.
     pub(crate) fn take(
         &mut self,
         hosts: &mut Hosts<'_>,
         server: u64,
         stimulus: Stimulus,
-        crash: impl FnOnce(&Reaction) -> Option<u64>,
+        mishap: impl FnOnce(&Reaction) -> Option<Mishap>,
     ) -> Result<Arc<Reaction>, DriverError> {
+        let is_idle = match &stimulus {
+            Stimulus::Arrival(letter) => self.network.letters[*letter].is_of_pre_candidate,
+            other => matches!(other, Stimulus::Host(HostInput::Wait { .. })),
+        };
         let (input, packet, trigger) = self.begin(server, stimulus);
-        let path = self.servers[place(server)].0.then(&input);
+        let before = self.servers[place(server)].clone();
+        let path = before.path.then(&input);
         let reaction = hosts.reaction(&path)?;
-        let is_within = |done: &u64| matches!(&*reaction, Reaction::Done { output, .. } if *done < output.writes);
-        let may_crash = !is_restart(&input) && !self.conventions.never_crashes;
-        let crash_after = crash(&reaction).filter(|done| may_crash && is_within(done));
-        self.events.push(Event { server, trigger, crash_after });
-        let taken =
-            Taken { server, input: &input, packet: packet.as_deref(), path: &path, crash_after };
-        self.enter(&taken, &reaction);
-        if crash_after.is_some() && !self.is_over {
-            let input = Arc::new(Input::Restart { writes: crash_after });
-            let path = path.then(&input);
-            let restart =
-                Taken { server, input: &input, packet: None, path: &path, crash_after: None };
-            self.enter(&restart, &*hosts.reaction(&path)?);
+        let mishap = mishap(&reaction).filter(|it| self.may_befall(it, &input, &reaction));
+        self.events.push(Event { server, trigger, mishap: mishap.clone() });
+        let taken = Taken { packet: packet.as_deref(), ..Taken::new(&input, &path) };
+        match mishap {
+            None => self.enter(&taken, &reaction),
+            Some(Mishap::Crash(writes)) => {
+                self.enter(&Taken { crash_after: Some(writes), ..taken }, &reaction);
+                if !self.is_over {
+                    let input = Arc::new(Input::Restart { writes: Some(writes) });
+                    let path = path.then(&input);
+                    self.enter(&Taken::new(&input, &path), &*hosts.reaction(&path)?);
+                }
+            }
+            Some(Mishap::Error(operation)) => {
+                let error = Arc::new(HostInput::Error { operation }.into());
+                let path = before.path.then(&error).then(&input);
+                let failure = hosts.reaction(&path)?;
+                self.steps += 1;
+                self.tell(&Taken::new(&error, &path), None, &[]);
+                self.enter(&Taken { path: &path, meant: Some(&reaction), ..taken }, &failure);
+            }
         }
+        self.judge_timer(server, &before.view, &reaction, is_idle);
         Ok(reaction)
+    }
+
+    fn may_befall(&self, mishap: &Mishap, input: &Input, reaction: &Reaction) -> bool {
+        let Reaction::Done { output, host, .. } = reaction else { return false };
+        match mishap {
+            Mishap::Crash(writes) => {
+                *writes < output.writes && !is_restart(input) && !self.conventions.never_crashes
+            }
+            Mishap::Error(operation) => host.fallible.contains(operation),
+        }
+    }
+
+    /// Judges the election timer of a server after a step. `is_idle` if it has only waited, or heard a pre-candidate.
+    fn judge_timer(&mut self, server: u64, before: &View, reaction: &Reaction, is_idle: bool) {
+        let (Some(mut clocks), Reaction::Done { sent, .. }) = (self.clocks, reaction) else {
+            return;
+        };
+        let Server { view, held, has_failed, .. } = &self.servers[place(server)];
+        let outline = |it: &View| (it.role, it.term, it.voted_for, it.last_index(), it.commit);
+        // Some Rafts campaign only with a sound disk, and with all changes of the members applied.
+        let (ledger, known) = (&self.ledger, Index(view.commit.min(view.applied)));
+        let members = ledger.from(log(&ledger.servers[place(server)]), known).exactly_one();
+        let is_bound = members.is_ok_and(|it| it.is_voter(NodeId(server)))
+            && !ledger.members_are_hidden
+            && (view.role, held.is_empty(), *has_failed) == (Role::Follower, true, false);
+        let speaks_up = clocks.waited(server) > 0 && !sent.is_empty();
+        let is_idle = is_idle && is_bound && !speaks_up && outline(before) == outline(view);
+        let judged = clocks.timer_runs_out(server, is_idle && !self.is_over);
+        self.clocks = Some(clocks);
+        judged.unwrap_or_else(|breach| self.note(breach));
     }
 
     /// Does to the network what comes before the server acts. Returns the input, its message, and its name in a script.
@@ -215,6 +309,7 @@ impl Cluster {
             |input: &Arc<Input>| (Arc::clone(input), None, Trigger::Local(Arc::clone(input)));
         let (input, packet, trigger) = match stimulus {
             Stimulus::Local(input) => local(&input),
+            Stimulus::Host(input) => (Arc::new(input.clone().into()), None, Trigger::Host(input)),
             Stimulus::Arrival(letter) if self.network.packet(letter).is_break() => {
                 local(&self.network.packet(letter).arrival)
             }
@@ -234,10 +329,32 @@ impl Cluster {
         if let Some(peer) = input.breaks_connection_to() {
             self.network.break_connection(server, peer);
         }
-        if let Input::Read { id } = *input {
-            self.ledger.history.common.record(&Fact::ReadBegan(ReadId(id)));
-        }
+        self.record(server, &input, &trigger);
         (input, packet, trigger)
+    }
+
+    /// Records what an input does to the clients, the clocks and the holds.
+    fn record(&mut self, server: u64, input: &Input, trigger: &Trigger) {
+        match (input, &mut self.ledger.clients) {
+            (Input::Read { id }, _) => {
+                self.ledger.history.common.record(&Fact::ReadBegan(ReadId(*id)));
+            }
+            (Input::Propose { command }, Some(clients)) => clients.propose(command),
+            _ => {}
+        }
+        if let Some(mut clocks) = self.clocks {
+            match trigger {
+                Trigger::Host(HostInput::Wait { ms }) => clocks.wait(server, *ms),
+                _ => clocks.end_passage(input, self.up()),
+            }
+            self.clocks = Some(clocks);
+        }
+        let held = &mut self.servers[place(server)].held;
+        match trigger {
+            Trigger::Host(HostInput::Hold { kind }) => held.push(kind.as_str().into()),
+            Trigger::Host(HostInput::Release) => held.clear(),
+            _ => {}
+        }
     }
 
     fn mention(&self, letter: usize, peer: u64) -> Mention {
@@ -259,23 +376,29 @@ impl Cluster {
 
     /// Enters a step into the run: its messages into the network, and what it breaks into the breaches.
     fn enter(&mut self, taken: &Taken<'_>, reaction: &Reaction) {
-        let Taken { server, input, crash_after, .. } = *taken;
+        let Taken { server, input, crash_after, meant, .. } = *taken;
         self.steps += 1;
-        let (view, sent, output) = match reaction {
-            Reaction::Done { view, sent, output } => (view, sent, output),
+        let (view, sent, output, host) = match reaction {
+            Reaction::Done { view, sent, output, host } => (view, sent, output, host),
             Reaction::Panicked(text) => {
                 self.tell(taken, None, &[]);
-                return self.note(panic(server, text));
+                // To panic is a way to stop at an error. No server is left to go on with.
+                if meant.is_none() {
+                    self.note(panic(server, text));
+                }
+                self.is_over = true;
+                return;
             }
         };
         let has_left =
             |packet: &&Arc<Packet>| crash_after.is_none_or(|done| packet.after_writes <= done);
-        let (all, sent) = (sent, sent.iter().filter(has_left).collect_vec());
+        let sent = sent.iter().filter(has_left).collect_vec();
         if is_restart(input) {
             self.network.crash(server, self.size());
         }
+        let asks_for_pre_votes = view.role == Role::PreCandidate && !self.leads(server);
         for packet in &sent {
-            self.network.send(packet);
+            self.network.send(packet, asks_for_pre_votes);
         }
         self.tell(taken, Some(view), &sent);
         self.ledger.members_are_hidden |= self.conventions.hides_members
@@ -285,13 +408,19 @@ impl Cluster {
                 || (view.log.is_empty() && view.commit == 0));
         let shows_disk =
             view.term > 0 && (view.last_index() > 0 || self.view(server).last_index() == 0);
-        if view.role != Role::Stopped || (!sent.is_empty() && shows_disk) {
-            self.judge(taken, view, output, all);
+        if let Some(meant) = meant.filter(|_| view.role == Role::Stopped) {
+            // A stop at an error is a crash in the middle of what the server meant to do.
+            self.judge(taken, meant, &sent, true);
+        } else if view.role != Role::Stopped || (!sent.is_empty() && shows_disk) {
+            self.judge(taken, reaction, &sent, crash_after.is_some() || view.role == Role::Stopped);
         } else {
             // Nothing shows what the last messages of this server stand for.
             self.is_over |= !sent.is_empty();
         }
-        self.servers[place(server)] = (taken.path.clone(), Arc::clone(view));
+        let own = &mut self.servers[place(server)];
+        (own.path, own.view, own.host) = (taken.path.clone(), Arc::clone(view), Arc::clone(host));
+        own.has_failed = meant.is_some() || (own.has_failed && !is_restart(input));
+        own.held.retain(|_| !is_restart(input));
         if let Some(broken) = output.broken.as_ref().filter(|_| crash_after.is_none()) {
             let breach = match broken.check() {
                 Some((name, text)) => Breach::new(Check::Own(name.to_owned()), text.to_owned()),
@@ -302,27 +431,64 @@ impl Cluster {
         }
     }
 
-    /// Judges a step that would send these messages if no crash cut it off.
-    fn judge(&mut self, taken: &Taken<'_>, view: &View, output: &Output, sent: &[Arc<Packet>]) {
-        let Taken { server, input, packet, crash_after, .. } = *taken;
-        let before = self.view(server);
-        let is_new = (before.term, before.voted_for) != (view.term, view.voted_for);
-        let is_granted = |request: &&Packet| {
-            // Nothing says which of several messages to the candidate is the vote. So all of them have to leave.
-            let answers = sent.iter().filter(|answer| request.may_be_answered_by(answer));
-            let writes = answers.map(|answer| answer.after_writes).max();
-            (request.term, Some(request.from), server) == (view.term, view.voted_for, request.to)
-                && writes.is_some_and(|writes| crash_after.is_none_or(|done| writes <= done))
+    /// Returns the candidate that gets the vote of a server in a step from which these messages have left, and the end of
+    /// that candidate's log.
+    fn vote(
+        &self,
+        taken: &Taken<'_>,
+        reaction: &Reaction,
+        left: &[&Arc<Packet>],
+    ) -> Option<(NodeId, LogPosition)> {
+        // After an error, the view may have a vote that was refused. It counts if the answer is the same as without.
+        let (Reaction::Done { view, sent, .. }, Reaction::Done { view: after, .. }) =
+            (taken.meant.unwrap_or(reaction), reaction)
+        else {
+            return None;
         };
-        let vote = packet
-            .filter(|it| is_new && is_granted(it))
-            .and_then(|it| Some((NodeId(it.from), it.candidate?)));
-        let (restarts, is_torn) =
-            (is_restart(input), crash_after.is_some() || view.role == Role::Stopped);
+        let (request, before) = (taken.packet?, self.view(taken.server));
+        let is_new = (before.term, before.voted_for) != (view.term, view.voted_for);
+        let is_asked = (request.term, Some(request.from), request.to, after.term)
+            == (view.term, view.voted_for, taken.server, view.term);
+        // Nothing says which of several messages to the candidate is the vote. So all of them have to leave.
+        let mut answers = sent.iter().filter(|it| request.may_be_answered_by(it)).peekable();
+        let has_left = |answer: &Arc<Packet>| match taken.crash_after {
+            Some(writes) => answer.after_writes <= writes,
+            None => left.iter().any(|it| (it.to, &it.arrival) == (answer.to, &answer.arrival)),
+        };
+        let is_granted = is_new && is_asked && answers.peek().is_some() && answers.all(has_left);
+        is_granted.then_some((NodeId(request.from), request.candidate?))
+    }
+
+    /// Judges a step from which these messages have left.
+    fn judge(
+        &mut self,
+        taken: &Taken<'_>,
+        reaction: &Reaction,
+        left: &[&Arc<Packet>],
+        is_torn: bool,
+    ) {
+        let Reaction::Done { view, output, host, .. } = reaction else { return };
+        let Taken { server, input, packet, meant, .. } = *taken;
+        let vote = self.vote(taken, reaction, left);
+        let (restarts, fails) = (is_restart(input), meant.is_some());
         let is_in_order = !self.network.disorder.is_needed();
         let sender = packet.map(|it| it.from).filter(|from| *from != server);
-        let shown = Shown { server, view, output, restarts, is_torn, sender, is_in_order, vote };
-        let judgement = judge::judge(&mut self.ledger, &shown);
+        let shown = Shown {
+            server,
+            view,
+            output,
+            host,
+            restarts,
+            fails,
+            is_torn,
+            sender,
+            is_in_order,
+            vote,
+        };
+        let mut judgement = judge::judge(&mut self.ledger, &shown);
+        if self.clocks.is_some_and(|clocks| !clocks.bind_reads()) {
+            judgement.breaches.retain(|breach| breach.check != Property::Reads.into());
+        }
         self.last_fault = judgement.breaches.first().map(|breach| breach.check.clone());
         for breach in judgement.breaches.iter().chain(&judgement.further) {
             self.note_later(breach);
@@ -363,7 +529,7 @@ impl Cluster {
     /// Adds a step to the story, if one is told. A server that panics has no new view.
     fn tell(&mut self, taken: &Taken<'_>, view: Option<&Arc<View>>, sent: &[&Arc<Packet>]) {
         let Some(story) = &mut self.story else { return };
-        let after = View::clone(view.unwrap_or(&self.servers[place(taken.server)].1));
+        let after = View::clone(view.unwrap_or(&self.servers[place(taken.server)].view));
         story.push(RunStep {
             action: Action { server: taken.server, input: Input::clone(taken.input) },
             message: taken.packet.and_then(Packet::sent),
@@ -377,6 +543,7 @@ impl Cluster {
 }
 
 /// An input that a server has taken.
+#[derive(Clone, Copy)]
 struct Taken<'t> {
     server: u64,
     input: &'t Arc<Input>,
@@ -384,6 +551,15 @@ struct Taken<'t> {
     /// The path that ends with it.
     path: &'t Path,
     crash_after: Option<u64>,
+    /// If an operation fails in it: what the server would have done otherwise.
+    meant: Option<&'t Reaction>,
+}
+
+impl<'t> Taken<'t> {
+    /// Returns an input without a message or a mishap.
+    fn new(input: &'t Arc<Input>, path: &'t Path) -> Taken<'t> {
+        Taken { server: path.server, input, packet: None, path, crash_after: None, meant: None }
+    }
 }
 
 fn is_restart(input: &Input) -> bool {

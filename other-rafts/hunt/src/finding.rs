@@ -41,7 +41,8 @@ impl Finding {
         claim: &Claim<'_>,
         script: &Script,
     ) -> Result<Option<(Finding, Incident)>, DriverError> {
-        let Some(incident) = claim.confirm(hosts, script)? else { return Ok(None) };
+        let confirmed = claim.confirm(hosts, script);
+        let Some(Some(incident)) = hosts.unless_dropped(confirmed)? else { return Ok(None) };
         let Some(cause) = incident.causes().find(|it| it.is_like(claim.cause)) else {
             return Ok(None);
         };

@@ -1,14 +1,16 @@
 //! Lets a cluster follow a script: finds the message that each step means.
 
 use itertools::Itertools as _;
-use raft_driver::DriverError;
+use raft_driver::{DriverError, HostInput};
 use raft_support::text_width::cut;
 use raft_view::notation::role_name;
 
 use crate::cluster::{Cluster, Stimulus};
-use crate::hosts::{Hosts, place};
+use crate::hosts::Hosts;
 use crate::network::{Fate, Packet, kind};
-use crate::script::{Event, Mention, Trigger};
+use crate::path::place;
+use crate::reaction::Reaction;
+use crate::script::{Event, Mention, Mishap, Trigger};
 
 /// How well a message has to fit its mention.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,9 +29,14 @@ pub(crate) fn take(
     event: &Event,
     fit: Fit,
 ) -> Result<bool, DriverError> {
-    let Event { server, ref trigger, crash_after } = *event;
+    let Event { server, ref trigger, ref mishap } = *event;
     let stimulus = match trigger {
         Trigger::Local(input) => Some(Stimulus::Local(input.clone())),
+        Trigger::Host(HostInput::Finish { job }) => {
+            let job = named(&cluster.host(server).jobs, job, fit);
+            job.map(|job| HostInput::Finish { job }.into())
+        }
+        Trigger::Host(input) => Some(input.clone().into()),
         Trigger::Arrival(mention) => arriving(cluster, server, mention, fit).map(Stimulus::Arrival),
         Trigger::Failure(mention) => {
             let mut calls = cluster.calls(server);
@@ -39,9 +46,22 @@ pub(crate) fn take(
         }
     };
     let Some(stimulus) = stimulus.filter(|it| cluster.allows(server, it)) else { return Ok(false) };
-    cluster.take(hosts, server, stimulus, |_| crash_after)?;
-    let is_whole = cluster.events.last().is_some_and(|it| it.crash_after == crash_after);
+    cluster.take(hosts, server, stimulus, |reaction| match (mishap, reaction) {
+        (Some(Mishap::Error(operation)), Reaction::Done { host, .. }) => {
+            named(&host.fallible, operation, fit).map(Mishap::Error)
+        }
+        _ => mishap.clone(),
+    })?;
+    let is_whole = cluster.events.last().is_some_and(|it| it.mishap.is_some() == mishap.is_some());
     Ok(is_whole || fit == Fit::Loose)
+}
+
+/// Returns the job or the operation that some words mean. Their beginning is enough.
+fn named(names: &[String], words: &str, fit: Fit) -> Option<String> {
+    let first = |fits: &dyn Fn(&str) -> bool| names.iter().find(|name| fits(name)).cloned();
+    first(&|name| name == words)
+        .or_else(|| first(&|name| name.starts_with(words)))
+        .or_else(|| first(&|name| fit == Fit::Loose && kind(name).eq(kind(words))))
 }
 
 /// Says why an event was not possible.
@@ -54,7 +74,7 @@ pub(crate) fn obstacle(cluster: &Cluster, event: &Event) -> String {
         if list.is_empty() { "nothing".to_owned() } else { list }
     };
     let was_taken =
-        cluster.events.last().is_some_and(|it| it.server == server && it.crash_after.is_none());
+        cluster.events.last().is_some_and(|it| it.server == server && it.mishap.is_none());
     let reason = match &event.trigger {
         Trigger::Arrival(Mention { peer, .. }) if network.is_ordered => {
             let next = network
@@ -73,15 +93,22 @@ pub(crate) fn obstacle(cluster: &Cluster, event: &Event) -> String {
         Trigger::Failure(_) => {
             format!("n{server} waits for the answers to {}", listed(cluster.calls(server)))
         }
-        Trigger::Local(_) => {
+        Trigger::Host(HostInput::Finish { .. }) => {
+            let jobs = cluster.host(server).jobs.iter().map(|job| format!("`{job}`")).join(", ");
+            format!("n{server} can finish {}", if jobs.is_empty() { "nothing" } else { &jobs })
+        }
+        Trigger::Local(_) | Trigger::Host(_) => {
             let role = role_name(&*cluster.ledger.servers[place(server)]);
             format!("n{server}, a {role}, does not take this input now")
         }
     };
-    if event.crash_after.is_some() && was_taken {
-        return format!("the input has too few writes for the crash after it, or {reason}");
+    match event.mishap.as_ref().filter(|_| was_taken) {
+        Some(Mishap::Crash(_)) => {
+            format!("the input has too few writes for the crash after it, or {reason}")
+        }
+        Some(Mishap::Error(_)) => format!("the input has no such operation to fail, or {reason}"),
+        None => reason,
     }
-    reason
 }
 
 fn arriving(cluster: &mut Cluster, server: u64, mention: &Mention, fit: Fit) -> Option<usize> {

@@ -1,97 +1,21 @@
 //! The real servers of one thread: a connection to the driver for each, and a cache of their answers.
 //!
-//! A server of somebody else's Raft cannot be copied. It is known by its path, the inputs since its first start, and
-//! reached again by giving them to a new one. Nothing here compares views, so they need not be complete.
+//! Only a Raft with threads has its views compared, so they need not be complete.
 
-use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::sync::Arc;
 
-use raft_driver::parts::{Age, normalise};
-use raft_driver::{Answer, Connection, Driver, DriverError, Input, Output, Request, Start, View};
+use raft_driver::{Connection, Driver, DriverError};
 use rustc_hash::FxHashMap;
 
 use crate::clock::{Clock, out_of_time};
-use crate::network::Packet;
-
-/// The most servers of a cluster.
-pub(crate) const MOST_SERVERS: usize = 5;
+use crate::path::{MOST_SERVERS, Path, place};
+use crate::reaction::Reaction;
 
 /// The most answers in the cache. Then it begins anew.
 const MOST_ANSWERS: usize = 2_000;
 
-/// Returns the place of a server, from 0 on.
-pub(crate) fn place(server: u64) -> usize {
-    usize::try_from(server).map_or(usize::MAX, |server| server.wrapping_sub(1))
-}
-
-/// A server with its inputs since its first start. Paths share their beginnings.
-#[derive(Clone)]
-pub(crate) struct Path(Arc<Link>);
-
-struct Link {
-    server: u64,
-    servers: u64,
-    last: Option<(Path, Arc<Input>)>,
-    age: Age,
-    /// A hash of all the above. Should two paths ever share one, new servers do not confirm what follows from that.
-    key: u64,
-}
-
-impl Path {
-    pub(crate) fn first_start(server: u64, servers: u64) -> Path {
-        let key = hash(&(server, servers));
-        Path(Arc::new(Link { server, servers, last: None, age: Age::New, key }))
-    }
-
-    pub(crate) fn then(&self, input: &Arc<Input>) -> Path {
-        let Link { server, servers, age, key, .. } = *self.0;
-        let age = age.after(matches!(**input, Input::Restart { .. }));
-        let (last, key) = (Some((self.clone(), Arc::clone(input))), hash(&(key, input)));
-        Path(Arc::new(Link { server, servers, last, age, key }))
-    }
-
-    /// Returns the request that takes a server to the end of this path, from the path that it has taken.
-    fn request(&self, from: Option<u64>) -> Request {
-        let (mut inputs, mut link) = (Vec::new(), &*self.0);
-        let is_there = |link: &Link, inputs: &[_]| Some(link.key) == from && !inputs.is_empty();
-        while let Some((before, input)) = link.last.as_ref().filter(|_| !is_there(link, &inputs)) {
-            inputs.push(Arc::clone(input));
-            link = &before.0;
-        }
-        let start = (!is_there(link, &inputs))
-            .then(|| Start { id: link.server, servers: (1..=link.servers).collect() });
-        inputs.reverse();
-        Request { start, inputs }
-    }
-}
-
-impl Drop for Link {
-    /// Drops a long path without recursion.
-    fn drop(&mut self) {
-        let mut last = self.last.take();
-        while let Some(mut link) = last.and_then(|(path, _)| Arc::into_inner(path.0)) {
-            last = link.last.take();
-        }
-    }
-}
-
-pub(crate) fn hash(value: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
-}
-
-/// What a server does at the last input of a path.
-pub(crate) enum Reaction {
-    Done {
-        view: Arc<View>,
-        /// The messages.
-        sent: Vec<Arc<Packet>>,
-        /// All else that it puts out.
-        output: Output,
-    },
-    Panicked(String),
-}
+/// How often a server with threads is started for a step that must not be dropped lightly, as one of a confirmation.
+const TRIES: usize = 3;
 
 #[derive(Default)]
 struct Host<'d> {
@@ -100,27 +24,70 @@ struct Host<'d> {
     at: Option<u64>,
 }
 
+/// The reason why a step has failed, although the driver keeps the protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Excuse {
+    TimeIsOver,
+    /// A new server with threads has not got to where the run had seen it.
+    ServerDiffers,
+}
+
 /// The servers of one thread.
 pub(crate) struct Hosts<'d> {
     driver: &'d dyn Driver,
     slots: [Host<'d>; MOST_SERVERS],
     answers: FxHashMap<u64, Arc<Reaction>>,
+    /// The answers that were [forgotten](Hosts::forget) last.
+    former_answers: FxHashMap<u64, Arc<Reaction>>,
+    /// The first request since then that has got another answer.
+    pub(crate) difference: Option<DriverError>,
+    pub(crate) has_threads: bool,
     pub(crate) clock: Option<Clock<'d>>,
-    /// Whether steps fail as soon as the time is over. Otherwise they fail when it is overdue.
+    /// Whether steps fail as soon as the time is over, or a server differs. Otherwise they fail when it is overdue, or
+    /// several have differed.
     pub(crate) explores: bool,
-    /// Whether the last step has failed for one of these reasons.
-    pub(crate) is_cut_off: bool,
+    /// Why the last step has failed, if it was for one of these reasons.
+    pub(crate) excuse: Option<Excuse>,
     /// The number of steps, also of those that the cache has answered. So it is the same in every hunt with one seed.
     pub(crate) steps: u64,
     /// The number of requests to the driver.
     pub(crate) requests: u64,
+    /// The number of runs that were dropped because a server differed.
+    pub(crate) dropped: u64,
 }
 
 impl<'d> Hosts<'d> {
     pub(crate) fn new(driver: &'d dyn Driver) -> Hosts<'d> {
-        let (slots, answers) = Default::default();
-        let (explores, is_cut_off) = (false, false);
-        Hosts { driver, slots, answers, clock: None, explores, is_cut_off, steps: 0, requests: 0 }
+        Hosts {
+            driver,
+            slots: Default::default(),
+            answers: FxHashMap::default(),
+            former_answers: FxHashMap::default(),
+            difference: None,
+            has_threads: false,
+            clock: None,
+            explores: false,
+            excuse: None,
+            steps: 0,
+            requests: 0,
+            dropped: 0,
+        }
+    }
+
+    /// Returns whether the last step has failed because the time was over.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.excuse == Some(Excuse::TimeIsOver)
+    }
+
+    /// Returns the result of some runs; none if they have ended at a server that differs.
+    pub(crate) fn unless_dropped<T>(
+        &self,
+        result: Result<T, DriverError>,
+    ) -> Result<Option<T>, DriverError> {
+        match result {
+            Err(_) if self.excuse == Some(Excuse::ServerDiffers) => Ok(None),
+            result => result.map(Some),
+        }
     }
 
     /// Takes connections in the place of its own, which it returns.
@@ -135,7 +102,7 @@ impl<'d> Hosts<'d> {
 
     /// Forgets all answers and servers, so that the next run is taken by new ones.
     pub(crate) fn forget(&mut self) {
-        self.answers.clear();
+        (self.former_answers, self.difference) = (std::mem::take(&mut self.answers), None);
         self.slots.iter_mut().for_each(|host| host.at = None);
     }
 
@@ -147,41 +114,88 @@ impl<'d> Hosts<'d> {
     }
 
     pub(crate) fn reaction(&mut self, path: &Path) -> Result<Arc<Reaction>, DriverError> {
+        self.excuse = None;
         if let Some(clock) = self.clock {
-            self.is_cut_off = if self.explores { clock.is_over() } else { clock.is_overdue() };
-            if self.is_cut_off {
+            if if self.explores { clock.is_over() } else { clock.is_overdue() } {
+                self.excuse = Some(Excuse::TimeIsOver);
                 return Err(out_of_time());
             }
             clock.control.progress.add(0, 1);
         }
         self.steps += 1;
-        if let Some(known) = self.answers.get(&path.0.key) {
-            return Ok(Arc::clone(known));
+        let reaction = match self.answers.get(&path.key) {
+            Some(known) => Arc::clone(known),
+            None => self.new_reaction(path)?,
+        };
+        if self.has_threads {
+            path.seen.get_or_init(|| reaction.fingerprint());
         }
-        let reaction = Arc::new(self.ask(path).map_err(|error| {
-            self.slots[place(path.0.server)] = Host::default();
-            let request = error.request.as_ref().map(|_| path.request(None).to_string());
-            DriverError { request, ..error }
-        })?);
-        if self.answers.len() == MOST_ANSWERS {
-            self.answers.clear();
-        }
-        self.answers.insert(path.0.key, Arc::clone(&reaction));
         Ok(reaction)
     }
 
-    fn ask(&mut self, path: &Path) -> Result<Reaction, DriverError> {
-        let Link { server, servers, age, key, .. } = *path.0;
-        let request = path.request(self.slots[place(server)].at.take());
-        self.requests += 1;
-        let (mut output, mut view) = match self.connection(server)?.ask(&request)? {
-            Answer::Done(output, view) => (output, view),
-            Answer::Panicked(text) => return Ok(Reaction::Panicked(text)),
+    fn new_reaction(&mut self, path: &Path) -> Result<Arc<Reaction>, DriverError> {
+        if self.has_threads {
+            self.retrace(path)?;
+        }
+        let reaction = Arc::new(self.ask(path)?);
+        if let Some(former) = self.former_answers.remove(&path.key)
+            && self.difference.is_none()
+        {
+            let fields = former.differences(&reaction);
+            let error = || DriverError::not_deterministic(&path.request(None), &fields);
+            self.difference = (!fields.is_empty()).then(error);
+        }
+        if self.answers.len() == MOST_ANSWERS {
+            self.answers.clear();
+            self.former_answers.clear();
+        }
+        self.answers.insert(path.key, Arc::clone(&reaction));
+        Ok(reaction)
+    }
+
+    /// Brings a server with threads to where the run has seen it last, before the end of a path.
+    fn retrace(&mut self, path: &Path) -> Result<(), DriverError> {
+        let Some((last, seen)) = path.beginnings().find_map(|it| Some((it, *it.seen.get()?)))
+        else {
+            return Ok(());
         };
-        normalise(&mut output, &mut view, servers, age)
-            .map_err(|error| DriverError { request: Some(request.to_string()), ..error })?;
-        self.slots[place(server)].at = Some(key);
-        let sent = output.sent.drain(..).map(|sent| Packet::new(server, &view, sent)).collect();
-        Ok(Reaction::Done { view: view.into(), sent, output })
+        if self.slots[place(path.server)].at == Some(last.key) {
+            return Ok(());
+        }
+        for _ in 0..if self.explores { 1 } else { TRIES } {
+            if self.ask(last)?.fingerprint() == seen {
+                return Ok(());
+            }
+            self.slots[place(path.server)].at = None;
+        }
+        // The cache may have the rare answer.
+        self.answers.clear();
+        (self.dropped, self.excuse) = (self.dropped + 1, Some(Excuse::ServerDiffers));
+        Err(DriverError {
+            problem: "new servers with threads do not repeat a run".to_owned(),
+            request: Some(last.request(None).to_string()),
+            advice: "wait until all threads sleep before you answer".to_owned(),
+        })
+    }
+
+    fn ask(&mut self, path: &Path) -> Result<Reaction, DriverError> {
+        let request = path.request(self.slots[place(path.server)].at.take());
+        self.requests += 1;
+        let asked = self.connection(path.server).and_then(|connection| {
+            let answer = connection.ask(&request)?;
+            let request = || Some(request.to_string());
+            Reaction::new(path, answer, connection.host_output())
+                .map_err(|error| DriverError { request: request(), ..error })
+        });
+        let slot = &mut self.slots[place(path.server)];
+        match &asked {
+            Ok(Reaction::Done { .. }) => slot.at = Some(path.key),
+            Ok(Reaction::Panicked(_)) => {}
+            Err(_) => *slot = Host::default(),
+        }
+        asked.map_err(|error| {
+            let request = error.request.as_ref().map(|_| path.request(None).to_string());
+            DriverError { request, ..error }
+        })
     }
 }

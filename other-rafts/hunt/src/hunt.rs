@@ -7,15 +7,16 @@ use raft_driver::{About, Control, Driver, DriverError, Run};
 use raft_support::quantity::counted;
 
 use crate::board::{Board, Listener};
-use crate::capabilities::Capabilities;
+use crate::capabilities::{Capabilities, Optional};
 use crate::clock::Clock;
 use crate::cluster::Cluster;
 use crate::finding::Finding;
 use crate::follow::{self, Fit};
-use crate::hosts::{Hosts, MOST_SERVERS, place};
+use crate::hosts::Hosts;
 use crate::hunter::Hunter;
 use crate::incident::{self, Claim, Incident};
 use crate::options::{Method, Options, names};
+use crate::path::{MOST_SERVERS, place};
 use crate::reach::Reach;
 use crate::report::{FEWEST_STEPS, Report};
 use crate::script::Script;
@@ -80,7 +81,7 @@ pub fn hunt_with(
     listener: Listener<'_>,
 ) -> Result<Report, Error> {
     let sizes =
-        options.from.as_ref().map_or(options.servers.clone(), |script| vec![script.servers]);
+        options.from.as_ref().map_or(options.servers.clone(), |script| vec![script.roster.servers]);
     if sizes.is_empty() || !sizes.iter().all(|size| is_size(*size)) {
         return Err(Error::Servers);
     }
@@ -170,19 +171,19 @@ fn hunt_on<'h>(
     first.explores = true;
     let surveyed = survey(first, sizes);
     first.explores = false;
-    if first.is_cut_off {
+    if first.is_cut_off() {
         let about = first.connection(1)?.about();
         return Ok(Report { about, requests: first.requests, ..nothing_yet(board) });
     }
     let mut capabilities = surveyed?;
     capabilities.conventions.never_crashes = !options.crashes;
     capabilities.conventions.never_repeats = !options.repeats;
+    capabilities.conventions.recovers_quietly &= options.quiet_recovery;
     let firsts = match &options.from {
         Some(script) => vec![follow_exactly(first, &capabilities, script, false)?],
         None => capabilities
-            .sizes
-            .iter()
-            .map(|size| Cluster::start(first, *size, capabilities.conventions))
+            .rosters()
+            .map(|roster| Cluster::start(first, roster, capabilities.conventions))
             .try_collect()?,
     };
     let hunters = hosts.into_iter().enumerate();
@@ -190,7 +191,7 @@ fn hunt_on<'h>(
         hunters.map(|(it, hosts)| Hunter::new(hosts, &capabilities, board, it)).collect_vec();
     let mut notes = capabilities.notes.clone();
     match take_stored(&mut hunters[0], &capabilities, options) {
-        Err(_) if hunters[0].hosts.is_cut_off => {
+        Err(_) if hunters[0].hosts.is_cut_off() => {
             notes.push("The time was over before all stored runs were taken.".to_owned());
         }
         taken => notes.extend(taken?),
@@ -198,13 +199,14 @@ fn hunt_on<'h>(
     let Work { reach, requests, searches, error, is_unfinished } =
         run_threads(driver, hunters, &firsts, (&capabilities, board));
     let error = error.filter(|_| board.clock.control.stopped().is_none());
-    let error = error.or_else(|| board.never_confirmed().map(|name| not_repeated(&name)));
+    let error = error.or_else(|| board.never_confirmed());
     let findings = board.take_findings();
     if is_unfinished && board.clock.control.stopped().is_none() {
         notes.push(
             "The time was over before a run that seems to break a check was repeated.".to_owned(),
         );
     }
+    notes.extend(unused_offers(&capabilities, &reach));
     let is_unused = |line: &&String| !findings.iter().any(|it| names(line, &it.cause));
     Ok(Report {
         is_vacuous: reach.leaders == 0 || firsts.iter().all(|first| Goal::Cause.ends(first)),
@@ -237,8 +239,9 @@ fn take_stored(
 ) -> Result<Vec<String>, DriverError> {
     options.from.iter().try_for_each(|script| hunter.examine(script).map(drop))?;
     let is_possible = |it: &&Script| {
-        capabilities.sizes.contains(&it.servers)
-            && it.named().all(|id| (1..=it.servers).contains(&id))
+        capabilities.sizes.contains(&it.roster.servers)
+            && (capabilities.offers.joining || !it.roster.has_joiners())
+            && it.named().all(|id| (1..=it.roster.servers).contains(&id))
     };
     let possible = options.stored.iter().filter(is_possible);
     let breaks: Vec<bool> = possible.map(|script| hunter.examine(script)).try_collect()?;
@@ -275,10 +278,13 @@ fn run_threads<'h>(
     (capabilities, board): (&'h Capabilities, &'h Board<'h>),
 ) -> Work {
     let options = board.options;
+    // A search needs the same answer every time.
+    let may_search =
+        options.method == Method::Whole && options.from.is_none() && !capabilities.offers.threads;
     let hunt = |thread, mut hunter: Hunter<'h>| {
         let (mut runs, mut searches) = (hunter.long_runs(firsts), Vec::new());
         let mut work = || {
-            if thread == 0 && options.method == Method::Whole && options.from.is_none() {
+            if thread == 0 && may_search {
                 // The searches end by the clock, and must not take steps from runs that are counted.
                 hunter.run(&mut runs, if options.most_steps.is_some() { 3 } else { 2 })?;
                 searches::run(driver, &mut hunter, capabilities, board, &mut searches)?;
@@ -286,8 +292,9 @@ fn run_threads<'h>(
             hunter.run(&mut runs, 3)
         };
         let error = work().inspect_err(|_| board.close()).err();
-        let is_unfinished = error.is_some() && hunter.hosts.is_cut_off;
+        let is_unfinished = error.is_some() && hunter.hosts.is_cut_off();
         let (error, requests) = (error.filter(|_| !is_unfinished), hunter.hosts.requests);
+        hunter.reach.dropped = hunter.hosts.dropped;
         Work { reach: hunter.reach, requests, searches, error, is_unfinished }
     };
     let hunters = hunters.into_iter();
@@ -306,11 +313,13 @@ fn run_threads<'h>(
     })
 }
 
-fn not_repeated(name: &str) -> DriverError {
-    let advice =
-        "look for a clock, random numbers, the order of a hash map, or what an earlier server left";
-    let problem = format!("a run has broken {name}, and new servers do not repeat it");
-    DriverError { problem, request: None, advice: advice.to_owned() }
+/// Returns the sentence about offers of the greeting that no answer has made good.
+fn unused_offers(capabilities: &Capabilities, reach: &Reach) -> Option<String> {
+    let all = [Optional::JOBS, Optional::FALLIBLE, Optional::DONE, Optional::TIMER].into_iter();
+    let unused = all.filter(|it| capabilities.has(it.1) && !reach.effects.contains_key(it));
+    let fields = unused.map(|it| format!("`{}`", it.0)).join(", ");
+    (!fields.is_empty())
+        .then(|| format!("Offered, and not checked, because no answer had it: {fields}."))
 }
 
 fn without_effect(capabilities: &Capabilities, reach: &Reach) -> Vec<&'static str> {
@@ -325,13 +334,23 @@ fn follow_exactly(
     script: &Script,
     tells: bool,
 ) -> Result<Cluster, Error> {
-    if !is_size(script.servers) || script.named().any(|id| !(1..=script.servers).contains(&id)) {
+    let roster = script.roster;
+    if !is_size(roster.servers) || script.named().any(|id| !(1..=roster.servers).contains(&id)) {
         return Err(Error::Servers);
     }
-    let mut cluster = Cluster::start(hosts, script.servers, capabilities.conventions)?;
+    let not_offered = |step, what| {
+        Err(Error::NotPossible { step, reason: format!("the driver does not offer {what}") })
+    };
+    if roster.has_joiners() && !capabilities.offers.joining {
+        return not_offered(1, "servers that start outside the cluster");
+    }
+    let mut cluster = Cluster::start(hosts, roster, capabilities.conventions)?;
     cluster.story = tells.then(Vec::new);
     for event in &script.events {
         let step = cluster.steps + 1;
+        if !capabilities.offers(&event.trigger) {
+            return not_offered(step, "it in its greeting");
+        }
         if !cluster.is_over && !follow::take(&mut cluster, hosts, event, Fit::Exact)? {
             return Err(Error::NotPossible { step, reason: follow::obstacle(&cluster, event) });
         }
@@ -358,8 +377,8 @@ pub struct Replay {
 /// If the driver fails, or if a step is not possible.
 pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
     let mut hosts = Hosts::new(driver);
-    let capabilities =
-        survey(&mut hosts, &Vec::from_iter(is_size(script.servers).then_some(script.servers)))?;
+    let size = script.roster.servers;
+    let capabilities = survey(&mut hosts, &Vec::from_iter(is_size(size).then_some(size)))?;
     let mut cluster = follow_exactly(&mut hosts, &capabilities, script, true)?;
     let run = Run {
         violation: None,

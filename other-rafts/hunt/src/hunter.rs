@@ -13,10 +13,11 @@ use crate::capabilities::Capabilities;
 use crate::check::{Breach, Harm};
 use crate::cluster::Cluster;
 use crate::finding::Finding;
-use crate::hosts::{self, Hosts, MOST_SERVERS, hash};
+use crate::hosts::Hosts;
 use crate::incident::{self, Claim, Incident, Size};
 use crate::long_runs::{LongRuns, Means};
 use crate::options::Method;
+use crate::path::{self, MOST_SERVERS, hash};
 use crate::reach::Reach;
 use crate::script::Script;
 
@@ -53,11 +54,12 @@ pub(crate) struct Hunter<'h> {
 
 impl<'h> Hunter<'h> {
     pub(crate) fn new(
-        hosts: Hosts<'h>,
+        mut hosts: Hosts<'h>,
         capabilities: &'h Capabilities,
         board: &'h Board<'h>,
         thread: usize,
     ) -> Hunter<'h> {
+        hosts.has_threads = capabilities.offers.threads;
         let thread = board.options.shard.place() * board.options.threads.max(1) + thread;
         let seed = hash(&(board.options.seed, thread as u64));
         Hunter {
@@ -107,8 +109,9 @@ impl<'h> Hunter<'h> {
 
     /// Takes a run that comes from elsewhere, as far as that is possible. Returns whether it breaks anything.
     pub(crate) fn examine(&mut self, script: &Script) -> Result<bool, DriverError> {
-        let cluster = incident::follow_loosely(&mut self.hosts, self.capabilities, script)?;
-        let incidents = incident::at_end(&mut self.hosts, self.capabilities, cluster)?;
+        let incidents = incident::follow_loosely(&mut self.hosts, self.capabilities, script)
+            .and_then(|cluster| incident::at_end(&mut self.hosts, self.capabilities, cluster));
+        let incidents = self.hosts.unless_dropped(incidents)?.unwrap_or_default();
         incidents.iter().try_for_each(|incident| self.consider(incident))?;
         Ok(incidents
             .iter()
@@ -152,9 +155,11 @@ impl<'h> Hunter<'h> {
         let Some((finding, incident)) =
             Finding::confirmed(&mut self.hosts, &claim, &claim.script(incident))?
         else {
-            // Servers that were only slow to recover are no mystery.
-            if rank.harm != Harm::Stall {
-                board.doubt(cause);
+            // Servers that were only slow to recover are no mystery, and neither are those with threads.
+            if rank.harm != Harm::Stall && self.hosts.has_threads {
+                self.hosts.dropped += 1;
+            } else if rank.harm != Harm::Stall {
+                board.doubt(cause, self.hosts.difference.take());
             }
             return Ok(());
         };
@@ -164,7 +169,7 @@ impl<'h> Hunter<'h> {
         }
         let script = claim.shorten(&mut self.hosts, &incident, || board.may_shorten());
         match Finding::confirmed(&mut self.hosts, &claim, &script) {
-            Err(_) if self.hosts.is_cut_off => {}
+            Err(_) if self.hosts.is_cut_off() => {}
             shorter => shorter?.into_iter().for_each(|(shorter, _)| board.post(shorter)),
         }
         if board.options.until_first && rank.harm != Harm::Danger {
@@ -198,13 +203,16 @@ impl<'h> Hunter<'h> {
             });
         }
         let pursuit = &mut self.pursuits[place];
-        let due = &mut pursuit.next_short_incident[hosts::place(incident.cluster.size())];
+        let due = &mut pursuit.next_short_incident[path::place(incident.cluster.size())];
         if (is_best || pursuit.steps >= *due) && self.board.is_open() {
             *due = 2 * pursuit.steps + EAGER_STEPS / 4;
             let claim = Claim::of(incident, cause, self.capabilities);
             let script = claim.shorten(&mut self.hosts, incident, || self.board.may_shorten());
-            let short = incident::follow_loosely(&mut self.hosts, self.capabilities, &script)?;
-            if short.cause().is_some() && !short.is_over {
+            let short = incident::follow_loosely(&mut self.hosts, self.capabilities, &script);
+            if let Some(short) = self.hosts.unless_dropped(short)?
+                && short.cause().is_some()
+                && !short.is_over
+            {
                 pursuit.runs.go_on_from(short);
             }
         }

@@ -1,18 +1,23 @@
 //! A run that breaks a check, on its way to a finding: it is repeated on new servers, and shortened.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_driver::{DriverError, Input, Property, PropertySet, Run, RunStep, Stuck, View};
+use raft_driver::{
+    DriverError, HostInput, Input, Property, PropertySet, Run, RunStep, Stuck, View,
+};
 use raft_support::shrink::delta_debug;
 
 use crate::capabilities::Capabilities;
 use crate::check::{Breach, Harm};
 use crate::cluster::Cluster;
 use crate::follow::{self, Fit};
-use crate::hosts::{Hosts, Path, Reaction, place};
+use crate::hosts::Hosts;
+use crate::path::{Path, place};
+use crate::reaction::Reaction;
 use crate::recovery::{self, Trial};
-use crate::script::{Script, Trigger};
+use crate::script::{Event, Script, Trigger};
 
 /// A cluster at the end of a run.
 #[derive(Clone)]
@@ -82,8 +87,8 @@ impl Incident {
         hosts: &mut Hosts<'_>,
         capabilities: &Capabilities,
     ) -> Result<Run, DriverError> {
-        let size = self.cluster.size();
-        let first = Cluster::start(hosts, size, capabilities.conventions)?;
+        let roster = self.cluster.roster;
+        let first = Cluster::start(hosts, roster, capabilities.conventions)?;
         let start = first.ids().map(|id| View::clone(first.view(id))).collect();
         let mut steps = self.cluster.story.clone().unwrap_or_default();
         let stuck =
@@ -95,7 +100,7 @@ impl Incident {
                     steps: steps.split_off(stall.step.min(steps.len())),
                 }
             });
-        let mut paths: Vec<Path> = first.ids().map(|id| Path::first_start(id, size)).collect();
+        let mut paths: Vec<Path> = first.ids().map(|id| Path::first_start(id, roster)).collect();
         let restart = Arc::new(Input::Restart { writes: None });
         for RunStep { action, restarted, .. } in &mut steps {
             let path = &mut paths[place(action.server)];
@@ -149,7 +154,7 @@ impl<'c> Claim<'c> {
         tells: bool,
     ) -> Result<Option<Incident>, DriverError> {
         let mut incident = Incident::new(
-            Cluster::start(hosts, script.servers, self.capabilities.conventions)?,
+            Cluster::start(hosts, script.roster, self.capabilities.conventions)?,
             None,
         );
         incident.cluster.story = tells.then(Vec::new);
@@ -186,6 +191,13 @@ impl<'c> Claim<'c> {
                 return Ok(None);
             }
         }
+        // Threads may do a strange thing twice, and hardly three times.
+        if hosts.has_threads {
+            if self.play(hosts, script, self.trial.as_ref(), false)?.is_none() {
+                return Ok(None);
+            }
+            hosts.forget();
+        }
         self.play(hosts, script, self.trial.as_ref(), true)
     }
 
@@ -203,25 +215,63 @@ impl<'c> Claim<'c> {
             let played = self.play(hosts, &script, self.trial.as_ref(), false).ok().flatten()?;
             let (shorter, disorder) =
                 (played.script(), played.cluster.network.disorder.is_needed());
-            let size = |it: &Script| (it.steps(), it.servers);
+            let size = |it: &Script| (it.steps(), it.roster);
             (size(&shorter) < size(best) && disorder <= needs_disorder).then(|| {
                 (*best, needs_disorder) = (shorter, disorder);
                 best.events.len()
             })
         };
-        let _ = delta_debug(best.events.len(), |range| {
-            let mut script = best.clone();
-            script.events.drain(range);
-            if has_time() { Ok(try_instead(&mut best, script)) } else { Err(()) }
-        });
+        loop {
+            let _ = delta_debug(best.events.len(), |range| {
+                let mut script = best.clone();
+                script.events.drain(range);
+                if has_time() { Ok(try_instead(&mut best, script)) } else { Err(()) }
+            });
+            let steps = best.steps();
+            for place in (0..best.events.len()).rev().take_while(|_| has_time()) {
+                let scripts = [without_passage(&best, place), with_one_wait_each(&best, place)];
+                scripts.into_iter().flatten().find_map(|script| try_instead(&mut best, script));
+            }
+            if best.steps() == steps {
+                break;
+            }
+        }
         for place in (0..best.events.len()).rev().take_while(|_| has_time()) {
             let mut script = best.clone();
-            if script.events.get_mut(place).and_then(|event| event.crash_after.take()).is_some() {
+            if script.events.get_mut(place).and_then(|event| event.mishap.take()).is_some() {
                 try_instead(&mut best, script);
             }
         }
         best
     }
+}
+
+/// Returns the waits in a row that begin at a place of a script, if some do. A lease needs all of them, or none.
+fn passage(script: &Script, place: usize) -> Option<Range<usize>> {
+    let waits = |event: &Event| event.wait().is_some();
+    let length = script.events.get(place..)?.iter().take_while(|it| waits(it)).count();
+    (length > 1 && !script.events[..place].last().is_some_and(waits))
+        .then_some(place..place + length)
+}
+
+fn without_passage(script: &Script, place: usize) -> Option<Script> {
+    let (passage, mut script) = (passage(script, place)?, script.clone());
+    script.events.drain(passage);
+    Some(script)
+}
+
+fn with_one_wait_each(script: &Script, place: usize) -> Option<Script> {
+    let (passage, mut script) = (passage(script, place)?, script.clone());
+    let mut sums: Vec<Event> = Vec::new();
+    for event in &script.events[passage.clone()] {
+        if let Some(sum) = sums.iter_mut().find(|it| it.server == event.server) {
+            sum.trigger = Trigger::Host(HostInput::Wait { ms: sum.wait()? + event.wait()? });
+        } else {
+            sums.push(event.clone());
+        }
+    }
+    script.events.splice(passage, sums);
+    Some(script)
 }
 
 /// Lets a new cluster follow a script as far as it can. Inputs that the driver does not know are left out.
@@ -230,9 +280,10 @@ pub(crate) fn follow_loosely(
     capabilities: &Capabilities,
     script: &Script,
 ) -> Result<Cluster, DriverError> {
-    let mut cluster = Cluster::start(hosts, script.servers, capabilities.conventions)?;
+    let mut cluster = Cluster::start(hosts, script.roster, capabilities.conventions)?;
     for event in &script.events {
-        if !matches!(&event.trigger, Trigger::Local(input) if !capabilities.takes(input)) {
+        let is_refused = matches!(&event.trigger, Trigger::Local(it) if !capabilities.takes(it));
+        if !is_refused && capabilities.offers(&event.trigger) {
             follow::take(&mut cluster, hosts, event, Fit::Loose)?;
         }
     }
@@ -247,8 +298,10 @@ pub(crate) fn at_end(
 ) -> Result<Vec<Incident>, DriverError> {
     let mut incidents = Vec::new();
     let trials = if cluster.is_over { Vec::new() } else { recovery::trials(&cluster) };
+    let rotated = trials.iter().flat_map(|it| (0..it.up.len()).map(|first| (it.clone(), first)));
+    let timed = trials.iter().filter(|_| cluster.clocks.is_some());
     for (mut trial, first) in
-        trials.iter().flat_map(|it| (0..it.up.len()).map(|first| (it.clone(), first)))
+        rotated.chain(timed.map(|it| (Trial { is_timed: true, ..it.clone() }, 0)))
     {
         trial.up.rotate_left(first);
         let mut copy = cluster.clone();

@@ -6,10 +6,10 @@
 //!
 //! | layer | modules |
 //! | --- | --- |
-//! | real servers and their network | `clock`, `hosts`, `network` |
+//! | real servers and their network | `clock`, `path`, `network`, `reaction`, `hosts` |
 //! | what a step breaks | `check`, `judge` |
-//! | one run | `script_text`, `script`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
-//! | long runs | `mix`, `shapes`, `situations`, `walk`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
+//! | one run | `script_text`, `script`, `conventions`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
+//! | long runs | `mix`, `shapes`, `situations`, `walk`, `host_moves`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
 //! | findings | `incident`, `finding`, `board` |
 //! | the hunt | `options`, `hunter`, `lender`, `searches`, `hunt`, `report`, `show` |
 
@@ -19,8 +19,10 @@ mod capabilities;
 mod check;
 mod clock;
 mod cluster;
+mod conventions;
 mod finding;
 mod follow;
+mod host_moves;
 mod hosts;
 mod hunt;
 mod hunter;
@@ -33,7 +35,9 @@ mod mix;
 mod moves;
 mod network;
 mod options;
+mod path;
 mod reach;
+mod reaction;
 mod recovery;
 mod report;
 mod script;

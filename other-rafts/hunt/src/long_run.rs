@@ -40,7 +40,7 @@ impl LongRun<'_, '_> {
         if is_fresh {
             self.recover(server)?;
         }
-        if is_fresh && self.walk.cluster.events.last().is_some_and(|it| it.crash_after.is_some()) {
+        if is_fresh && self.walk.cluster.events.last().is_some_and(|it| it.mishap.is_some()) {
             self.aside(|run| run.walk.rival_of(server))?;
         }
         self.walk.move_after(server)?;
@@ -103,6 +103,9 @@ impl LongRun<'_, '_> {
         if self.shapes.keep(walk.cluster, walk.rng) && walk.goal == Goal::Damage {
             self.probe()?;
         }
+        if self.walk.cluster.clocks.is_some() && !self.walk.is_timed && self.walk.chance(5) {
+            self.aside(|run| run.walk.pester())?;
+        }
         if self.walk.chance(percent) { self.recover(self.last()) } else { Ok(()) }
     }
 
@@ -135,6 +138,9 @@ impl LongRun<'_, '_> {
         let first = trial.up.iter().position(|id| *id == server && walk.rng.bool());
         let first = first.unwrap_or_else(|| walk.rng.usize(..trial.up.len()));
         trial.up.rotate_left(first);
+        // A recovery by timers takes many steps.
+        let percent = if walk.is_timed { 50 } else { 10 };
+        trial.is_timed = walk.cluster.clocks.is_some() && walk.chance(percent);
         let (mut cluster, began) = (walk.cluster.clone(), walk.hosts.steps);
         recovery::attempt(&mut cluster, walk.hosts, walk.capabilities, &trial)
             .map_err(Stop::Driver)?;

@@ -2,14 +2,15 @@
 
 use fastrand::Rng;
 use itertools::Itertools as _;
-use raft_driver::{DriverError, Input};
+use raft_driver::{DriverError, Input, Offers};
 
 use crate::capabilities::{Capabilities, Feature};
 use crate::cluster::Cluster;
-use crate::hosts::{Hosts, place};
+use crate::hosts::Hosts;
 use crate::incident::Incident;
 use crate::long_run::LongRun;
 use crate::mix::{Mix, Theme};
+use crate::path::{Roster, place};
 use crate::reach::Reach;
 use crate::shapes::Shapes;
 use crate::situations::Situations;
@@ -83,22 +84,17 @@ impl LongRuns {
     ) -> LongRuns {
         let choices =
             |feature| if capabilities.has(feature) { &[true, false][..] } else { &[false] };
+        let themes = itertools::iproduct!(
+            firsts,
+            choices(Feature::Snapshots),
+            choices(Feature::Members),
+            choices(Feature::Clock)
+        );
         let themes =
-            itertools::iproduct!(firsts, choices(Feature::Snapshots), choices(Feature::Members));
-        let themes = themes.map(|(first, &snapshots, &members)| {
-            // Three servers show most causes soonest. Four matter where the members change.
-            let weight = match (first.size(), members) {
-                (3, _) => 24,
-                (4, true) => 6,
-                (5, _) => 8,
-                (2 | 4, _) => 2,
-                _ => 1,
-            };
-            (
-                first,
-                Theme { snapshots, members },
-                weight * if snapshots { 3 } else { 2 } * if members { 2 } else { 1 },
-            )
+            themes.filter(|(first, _, members, _)| **members || !first.roster.has_joiners());
+        let themes = themes.map(|(first, &snapshots, &members, &is_timed)| {
+            let theme = Theme { snapshots, members, is_timed };
+            (first, theme, weight(first.roster, theme, capabilities))
         });
         // The first thread also has to search, so it gets the grounds with the fewest features.
         let themes = themes.sorted_by_key(|(_, theme, _)| (theme.members, theme.snapshots));
@@ -143,8 +139,9 @@ impl LongRuns {
     pub(crate) fn add(&mut self, cluster: &Cluster) -> usize {
         let snapshots = cluster.count(|it| *it == Input::Snapshot) > 0;
         let members = cluster.count(|it| matches!(it, Input::ChangeMembers { .. })) > 0;
-        let theme = Theme { snapshots, members };
-        let fits = |it: &Ground| (it.shapes.first().size(), it.theme) == (cluster.size(), theme);
+        let theme =
+            Theme { snapshots, members, is_timed: cluster.clocks.is_some_and(|it| it.is_timed()) };
+        let fits = |it: &Ground| (it.shapes.first().roster, it.theme) == (cluster.roster, theme);
         if let Some(place) = self.grounds.iter().position(fits) {
             self.grounds[place].shapes.keep(cluster, &mut self.rng);
             return place;
@@ -177,6 +174,7 @@ impl LongRuns {
             Kind::Moves => Mix::draw(rng, capabilities, theme),
         };
         let (began, longest, goal) = (hosts.steps, shapes.longest(), *goal);
+        let salt = if capabilities.offers == Offers::default() { 0 } else { rng.u64(..) };
         hosts.explores = true;
         let walk = Walk {
             cluster: &mut cluster,
@@ -188,6 +186,8 @@ impl LongRuns {
             longest,
             mix,
             goal,
+            is_timed: theme.is_timed,
+            salt,
         };
         let allowance = (ground.steps * RECOVERY_SHARE / 100).checked_sub(ground.steps_in_recovery);
         let mut run = LongRun {
@@ -197,13 +197,15 @@ impl LongRuns {
             in_recovery: 0,
             incidents: Vec::new(),
         };
-        let walked = match rare {
+        // A cluster may have been kept in the middle of a passage of time.
+        let in_step = if theme.is_timed { run.walk.end_passage() } else { Ok(()) };
+        let walked = in_step.and_then(|()| match rare {
             _ if is_given => run.flush(),
             _ if kind == Kind::Plain => run.plain(),
             _ if kind == Kind::Absence => run.absence(theme),
             Some((server, chosen)) => run.after_rare_step(server, chosen),
             None => run.moves(2..=4),
-        };
+        });
         let (mut incidents, in_recovery) = (run.incidents, run.in_recovery);
         hosts.explores = false;
         let steps = hosts.steps - began;
@@ -213,12 +215,36 @@ impl LongRuns {
         ground.steps_by_kind[kind as usize] += steps + 1;
         reach.steps += steps;
         reach.count(&cluster);
-        if let (Err(Stop::Driver(error)), false) = (walked, hosts.is_cut_off) {
+        if let (Err(Stop::Driver(error)), None) = (walked, hosts.excuse) {
             return Err(error);
         }
         incidents.push(Incident::new(cluster, None));
         Ok(incidents)
     }
+}
+
+/// Returns the share of the steps that a ground has in the runs for causes.
+fn weight(roster: Roster, theme: Theme, capabilities: &Capabilities) -> u64 {
+    // Three servers show most causes soonest. Four matter where the members change.
+    let servers = match (roster.servers, roster.founders, theme.members) {
+        (3, 3, _) => 24,
+        (5, 5, _) | (4, 3, _) => 8,
+        (4, _, true) | (3, 2, _) => 6,
+        (2 | 4 | 5, 2.., _) => 2,
+        _ => 1,
+    };
+    // Timers by hand get further. Only a lease needs timed runs for its safety.
+    let timers = match (capabilities.has(Feature::Clock), capabilities.has(Feature::Leases)) {
+        (true, has_leases) if !theme.is_timed => {
+            if has_leases {
+                2
+            } else {
+                5
+            }
+        }
+        _ => 1,
+    };
+    servers * timers * if theme.snapshots { 3 } else { 2 } * if theme.members { 2 } else { 1 }
 }
 
 impl Ground {

@@ -2,6 +2,7 @@
 //! Groce and others, 2012).
 
 use fastrand::Rng;
+use raft_driver::Offers;
 
 use crate::capabilities::{Capabilities, Feature};
 
@@ -10,6 +11,8 @@ use crate::capabilities::{Capabilities, Feature};
 pub(crate) struct Theme {
     pub(crate) snapshots: bool,
     pub(crate) members: bool,
+    /// Whether timers fire only because time passes.
+    pub(crate) is_timed: bool,
 }
 
 /// The order in which messages arrive.
@@ -53,6 +56,58 @@ pub(crate) struct Mix {
     /// An absence takes a stage that it seldom takes, and one that it mostly takes.
     pub(crate) seldom: u8,
     pub(crate) mostly: u8,
+    pub(crate) host: HostMix,
+}
+
+/// How often each fault of the host happens where it can, in percent. The default has none.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct HostMix {
+    /// A server begins to hold a kind of jobs, before a step.
+    pub(crate) hold: u8,
+    /// A job is left waiting when all messages have arrived.
+    pub(crate) lag: u8,
+    /// A server crashes while a job waits.
+    pub(crate) cut: u8,
+    pub(crate) error: u8,
+    /// Whether holds and errors come more often in a rare situation.
+    pub(crate) favours_rare_steps: bool,
+    /// A proposal is a retry.
+    pub(crate) retry: u8,
+    /// A request goes to any server.
+    pub(crate) stray: u8,
+}
+
+impl HostMix {
+    /// Draws no random number for a driver that offers nothing.
+    fn draw(rng: &mut Rng, offers: &Offers) -> HostMix {
+        let (holds, fails) =
+            (!offers.jobs.is_empty() && rng.bool(), offers.errors && rng.u8(..3) == 0);
+        let mut rate =
+            |is_on: bool, rates: &[u8]| if is_on { rates[rng.usize(..rates.len())] } else { 0 };
+        HostMix {
+            hold: rate(holds, &[2, 5, 15, 40]),
+            lag: rate(holds, &[0, 30, 70, 95]),
+            cut: rate(holds, &[0, 0, 5, 25]),
+            error: rate(fails, &[1, 3, 15]),
+            favours_rare_steps: rate(holds || fails, &[0, 1]) == 1,
+            retry: rate(offers.retries, &[0, 30, 60]),
+            stray: rate(offers.any_server, &[0, 0, 10]),
+        }
+    }
+
+    fn plain(offers: &Offers) -> HostMix {
+        let rate = |is_on, rate| if is_on { rate } else { 0 };
+        let holds = !offers.jobs.is_empty();
+        HostMix {
+            hold: rate(holds, 3),
+            lag: rate(holds, 30),
+            cut: rate(holds, 3),
+            error: rate(offers.errors, 2),
+            favours_rare_steps: false,
+            retry: rate(offers.retries, 30),
+            stray: rate(offers.any_server, 3),
+        }
+    }
 }
 
 impl Mix {
@@ -63,6 +118,7 @@ impl Mix {
         let is_orderly = capabilities.conventions.is_ordered || rng.u8(..5) < 2;
         let orders = [Order::Sent, Order::Sent, Order::OfConnections, Order::Any];
         let order = orders[rng.usize(..orders.len() - usize::from(is_orderly))];
+        let host = HostMix::draw(rng, &capabilities.offers);
         let mut rate =
             |is_on: bool, rates: &[u8]| if is_on { rates[rng.usize(..rates.len())] } else { 0 };
         let is_new = |feature| is_curious && !capabilities.has(feature);
@@ -84,6 +140,7 @@ impl Mix {
             timer: rate(has(Feature::CheckQuorum) || has(Feature::LeaderSilent), &[0, 0, 0, 10]),
             seldom: rate(true, &[10, 25, 40]),
             mostly: rate(true, &[60, 75, 90]),
+            host,
         }
     }
 
@@ -105,14 +162,21 @@ impl Mix {
             change: rate(Feature::Members, 20),
             transfer: rate(Feature::Transfers, 5),
             timer: rate(Feature::CheckQuorum, 5).max(rate(Feature::LeaderSilent, 20)),
+            host: HostMix::plain(&capabilities.offers),
             ..Mix::default()
         }
     }
 
     /// Returns the mix without the faults that would cut an absence short. That has faults of its own.
     pub(crate) fn mild(self) -> Mix {
-        let Mix { order, delay, seldom, mostly, .. } = self;
-        Mix { order, delay, seldom, mostly, ..Mix::default() }
+        let Mix { order, delay, seldom, mostly, host, .. } = self;
+        let host = HostMix {
+            hold: host.hold.min(5),
+            cut: host.cut.min(5),
+            error: host.error.min(3),
+            ..host
+        };
+        Mix { order, delay, seldom, mostly, host, ..Mix::default() }
     }
 
     /// Returns the mix without the features that a theme lacks.

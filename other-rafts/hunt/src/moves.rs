@@ -7,8 +7,8 @@ use raft_core::NodeId;
 use raft_driver::{Input, Role};
 
 use crate::capabilities::Feature;
-use crate::hosts::place;
 use crate::judge::ledger::log;
+use crate::path::place;
 use crate::walk::{Group, Stop, Walk};
 
 /// The most messages of one exchange.
@@ -213,7 +213,7 @@ impl Walk<'_, '_> {
     }
 
     /// Makes a server ready to campaign. A leader mostly keeps its memory, because some of that may be stale.
-    fn depose(&mut self, server: u64, group: Group) -> Result<(), Stop> {
+    pub(crate) fn depose(&mut self, server: u64, group: Group) -> Result<(), Stop> {
         let term = self.cluster.view(server).term;
         let newer =
             self.cluster.ids().find(|id| group.has(*id) && self.cluster.view(*id).term > term);
@@ -255,6 +255,9 @@ impl Walk<'_, '_> {
 
     /// Lets clients and the operator ask things of a leader.
     fn work(&mut self, leader: u64) -> Result<(), Stop> {
+        if self.cluster.roster.has_joiners() && self.chance(30) {
+            self.admit(leader)?;
+        }
         let changes_first = self.rng.bool();
         if changes_first && self.chance(self.mix.change) {
             self.change(leader, None)?;

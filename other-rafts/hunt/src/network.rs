@@ -114,6 +114,8 @@ pub(crate) enum Fate {
 pub(crate) struct Letter {
     pub(crate) packet: Arc<Packet>,
     pub(crate) fate: Fate,
+    /// Whether its sender asks for pre-votes, and has not led in that step. So it puts off nobody's election.
+    pub(crate) is_of_pre_candidate: bool,
 }
 
 /// What a run needs of a network that TCP does not do.
@@ -141,10 +143,10 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) fn send(&mut self, packet: &Arc<Packet>) {
+    pub(crate) fn send(&mut self, packet: &Arc<Packet>, is_of_pre_candidate: bool) {
         let is_broken = self.is_ordered && self.news(packet.to, packet.from).is_some();
         let fate = if is_broken { Fate::Lost } else { Fate::UnderWay };
-        self.letters.push(Letter { packet: Arc::clone(packet), fate });
+        self.letters.push(Letter { packet: Arc::clone(packet), fate, is_of_pre_candidate });
     }
 
     /// Returns the letters from one server to another, the oldest first.
@@ -214,7 +216,8 @@ impl Network {
             after_writes: 0,
             is_call: false,
         };
-        self.letters.push(Letter { packet: Arc::new(news), fate: Fate::UnderWay });
+        let (packet, fate) = (Arc::new(news), Fate::UnderWay);
+        self.letters.push(Letter { packet, fate, is_of_pre_candidate: false });
     }
 
     /// Ends the connections of a server that crashes.

@@ -5,12 +5,13 @@ use std::time::Duration;
 use raft_support::shard::Shard;
 
 use crate::check::Breach;
-use crate::hosts::MOST_SERVERS;
+use crate::path::MOST_SERVERS;
 use crate::script::Script;
 
 /// The options of a hunt. Begin with the [default](Options::default), and set fields.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Options {
     /// The time of the hunt, from the moment at which all drivers have started; 60 s by default. The confirmation of a
     /// finding may take a tenth more, or 2 s.
@@ -41,6 +42,8 @@ pub struct Options {
     pub crashes: bool,
     /// Whether a message may arrive twice in long runs, where the network is not ordered.
     pub repeats: bool,
+    /// Whether heartbeats alone have to bring all members up to date, before a recovery proposes its command.
+    pub quiet_recovery: bool,
 }
 
 /// How a hunt looks for bugs.
@@ -72,6 +75,7 @@ impl Default for Options {
             method: Method::default(),
             crashes: true,
             repeats: true,
+            quiet_recovery: true,
         }
     }
 }

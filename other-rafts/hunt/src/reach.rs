@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use raft_driver::HostOutput;
 use raft_view::obligations::whole_log::configurations;
 use serde::Serialize;
 
@@ -29,6 +30,8 @@ pub struct Reach {
     pub entries: u64,
     /// The most configurations in a log.
     pub changes: u64,
+    /// The number of runs that were dropped, because servers with threads of their own did not repeat them.
+    pub dropped: u64,
     /// The optional inputs that were given, and whether one has ever had an effect that others could see.
     #[serde(skip)]
     pub(crate) effects: BTreeMap<Optional, bool>,
@@ -47,6 +50,17 @@ impl Reach {
         }
     }
 
+    /// Notes the offers that a host has made good in a step.
+    pub(crate) fn note(&mut self, host: &HostOutput) {
+        let shown = [
+            (Optional::JOBS, !host.jobs.is_empty()),
+            (Optional::FALLIBLE, !host.fallible.is_empty()),
+            (Optional::DONE, !host.done.is_empty()),
+            (Optional::TIMER, host.timer.is_some()),
+        ];
+        self.effects.extend(shown.into_iter().filter(|(_, is_shown)| *is_shown));
+    }
+
     pub(crate) fn and(mut self, other: Reach) -> Reach {
         for (name, has_effect) in other.effects {
             *self.effects.entry(name).or_default() |= has_effect;
@@ -60,6 +74,7 @@ impl Reach {
             leaders: self.leaders.max(other.leaders),
             entries: self.entries.max(other.entries),
             changes: self.changes.max(other.changes),
+            dropped: self.dropped + other.dropped,
             effects: self.effects,
         }
     }

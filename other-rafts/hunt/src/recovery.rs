@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use itertools::Itertools as _;
 use raft_core::{Index, Membership, NodeId};
-use raft_driver::parts::{FairSchedule, Majority, Prompt, counts_when_applied};
-use raft_driver::{DriverError, Input, View};
+use raft_driver::parts::{FairSchedule, Majority, Prompt, Stall, counts_when_applied};
+use raft_driver::{DriverError, HostInput, Input, Role, View};
 use raft_view::properties::Property;
 
 use crate::capabilities::{Capabilities, Feature};
 use crate::check::{Breach, Check};
 use crate::cluster::{Cluster, Stimulus};
-use crate::hosts::{Hosts, place};
+use crate::hosts::Hosts;
 use crate::judge::ledger::{decided_log, log};
+use crate::path::place;
 
 /// The most messages that arrive after one input. Some Rafts repeat a refused request at once, without end.
 const MOST_ARRIVALS: usize = 100;
@@ -20,8 +21,15 @@ const MOST_ARRIVALS: usize = 100;
 /// How often a leader is asked for a change before it counts as stuck.
 const REQUESTS_FOR_A_CHANGE: usize = 8;
 
+/// The election timeouts within which a majority recovers by its own timers, unless its driver says otherwise. Where one
+/// server of three can win, and is the first to campaign in a third of all rounds, a right Raft needs more once in 10^10.
+const TIMEOUTS_TO_RECOVER: u16 = 60;
+
+/// The most passages of time in one attempt. Timers that are finer than this allows get no verdict.
+const MOST_PASSAGES: usize = 20_000;
+
 /// What a cluster is asked to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Trial {
     /// The servers that are up, in the order in which they campaign.
     pub(crate) up: Vec<u64>,
@@ -29,6 +37,8 @@ pub(crate) struct Trial {
     pub(crate) goes_on: bool,
     /// Whether the schedule is [patient](FairSchedule::patient). Only then is a failure reported.
     pub(crate) is_patient: bool,
+    /// Whether the servers have to recover by their own timers.
+    pub(crate) is_timed: bool,
 }
 
 /// Returns all trials that a cluster has to pass, those with the most servers first.
@@ -51,7 +61,7 @@ pub(crate) fn trials(cluster: &Cluster) -> Vec<Trial> {
     };
     let all = cluster.ids().powerset().filter(|up| !ledger.members_are_hidden && suffices(up));
     let trial =
-        |up: Vec<u64>| Trial { goes_on: up.len() == ledger.servers.len(), up, is_patient: false };
+        |up: Vec<u64>| Trial { goes_on: up.len() == ledger.servers.len(), up, ..Trial::default() };
     all.map(trial).sorted_by_key(|trial| std::cmp::Reverse(trial.up.len())).collect()
 }
 
@@ -63,8 +73,8 @@ pub(crate) fn attempt(
     trial: &Trial,
 ) -> Result<(), DriverError> {
     let step = cluster.steps;
-    let mut attempt = Attempt { cluster, hosts, capabilities, trial };
-    match attempt.lose_messages().and_then(|()| attempt.run()) {
+    let mut attempt = Attempt { cluster, hosts, capabilities, trial, load: Load::None };
+    match attempt.release().and_then(|()| attempt.lose_messages()).and_then(|()| attempt.run()) {
         Ok(()) | Err(End::Over) => Ok(()),
         Err(End::Driver(error)) => Err(error),
         Err(End::Stall(breach)) => {
@@ -82,22 +92,45 @@ enum End {
     Stall(Breach),
 }
 
+impl End {
+    fn of(stall: &Stall) -> End {
+        End::Stall(Breach::new(Property::CanRecover, stall.to_string()).by(stall.name()))
+    }
+}
+
 struct Attempt<'a, 'd> {
     cluster: &'a mut Cluster,
     hosts: &'a mut Hosts<'d>,
     capabilities: &'a Capabilities,
     trial: &'a Trial,
+    /// What goes on during the present transfer.
+    load: Load,
+}
+
+/// What a leader that hands over has to cope with (thesis, 3.10).
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Load {
+    None,
+    /// A client proposes a command before any message has arrived.
+    Command,
+    /// The target has jobs for a command still waiting. They end as soon as all messages have arrived.
+    SlowTarget,
 }
 
 impl Attempt<'_, '_> {
     fn schedule(&mut self) -> FairSchedule<'_, Self> {
         let (size, is_patient) = (self.cluster.ledger.servers.len(), self.trial.is_patient);
+        let is_quiet = self.capabilities.conventions.recovers_quietly && !self.trial.is_timed;
         let schedule = FairSchedule::new(self, size);
+        let schedule = if is_quiet { schedule.quiet() } else { schedule };
         if is_patient { schedule.patient() } else { schedule }
     }
 
     fn run(&mut self) -> Result<(), End> {
         let capabilities = self.capabilities;
+        if self.trial.is_timed {
+            return self.recover_in_time();
+        }
         self.recover()?;
         if self.trial.goes_on
             && capabilities.has(Feature::Members)
@@ -105,11 +138,21 @@ impl Attempt<'_, '_> {
         {
             self.change()?;
         }
-        if self.trial.goes_on && capabilities.has(Feature::Transfers) {
-            self.transfer()
-        } else {
-            Ok(())
+        let loads = [
+            (Load::None, Feature::Transfers),
+            (Load::Command, Feature::Outcomes),
+            (Load::SlowTarget, Feature::Jobs),
+        ];
+        for (load, feature) in loads {
+            if self.trial.goes_on
+                && capabilities.has(Feature::Transfers)
+                && capabilities.has(feature)
+            {
+                self.load = load;
+                self.transfer()?;
+            }
         }
+        Ok(())
     }
 
     /// Asks the leader to hand over, once all voters have its whole log.
@@ -121,16 +164,85 @@ impl Attempt<'_, '_> {
             return Ok(());
         }
         let Some(&target) = voters.iter().find(|voter| **voter != leader) else { return Ok(()) };
-        match self.schedule().transfer(leader, target)? {
-            Some(reason) => Err(End::Stall(Breach::new(Property::TransferEnds, reason))),
-            None => Ok(()),
+        let Some(reason) = self.schedule().transfer(leader, target)? else { return Ok(()) };
+        let (from, to) = (self.trial.up[leader], self.trial.up[target]);
+        let fails =
+            |when| format!("n{from} hands over to n{to} while {when}, and n{to} is not elected.");
+        let (variety, reason) = match self.load {
+            Load::None => ("", reason),
+            Load::Command => ("with a command", fails("a client proposes")),
+            Load::SlowTarget => ("slow target", fails("its jobs are under way")),
+        };
+        Err(End::Stall(Breach::new(Property::TransferEnds, reason).by(variety)))
+    }
+
+    /// Gives a leader the request to hand over, with the present load.
+    fn ask_for_transfer(&mut self, leader: u64, to: u64) -> Result<(), End> {
+        let transfer = Stimulus::from(Input::Transfer { to });
+        match self.load {
+            Load::None => self.take(leader, transfer),
+            Load::Command => {
+                let first = self.first_new_letter();
+                self.step(leader, transfer)?;
+                self.step(leader, Input::Propose { command: "p".to_owned() }.into())?;
+                self.deliver_from(first)
+            }
+            Load::SlowTarget => {
+                for kind in self.capabilities.offers.jobs.iter().cloned() {
+                    self.step(to, HostInput::Hold { kind }.into())?;
+                }
+                self.take(leader, Input::Propose { command: "q".to_owned() }.into())?;
+                self.take(leader, transfer)?;
+                self.take(to, HostInput::Release.into())
+            }
         }
     }
 
     fn recover(&mut self) -> Result<usize, End> {
-        self.schedule().recover_or_stall()?.map_err(|stall| {
-            End::Stall(Breach::new(Property::CanRecover, stall.to_string()).by(stall.name()))
-        })
+        self.schedule().recover_or_stall()?.map_err(|stall| End::of(&stall))
+    }
+
+    /// Lets time pass from one timer to the next, the same on all servers that are up. Messages take no time.
+    fn recover_in_time(&mut self) -> Result<(), End> {
+        let Some(clocks) = self.cluster.clocks else { return Ok(()) };
+        let stated = u64::from(clocks.timing.recovery.unwrap_or(TIMEOUTS_TO_RECOVER));
+        let timeouts = if self.trial.is_patient { stated } else { stated.div_ceil(3) };
+        let (mut now, mut next_care, mut asked_in) = (0, 0, None);
+        for _ in 0..MOST_PASSAGES {
+            // Once in each election timeout, calls time out, stopped servers start, and the client asks again.
+            if now >= next_care {
+                for place in 0..self.trial.up.len() {
+                    self.give(place, Prompt::FailCalls)?;
+                    if self.view(place).role == Role::Stopped {
+                        self.give(place, Prompt::Restart)?;
+                    }
+                }
+                (next_care, asked_in) = (now + clocks.timeout(), None);
+            }
+            if let Some(leader) = self.schedule().leader() {
+                let term = self.view(leader).term;
+                if self.schedule().has_recovered(leader) {
+                    break;
+                } else if asked_in.replace(term) != Some(term) {
+                    self.give(leader, Prompt::Propose)?;
+                    continue;
+                }
+            }
+            if now >= timeouts * clocks.timeout() {
+                // Timers are to blame only if the servers can recover at all.
+                self.recover()?;
+                return Err(End::of(&Stall::TooLate { timeouts }));
+            }
+            let timers = self.trial.up.iter().filter_map(|id| self.cluster.host(*id).timer);
+            let (ms, first) = (timers.fold(next_care - now, u64::min), self.first_new_letter());
+            self.trial
+                .up
+                .iter()
+                .try_for_each(|id| self.step(*id, HostInput::Wait { ms }.into()))?;
+            self.deliver_from(first)?;
+            now += ms;
+        }
+        Ok(())
     }
 
     /// Asks for the removal of a follower, as long as there are three voters. That has worked in a calm cluster.
@@ -161,6 +273,11 @@ impl Attempt<'_, '_> {
         Err(End::Stall(Breach::new(Check::MembersCanChange, reason)))
     }
 
+    /// Lets all jobs end: no fault goes on in a recovery.
+    fn release(&mut self) -> Result<(), End> {
+        self.trial.up.iter().try_for_each(|id| self.step(*id, HostInput::Release.into()))
+    }
+
     fn lose_messages(&mut self) -> Result<(), End> {
         for letter in self.cluster.network.under_way().collect_vec() {
             let network = &mut self.cluster.network;
@@ -183,10 +300,20 @@ impl Attempt<'_, '_> {
 
     /// Takes a step, and delivers all messages that follow from it.
     fn take(&mut self, server: u64, stimulus: Stimulus) -> Result<(), End> {
-        // An ordered network loses nothing, so it may still have letters of an earlier step.
-        let is_ordered = self.cluster.network.is_ordered;
-        let mut next = if is_ordered { 0 } else { self.cluster.network.letters.len() };
+        let first = self.first_new_letter();
         self.step(server, stimulus)?;
+        self.deliver_from(first)
+    }
+
+    /// Returns the first letter to deliver after the next step. An ordered network loses nothing, so it may still have
+    /// letters of an earlier one.
+    fn first_new_letter(&self) -> usize {
+        let network = &self.cluster.network;
+        if network.is_ordered { 0 } else { network.letters.len() }
+    }
+
+    /// Delivers the letters from this one on, and those that follow from them.
+    fn deliver_from(&mut self, mut next: usize) -> Result<(), End> {
         let mut arrivals = 0;
         while let Some(letter) =
             self.cluster.network.letters.get(next).filter(|_| arrivals < MOST_ARRIVALS)
@@ -235,7 +362,7 @@ impl Majority for Attempt<'_, '_> {
             Prompt::LeaderSilent => Input::LeaderSilent,
             Prompt::ElectionTimeout => Input::ElectionTimeout,
             Prompt::Propose => Input::Propose { command: "z".to_owned() },
-            Prompt::Transfer(to) => Input::Transfer { to },
+            Prompt::Transfer(to) => return self.ask_for_transfer(server, to),
             Prompt::EndTransfer => Input::EndTransfer,
         };
         let is_needed = match input {

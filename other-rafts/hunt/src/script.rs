@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use itertools::Itertools as _;
 use raft_driver::parts::describe;
-use raft_driver::{Input, Trace};
+use raft_driver::{HostInput, Input, Trace};
 use raft_support::printable::printable_line;
 use raft_support::text_width::cut;
 
-use crate::hosts::MOST_SERVERS;
+use crate::path::{MOST_SERVERS, Roster};
 use crate::script_text::{Paragraph, Statement, paragraphs, without_comment};
 
 /// The most steps of a script.
@@ -30,17 +30,25 @@ const LONGEST: usize = 2000;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Script {
-    pub(crate) servers: u64,
+    pub(crate) roster: Roster,
     pub(crate) events: Vec<Event>,
 }
 
-/// An input of a server, and perhaps a crash in the middle of it.
+/// An input of a server, and perhaps a mishap in the middle of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Event {
     pub(crate) server: u64,
     pub(crate) trigger: Trigger,
-    /// The number of writes after which the server crashes and restarts.
-    pub(crate) crash_after: Option<u64>,
+    pub(crate) mishap: Option<Mishap>,
+}
+
+/// What goes wrong in the middle of an input.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Mishap {
+    /// The server crashes after so many writes, and restarts.
+    Crash(u64),
+    /// The first operation of this name fails.
+    Error(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,9 +59,21 @@ pub(crate) enum Trigger {
     Arrival(Mention),
     /// The call with this request fails.
     Failure(Mention),
+    Host(HostInput),
 }
 
 impl Event {
+    /// Returns the time that passes in it, in ms, if it is a wait.
+    pub(crate) fn wait(&self) -> Option<u64> {
+        if let Trigger::Host(HostInput::Wait { ms }) = self.trigger { Some(ms) } else { None }
+    }
+
+    /// Returns the operation that it says will fail, if it is such a line of a text.
+    fn announced_error(&self) -> Option<&String> {
+        let Trigger::Host(HostInput::Error { operation }) = &self.trigger else { return None };
+        Some(operation)
+    }
+
     /// Returns the number of its read, if it is one.
     pub(crate) fn read(&self) -> Option<u64> {
         let Trigger::Local(input) = &self.trigger else { return None };
@@ -100,17 +120,26 @@ const PLAIN: [Input; 7] = [
 const ACTIONS: &str = "`election timeout`, `heartbeat`, `<- n2 MESSAGE`, `<- client: COMMAND`, `<- client: read 1`, \
     `<- operator: members 1,2+3`, `CRASH and restart`, `CRASH and restart, keeps 1`, `takes a snapshot`, \
     `hands over to n2`, `ends the transfer`, `check quorum`, `leader silent`, `call to n2 fails: MESSAGE`, \
-    `connection to n2 breaks`";
+    `connection to n2 breaks`, `holds: KIND`, `finishes: JOB`, `releases its jobs`, \
+    `ERROR in its next step: OPERATION`, `waits 150 ms`";
+
+/// The longest wait of a script, in ms: a day.
+const LONGEST_WAIT: u64 = 86_400_000;
+
+const DANGLING_ERROR: &str =
+    "the step in which an operation fails has to follow at once, at the same server";
 
 impl Script {
     /// Reads a script. It may contain tables of runs, with the title before them and the sentences after them. Without a
-    /// line `servers N`, the cluster has all servers that take a step, and at least three.
+    /// line `servers N`, the cluster has all servers that take a step, and at least three. With a line
+    /// `founders N`, those after the first N start outside the cluster.
     ///
     /// # Errors
     ///
     /// At the first line that is not a step, or if there are only comments.
     pub fn parse(text: &str) -> Result<Script, ScriptError> {
-        let (mut script, mut servers) = (Script { servers: 3, events: Vec::new() }, None);
+        let mut script = Script { roster: Roster::of_founders(3), events: Vec::new() };
+        let (mut servers, mut founders) = (None, None);
         let paragraphs = paragraphs(text);
         let table = paragraphs.iter().position(|it| it.has_table);
         let is_read = |(place, it): &(usize, &Paragraph)| {
@@ -119,23 +148,34 @@ impl Script {
         let read = paragraphs.iter().enumerate().filter(is_read);
         for Statement { line, text } in read.flat_map(|(_, it)| &it.statements) {
             let wrong = |reason: String| ScriptError { line: *line, reason };
-            if let Some(number) = after(without_comment(text, false), "servers ") {
+            let counts = [("servers ", &mut servers), ("founders ", &mut founders)];
+            let counted = counts.into_iter().find_map(|(word, count)| {
+                Some((word, count, after(without_comment(text, false), word)?))
+            });
+            if let Some((word, count, number)) = counted {
                 let number = server(number).map_err(wrong)?;
-                if let Some(other) = servers.replace(number).filter(|other| *other != number) {
-                    return Err(wrong(format!("an earlier line says `servers {other}`")));
+                if let Some(other) = count.replace(number).filter(|other| *other != number) {
+                    return Err(wrong(format!("an earlier line says `{word}{other}`")));
                 }
             } else {
                 script.read(text).map_err(wrong)?;
             }
-            if let Some(servers) = servers.filter(|it| script.named().any(|id| id > *it)) {
+            if let Some(servers) =
+                servers.filter(|it| script.named().chain(founders).any(|id| id > *it))
+            {
                 return Err(wrong(format!("the cluster has only {servers} servers")));
             }
         }
+        let at_end =
+            |reason: &str| ScriptError { line: text.lines().count(), reason: reason.into() };
         if script.events.is_empty() && servers.is_none() && !text.trim().is_empty() {
-            let reason = "the script ends, and has no step".to_owned();
-            return Err(ScriptError { line: text.lines().count(), reason });
+            return Err(at_end("the script ends, and has no step"));
         }
-        script.servers = servers.unwrap_or_else(|| script.named().fold(3, u64::max));
+        if script.events.last().and_then(Event::announced_error).is_some() {
+            return Err(at_end(DANGLING_ERROR));
+        }
+        let servers = servers.unwrap_or_else(|| script.named().chain(founders).fold(3, u64::max));
+        script.roster = Roster { servers, founders: founders.unwrap_or(servers) };
         Ok(script)
     }
 
@@ -145,7 +185,7 @@ impl Script {
     }
 
     pub(crate) fn of_actions(servers: u64, actions: &[raft_driver::Action]) -> Script {
-        let mut script = Script { servers, events: Vec::new() };
+        let mut script = Script { roster: Roster::of_founders(servers), events: Vec::new() };
         for raft_driver::Action { server, input } in actions {
             let exactly = |peer: &u64, arrival: Input| {
                 let (words, exactly) = (Arc::default(), Some(Arc::new(arrival)));
@@ -164,9 +204,9 @@ impl Script {
         script
     }
 
-    /// Returns the number of its steps. A crash in the middle of an input is a step of its own.
+    /// Returns the number of its steps. A crash or an error in the middle of an input is a step of its own.
     pub fn steps(&self) -> usize {
-        self.events.iter().map(|event| 1 + usize::from(event.crash_after.is_some())).sum()
+        self.events.iter().map(|event| 1 + usize::from(event.mishap.is_some())).sum()
     }
 
     fn read(&mut self, step: &str) -> Result<(), String> {
@@ -190,22 +230,31 @@ impl Script {
         if self.events.len() == LONGEST {
             return Err(format!("a script has at most {LONGEST} steps"));
         }
-        self.push(server(name)?, trigger(rest)?);
+        let (server, trigger) = (server(name)?, trigger(rest)?);
+        let announced = self.events.pop_if(|last| last.announced_error().is_some());
+        let event = Event { server, trigger, mishap: None };
+        match announced {
+            None => self.push(server, event.trigger),
+            Some(it) if it.server == server && event.announced_error().is_none() => {
+                let mishap = it.announced_error().cloned().map(Mishap::Error);
+                self.events.push(Event { mishap, ..event });
+            }
+            Some(_) => return Err(DANGLING_ERROR.to_owned()),
+        }
         let is_unique = self.events.iter().filter_map(Event::read).all_unique();
         is_unique.then_some(()).ok_or_else(|| "each read needs a number of its own".to_owned())
     }
 
     /// Adds a step. A crash that keeps only some writes belongs to the step before it.
     fn push(&mut self, server: u64, trigger: Trigger) {
-        let last =
-            self.events.last_mut().filter(|it| it.server == server && it.crash_after.is_none());
+        let last = self.events.last_mut().filter(|it| it.server == server && it.mishap.is_none());
         match (&trigger, last) {
             (Trigger::Local(input), Some(last))
                 if let Input::Restart { writes: Some(writes) } = **input =>
             {
-                last.crash_after = Some(writes);
+                last.mishap = Some(Mishap::Crash(writes));
             }
-            _ => self.events.push(Event { server, trigger, crash_after: None }),
+            _ => self.events.push(Event { server, trigger, mishap: None }),
         }
     }
 
@@ -214,6 +263,7 @@ impl Script {
         self.events.iter().flat_map(|event| {
             let others = match &event.trigger {
                 Trigger::Arrival(it) | Trigger::Failure(it) => vec![it.peer],
+                Trigger::Host(_) => Vec::new(),
                 Trigger::Local(input) => match &**input {
                     Input::Transfer { to } | Input::Fail { to, .. } => vec![*to],
                     Input::ChangeMembers { voters, learners } => [&**voters, learners].concat(),
@@ -239,7 +289,7 @@ fn is_prose(paragraph: &Paragraph, is_before_table: bool) -> bool {
     !paragraph.has_table
         && (is_before_table || last.ends_with('.'))
         && server_name(first).is_none()
-        && after(first, "servers").is_none()
+        && after(first, "servers").or(after(first, "founders")).is_none()
         && !lines.any(is_like_step)
 }
 
@@ -271,6 +321,8 @@ fn trigger(text: &str) -> Result<Trigger, String> {
     let input = if let Some(rest) = after(text, "<- n") {
         let (peer, words) = rest.split_once(' ').unwrap_or((rest, ""));
         return mention(peer, words).map(Trigger::Arrival);
+    } else if let Some(input) = host_input(text) {
+        return input.map(Trigger::Host);
     } else if let Some((peer, words)) = between("call to n", " fails") {
         return mention(peer, words.trim_start_matches(':')).map(Trigger::Failure);
     } else if let Some((peer, "")) = between("connection to n", " breaks") {
@@ -302,6 +354,23 @@ fn trigger(text: &str) -> Result<Trigger, String> {
     Ok(Trigger::Local(Arc::new(input)))
 }
 
+/// Returns the input of the host that an action means, if it begins like one.
+fn host_input(text: &str) -> Option<Result<HostInput, String>> {
+    let name = |words: &str| after(text, words).map(str::to_owned);
+    if let Some(time) = after(text, "waits ") {
+        let ms = time.strip_suffix("ms").and_then(|ms| ms.trim().parse().ok());
+        let wrong = || format!("{} is not a time from `1 ms` to `{LONGEST_WAIT} ms`", quoted(time));
+        let ms = ms.filter(|ms| (1..=LONGEST_WAIT).contains(ms)).ok_or_else(wrong);
+        return Some(ms.map(|ms| HostInput::Wait { ms }));
+    }
+    let named = (name("holds: ").map(|kind| HostInput::Hold { kind }))
+        .or_else(|| name("finishes: ").map(|job| HostInput::Finish { job }))
+        .or_else(|| {
+            name("ERROR in its next step: ").map(|operation| HostInput::Error { operation })
+        });
+    named.or(text.eq_ignore_ascii_case("releases its jobs").then_some(HostInput::Release)).map(Ok)
+}
+
 fn mention(peer: &str, words: &str) -> Result<Mention, String> {
     let numbered = || {
         let (words, number) = words.strip_suffix(')')?.rsplit_once(" (no. ")?;
@@ -313,17 +382,24 @@ fn mention(peer: &str, words: &str) -> Result<Mention, String> {
 
 impl fmt::Display for Script {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(out, "servers {}", self.servers)?;
-        for Event { server, trigger, crash_after } in &self.events {
+        writeln!(out, "servers {}", self.roster.servers)?;
+        if self.roster.has_joiners() {
+            writeln!(out, "founders {}", self.roster.founders)?;
+        }
+        for Event { server, trigger, mishap } in &self.events {
+            if let Some(Mishap::Error(operation)) = mishap {
+                writeln!(out, "n{server} {}", HostInput::Error { operation: operation.clone() })?;
+            }
             match trigger {
+                Trigger::Host(input) => writeln!(out, "n{server} {input}")?,
                 Trigger::Local(input) => writeln!(out, "{}", describe(*server, input, None))?,
                 Trigger::Arrival(it) => writeln!(out, "n{server} <- n{} {it}", it.peer)?,
                 Trigger::Failure(it) => {
                     writeln!(out, "n{server} call to n{} fails: {it}", it.peer)?;
                 }
             }
-            if crash_after.is_some() {
-                let crash = Input::Restart { writes: *crash_after };
+            if let Some(Mishap::Crash(writes)) = mishap {
+                let crash = Input::Restart { writes: Some(*writes) };
                 writeln!(out, "{}", describe(*server, &crash, None))?;
             }
         }

@@ -12,8 +12,8 @@ use raft_view::obligations::whole_log::configurations;
 use rustc_hash::FxHashMap;
 
 use crate::cluster::Cluster;
-use crate::hosts::hash;
 use crate::judge::ledger::log;
+use crate::path::hash;
 
 /// The most steps and the greatest [`depth`] of a cluster that is kept, beyond those of the first one.
 const MOST_STEPS: usize = 150;

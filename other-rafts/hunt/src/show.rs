@@ -11,8 +11,10 @@ use raft_view::exit_code::Exit;
 use raft_view::notation::describe_server;
 use raft_view::table::table;
 
+use crate::capabilities::Feature;
 use crate::check::{Breach, Harm};
 use crate::finding::Finding;
+use crate::path::Roster;
 use crate::report::{FEWEST_STEPS, Report};
 use crate::searches::{End, Search};
 
@@ -46,6 +48,11 @@ impl Finding {
             common.start.iter().map(|it| format!("{} {}", it.id, describe_server(it))).join(", ");
         let mut parts = Vec::from_iter(
             has_begun.then(|| wrap_to(&format!("At the start: {start}"), "", style.width) + "\n"),
+        );
+        let Roster { servers, founders } = self.script.roster;
+        let joiners = (founders + 1..=servers).map(|id| format!("n{id}")).join(" and ");
+        parts.extend(
+            (founders < servers).then(|| format!("Outside the cluster at first: {joiners}\n")),
         );
         parts.extend(
             (!self.run.steps.is_empty()).then(|| table(common, style.width, style.colours)),
@@ -131,6 +138,13 @@ impl Report {
             lines.extend(searches.iter().map(|search| wrap(&search.in_words(), "    ")));
         }
         lines.push(wrap(&self.long_runs(), ""));
+        if self.features.contains(&Feature::Threads) {
+            let dropped = counted(self.reach.dropped, "run");
+            lines.push(wrap(
+                &format!("Dropped, because threads did not repeat them: {dropped}."),
+                "",
+            ));
+        }
         let known =
             self.findings.iter().filter(|it| it.is_known).map(|it| it.cause.name()).join("; ");
         lines.extend(

@@ -7,14 +7,16 @@ use std::sync::Arc;
 
 use fastrand::Rng;
 use raft_core::NodeId;
-use raft_driver::{Entry, Input, Role, View};
+use raft_driver::{Entry, HostInput, Input, Role, View};
 use rustc_hash::FxHashMap;
 
 use crate::check::Check;
 use crate::cluster::{Cluster, Stimulus};
-use crate::hosts::{Reaction, hash, place};
 use crate::judge::ledger::{agreement, end, log};
-use crate::network::Packet;
+use crate::network::{Packet, kind};
+use crate::path::{hash, place};
+use crate::reaction::Reaction;
+use crate::script::Mishap;
 
 /// A situation that has occurred so often is not rare.
 const OFTEN: u32 = 200;
@@ -32,6 +34,8 @@ pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64
     let members = ledger.latest(own);
     let input = match stimulus {
         Stimulus::Local(input) => hash(&std::mem::discriminant::<Input>(input)),
+        Stimulus::Host(HostInput::Finish { job }) => kinds([job]),
+        Stimulus::Host(input) => hash(&std::mem::discriminant(input)),
         Stimulus::Arrival(letter) | Stimulus::Failure(letter) => {
             let packet = cluster.network.packet(*letter);
             hash(&(packet.kind, packet.term.cmp(&view.term), packet.to == server))
@@ -40,7 +44,14 @@ pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64
     let has_read =
         is_deposed && cluster.events.iter().any(|it| it.server == server && it.read().is_some());
     let state = (view.role, view.snapshot.index > 0, conflicts, is_deposed, has_read);
-    hash(&(state, open_changes(view), members.is_joint(), members.is_voter(id), input))
+    let outline =
+        hash(&(state, open_changes(view), members.is_joint(), members.is_voter(id), input));
+    outline ^ kinds(&cluster.host(server).jobs)
+}
+
+/// Returns the outline of some jobs or operations: 0 for none. Each kind counts once.
+fn kinds<'n>(names: impl IntoIterator<Item = &'n String>) -> u64 {
+    names.into_iter().fold(0, |all, name| all | 1 << (hash(&kind(name).collect::<String>()) % 64))
 }
 
 /// Returns the number of changes of the members that a server has, and does not know to be committed: 0, 1, or 2 for more.
@@ -51,10 +62,12 @@ fn open_changes(view: &View) -> usize {
 
 /// Returns the outline of what a server does.
 pub(crate) fn reaction(before: &View, reaction: &Reaction) -> u64 {
-    let Reaction::Done { view, sent, output } = reaction else { return 0 };
+    let Reaction::Done { view, sent, output, host } = reaction else { return 0 };
     // Each kind counts once, however many messages have it.
-    let kinds = sent.iter().fold(0_u64, |kinds, packet| kinds | 1 << (packet.kind % 64));
-    hash(&(change(before, view), kinds, output.reads.is_empty(), output.writes.min(3)))
+    let messages = sent.iter().fold(0_u64, |kinds, packet| kinds | 1 << (packet.kind % 64));
+    let outline =
+        hash(&(change(before, view), messages, output.reads.is_empty(), output.writes.min(3)));
+    outline ^ kinds(&host.jobs) ^ u64::from(!host.refused.is_empty() || !host.unknown.is_empty())
 }
 
 /// Returns the entries that a server has had, and has no more. A snapshot replaces only those that it has applied.
@@ -92,11 +105,10 @@ fn change(before: &View, after: &View) -> u64 {
 pub(crate) struct Step<'s> {
     pub(crate) server: u64,
     pub(crate) before: &'s View,
-    /// What the server did, or would have done without a crash.
+    /// What the server did, or would have done without a mishap.
     pub(crate) reaction: &'s Reaction,
     pub(crate) is_timeout: bool,
-    /// The number of writes after which it crashed.
-    pub(crate) torn: Option<u64>,
+    pub(crate) mishap: Option<Mishap>,
 }
 
 impl Step<'_> {
@@ -112,7 +124,12 @@ impl Step<'_> {
         let campaigns_oddly = self.is_timeout && campaigns_oddly(cluster, self.server, sent);
         let fault = cluster.last_fault.as_ref().map(Check::name);
         let is_odd = inherits_vote || campaigns_oddly || fault.is_some();
-        let torn = self.torn.map(|done| (done, change(before, after)));
+        let torn = self.mishap.as_ref().map(|mishap| match mishap {
+            Mishap::Crash(writes) => (*writes, change(before, after)),
+            Mishap::Error(operation) => (!kinds([operation]), change(before, after)),
+        });
+        let goes_on_after_error =
+            matches!(self.mishap, Some(Mishap::Error(_))) && after.role != Role::Stopped;
         // Where a server has to undo or replace a part of its state, Rafts forget something.
         let installs = after.snapshot.index > before.snapshot.index.max(before.commit);
         let undoes =
@@ -120,7 +137,7 @@ impl Step<'_> {
         let whole = || hash(&(outline, torn, inherits_vote, campaigns_oddly, fault));
         Situation {
             outline: if is_odd || torn.is_some() { whole() } else { outline },
-            is_risky: is_odd || undoes,
+            is_risky: is_odd || undoes || goes_on_after_error,
         }
     }
 }

@@ -7,35 +7,62 @@ use raft_view::obligations::whole_log::configurations;
 
 use crate::capabilities::{Capabilities, Feature, Optional};
 use crate::check::Harm;
-use crate::cluster::{Cluster, Conventions, Stimulus};
-use crate::hosts::{Hosts, MOST_SERVERS, Reaction, place};
+use crate::cluster::{Cluster, Stimulus};
+use crate::conventions::Conventions;
+use crate::hosts::Hosts;
 use crate::judge::ledger::log;
+use crate::path::{MOST_SERVERS, Roster, place};
+use crate::reaction::Reaction;
 use crate::recovery::{self, Trial};
 
 /// The size of the cluster that every Raft has to manage.
 const USUAL: u64 = 3;
 
+/// The clusters with joiners: so many servers, of which so many are founders.
+const GROWING: [(u64, u64); 5] = [(4, 3), (3, 2), (5, 3), (2, 1), (3, 1)];
+
+/// How often a survey is made if servers with threads differ in it.
+const TRIES: usize = 3;
+
 /// Returns what a driver offers. `sizes` are the numbers of servers to try. If the user has chosen them, all are kept.
 pub(crate) fn survey(hosts: &mut Hosts<'_>, sizes: &[u64]) -> Result<Capabilities, DriverError> {
+    for _ in 1..TRIES {
+        let dropped = hosts.dropped;
+        let surveyed = survey_once(hosts, sizes);
+        if hosts.dropped == dropped {
+            return surveyed;
+        }
+        hosts.forget();
+    }
+    survey_once(hosts, sizes)
+}
+
+fn survey_once(hosts: &mut Hosts<'_>, sizes: &[u64]) -> Result<Capabilities, DriverError> {
     let connection = hosts.connection(1)?;
-    let (about, is_ordered) = (connection.about(), connection.needs_order());
-    let conventions = Conventions { is_ordered, hides_members: true, ..Conventions::default() };
-    let mut survey = Survey {
-        hosts,
-        capabilities: Capabilities { about, conventions, ..Capabilities::default() },
-    };
+    let (about, offers) = (connection.about(), connection.offers());
+    offers.check()?;
+    let conventions = Conventions::new(connection.needs_order(), &offers);
+    hosts.has_threads = offers.threads;
+    let capabilities = Capabilities { about, offers, conventions, ..Capabilities::default() };
+    let mut survey = Survey { hosts, capabilities };
     let usual =
         if sizes.contains(&USUAL) { USUAL } else { sizes.iter().copied().max().unwrap_or(USUAL) };
-    let new = Cluster::start(survey.hosts, usual, conventions)?;
+    let new = Cluster::start(survey.hosts, Roster::of_founders(usual), conventions)?;
     survey.try_input(&new, 1, Input::LeaderSilent);
     let calm = survey.calm(new)?;
-    survey.compare_with_new_servers(&calm)?;
-    if let Some(leader) = calm.ids().find(|id| calm.leads(*id)) {
+    if !survey.hosts.has_threads {
+        survey.compare_with_new_servers(&calm)?;
+    }
+    let leader = calm.ids().find(|id| calm.leads(*id));
+    let shows_commits = leader.is_some_and(|id| calm.view(id).commit > 0);
+    if let Some(leader) = leader {
         survey.try_features(calm, leader)?;
     }
     for &size in sizes {
         survey.try_size(size, size == usual || sizes.len() < MOST_SERVERS);
     }
+    survey.add_offers(sizes);
+    survey.capabilities.conventions.recovers_quietly = shows_commits;
     Ok(survey.capabilities)
 }
 
@@ -47,7 +74,7 @@ struct Survey<'s, 'd> {
 impl Survey<'_, '_> {
     /// Lets all servers elect a leader and apply a command, as far as they do.
     fn calm(&mut self, mut cluster: Cluster) -> Result<Cluster, DriverError> {
-        let trial = Trial { up: cluster.ids().collect(), goes_on: false, is_patient: true };
+        let trial = Trial { up: cluster.ids().collect(), is_patient: true, ..Trial::default() };
         recovery::attempt(&mut cluster, self.hosts, &self.capabilities, &trial)?;
         Ok(cluster)
     }
@@ -55,22 +82,42 @@ impl Survey<'_, '_> {
     /// A server is reached again by its inputs, so all else rests on this. What views have in `more` may differ.
     fn compare_with_new_servers(&mut self, first: &Cluster) -> Result<(), DriverError> {
         self.hosts.forget();
-        let new = Cluster::start(self.hosts, first.size(), self.capabilities.conventions)?;
+        let new = Cluster::start(self.hosts, first.roster, self.capabilities.conventions)?;
         if self.calm(new)?.ledger.servers == first.ledger.servers {
             return Ok(());
         }
-        Err(DriverError {
+        Err(self.hosts.difference.take().unwrap_or_else(|| DriverError {
             problem: "the driver is not deterministic: the same inputs lead to other views"
                 .to_owned(),
             request: None,
             advice: "`raftcheck check --driver` shows the first difference".to_owned(),
-        })
+        }))
+    }
+
+    /// Adds what the greeting offers. `sizes` are the numbers of servers that were tried.
+    fn add_offers(&mut self, sizes: &[u64]) {
+        let all = &mut self.capabilities;
+        let can_add = all.has(Feature::Members) && !all.conventions.hides_members;
+        if all.offers.joining && !can_add {
+            let note = "Joiners were left out: no entry of the log shows a change of the members.";
+            all.notes.push(note.to_owned());
+        }
+        all.features
+            .extend(Feature::offered(&all.offers).filter(|it| can_add || *it != Feature::Joining));
+        let works = |size| all.sizes.contains(size);
+        let growing = GROWING.iter().filter(|(servers, founders)| {
+            all.has(Feature::Joining)
+                && works(servers)
+                && (works(founders) || !sizes.contains(founders))
+        });
+        all.growing = growing.map(|&(servers, founders)| Roster { servers, founders }).collect();
     }
 
     /// Leaves out a size that does not work at all, unless it `is_required`: many drivers are written for three servers.
     fn try_size(&mut self, size: u64, is_required: bool) {
-        let calm = Cluster::start(self.hosts, size, self.capabilities.conventions)
-            .and_then(|new| self.calm(new));
+        let calm =
+            Cluster::start(self.hosts, Roster::of_founders(size), self.capabilities.conventions)
+                .and_then(|new| self.calm(new));
         let reason = match &calm {
             Err(error) => Some(&error.problem),
             Ok(calm) => {

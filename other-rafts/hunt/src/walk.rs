@@ -10,11 +10,14 @@ use raft_driver::{DriverError, Input, Role, View};
 
 use crate::capabilities::{Capabilities, Feature, Optional};
 use crate::cluster::{Cluster, Stimulus};
-use crate::hosts::{Hosts, Reaction, hash};
+use crate::hosts::Hosts;
+use crate::judge::time::is_by_hand;
 use crate::mix::{Mix, Order};
-use crate::network::{Fate, Packet};
+use crate::network::{Fate, Packet, kind};
+use crate::path::hash;
 use crate::reach::Reach;
-use crate::script::Event;
+use crate::reaction::Reaction;
+use crate::script::{Event, Mishap, Trigger};
 use crate::situations::{self, Situations};
 
 /// The most commands, reads and changes of the members in a run.
@@ -22,8 +25,11 @@ const MOST_COMMANDS: usize = 8;
 const MOST_READS: u64 = 6;
 const MOST_CHANGES: usize = 6;
 
-/// A step is torn more often at a point at which its like was torn less often than this.
-const RARE: u32 = 3;
+/// The most errors in a run.
+const MOST_ERRORS: usize = 3;
+
+/// A mishap is likelier in a step whose like has had it less often than this.
+pub(crate) const RARE: u32 = 3;
 
 /// The reason why a move ends early.
 pub(crate) enum Stop {
@@ -91,6 +97,10 @@ pub(crate) struct Walk<'w, 'd> {
     pub(crate) longest: usize,
     pub(crate) mix: Mix,
     pub(crate) goal: Goal,
+    /// Whether timers fire only because time passes.
+    pub(crate) is_timed: bool,
+    /// A number that decides which jobs and which clocks are slow in this run.
+    pub(crate) salt: u64,
 }
 
 impl Walk<'_, '_> {
@@ -116,24 +126,32 @@ impl Walk<'_, '_> {
         {
             return Ok(());
         }
-        let before = Arc::clone(self.cluster.view(server));
+        if let Some(input) = input.as_ref().filter(|it| self.is_timed && is_by_hand(it)) {
+            return self.await_timer(server, input);
+        }
         let mut outline = situations::before(self.cluster, server, &stimulus);
-        self.situations.count(outline);
-        let mut torn = None;
-        let crash = |reaction: &Reaction| {
-            outline = hash(&(outline, situations::reaction(&before, reaction)));
-            let points = crash_points(reaction);
-            let point = (!points.is_empty()).then(|| self.rng.u64(points))?;
-            let tear = hash(&(outline, point));
-            let is_rare = self.mix.tears_rare_steps && self.situations.occurrences(tear) < RARE;
-            if self.rng.u8(..100) < self.mix.torn.max(if is_rare { 30 } else { 0 }) {
-                self.situations.count(tear);
-                torn = Some(point);
+        if !matches!(stimulus, Stimulus::Host(_)) {
+            self.may_hold(server, outline)?;
+            // A server may stop at any input.
+            if !self.cluster.allows(server, &stimulus) {
+                return Ok(());
             }
-            torn
+        }
+        let before = Arc::clone(self.cluster.view(server));
+        self.situations.count(outline);
+        let has_failed = |it: &&Event| matches!(it.mishap, Some(Mishap::Error(_)));
+        let may_fail = self.mix.host.error > 0
+            && self.cluster.events.iter().filter(has_failed).count() < MOST_ERRORS;
+        let mut mishap = None;
+        let choose = |reaction: &Reaction| {
+            outline = hash(&(outline, situations::reaction(&before, reaction)));
+            mishap =
+                self::mishap(reaction, outline, (self.mix, may_fail), self.situations, self.rng);
+            mishap.clone()
         };
         let reaction =
-            self.cluster.take(self.hosts, server, stimulus, crash).map_err(Stop::Driver)?;
+            self.cluster.take(self.hosts, server, stimulus, choose).map_err(Stop::Driver)?;
+        self.reach.note(self.cluster.host(server));
         if let Some(optional) = input.as_deref().and_then(Optional::of) {
             *self.reach.effects.entry(optional).or_default() |= shows_effect(&before, &reaction);
         }
@@ -142,7 +160,7 @@ impl Walk<'_, '_> {
         }
         let is_timeout = input.as_deref() == Some(&Input::ElectionTimeout);
         let step =
-            situations::Step { server, before: &before, reaction: &reaction, is_timeout, torn };
+            situations::Step { server, before: &before, reaction: &reaction, is_timeout, mishap };
         let situation = step.situation(self.cluster, outline);
         if situation.outline != outline {
             self.situations.count(outline);
@@ -159,10 +177,10 @@ impl Walk<'_, '_> {
         network.under_way().filter(|letter| group.carries(network.packet(*letter))).collect()
     }
 
-    /// Lets one message within a group arrive, or be lost. Returns whether there was one.
+    /// Lets one message within a group arrive, or be lost; or else a job end. Returns whether there was one.
     pub(crate) fn deliver(&mut self, group: Group) -> Result<bool, Stop> {
         let letters = self.within(group);
-        let Some(&first) = letters.first() else { return Ok(false) };
+        let Some(&first) = letters.first() else { return self.finish_job(group) };
         let letter = match (self.mix.order, self.pick(&letters)) {
             (Order::Sent, _) => first,
             (Order::OfConnections, any) => self.cluster.network.first_beside(any),
@@ -288,16 +306,28 @@ impl Walk<'_, '_> {
         if self.chance(mix.read / 4) {
             self.read(server)?;
         }
-        if self.chance(mix.timer) {
+        if self.is_timed {
+            if self.chance(mix.timer / 2 + 2) {
+                self.pass_time(server)?;
+            }
+        } else if self.chance(mix.timer) {
             let leads = self.cluster.leads(server);
             self.give(server, if leads { Input::CheckQuorum } else { Input::LeaderSilent })?;
         }
-        Ok(())
+        self.disturb_host(server)
     }
 
+    /// Gives a server a new command, or an earlier one again.
     pub(crate) fn propose(&mut self, leader: u64) -> Result<(), Stop> {
         let proposed = self.cluster.count(|it| matches!(it, Input::Propose { .. }));
-        let command = ('a'..='z').take(MOST_COMMANDS).nth(proposed).map(String::from);
+        let mut command = ('a'..='z').take(MOST_COMMANDS).nth(proposed).map(String::from);
+        if command.is_some() && self.chance(self.mix.host.retry) {
+            let earlier = self.cluster.events.iter().filter_map(|event| match &event.trigger {
+                Trigger::Local(input) if let Input::Propose { command } = &**input => Some(command),
+                _ => None,
+            });
+            command = self.rng.choice(earlier.collect_vec()).cloned().or(command);
+        }
         command.map_or(Ok(()), |command| self.give(leader, Input::Propose { command }))
     }
 
@@ -388,6 +418,32 @@ impl Walk<'_, '_> {
     }
 }
 
+/// Chooses what goes wrong in a step with this outline: mostly nothing.
+fn mishap(
+    reaction: &Reaction,
+    outline: u64,
+    (mix, may_fail): (Mix, bool),
+    situations: &mut Situations,
+    rng: &mut Rng,
+) -> Option<Mishap> {
+    let Reaction::Done { host, .. } = reaction else { return None };
+    let mut happens = |rng: &mut Rng, like: u64, percent: u8, favours_rare: bool| {
+        let is_rare = favours_rare && situations.occurrences(like) < RARE;
+        let happens = rng.u8(..100) < percent.max(if is_rare { 30 } else { 0 });
+        happens.then(|| situations.count(like)).is_some()
+    };
+    if let Some(operation) = may_fail.then(|| rng.choice(&host.fallible)).flatten() {
+        let like = hash(&(outline, kind(operation).collect::<String>()));
+        if happens(rng, like, mix.host.error, mix.host.favours_rare_steps) {
+            return Some(Mishap::Error(operation.clone()));
+        }
+    }
+    let points = crash_points(reaction);
+    let point = (!points.is_empty()).then(|| rng.u64(points))?;
+    happens(rng, hash(&(outline, point)), mix.torn, mix.tears_rare_steps)
+        .then_some(Mishap::Crash(point))
+}
+
 /// Returns the numbers of writes after which a crash is neither one before the input nor one after it.
 fn crash_points(reaction: &Reaction) -> Range<u64> {
     let Reaction::Done { sent, output, .. } = reaction else { return 0..0 };
@@ -396,7 +452,7 @@ fn crash_points(reaction: &Reaction) -> Range<u64> {
 
 /// Returns whether others can see that a step has happened.
 fn shows_effect(before: &View, reaction: &Reaction) -> bool {
-    let Reaction::Done { view, sent, output } = reaction else { return true };
+    let Reaction::Done { view, sent, output, .. } = reaction else { return true };
     let outline =
         |it: &View| (it.term, it.role, it.leader, it.snapshot, it.last_index(), it.commit);
     !sent.is_empty() || !output.reads.is_empty() || outline(view) != outline(before)

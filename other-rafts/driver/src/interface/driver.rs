@@ -117,6 +117,14 @@ impl DriverError {
         std::iter::once(TWO_ANSWERS.to_owned()).chain(lines).collect()
     }
 
+    /// Returns the error of a driver that has given one request two answers, each with these fields.
+    pub fn not_deterministic(request: &Request, fields: &[(&str, [String; 2])]) -> DriverError {
+        let advice = "look for a clock, random numbers, the order of a hash map, or what an earlier server left. \
+                      A Raft with threads of its own needs `threads` in the greeting (docs/driver-host.md)";
+        let problem = DriverError::two_answers(fields.iter().map(|(field, both)| (*field, both)));
+        DriverError { problem, request: Some(request.to_string()), advice: advice.to_owned() }
+    }
+
     /// Returns the fields in which two answers to one request differ. Other errors have none.
     pub fn differing_fields(&self) -> Vec<&str> {
         let lines = self.problem.strip_prefix(TWO_ANSWERS).unwrap_or_default().lines();

@@ -20,6 +20,8 @@ pub struct Offers {
     pub errors: bool,
     /// Whether a server can start outside the cluster: its id is not among the `servers` of its start.
     pub joining: bool,
+    /// Whether learners campaign on purpose, because one may have become a voter without knowing it.
+    pub learners_campaign: bool,
     /// Whether the driver says what became of proposals.
     pub outcomes: bool,
     /// Whether a command that is proposed again is applied once.

@@ -1,6 +1,7 @@
 //! Checks that an answer is well-formed. A driver's mistake must never become a verdict about the Raft.
 
 use crate::interface::driver::DriverError;
+use crate::interface::host::{HostOutput, Offers};
 use crate::interface::output::Output;
 use crate::interface::view::{Entry, View};
 
@@ -12,6 +13,9 @@ const COUNT_FROM_1: &str =
 
 const BLANK: &str = "a blank entry has no `command`, and adds nothing to `commands`; any other has the text \
                      that `propose` gave";
+
+const NAMES: &str = "a name has at most 100 letters of ASCII, in words with single blanks between them. No word \
+                     begins with # or |, and a kind of jobs is one word";
 
 /// How far a server has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,11 +59,7 @@ pub fn normalise(
         ),
     ];
     for (checked, advice) in checks {
-        checked.map_err(|problem| DriverError {
-            problem: format!("the answer of the driver makes no sense: {problem}"),
-            request: None,
-            advice: advice.to_owned(),
-        })?;
+        checked.map_err(|problem| nonsense(&problem, advice))?;
     }
     output.sent.sort_by_key(|sent| sent.to);
     view.calls.sort_unstable();
@@ -68,6 +68,56 @@ pub fn normalise(
         voters.iter_mut().chain([old_voters, learners]).for_each(|set| set.sort_unstable());
     }
     Ok(())
+}
+
+fn nonsense(problem: &str, advice: &str) -> DriverError {
+    let problem = format!("the answer of the driver makes no sense: {problem}");
+    DriverError { problem, request: None, advice: advice.to_owned() }
+}
+
+impl Offers {
+    /// Checks that the offers are well-formed.
+    ///
+    /// # Errors
+    ///
+    /// If a kind of jobs is not one word, or a time is 0.
+    pub fn check(&self) -> Result<(), DriverError> {
+        if let Some(kind) = self.jobs.iter().find(|it| !is_name(it) || it.contains(' ')) {
+            return Err(nonsense(&format!("`jobs` of the greeting has {kind:?}"), NAMES));
+        }
+        if self.clock.is_some_and(|it| it.election_timeout == 0 || it.recovery == Some(0)) {
+            let advice = "`election_timeout` and `recovery` are at least 1";
+            return Err(nonsense("`clock` of the greeting has a time of 0", advice));
+        }
+        Ok(())
+    }
+}
+
+impl HostOutput {
+    /// Checks that the output is well-formed.
+    ///
+    /// # Errors
+    ///
+    /// If a script cannot name a job or an operation, or a timer is due already.
+    pub fn check(&self) -> Result<(), DriverError> {
+        if let Some(name) = self.jobs.iter().chain(&self.fallible).find(|it| !is_name(it)) {
+            return Err(nonsense(&format!("a job or an operation has the name {name:?}"), NAMES));
+        }
+        if self.timer == Some(0) {
+            return Err(nonsense("`timer` is 0", "fire each timer that is due before you answer"));
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether a table shows a name as it is, and a script reads it back.
+fn is_name(name: &str) -> bool {
+    let is_word = |word: &str| {
+        !word.is_empty()
+            && !word.starts_with(['#', '|'])
+            && word.bytes().all(|it| it.is_ascii_graphic())
+    };
+    name.len() <= 100 && name.split(' ').all(is_word)
 }
 
 fn check_servers(output: &Output, view: &View, servers: u64) -> Result<(), String> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use itertools::Itertools as _;
 use raft_core::{Entry, NodeId, Payload, Term};
 use raft_view::checks::broken_by;
 use raft_view::history::{self, Decided};
@@ -104,6 +105,15 @@ impl History {
     /// Records that a state machine has these commands, and has applied the log up to an index. Returns what is wrong
     /// with that, if anything is.
     pub fn record_commands(&mut self, applied: u64, commands: &[String]) -> Option<String> {
+        self.record_state(applied, commands, false)
+    }
+
+    /// Does what [`History::record_commands`] does, for a state machine that applies a repeated command once.
+    pub fn record_commands_once(&mut self, applied: u64, commands: &[String]) -> Option<String> {
+        self.record_state(applied, commands, true)
+    }
+
+    fn record_state(&mut self, applied: u64, commands: &[String], once: bool) -> Option<String> {
         let has = || format!("The state machine has the commands [{}]", commands.join(" "));
         if let Some(decided) = self.decided(applied) {
             let command = |decided: &Decided| match &decided.entry.payload {
@@ -112,7 +122,8 @@ impl History {
                 }
                 _ => None,
             };
-            let expected: Vec<String> = decided.iter().filter_map(command).collect();
+            let all = decided.iter().filter_map(command);
+            let expected: Vec<String> = if once { all.unique().collect() } else { all.collect() };
             if expected != commands {
                 let (has, log) = (has(), expected.join(" "));
                 return Some(format!("{has}, but the log up to index {applied} has [{log}]."));

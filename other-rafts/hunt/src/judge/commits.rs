@@ -8,9 +8,9 @@ use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::check::Breach;
-use crate::hosts::place;
 use crate::judge::ledger::{Ledger, Reign, Step, agreement, end, log};
 use crate::judge::words;
+use crate::path::place;
 
 /// Entries that nobody had shown as committed before.
 #[derive(Clone, Copy)]

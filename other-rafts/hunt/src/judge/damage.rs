@@ -10,7 +10,7 @@ use raft_view::properties::{Property, leader_completeness, log_matching};
 use crate::check::Breach;
 use crate::judge::commits::Commit;
 use crate::judge::ledger::{Ledger, Step, agreement, decided_log, log};
-use crate::judge::words;
+use crate::judge::{clients, words};
 
 /// Records what a step decides. Returns the first property that this breaks.
 pub(crate) fn record(
@@ -42,7 +42,14 @@ pub(crate) fn record(
             return Err(Breach::new(Property::StateMachineSafety, detail));
         }
     }
-    match ledger.history.record_commands(step.shown.applied, &step.shown.commands) {
+    let (applied, commands) = (step.shown.applied, &step.shown.commands);
+    let wrong = if ledger.has_retries {
+        clients::retry_counts_once(id.0, step.shown)?;
+        ledger.history.record_commands_once(applied, commands)
+    } else {
+        ledger.history.record_commands(applied, commands)
+    };
+    match wrong {
         Some(wrong) => Err(Breach::new(Property::StateMachineSafety, format!("{id}: {wrong}"))),
         None => Ok(()),
     }

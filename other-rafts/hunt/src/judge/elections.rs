@@ -49,10 +49,10 @@ pub(crate) fn vote(ledger: &Ledger, step: &Step<'_>, vote: Vote) -> Result<(), B
     }
 }
 
-/// A crash may undo a term in which the server has promised nothing.
+/// A crash or an error may undo a term in which the server has promised nothing.
 pub(crate) fn term(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
     let (id, was, is) = (step.after.id, step.before.term, step.after.term);
-    if is < was && !step.restarts {
+    if is < was && !step.forgets() {
         let detail = format!("The term of {id} falls from {was} to {is}.");
         return Err(Breach::new(Obligation::TermNeverFalls, detail));
     }
@@ -61,8 +61,10 @@ pub(crate) fn term(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
         return Ok(());
     };
     let detail = format!(
-        "{id} restarts in term {is}, without its vote for {} in term {}.",
-        vote.candidate, vote.term
+        "{id} {} in term {is}, without its vote for {} in term {}.",
+        words::after_loss(step),
+        vote.candidate,
+        vote.term
     );
     Err(Breach::new(Obligation::PromiseWaitsForDisk, detail).by("vote"))
 }

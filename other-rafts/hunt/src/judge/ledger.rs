@@ -6,7 +6,8 @@ use raft_core::{Entry, Index, LogPosition, Membership, NodeId, Term};
 use raft_driver::parts::{History, counts_when_applied};
 use raft_view::obligations::whole_log::{common, configurations, last, up_to};
 
-use crate::hosts::{MOST_SERVERS, place};
+use crate::judge::clients::Clients;
+use crate::path::{MOST_SERVERS, place};
 
 /// A server with its whole log: also the entries that its snapshot replaces.
 pub(crate) type Whole = raft_view::View<'static>;
@@ -18,6 +19,8 @@ pub(crate) struct Step<'s> {
     /// The server after the step, as its driver shows it.
     pub(crate) shown: &'s raft_driver::View,
     pub(crate) restarts: bool,
+    /// Whether an operation fails in it.
+    pub(crate) fails: bool,
     /// The candidate whose request gets the vote of the server in this step, and the end of that candidate's log.
     pub(crate) vote: Option<(NodeId, LogPosition)>,
 }
@@ -27,6 +30,11 @@ impl Step<'_> {
     pub(crate) fn leads(&self) -> bool {
         let was = self.before.leads().filter(|_| !self.restarts);
         self.after.leads().or(was) == Some(self.after.term)
+    }
+
+    /// Returns whether the server may lose what it has not stored.
+    pub(crate) fn forgets(&self) -> bool {
+        self.restarts || self.fails
     }
 
     /// Returns whether its state machine gets further. What a restart loads does not count.
@@ -78,6 +86,12 @@ pub(crate) struct Ledger {
     pub(crate) cast_votes: Vec<Vote>,
     /// Whether the members may have changed without an entry that says so. Then no majority is known.
     pub(crate) members_are_hidden: bool,
+    /// Whether the driver says that a learner may lead.
+    pub(crate) learners_campaign: bool,
+    /// The clients, if the driver says what they were told.
+    pub(crate) clients: Option<Clients>,
+    /// Whether a command that is proposed again is a retry.
+    pub(crate) has_retries: bool,
     highest_terms: [Term; MOST_SERVERS],
 }
 
@@ -104,9 +118,9 @@ pub(crate) fn agreement(log: &[Entry], other: &[Entry]) -> Index {
 }
 
 impl Ledger {
-    /// Returns the ledger of servers that start with this history.
-    pub(crate) fn new(servers: Vec<Arc<Whole>>, history: History) -> Ledger {
-        let founders = Membership::of_voters(servers.iter().map(|server| server.id).collect());
+    /// Returns the ledger of servers that start with this history. So many of them are founders.
+    pub(crate) fn new(servers: Vec<Arc<Whole>>, founders: u64, history: History) -> Ledger {
+        let founders = Membership::of_voters((1..=founders).map(NodeId).collect());
         Ledger {
             founders: Arc::new(founders),
             servers,
@@ -115,6 +129,9 @@ impl Ledger {
             shown_votes: Vec::new(),
             cast_votes: Vec::new(),
             members_are_hidden: false,
+            learners_campaign: false,
+            clients: None,
+            has_retries: false,
             highest_terms: [Term::ZERO; MOST_SERVERS],
         }
     }

@@ -4,9 +4,9 @@ use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::check::Breach;
-use crate::hosts::place;
 use crate::judge::ledger::{Ledger, Step, Whole, agreement, end, log};
 use crate::judge::words;
+use crate::path::place;
 
 pub(crate) fn leader_appends(step: &Step<'_>) -> Result<(), Breach> {
     let (id, term, before, after) =
@@ -26,7 +26,7 @@ pub(crate) fn leader_appends(step: &Step<'_>) -> Result<(), Breach> {
 pub(crate) fn keeps_what_agrees(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
     let (before, after) = (step.before, step.after);
     let kept = agreement(log(before), log(after));
-    let Some(lost) = before.log.entry(kept.next()).filter(|_| !step.restarts) else {
+    let Some(lost) = before.log.entry(kept.next()).filter(|_| !step.forgets()) else {
         return Ok(());
     };
     let (reign, decided) = (ledger.reign(after.term), ledger.decided_in(log(before)));
@@ -83,10 +83,10 @@ pub(crate) fn matches_are_facts(ledger: &Ledger, leader: &Whole) -> Result<(), B
     Ok(())
 }
 
-/// A crash leaves each committed entry on a majority. It is enough if that is one of any configuration in a log.
+/// A crash or an error leaves each committed entry on a majority. It is enough if that is one of any configuration in a log.
 pub(crate) fn crash_keeps_commits(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
     let (id, had) = (step.after.id, ledger.decided_in(log(step.before)));
-    if !step.restarts || ledger.members_are_hidden || ledger.decided_in(log(step.after)) >= had {
+    if !step.forgets() || ledger.members_are_hidden || ledger.decided_in(log(step.after)) >= had {
         return Ok(());
     }
     let committed = up_to(log(step.before), had);
@@ -98,7 +98,8 @@ pub(crate) fn crash_keeps_commits(ledger: &Ledger, step: &Step<'_>) -> Result<()
         return Ok(());
     }
     let detail = format!(
-        "{id} restarts without {}, which is committed. Of the others, {} has it.",
+        "{id} {} without {}, which is committed. Of the others, {} has it.",
+        words::after_loss(step),
         words::entry(committed, had),
         words::servers(holders)
     );

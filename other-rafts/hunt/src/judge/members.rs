@@ -8,9 +8,9 @@ use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::check::{Breach, Check};
-use crate::hosts::MOST_SERVERS;
 use crate::judge::ledger::{Ledger, Step, end, log};
 use crate::judge::words;
+use crate::path::MOST_SERVERS;
 
 /// An entry that changes who decides. One that changes only the learners does not.
 pub(crate) struct Change<'l> {
@@ -83,6 +83,21 @@ pub(crate) fn fault(
     } else {
         None
     }
+}
+
+/// Judges a server that wins. One whose removal is not committed may (thesis, 4.2.2), and so may one that the others count
+/// on by a change that it has not seen. So it is enough if any leader's log has ever made it a voter.
+pub(crate) fn only_voters_lead(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
+    let (id, term) = (step.after.id, step.after.term);
+    let mut all = ledger.reigns.iter().flat_map(|reign| ledger.from(&reign.log, Index::ZERO));
+    let may_lead = |it: &Membership| {
+        it.is_voter(id) || (ledger.learners_campaign && it.learners.contains(&id))
+    };
+    if ledger.members_are_hidden || may_lead(&ledger.founders) || all.any(may_lead) {
+        return Ok(());
+    }
+    let detail = format!("{id} leads term {term}, and no configuration has ever made it a voter.");
+    Err(Breach::new(Check::OnlyVotersLead, detail))
 }
 
 /// Judges a server that wins. If it counts by members that are two changes old, its majority need not meet another.

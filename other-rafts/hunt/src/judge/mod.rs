@@ -3,6 +3,7 @@
 //! The theorem's obligations speak of messages and writes, which a driver does not explain. These are their
 //! consequences for views. Where safe Rafts are known to differ, they ask less, and a comment says so.
 
+pub(crate) mod clients;
 mod commits;
 mod damage;
 mod elections;
@@ -12,28 +13,33 @@ pub(crate) mod members;
 mod numbers;
 #[cfg(test)]
 mod tests;
+pub(crate) mod time;
 mod words;
 
 use std::sync::Arc;
 
 use raft_core::{Entry, Index, LogPosition, NodeId};
 use raft_driver::parts::{History, common_view};
-use raft_driver::{Output, Role, View};
+use raft_driver::{HostOutput, Output, Role, View};
 use raft_view::LogView;
 use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
 use crate::check::Breach;
-use crate::hosts::place;
+use crate::path::place;
 use commits::Commit;
 use ledger::{Ledger, Step, Whole, decided_log, end, log};
 
 /// A step as a driver shows it.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Shown<'s> {
     pub(crate) server: u64,
     pub(crate) view: &'s View,
     pub(crate) output: &'s Output,
+    pub(crate) host: &'s HostOutput,
     pub(crate) restarts: bool,
+    /// As in [`Step`].
+    pub(crate) fails: bool,
     /// Whether the server crashes or stops in the middle of it. Then only its messages count, and the restart shows the rest.
     pub(crate) is_torn: bool,
     /// The server whose message arrives.
@@ -55,18 +61,26 @@ pub(crate) struct Judgement {
     pub(crate) is_blind: bool,
 }
 
-/// Returns the ledger of servers at their first start. What they have then counts as committed.
-pub(crate) fn open(views: &[Arc<View>]) -> Ledger {
+/// Returns the ledger of servers at their first start, of which so many are founders. What the first one has then
+/// counts as committed.
+pub(crate) fn open(views: &[Arc<View>], founders: u64) -> Ledger {
     let history = History::new(&views[0]);
     let decided = decided_log(&history);
     let whole = |(id, view): (u64, &Arc<View>)| {
         let server = common_view(id, view, view);
         Arc::new(unfold(up_to(&decided, server.log.base.index), server))
     };
-    let mut ledger = Ledger::new((1..).zip(views).map(whole).collect(), history);
+    let mut ledger = Ledger::new((1..).zip(views).map(whole).collect(), founders, history);
     for (server, shown) in ledger.servers.clone().iter().zip(views) {
         ledger.note(
-            &Step { before: server, after: server, shown, restarts: false, vote: None },
+            &Step {
+                before: server,
+                after: server,
+                shown,
+                restarts: false,
+                fails: false,
+                vote: None,
+            },
             false,
         );
     }
@@ -93,7 +107,7 @@ fn replaced(ledger: &Ledger, base: LogPosition) -> Option<Vec<Entry>> {
 
 /// Judges a step, and enters it into the ledger.
 pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
-    let Shown { server, view, restarts, vote, .. } = *shown;
+    let Shown { server, view, restarts, fails, vote, .. } = *shown;
     let before = Arc::clone(&ledger.servers[place(server)]);
     let mut folded = common_view(server, view, view);
     let has_seen_entries =
@@ -108,7 +122,7 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
         return Judgement { breaches, is_blind: true, ..Judgement::default() };
     };
     let after = Arc::new(unfold(&replaced, folded));
-    let step = Step { before: &before, after: &after, shown: view, restarts, vote };
+    let step = Step { before: &before, after: &after, shown: view, restarts, fails, vote };
     let wins = elections::wins(ledger, &step);
     ledger.reigns.retain(|reign| !(wins && reign.may_be_undone && reign.term == after.term));
     let wins = wins && !shown.is_torn;
@@ -132,10 +146,13 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
     ledger.servers[place(server)] = Arc::clone(&after);
     let kept = std::iter::once(voted).chain(obligations(ledger, &step, wins));
     let kept = kept.chain([commit.map(drop), members::appended(ledger, &step)]);
-    let mut broken = kept.filter_map(Result::err).collect::<Vec<_>>().into_iter();
+    let mut broken: Vec<Breach> = kept.filter_map(Result::err).collect();
     let safe = damage::record(ledger, &step, wins, new)
         .and_then(|()| damage::logs(ledger, &step))
         .and_then(|()| damage::reads(ledger, shown.output));
+    let [is_committed, is_true] = outcomes(ledger, shown);
+    broken.extend(is_committed.err());
+    let (mut broken, safe) = (broken.into_iter(), safe.and(is_true));
     let breaches = broken
         .next()
         .into_iter()
@@ -144,14 +161,36 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
     Judgement { breaches: breaches.collect(), further: broken.collect(), is_blind: false }
 }
 
+/// Records what a step tells clients. Returns whether that is founded, and whether all that they were told is still true.
+fn outcomes(ledger: &mut Ledger, shown: &Shown<'_>) -> [Result<(), Breach>; 2] {
+    let Some(clients) = &mut ledger.clients else { return [Ok(()), Ok(())] };
+    clients.record(shown.view, shown.host);
+    let logs: Vec<&[Entry]> = ledger.servers.iter().map(|server| log(server)).collect();
+    // Views without a log do not show what is committed.
+    if ledger.reigns.iter().all(|reign| reign.log.is_empty()) {
+        return [Ok(()), clients.refused_is_never_applied()];
+    }
+    let decided = decided_log(&ledger.history);
+    let is_kept = clients.done_is_never_lost(&decided, &logs);
+    [
+        clients.done_is_committed(shown.server, shown.host, &decided),
+        is_kept.and(clients.refused_is_never_applied()),
+    ]
+}
+
 /// Judges by the obligations that come before a commit, causes before their effects.
 fn obligations(
     ledger: &Ledger,
     step: &Step<'_>,
     wins: bool,
 ) -> impl Iterator<Item = Result<(), Breach>> {
-    let of_winner = wins
-        .then(|| [elections::election(ledger, step), members::candidate_knows_them(ledger, step)]);
+    let of_winner = wins.then(|| {
+        [
+            members::only_voters_lead(ledger, step),
+            elections::election(ledger, step),
+            members::candidate_knows_them(ledger, step),
+        ]
+    });
     let of_log = (log(step.before) != log(step.after)).then(|| {
         [
             logs::leader_appends(step),

@@ -15,7 +15,7 @@ use crate::judge::ledger::Step;
 pub(crate) fn slips(step: &Step<'_>, is_in_order: bool, sender: Option<u64>) -> Vec<Breach> {
     let (before, after, mut slips) = (step.before, step.after, Vec::new());
     let mut rises = |name: &str, of: &dyn std::fmt::Display, was: Index, is: Index| {
-        if is < was && !step.restarts {
+        if is < was && !step.forgets() {
             let detail = format!("The {name} of {of} falls from {was} to {is}.");
             slips.push(Breach::new(Property::Monotonic, detail).by(name));
         }

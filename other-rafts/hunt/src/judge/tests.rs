@@ -61,7 +61,7 @@ fn view(id: u64, text: &str) -> View {
 /// Judges steps of three servers, such as `n2 F1 v1 [] c0`. A step may begin with `restarts`, with `torn`, with `hears`
 /// (of n2), or with `grants`: it answers the candidate that it has voted for. Returns the names of what the last one breaks.
 fn broken(steps: &str) -> Vec<String> {
-    let (mut ledger, mut names) = (open(&[(); 3].map(|()| Arc::default())), Vec::new());
+    let (mut ledger, mut names) = (open(&[(); 3].map(|()| Arc::default()), 3), Vec::new());
     for line in steps.split(';').map(str::trim) {
         assert_eq!(names, [""; 0], "before {line}");
         let (how, step) =
@@ -75,6 +75,8 @@ fn broken(steps: &str) -> Vec<String> {
             server,
             view,
             output,
+            host: &raft_driver::HostOutput::default(),
+            fails: how == "fails",
             restarts: how == "restarts",
             is_torn: how == "torn",
             sender: (how == "hears").then_some(2),

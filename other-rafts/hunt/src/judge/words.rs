@@ -5,6 +5,8 @@ use raft_core::{Entry, Index, Membership, NodeId};
 use raft_view::notation::describe_entry;
 use raft_view::obligations::whole_log::up_to;
 
+use crate::judge::ledger::Step;
+
 pub(crate) fn servers(servers: impl IntoIterator<Item = NodeId>) -> String {
     let list = servers.into_iter().join(", ");
     if list.is_empty() { "nobody".to_owned() } else { list }
@@ -23,4 +25,9 @@ pub(crate) fn voters(members: &Membership) -> String {
 pub(crate) fn entry(log: &[Entry], index: Index) -> String {
     let entry = up_to(log, index).last().filter(|_| index.0 <= log.len() as u64);
     entry.map_or(format!("index {index}"), |it| format!("{} at index {index}", describe_entry(it)))
+}
+
+/// Returns the verb for a server that has lost what it had not stored.
+pub(crate) fn after_loss(step: &Step<'_>) -> &'static str {
+    if step.restarts { "restarts" } else { "goes on" }
 }
