@@ -1,6 +1,6 @@
 //! The bugs that can be switched on.
 
-/// A mistake that a real system has made. `bugs.toml` has the sources.
+/// A mistake that a real system has made. `bugs.toml` and `fixes.toml` have the sources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Bug {
     // Elections
@@ -109,6 +109,70 @@ pub enum Bug {
     SnapshotKeepsMembers,
     /// A follower ignores a snapshot in which it is only one of the old voters.
     OutgoingVoterRefusesSnapshot,
+
+    // Those of `fixes.toml`: the disk
+    /// The late report of an older write overwrites that of a newer one.
+    OlderReportOverwrites,
+    /// The index up to which the log is stored does not fall at a truncation.
+    StoredIndexSurvivesTruncation,
+    /// A start cannot rebuild the index file of its snapshot.
+    IndexFileNotRebuilt,
+    /// A late job deletes a table of entries that a snapshot has deleted already.
+    TableDeletedTwice,
+    /// A candidate asks for votes before it stores its own, and ignores whether that write fails.
+    AsksBeforeStoring,
+    /// A server grants a vote that it has failed to write.
+    UnwrittenVoteGranted,
+    /// A follower keeps entries in memory that it has failed to write.
+    UnwrittenEntriesStay,
+    /// The log cannot take an entry again while a job holds its truncated copy.
+    HeldEntryReturns,
+
+    // The state machine and its clients
+    /// An error of the state machine ends its job, and nobody is told.
+    ApplyErrorSwallowed,
+    /// The state machine drops the notice of a commit that follows a full batch.
+    FullBatchDropsNotice,
+    /// In the step in which it steps down, a leader still applies entries that it has not stored.
+    FormerLeaderAppliesUnstored,
+    /// What was applied is held to the present limit on unstored entries, not to that of its time.
+    AppliedBeyondLoweredLimit,
+    /// A confirmed read confirms those that came before it, even if it is a repeated one.
+    RepeatedReadConfirms,
+
+    // Sending
+    /// A follower answers a heartbeat with the end of its own log.
+    HeartbeatAcksOwnEnd,
+    /// While the leader probes, a late refusal lowers the next index to the match index or below.
+    NextFallsToMatch,
+    /// The count of bytes under way is kept when the leader goes back to probing.
+    WindowLeaks,
+    /// A leader looks up the progress of a removed server when a slow read of the log ends.
+    ReadForRemovedPeer,
+    /// A leader looks up the progress of a removed server that answers a snapshot.
+    AnswerOfRemovedServer,
+    /// A snapshot that is deleted while it is read is sent as an empty one.
+    DeletedSnapshotSent,
+    /// A leader takes the answer of a follower that loads a snapshot for a refusal.
+    BusyReceiverRewinds,
+    /// A follower that has failed to load a snapshot takes none of its bytes again.
+    FailedLoadStuck,
+
+    // Joiners, transfers and timers
+    /// A server that has not joined yet works out a change of the members before it refuses it.
+    ChangeAtJoinerPanics,
+    /// A learner that is promoted neither votes nor campaigns until it restarts.
+    PromotedLearnerKeepsRole,
+    /// The successor in a transfer asks for pre-votes.
+    TransferAsksPreVotes,
+    /// A leader tells its successor to campaign once, when the entries are sent and not stored.
+    TransferBeforeStored,
+    /// A successor campaigns while it writes entries, and the end of the write expects a follower.
+    CampaignsWhileWriting,
+    /// A leader takes proposals again as soon as it has told its successor to campaign.
+    WritesDuringTransfer,
+    /// A granted pre-vote resets the election timer.
+    PreVoteResetsTimer,
 }
 
 #[cfg(test)]
@@ -133,19 +197,41 @@ mod tests {
         link: String,
     }
 
+    #[derive(Deserialize)]
+    struct Fixes {
+        fix: Vec<Fix>,
+    }
+
+    #[derive(Deserialize)]
+    struct Fix {
+        switch: Option<String>,
+        #[serde(default)]
+        flags: String,
+    }
+
+    fn parse(name: &str, flags: &str) -> Bug {
+        let words = ["driver", "--bug", name].into_iter().chain(flags.split_whitespace());
+        crate::Switches::try_parse_from(words).unwrap().bug.unwrap()
+    }
+
     #[test]
-    fn the_file_and_the_enum_agree() {
+    fn the_files_and_the_enum_agree() {
         let file: File = toml::from_str(include_str!("../bugs.toml")).unwrap();
-        assert_eq!(file.bug.len(), Bug::value_variants().len());
-        for (listed, bug) in file.bug.iter().zip(Bug::value_variants()) {
+        let (of_bugs, of_fixes) = Bug::value_variants().split_at(file.bug.len());
+        for (listed, bug) in file.bug.iter().zip(of_bugs) {
             let Listed { name, flags, mistake, harm, source, link } = listed;
-            let words = ["driver", "--bug", name].into_iter().chain(flags.split_whitespace());
-            assert_eq!(crate::Switches::try_parse_from(words).unwrap().bug, Some(*bug));
+            assert_eq!(parse(name, flags), *bug);
             let help = bug.to_possible_value().unwrap().get_help().unwrap().to_string();
             assert_eq!(*mistake, format!("{help}."));
             assert!(mistake.len() <= 90, "{name}");
             assert!(["safety", "stall", "panic", "monotonic"].contains(&harm.as_str()), "{name}");
             assert!(!source.is_empty() && link.starts_with("https://"), "{name}");
+        }
+        let fixes: Fixes = toml::from_str(include_str!("../fixes.toml")).unwrap();
+        let switch = |fix: &Fix| Some(parse(fix.switch.as_ref()?, &fix.flags));
+        let used: Vec<Bug> = fixes.fix.iter().filter_map(switch).collect();
+        for bug in of_fixes {
+            assert!(used.contains(bug), "{bug:?}");
         }
     }
 }

@@ -3,6 +3,7 @@
 use raft_driver::Role;
 
 use crate::bug::Bug;
+use crate::clock::Timer;
 use crate::message::{Body, Message};
 use crate::node::Node;
 
@@ -43,14 +44,25 @@ impl Node {
             Body::AskVote { last, .. } => self.consider_vote(from, last),
             Body::Vote if self.role == Role::Candidate => self.count_vote(from),
             Body::Append { prev, entries, commit } => self.accept(from, prev, entries, commit),
+            Body::Installed { .. } if self.leads() && !self.followers.contains_key(&from) => {
+                assert!(!self.has(Bug::AnswerOfRemovedServer), "the sender has no progress");
+            }
             Body::Ack { index } | Body::Installed { index } if self.leads() => {
                 self.note_match(from, index);
             }
             Body::Refusal { index, hint } if self.leads() => self.back_off(from, index, hint),
+            Body::Busy { last } if self.leads() => self.note_busy(from, last),
             Body::Install(snapshot) => self.install(from, snapshot),
             Body::Probe { read, commit } => self.answer_probe(from, read, commit),
             Body::Probed { read } => self.confirm_read(from, read),
-            Body::TimeoutNow => self.campaign(true),
+            Body::AskRead { read } => self.begin_read(from, read),
+            Body::ReadAt { read, index } if self.forwarded.remove(&read) => {
+                self.read_at(read, index);
+            }
+            Body::AskLease { at } => self.send(from, Body::Lease { at }),
+            Body::Lease { at } if self.leads() => self.note_lease(from, at),
+            Body::TimeoutNow => self.take_over(),
+            Body::TimeoutNowAt { last } => self.take_over_at(last),
             _ => {}
         }
     }
@@ -75,7 +87,10 @@ impl Node {
 
     fn follow(&mut self, leader: u64) {
         self.assume(Role::Follower);
-        self.leader = self.switches.pre_vote.then_some(leader);
+        self.leader = (self.switches.pre_vote || self.switches.any_server).then_some(leader);
+        self.backs_lease = self.switches.lease;
+        self.clock.reset(Timer::Election);
+        self.clock.reset(Timer::LeaderSilent);
         self.blocks_candidate = false;
         if self.has(Bug::VoteErased) {
             self.vote = None;

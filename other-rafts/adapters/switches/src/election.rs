@@ -5,14 +5,17 @@ use std::mem::take;
 use raft_driver::{Position, Role};
 
 use crate::bug::Bug;
+use crate::clock::Timer;
 use crate::log::Payload;
 use crate::message::Body;
 use crate::node::Node;
 
 impl Node {
     pub(crate) fn election_timeout(&mut self) {
-        self.leader = None;
-        if self.leads() || !self.may_campaign() {
+        (self.leader, self.backs_lease) = (None, false);
+        // The library with this bug waited for its writes here, and not at a transfer.
+        let waits = self.has(Bug::CampaignsWhileWriting) && !self.debts.is_empty();
+        if self.leads() || waits || !self.may_campaign() || self.keeps_role_of_learner() {
             return;
         }
         if self.switches.pre_vote {
@@ -27,16 +30,29 @@ impl Node {
     /// A server that is no voter may be the only one that can win, because of its log. That happens while its removal
     /// is not committed (thesis, 4.2.2), and when the others count on it because of a change that it has not seen.
     fn may_campaign(&self) -> bool {
-        self.is_voter() || self.config.index > self.commit || self.blocks_candidate
+        self.is_voter() || self.is_being_removed() || self.blocks_candidate
+    }
+
+    /// Without joiners, every server has been a voter.
+    fn is_being_removed(&self) -> bool {
+        let former = || self.config_at(self.config.index - 1).members.all_voters();
+        self.config.index > self.commit && (!self.switches.joining || former().contains(&self.id))
     }
 
     pub(crate) fn campaign(&mut self, transfer: bool) {
         self.assume(Role::Candidate);
+        self.clock.reset(Timer::Election);
+        let before = (self.term, self.vote);
         (self.term, self.vote) = (self.term + 1, Some(self.id));
-        if !self.has(Bug::CandidacyNotStored) {
-            self.store_term_and_vote();
+        let asks_first = self.has(Bug::AsksBeforeStoring);
+        if !asks_first && !self.has(Bug::CandidacyNotStored) && !self.store_vote() {
+            (self.term, self.vote) = before;
+            return self.assume(Role::Follower);
         }
         self.ask_voters(&Body::AskVote { last: self.log.last(), transfer });
+        if asks_first {
+            self.store_vote();
+        }
         self.count_vote(self.id);
     }
 
@@ -49,7 +65,7 @@ impl Node {
     }
 
     pub(crate) fn hears_leader(&self) -> bool {
-        self.switches.pre_vote && (self.leads() || self.leader.is_some())
+        self.switches.pre_vote && (self.leads() || self.leader.is_some() || self.backs_lease)
     }
 
     pub(crate) fn consider_pre_vote(&mut self, candidate: u64, to_term: u64, last: Position) {
@@ -58,6 +74,9 @@ impl Node {
             self.send(candidate, Body::NoPreVote { to_term });
         } else if !self.hears_leader() && self.judge_log(last) {
             self.send(candidate, Body::PreVote { to_term });
+            if self.has(Bug::PreVoteResetsTimer) {
+                self.clock.reset(Timer::Election);
+            }
         }
     }
 
@@ -66,10 +85,16 @@ impl Node {
         if self.has(Bug::LearnerRefusesVote) && self.config.members.learners.contains(&self.id) {
             return;
         }
-        if self.judge_log(last) && self.vote.is_none_or(|vote| vote == candidate) {
-            self.vote = Some(candidate);
-            self.store_term_and_vote();
+        let is_free = self.vote.is_none_or(|vote| vote == candidate);
+        if self.keeps_role_of_learner() || !self.judge_log(last) || !is_free {
+            return;
+        }
+        let before = self.vote.replace(candidate);
+        if self.store_vote() || self.has(Bug::UnwrittenVoteGranted) {
+            self.clock.reset(Timer::Election);
             self.send(candidate, Body::Vote);
+        } else {
+            self.vote = before;
         }
     }
 
@@ -109,6 +134,7 @@ impl Node {
     fn lead(&mut self) {
         self.assume(Role::Leader);
         self.blocks_candidate = false;
+        self.applies_unstored = self.switches.apply_unstored;
         self.track_members();
         for follower in self.followers.values_mut() {
             follower.next_index = self.log.last().index + 1;

@@ -9,6 +9,9 @@ use crate::node::Node;
 
 impl Node {
     pub(crate) fn accept(&mut self, leader: u64, prev: Position, entries: Vec<Entry>, commit: u64) {
+        if self.is_loading() {
+            return self.send(leader, Body::Busy { last: self.log.last().index });
+        }
         let base = self.log.base.index;
         // What a snapshot replaces is committed, so it agrees with the log of every leader.
         let is_compacted = prev.index < base && !self.has(Bug::CompactedPrevRefused);
@@ -18,23 +21,31 @@ impl Node {
         let start =
             if prev.index == 0 && self.has(Bug::PrevZeroAppends) { base } else { prev.index };
         let matched = start + entries.len() as u64;
-        self.merge(start, entries);
+        let acks_own_end =
+            self.has(Bug::AckOwnEnd) || (self.has(Bug::HeartbeatAcksOwnEnd) && entries.is_empty());
+        let has_grown = self.merge(start, entries);
 
         // The leader has vouched for nothing after `matched`: the rest may be of a deposed one.
         let last = self.log.last().index;
-        let ack = Body::Ack { index: if self.has(Bug::AckOwnEnd) { last } else { matched } };
+        let index = if acks_own_end { last } else { matched };
         if self.has(Bug::AckBeforeWrite) {
-            self.send(leader, ack);
+            self.send(leader, Body::Ack { index });
             self.store_log();
         } else {
-            self.store_log();
-            self.send(leader, ack);
+            if has_grown {
+                self.store_log();
+            }
+            // A write that fails takes entries with it.
+            let index = index.min(self.log.last().index);
+            self.acknowledge(leader, index, Body::Ack { index });
         }
         self.commit_up_to(commit.min(if self.has(Bug::CommitPastMatch) { last } else { matched }));
     }
 
-    /// Only a conflict removes entries: a late append must not undo what a later one has brought.
-    fn merge(&mut self, start: u64, entries: Vec<Entry>) {
+    /// Returns whether an entry is new. Only a conflict removes entries: a late append must not undo what a later one
+    /// has brought.
+    fn merge(&mut self, start: u64, entries: Vec<Entry>) -> bool {
+        let mut has_grown = false;
         for (index, entry) in (start + 1..).zip(entries) {
             let is_known = self.log.term_at(index) == Some(entry.term);
             if index <= self.log.base.index || (is_known && !self.has(Bug::OverlapTruncated)) {
@@ -43,8 +54,13 @@ impl Node {
             if index <= self.log.last().index {
                 self.truncate_after(index - 1);
             }
-            self.push(entry);
+            // If the write of the truncation has failed, the log may be shorter still.
+            if index == self.log.last().index + 1 {
+                self.push(entry);
+                has_grown = true;
+            }
         }
+        has_grown
     }
 
     fn refuse(&mut self, leader: u64, index: u64) {

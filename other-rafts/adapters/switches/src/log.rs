@@ -113,6 +113,12 @@ impl Log {
         self.term_at(position.index) == Some(position.term)
     }
 
+    /// Returns the index up to which another log is the same; 0 if the snapshots hide that.
+    pub(crate) fn agreement(&self, other: &Log) -> u64 {
+        let mut indexes = (self.base.index..=self.last().index).rev();
+        indexes.find(|index| other.contains(self.position(*index))).unwrap_or(0)
+    }
+
     /// Returns the last change of the members up to an index.
     pub(crate) fn config_at(&self, index: u64) -> Option<Config> {
         (self.base.index + 1..=index).rev().find_map(|index| match &self.entry(index)?.payload {

@@ -1,6 +1,6 @@
 //! Changes of the members: one voter at a time (thesis, 4.1), or by joint consensus (paper, 6).
 
-use raft_driver::{Follower, Role};
+use raft_driver::{Follower, Position, Role};
 
 use crate::bug::Bug;
 use crate::log::{Config, Entry, Members, Payload, Servers};
@@ -8,10 +8,13 @@ use crate::node::Node;
 
 impl Node {
     pub(crate) fn change_members(&mut self, voters: Servers, learners: Servers) {
+        if self.has(Bug::ChangeAtJoinerPanics) {
+            assert!(self.is_voter() || self.log.last().index > 0, "there are no voters to change");
+        }
         let mut next = Members { voters, learners, old_voters: Servers::new() };
         let now = &self.config.members;
         let is_valid = !next.voters.is_empty() && next.voters.is_disjoint(&next.learners);
-        if !is_valid || next == *now || !self.may_change() {
+        if !self.leads() || !is_valid || next == *now || !self.may_change() {
             return;
         }
         let differences = next.voters.symmetric_difference(&now.voters).count();
@@ -72,10 +75,21 @@ impl Node {
         let mut peers = self.config.members.all();
         peers.remove(&self.id);
         self.followers.retain(|peer, _| peers.contains(peer));
+        self.windows.retain(|peer, _| peers.contains(peer));
         let unknown = Follower { match_index: 0, next_index: self.log.last().index + 1 };
         for peer in peers {
             self.followers.entry(peer).or_insert(unknown);
         }
+    }
+
+    /// The members decide the role, so a correct server has nothing to remember.
+    pub(crate) fn note_learner(&mut self) {
+        self.was_learner |= self.has(Bug::PromotedLearnerKeepsRole)
+            && self.config.members.learners.contains(&self.id);
+    }
+
+    pub(crate) fn keeps_role_of_learner(&self) -> bool {
+        self.was_learner && self.is_voter()
     }
 
     pub(crate) fn config_at(&self, index: u64) -> Config {
@@ -84,8 +98,13 @@ impl Node {
 
     /// Adds an entry to the log in memory, and takes up its members.
     pub(crate) fn push(&mut self, entry: Entry) {
+        let index = self.log.last().index + 1;
+        if self.has(Bug::HeldEntryReturns) {
+            let is_held = self.is_being_sent(Position { index, term: entry.term });
+            assert!(!is_held, "two entries have the same index and term");
+        }
         if let Payload::Change(members) = &entry.payload {
-            self.config = Config { index: self.log.last().index + 1, members: members.clone() };
+            self.config = Config { index, members: members.clone() };
         }
         self.log.entries.push(entry);
     }

@@ -27,9 +27,15 @@ pub(crate) enum Body {
     Refusal { index: u64, hint: Option<Position> },
     Install(Snapshot),
     Installed { index: u64 },
+    Busy { last: u64 },
     Probe { read: u64, commit: u64 },
     Probed { read: u64 },
+    AskRead { read: u64 },
+    ReadAt { read: u64, index: u64 },
+    AskLease { at: u64 },
+    Lease { at: u64 },
     TimeoutNow,
+    TimeoutNowAt { last: Position },
     Stale,
 }
 
@@ -37,7 +43,13 @@ impl Body {
     pub(crate) fn is_of_leader(&self) -> bool {
         matches!(
             self,
-            Body::Append { .. } | Body::Install(_) | Body::Probe { .. } | Body::TimeoutNow
+            Body::Append { .. }
+                | Body::Install(_)
+                | Body::Probe { .. }
+                | Body::ReadAt { .. }
+                | Body::AskLease { .. }
+                | Body::TimeoutNow
+                | Body::TimeoutNowAt { .. }
         )
     }
 }
@@ -63,9 +75,15 @@ impl fmt::Display for Message {
             }
             Body::Install(snapshot) => write!(out, "snapshot t{term} {}", snapshot.last),
             Body::Installed { index } => write!(out, "has snapshot {index} t{term}"),
+            Body::Busy { last } => write!(out, "busy with a snapshot, has {last} t{term}"),
             Body::Probe { read, commit } => write!(out, "read? {read} t{term} c{commit}"),
             Body::Probed { read } => write!(out, "read {read} t{term}"),
+            Body::AskRead { read } => write!(out, "index for read {read}? t{term}"),
+            Body::ReadAt { read, index } => write!(out, "index {index} for read {read} t{term}"),
+            Body::AskLease { at } => write!(out, "lease? from {at} ms t{term}"),
+            Body::Lease { at } => write!(out, "lease from {at} ms t{term}"),
             Body::TimeoutNow => write!(out, "timeout now t{term}"),
+            Body::TimeoutNowAt { last } => write!(out, "timeout now t{term} log {last}"),
             Body::Stale => write!(out, "stale, now t{term}"),
         }
     }

@@ -1,15 +1,21 @@
 //! The state of a server, and the steps that all its roles share.
 
-use std::collections::BTreeMap;
-use std::mem::take;
+use std::collections::{BTreeMap, BTreeSet};
 
-use raft_driver::{Follower, Output, Role};
+use raft_driver::{Follower, HostOutput, Output, Role};
 use serde::Serialize;
 
 use crate::bug::Bug;
-use crate::log::{Config, Log, Payload, Servers, Snapshot};
+use crate::clock::Clock;
+use crate::durability::{Debts, Reports};
+use crate::errors::Errors;
+use crate::jobs::Jobs;
+use crate::lease::Lease;
+use crate::log::{Config, Log, Servers, Snapshot};
 use crate::message::{Body, Message};
+use crate::state_machine::Proposals;
 use crate::switches::Switches;
+use crate::window::Window;
 
 /// What survives a crash.
 #[derive(Clone, Default, PartialEq, Serialize)]
@@ -20,9 +26,13 @@ pub(crate) struct Disk {
     pub(crate) log: Log,
     /// The index of the last change that it has applied. Only [`Bug::RestartForgetsChange`] writes it.
     pub(crate) applied_change: u64,
+    /// The index of the snapshot to which the index file belongs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) index_file: Option<u64>,
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Node {
     pub(crate) id: u64,
     pub(crate) switches: Switches,
@@ -35,12 +45,11 @@ pub(crate) struct Node {
     pub(crate) role: Role,
     /// The latest members in the log. They count at once, committed or not (thesis, 4.1).
     pub(crate) config: Config,
-    /// What is committed is applied at once.
     pub(crate) commit: u64,
-    /// The state machine.
-    pub(crate) commands: Vec<String>,
-    /// The leader that it has heard lately; with pre-vote only.
+    /// The leader that it has heard lately; only with pre-vote, or with requests at any server.
     pub(crate) leader: Option<u64>,
+    /// Whether a leader's lease may still rest on this server.
+    pub(crate) backs_lease: bool,
     /// Whether it is no voter, and yet a candidate with a worse log has asked for its vote.
     pub(crate) blocks_candidate: bool,
     /// The votes or pre-votes of a campaign, sorted.
@@ -51,12 +60,44 @@ pub(crate) struct Node {
     pub(crate) answered: Servers,
     /// The pending reads, each with the servers that have confirmed the leadership since it began.
     pub(crate) reads: BTreeMap<u64, Servers>,
+    /// The same reads in the order of their arrival, each with the server of its client; with requests at any server only.
+    pub(crate) askers: Vec<(u64, u64)>,
     pub(crate) successor: Option<u64>,
+    pub(crate) windows: BTreeMap<u64, Window>,
+    pub(crate) lease: Lease,
 
+    /// The state machine.
+    pub(crate) commands: Vec<String>,
+    pub(crate) applied: u64,
+    /// The index up to which the state machine was told to apply.
+    pub(crate) notified: u64,
+    pub(crate) applies_unstored: bool,
+    pub(crate) proposals: Proposals,
+    /// The reads for which it has asked a leader.
+    pub(crate) forwarded: BTreeSet<u64>,
+    /// The reads that wait for the state machine, each with its index.
+    pub(crate) read_indexes: BTreeMap<u64, u64>,
+
+    /// The index of a snapshot of which it has all bytes. Only [`Bug::FailedLoadStuck`] keeps it.
+    pub(crate) received_snapshot: Option<u64>,
+    /// The successor that it has told to campaign. Only [`Bug::TransferBeforeStored`] keeps it.
+    pub(crate) asked_successor: Option<u64>,
+    /// Only [`Bug::PromotedLearnerKeepsRole`] keeps it.
+    pub(crate) was_learner: bool,
+
+    pub(crate) jobs: Jobs,
+    pub(crate) errors: Errors,
+    pub(crate) clock: Clock,
+    pub(crate) reports: Reports,
+    pub(crate) debts: Debts,
+    /// The last index of each table of entries that waits to leave the memory.
+    pub(crate) tables: BTreeSet<u64>,
     pub(crate) disk: Disk,
     /// The disk before each write of the present input.
     pub(crate) earlier_disks: Vec<Disk>,
     pub(crate) out: Output,
+    /// What the host shows of the present input.
+    pub(crate) told: HostOutput,
 }
 
 impl Node {
@@ -91,22 +132,14 @@ impl Node {
         if !self.has(Bug::MatchSurvivesElection) {
             self.followers.clear();
         }
-        for read in take(&mut self.reads).into_keys() {
-            self.out.refuse_read(read);
+        if !self.has(Bug::FormerLeaderAppliesUnstored) {
+            self.applies_unstored = false;
         }
+        self.refuse_reads();
+        self.windows.clear();
+        (self.lease, self.asked_successor) = (Lease::default(), None);
         self.votes.clear();
         self.answered.clear();
         (self.role, self.leader, self.successor) = (role, None, None);
-    }
-
-    pub(crate) fn commit_up_to(&mut self, index: u64) {
-        while self.commit < index.min(self.log.last().index) {
-            self.commit += 1;
-            match self.log.entry(self.commit).map(|entry| &entry.payload) {
-                Some(Payload::Command(command)) => self.commands.push(command.clone()),
-                Some(Payload::Change(_)) => self.apply_change(self.commit),
-                Some(Payload::Blank) | None => {}
-            }
-        }
     }
 }

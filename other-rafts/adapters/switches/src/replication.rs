@@ -1,31 +1,22 @@
 //! The leader's side of replication, and commitment (paper, 5.3 and 5.4).
 
-use std::num::NonZeroUsize;
-
 use itertools::Itertools;
 use raft_driver::{Follower, Position};
 
 use crate::bug::Bug;
 use crate::log::{Entry, Payload, Servers};
-use crate::message::Body;
 use crate::node::Node;
 
 impl Node {
-    pub(crate) fn propose(&mut self, command: &str) {
-        if self.has(Bug::RemovedLeaderProposes) {
-            assert!(self.config.members.all().contains(&self.id), "the leader has no progress");
-        }
-        if self.successor.is_none() {
-            self.append(Payload::Command(command.to_owned()));
-        }
-    }
-
     pub(crate) fn append(&mut self, payload: Payload) {
         self.push(Entry { term: self.term, payload });
         self.store_log();
-        self.track_members();
-        self.heartbeat();
-        self.advance_commit();
+        // A leader whose write fails steps down.
+        if self.leads() {
+            self.track_members();
+            self.heartbeat();
+            self.advance_commit();
+        }
     }
 
     pub(crate) fn heartbeat(&mut self) {
@@ -34,39 +25,16 @@ impl Node {
         }
     }
 
-    fn replicate(&mut self, peer: u64) {
-        let Follower { match_index, next_index } = self.followers[&peer];
-        let (base, commit) = (self.log.base, self.commit);
-        if next_index == base.index && self.has(Bug::AppendInsteadOfSnapshot) {
-            return self.send(peer, Body::Append { prev: base, entries: Vec::new(), commit });
-        }
-        if next_index <= base.index {
-            return self.send(peer, Body::Install(self.snapshot.clone()));
-        }
-        let prev = self.log.position(next_index - 1);
-        let most = self.switches.batch.map_or(usize::MAX, NonZeroUsize::get);
-        let entries = self.log.after(prev.index).iter().take(most).cloned().collect_vec();
-        if self.pipelines(match_index) {
-            let next_index = next_index + entries.len() as u64;
-            self.followers.insert(peer, Follower { match_index, next_index });
-        }
-        self.send(peer, Body::Append { prev, entries, commit });
-    }
-
-    /// Before the first match, the leader still searches for the place where the logs agree.
-    fn pipelines(&self, match_index: u64) -> bool {
-        self.switches.pipeline && match_index > 0
-    }
-
     pub(crate) fn note_match(&mut self, peer: u64, index: u64) {
         let last = self.log.last().index;
         let index = index.min(last);
         let Some(known) = self.followers.get(&peer).filter(|it| index > it.match_index) else {
             return;
         };
-        let under_way = if self.pipelines(known.match_index) { known.next_index } else { 0 };
+        let under_way = if self.pipelines(peer) { known.next_index } else { 0 };
         let next_index = under_way.max(index + 1);
         self.followers.insert(peer, Follower { match_index: index, next_index });
+        self.open_window(peer, index);
         self.advance_commit();
         // The commit may have ended the leadership, removed the peer, or sent it more.
         if self.leads() && self.log.last().index == last && self.followers.contains_key(&peer) {
@@ -81,9 +49,15 @@ impl Node {
         let Some(&Follower { match_index, next_index }) = self.followers.get(&peer) else { return };
         let prev = if self.has(Bug::LateRefusalObeyed) {
             next_index.saturating_sub(2)
+        } else if self.has(Bug::NextFallsToMatch)
+            && !self.pipelines(peer)
+            && index + 1 == next_index
+        {
+            hint.map_or(index - 1, |hint| hint.index)
         } else if index <= match_index {
             return;
-        } else if self.pipelines(match_index) {
+        } else if self.pipelines(peer) {
+            self.close_window(peer);
             match_index
         } else if index + 1 == next_index {
             hint.map_or(index - 1, |hint| hint.index).max(match_index)
@@ -96,7 +70,17 @@ impl Node {
         }
     }
 
-    fn advance_commit(&mut self) {
+    /// A follower that loads a snapshot has not compared the logs, so its answer is no refusal.
+    pub(crate) fn note_busy(&mut self, peer: u64, last: u64) {
+        let rewinds = self.has(Bug::BusyReceiverRewinds);
+        let known = self.followers.get_mut(&peer);
+        if let Some(known) = known.filter(|it| rewinds && it.next_index <= last + 1) {
+            known.next_index -= 1;
+            assert!(known.next_index > 0, "no snapshot fits the peer");
+        }
+    }
+
+    pub(crate) fn advance_commit(&mut self) {
         // A majority does not protect an entry of an older term (paper, Figure 8).
         let counts = |index| self.log.term_at(index) == Some(self.term) || self.has(Bug::Figure8);
         let mut open = (self.commit + 1..=self.log.last().index).rev();
@@ -108,7 +92,8 @@ impl Node {
 
     fn is_on_quorum(&self, index: u64) -> bool {
         let followers = self.followers.iter().filter(|(_, known)| known.match_index >= index);
-        let holders: Servers = followers.map(|(peer, _)| *peer).chain([self.id]).collect();
+        let own = (index <= self.stored()).then_some(self.id);
+        let holders: Servers = followers.map(|(peer, _)| *peer).chain(own).collect();
         let members = &self.config.members;
         if self.has(Bug::RemovedLeaderCounts) && !self.is_voter() {
             return 2 * (members.voters.intersection(&holders).count() + 1) > members.voters.len();

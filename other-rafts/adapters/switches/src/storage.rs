@@ -1,19 +1,45 @@
 //! Writes to the disk, and the start from it. Term and vote, the log and the snapshot are each written alone.
+//!
+//! The server waits for a write of its term and vote. The other writes are jobs, and end in order.
+
+use raft_driver::Role;
 
 use crate::bug::Bug;
+use crate::jobs::{Job, Kind};
+use crate::log::{Log, Snapshot};
 use crate::node::{Disk, Node};
 use crate::switches::Switches;
 
+/// What one job writes.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Part {
+    Log(Log),
+    Snapshot(Snapshot),
+    /// The second file of the snapshot up to this index.
+    IndexFile(u64),
+}
+
 impl Node {
     pub(crate) fn boot(id: u64, switches: Switches, disk: Disk) -> Node {
-        let Disk { term, vote, snapshot, log, applied_change } = disk.clone();
+        let Disk { term, vote, snapshot, log, applied_change, .. } = disk.clone();
         let mut node = Node { id, switches, term, vote, snapshot, log, disk, ..Node::default() };
-        // A crash may have come between the write of a snapshot and that of the shorter log.
-        if node.log.base.index < node.snapshot.last.index {
+        let index = node.snapshot.last.index;
+        // A crash may have come between the write of a snapshot and that of its index file, or of the shorter log.
+        if switches.index_file && node.disk.index_file != Some(index) && index > 0 {
+            assert!(
+                !node.has(Bug::IndexFileNotRebuilt),
+                "no state machine rebuilds the index file"
+            );
+            node.disk.index_file = Some(index);
+        }
+        if node.log.base.index < index {
             node.compact_log(node.has(Bug::ConflictSurvivesCrash));
             node.disk.log = node.log.clone();
         }
-        node.commit = node.snapshot.last.index;
+        if switches.jobs.has(Kind::Report) {
+            node.reports.read.log = node.log.clone();
+        }
+        (node.commit, node.notified, node.applied) = (index, index, index);
         node.commands.clone_from(&node.snapshot.commands);
         let known = if node.has(Bug::RestartForgetsChange) {
             applied_change
@@ -21,23 +47,85 @@ impl Node {
             node.log.last().index
         };
         node.config = node.config_at(known);
+        // It may have heard a leader just before the crash.
+        node.backs_lease = switches.lease && term > 0;
         node
     }
 
     pub(crate) fn store_term_and_vote(&mut self) {
+        if !self.try_to_store("write term") {
+            self.stop();
+        }
+    }
+
+    /// Returns whether the disk has the term and the vote.
+    pub(crate) fn store_vote(&mut self) -> bool {
+        self.try_to_store("write vote")
+    }
+
+    fn try_to_store(&mut self, operation: &str) -> bool {
+        if (self.term, self.vote) != (self.disk.term, self.disk.vote) && self.fails(operation) {
+            return false;
+        }
         self.write(Disk { term: self.term, vote: self.vote, ..self.disk.clone() });
+        true
     }
 
     pub(crate) fn store_log(&mut self) {
-        self.write(Disk { log: self.log.clone(), ..self.disk.clone() });
+        if self.log != *self.logs_under_way().last().unwrap_or(&self.disk.log) {
+            self.begin(Job::Write(Part::Log(self.log.clone())));
+        }
     }
 
     pub(crate) fn store_snapshot(&mut self) {
-        self.write(Disk { snapshot: self.snapshot.clone(), ..self.disk.clone() });
+        self.begin(Job::Write(Part::Snapshot(self.snapshot.clone())));
+        if self.switches.index_file {
+            self.begin(Job::Write(Part::IndexFile(self.snapshot.last.index)));
+        }
     }
 
     pub(crate) fn store_applied_change(&mut self, index: u64) {
         self.write(Disk { applied_change: index, ..self.disk.clone() });
+    }
+
+    pub(crate) fn logs_under_way(&self) -> impl Iterator<Item = &Log> {
+        self.jobs.open.iter().filter_map(|job| match job {
+            Job::Write(Part::Log(log)) => Some(log),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn end_write(&mut self, part: Part) {
+        match part {
+            Part::Log(log) if self.fails("write log") => self.give_up_entries(&log),
+            Part::Log(log) => {
+                self.write(Disk { log, ..self.disk.clone() });
+                self.report_write();
+                self.close_table();
+            }
+            _ if self.fails("write snapshot") => self.stop(),
+            Part::Snapshot(snapshot) => self.write(Disk { snapshot, ..self.disk.clone() }),
+            Part::IndexFile(index) => {
+                self.write(Disk { index_file: Some(index), ..self.disk.clone() });
+            }
+        }
+    }
+
+    /// Goes on without the entries that a write has failed to store. If they are committed, or follow a snapshot that
+    /// is under way, the server stops instead.
+    fn give_up_entries(&mut self, unwritten: &Log) {
+        let stored = self.stored().min(self.log.agreement(unwritten));
+        if self.commit > stored || self.log.base != self.disk.log.base {
+            return self.stop();
+        }
+        self.jobs.open.retain(|job| !matches!(job, Job::Write(Part::Log(_))));
+        self.debts.clear();
+        if self.leads() {
+            self.assume(Role::Follower);
+        } else if self.has(Bug::UnwrittenEntriesStay) {
+            return;
+        }
+        self.truncate_after(stored);
     }
 
     fn write(&mut self, disk: Disk) {
@@ -45,5 +133,20 @@ impl Node {
             self.earlier_disks.push(std::mem::replace(&mut self.disk, disk));
             self.out.write();
         }
+    }
+
+    /// The entries of each write are a table in memory, which is not needed once the disk has them.
+    fn close_table(&mut self) {
+        let index = self.disk.log.last().index;
+        let has_table = self.switches.jobs.has(Kind::Evict) && index > self.log.base.index;
+        if has_table && self.tables.insert(index) {
+            self.begin(Job::Evict(index));
+        }
+    }
+
+    /// A snapshot may have deleted the table meanwhile.
+    pub(crate) fn evict(&mut self, index: u64) {
+        let was_there = self.tables.remove(&index);
+        assert!(was_there || !self.has(Bug::TableDeletedTwice), "there is no such table");
     }
 }

@@ -1,0 +1,38 @@
+//! Operations that fail, and the stop of a server that cannot go on.
+
+use raft_driver::{HostOutput, Output, Role};
+
+use crate::node::{Disk, Node};
+
+#[derive(Default)]
+pub(crate) struct Errors {
+    /// The operation that fails in the next input.
+    pub(crate) next: Option<String>,
+    /// The operation that fails in the present input.
+    pub(crate) present: Option<String>,
+    /// The disk and the output at the moment of a stop. The rest of that input has no effect.
+    stop: Option<(Disk, Output, HostOutput)>,
+}
+
+impl Node {
+    /// Tries an operation, and returns whether it fails.
+    pub(crate) fn fails(&mut self, operation: &str) -> bool {
+        if self.switches.errors && !self.told.fallible.iter().any(|it| it == operation) {
+            self.told.fallible.push(operation.to_owned());
+        }
+        self.errors.present.take_if(|it| it == operation).is_some()
+    }
+
+    pub(crate) fn stop(&mut self) {
+        self.errors.stop = Some((self.disk.clone(), self.out.clone(), self.told.clone()));
+    }
+
+    /// Ends an input. A server that has stopped in it keeps only its disk.
+    pub(crate) fn carry_out_stop(&mut self) {
+        if let Some((disk, out, told)) = self.errors.stop.take() {
+            let earlier_disks = std::mem::take(&mut self.earlier_disks);
+            let node = Node::boot(self.id, self.switches, disk);
+            *self = Node { role: Role::Stopped, out, told, earlier_disks, ..node };
+        }
+    }
+}
