@@ -1,4 +1,4 @@
-//! The page of results, and the floors that it is held to.
+//! The first table, and the floors that it is held to.
 
 use std::time::Duration;
 
@@ -64,16 +64,26 @@ impl Summary {
     }
 }
 
-fn seconds(time: Option<Duration>) -> String {
+pub(crate) fn seconds(time: Option<Duration>) -> String {
     time.map_or("miss".to_owned(), |time| format!("{:.1}", time.as_secs_f64()))
 }
 
 /// Returns the median of some times. A miss is longer than all.
-fn median(times: &[Option<Duration>]) -> Option<Duration> {
+pub(crate) fn median(times: &[Option<Duration>]) -> Option<Duration> {
     *times.iter().sorted_by_key(|time| time.unwrap_or(Duration::MAX)).nth(times.len() / 2)?
 }
 
 impl Row<'_> {
+    /// Takes the times of plain steps and searches from the [line](Row::line) that a page has for this bug.
+    pub(crate) fn keep_other_methods(&mut self, page: &str) -> Option<()> {
+        let beginning = format!("| {} |", self.0.name);
+        let line = page.lines().find(|line| line.starts_with(&beginning))?;
+        let time = |cell: &str| cell.trim().parse().ok().map(Duration::from_secs_f64);
+        let (searches, plain) = line.rsplit('|').skip(2).map(time).next_tuple()?;
+        (self.1.plain, self.1.searches) = (vec![plain], searches);
+        Some(())
+    }
+
     pub(crate) fn line(&self) -> String {
         let Row(Bug { name, mistake, harm, source, link, published, .. }, outcome) = self;
         let Outcome { hunts, shows_damage, plain, searches } = outcome;
@@ -101,8 +111,8 @@ impl Row<'_> {
     }
 }
 
-/// Returns the page. `method` has the numbers of seeds and the machine, in a sentence.
-pub(crate) fn page(rows: &[Row<'_>], method: &str) -> String {
+/// Returns the first part of the page. `method` has the numbers of seeds and the machine, in a sentence.
+pub(crate) fn part(rows: &[Row<'_>], method: &str) -> String {
     let Summary {
         bugs,
         found,
@@ -130,6 +140,7 @@ pub(crate) fn page(rows: &[Row<'_>], method: &str) -> String {
 # A benchmark of Raft bugs
 
 Each row is a bug that a real system had. [`other-rafts/adapters/benchmark/run`](../adapters/benchmark/run) writes this page.
+Its second table has [48 recent fixes](#recent-fixes), most of them in the host around the protocol.
 
 | method | finds, of {bugs} | mean time, a miss as 60 s |
 | --- | ---: | ---: |
@@ -154,4 +165,20 @@ The hunt takes {ratio:.2} of the time of plain steps. It shows the damage of {wi
         include_str!("method.txt"),
         include_str!("generators.txt")
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_times_of_plain_steps_and_searches_are_read_back_from_a_page() {
+        let bug = &crate::subjects::all().unwrap()[0].bugs[0];
+        let plain = vec![Some(Duration::from_millis(1500))];
+        let before = Row(bug, Outcome { plain: plain.clone(), ..Outcome::default() });
+        let mut after = Row(bug, Outcome { searches: Some(LIMIT), ..Outcome::default() });
+        assert_eq!(after.keep_other_methods("| another bug | 1.0 | 1.0 | |"), None);
+        after.keep_other_methods(&part(&[before], "")).unwrap();
+        assert_eq!((after.1.plain, after.1.searches), (plain, None));
+    }
 }

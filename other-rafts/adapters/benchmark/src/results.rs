@@ -4,18 +4,41 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
+use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 
+use crate::fixes::Hunted;
 use crate::trials::Outcome;
+
+/// How much is measured. All shards of a run agree in it.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, clap::Args)]
+pub(crate) struct Settings {
+    /// The number of hunts for each bug of the first table.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) seeds: u64,
+    /// The number of trials of plain steps for each bug. Each miss takes a minute.
+    #[arg(long, default_value_t = 1)]
+    pub(crate) plain_seeds: u64,
+    /// Leave out plain steps and searches, and keep the figures that the page has of them.
+    #[arg(long, conflicts_with = "plain_seeds")]
+    pub(crate) hunts_only: bool,
+    /// The number of hunts for each switch of the second table.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) fix_seeds: u64,
+    /// The least time of the hunt with the flags of such a switch and no bug.
+    #[arg(long, value_name = "SECONDS", default_value_t = 10)]
+    pub(crate) without_bug: u64,
+}
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Results {
-    /// The numbers of seeds: for the hunt, and for plain steps.
-    pub(crate) seeds: [u64; 2],
+    pub(crate) settings: Settings,
     /// The machine of each shard.
     pub(crate) machines: Vec<String>,
     /// By the name of the bug.
     pub(crate) outcomes: BTreeMap<String, Outcome>,
+    /// Those of the second table, by the name of the switch.
+    pub(crate) switches: BTreeMap<String, Hunted>,
 }
 
 impl Results {
@@ -34,15 +57,49 @@ impl Results {
 
     fn and(mut self, other: Results) -> Result<Results> {
         ensure!(
-            self.machines.is_empty() || self.seeds == other.seeds,
-            "it has other numbers of seeds"
+            self.machines.is_empty() || self.settings == other.settings,
+            "it has other settings"
         );
         for (name, outcome) in other.outcomes {
             ensure!(!self.outcomes.contains_key(&name), "an earlier file has {name} too");
             self.outcomes.insert(name, outcome);
         }
+        for (name, hunted) in other.switches {
+            ensure!(!self.switches.contains_key(&name), "an earlier file has {name} too");
+            self.switches.insert(name, hunted);
+        }
         self.machines.extend(other.machines);
-        Ok(Results { seeds: other.seeds, ..self })
+        Ok(Results { settings: other.settings, ..self })
+    }
+
+    /// Returns the sentences that say how the first table was measured.
+    pub(crate) fn method_of_bugs(&self) -> String {
+        let (Settings { seeds, plain_seeds, hunts_only, .. }, run) = (self.settings, self.run());
+        if hunts_only {
+            format!(
+                "The hunts are from {run}, with {seeds} seeds for each bug. Plain steps and searches are from an earlier run."
+            )
+        } else {
+            format!(
+                "All figures are from {run}. Seeds for each bug: {seeds} for the hunt, {plain_seeds} for plain steps."
+            )
+        }
+    }
+
+    /// Returns the sentences that say how the second table was measured.
+    pub(crate) fn method_of_fixes(&self) -> String {
+        let (Settings { fix_seeds, without_bug, .. }, run) = (self.settings, self.run());
+        format!(
+            "These figures are from {run}, with {fix_seeds} seeds for each switch. Each hunt without a bug had at least {without_bug} s."
+        )
+    }
+
+    fn run(&self) -> String {
+        let machines = self.machines.iter().unique().join(" or ");
+        match self.machines.len() {
+            1 => format!("one run on {machines}"),
+            shards => format!("one run in {shards} shards, each on {machines}"),
+        }
     }
 }
 
@@ -52,7 +109,8 @@ mod tests {
 
     fn shard(bug: &str, seeds: u64) -> Results {
         let outcomes = [(bug.to_owned(), Outcome::default())].into();
-        Results { seeds: [seeds, 1], machines: vec!["one".to_owned()], outcomes }
+        let settings = Settings { seeds, ..Settings::default() };
+        Results { settings, machines: vec!["one".to_owned()], outcomes, ..Results::default() }
     }
 
     #[test]

@@ -8,6 +8,7 @@ use raft_driver::{Bounds, Control, Pipe, PropertySet, StopReason, Trace};
 use raft_hunt::{Finding, Method, Options, Script};
 use raft_support::watchdog::watched;
 
+use crate::results::Settings;
 use crate::subjects::{Bug, Harm, Subject};
 
 /// The time of one trial. A miss counts as this.
@@ -33,7 +34,8 @@ impl Outcome {
 }
 
 /// Returns the outcome for each bug of a subject.
-pub(crate) fn run(subject: &Subject, seeds: u64, plain_seeds: u64) -> Result<Vec<Outcome>> {
+pub(crate) fn run(subject: &Subject, settings: Settings) -> Result<Vec<Outcome>> {
+    let Settings { seeds, plain_seeds, hunts_only, .. } = settings;
     let (pipe, bugs) = (Pipe::new(&subject.driver), &subject.bugs);
     let mut outcomes = vec![Outcome::default(); bugs.len()];
     for seed in 1..=seeds {
@@ -44,6 +46,9 @@ pub(crate) fn run(subject: &Subject, seeds: u64, plain_seeds: u64) -> Result<Vec
             outcomes[*place].hunts.push(seen.after);
             outcomes[*place].shows_damage |= seed == 1 && seen.has_damage;
         }
+    }
+    if hunts_only {
+        return Ok(outcomes);
     }
     let all: Vec<&Bug> = bugs.iter().collect();
     for seed in 1..=plain_seeds {
