@@ -9,28 +9,33 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.locks.LockSupport;
+import java.util.regex.Pattern;
 
 /**
- * The other threads of this process, as Linux sees them.
- *
- * <p>The JVM cannot tell whether they sleep: a thread that was woken is {@code WAITING} until it gets a processor. The
- * JVM's own threads count too, because one of the server may wait for the collector or for a compiler's lock.
+ * The other threads of this process, as Linux sees them. The JVM cannot tell whether they sleep: a thread that was
+ * woken is {@code WAITING} until it gets a processor.
  */
 final class Sleepers {
     private static final File TASKS = new File("/proc/self/task");
-    private static final ThreadLocal<Sleepers> OTHERS = ThreadLocal.withInitial(Sleepers::new);
-    // Most waits end within a few turns, and the shortest nap is longer than these.
-    private static final int YIELDS = 8;
+    private static final ThreadLocal<Sleepers> OF_CALLER = ThreadLocal.withInitial(Sleepers::new);
+    // Threads of HotSpot that do not work for a parked thread. Linux keeps 15 letters of a name.
+    private static final Pattern CHORES = Pattern.compile("\\((C[12] CompilerThre|Sweeper thread|VM Periodic Tas"
+            + "|Service Thread|Monitor Deflati|Notification Th|Signal Dispatch|Reference Handl|Finalizer"
+            + "|Common-Cleaner)\\)");
+    // Most waits are shorter than two naps would be.
+    private static final long SPIN_NANOS = 200_000;
     private static final long NAP_NANOS = 50_000;
 
+    /** The files of a thread stay open, because opening one takes longer than reading it. */
+    private record Other(String id, RandomAccessFile stat, RandomAccessFile schedstat, boolean doesChores) {}
+
     private final String self;
-    // The files stay open, because opening one takes longer than reading it.
-    private final Map<String, RandomAccessFile> states = new HashMap<>();
-    private final Map<String, RandomAccessFile> runTimes = new HashMap<>();
+    private final Map<String, Other> others = new HashMap<>();
     private final byte[] buffer = new byte[64];
     private String obstacle;
 
@@ -48,91 +53,116 @@ final class Sleepers {
 
     /** Returns when all threads but the caller have slept at one moment. */
     static void await(Duration limit) {
-        Sleepers others = OTHERS.get();
+        Sleepers sleepers = OF_CALLER.get();
         long start = System.nanoTime();
-        Thread.yield();
-        for (int turn = 0; !others.allSleep(); turn++) {
+        while (System.nanoTime() - start < SPIN_NANOS) {
+            Thread.yield();
+            if (areParked() && sleepers.allSleep()) {
+                return;
+            }
+        }
+        while (!sleepers.allSleep()) {
             if (System.nanoTime() - start > limit.toNanos()) {
-                throw Misuse.of("the threads do not all sleep within " + limit.toMillis() + " ms: " + others.obstacle
-                        + ". Replace what spins or polls by something that blocks");
+                throw Misuse.of("the threads do not all sleep within " + limit.toMillis() + " ms: "
+                        + sleepers.obstacle + ". Replace what spins or polls by something that blocks");
             }
-            if (turn < YIELDS) {
-                Thread.yield();
-            } else {
-                LockSupport.parkNanos(NAP_NANOS);
-            }
+            LockSupport.parkNanos(NAP_NANOS);
         }
     }
 
     /**
      * Threads are seen one by one, so one may wake another that was seen already, and fall asleep in time. But then
-     * it has run, and its run time differs. A thread that it has started is missing in the first list.
+     * its run time has changed, or the list of the threads.
      */
     private boolean allSleep() {
+        // A thread that is not parked may sleep at a lock of a compiler. Otherwise the chores would only cost time.
+        boolean areParked = areParked();
+        List<Other> watched = others.values().stream().filter(other -> !(areParked && other.doesChores())).toList();
+        obstacle = "some begin, end or wake up again and again";
         try {
-            List<String> threads = threads();
-            List<String> before = runTimes(threads);
-            for (String thread : threads) {
-                String state = read(states, thread, "stat"); // Such as "17 (name) S 1 ..".
+            List<String> before = runTimes(watched);
+            if (before.contains("")) {
+                update();
+                return false;
+            }
+            for (Other other : watched) {
+                String state = read(other, other.stat()); // Such as "17 (name) S 1 ..".
                 int nameEnd = state.lastIndexOf(')');
                 if (!state.startsWith(") S", nameEnd)) {
                     obstacle = "thread " + state.substring(0, nameEnd + 1) + " is awake";
                     return false;
                 }
             }
-            obstacle = "some wake up again and again";
-            return before.equals(runTimes(threads()));
-        } catch (IOException ended) {
-            obstacle = ended.toString();
+            return areParked == areParked() && !update() && before.equals(runTimes(watched));
+        } catch (IOException failure) {
+            obstacle = failure.toString(); // Mostly, a thread has ended before its files were open.
             return false;
         }
     }
 
-    private List<String> threads() throws IOException {
-        String[] all = TASKS.list();
-        if (all == null) {
-            throw new IOException("cannot list " + TASKS);
-        }
-        List<String> threads = new ArrayList<>(List.of(all));
-        threads.remove(self);
-        if (runTimes.size() > threads.size()) {
-            for (String thread : List.copyOf(runTimes.keySet())) {
-                if (!threads.contains(thread)) {
-                    forget(thread);
-                }
-            }
-        }
-        return threads;
+    private static boolean areParked() {
+        Thread[] threads = new Thread[Thread.activeCount() + 1];
+        return Arrays.stream(threads, 0, Thread.enumerate(threads)).allMatch(thread -> thread == Thread.currentThread()
+                || thread.getState() == Thread.State.WAITING || thread.getState() == Thread.State.TIMED_WAITING);
     }
 
-    private List<String> runTimes(List<String> threads) throws IOException {
-        List<String> times = new ArrayList<>(threads.size());
-        for (String thread : threads) {
-            times.add(read(runTimes, thread, "schedstat"));
+    private List<String> runTimes(List<Other> threads) throws IOException {
+        List<String> times = new ArrayList<>();
+        for (Other other : threads) {
+            times.add(read(other, other.schedstat()));
         }
         return times;
     }
 
-    private String read(Map<String, RandomAccessFile> files, String thread, String name) throws IOException {
+    /** Returns the beginning of a file, or nothing if its thread has ended. A later thread may get the same id. */
+    private String read(Other other, RandomAccessFile file) throws IOException {
         try {
-            RandomAccessFile file = files.get(thread);
-            if (file == null) {
-                file = new RandomAccessFile(TASKS + "/" + thread + "/" + name, "r");
-                files.put(thread, file);
-            }
             file.seek(0);
             return new String(buffer, 0, Math.max(0, file.read(buffer)), ISO_8859_1);
         } catch (IOException ended) {
-            forget(thread); // A later thread may get its number.
+            forget(other);
+            return "";
+        }
+    }
+
+    /** Follows the threads that begin and end, and tells whether there were any. */
+    private boolean update() throws IOException {
+        String[] listed = TASKS.list();
+        if (listed == null) {
+            throw new IOException("cannot list " + TASKS);
+        }
+        List<String> ids = new ArrayList<>(Arrays.asList(listed));
+        ids.remove(self);
+        if (ids.size() == others.size() && others.keySet().containsAll(ids)) {
+            return false;
+        }
+        for (Other other : List.copyOf(others.values())) {
+            if (!ids.contains(other.id())) {
+                forget(other);
+            }
+        }
+        for (String id : ids) {
+            if (!others.containsKey(id)) {
+                others.put(id, open(id));
+            }
+        }
+        return true;
+    }
+
+    private Other open(String id) throws IOException {
+        RandomAccessFile stat = new RandomAccessFile(TASKS + "/" + id + "/stat", "r");
+        try {
+            boolean doesChores = CHORES.matcher(new String(buffer, 0, stat.read(buffer), ISO_8859_1)).find();
+            return new Other(id, stat, new RandomAccessFile(TASKS + "/" + id + "/schedstat", "r"), doesChores);
+        } catch (IOException ended) {
+            stat.close();
             throw ended;
         }
     }
 
-    private void forget(String thread) throws IOException {
-        for (Map<String, RandomAccessFile> files : List.of(states, runTimes)) {
-            if (files.containsKey(thread)) {
-                files.remove(thread).close();
-            }
-        }
+    private void forget(Other other) throws IOException {
+        others.remove(other.id());
+        other.stat().close();
+        other.schedstat().close();
     }
 }

@@ -2,6 +2,8 @@ package raftdriver;
 
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 
 /**
@@ -16,7 +18,12 @@ public final class Tests {
     public static void main(String[] arguments) {
         Tests.class.getClassLoader().setDefaultAssertionStatus(true);
         int passed = 0;
-        for (Object tests : new Object[] {new CodecTest(), new ReflectTest(), new TimeTest(), new SessionTest()}) {
+        List<Object> all =
+                new ArrayList<>(List.of(new CodecTest(), new ReflectTest(), new TimeTest(), new SessionTest()));
+        if (System.getProperty("os.name").equals("Linux")) {
+            all.add(new RealThreadsTest());
+        }
+        for (Object tests : all) {
             for (Method test : tests.getClass().getDeclaredMethods()) {
                 if ((test.getModifiers() & (Modifier.STATIC | Modifier.PRIVATE)) == 0) {
                     Reflect.invoke(test, tests);
