@@ -33,8 +33,8 @@ var (
 var (
 	jobs     = flag.Bool("jobs", false, "offer a state machine that lags, and snapshots that take long to save")
 	failing  = flag.Bool("errors", false, "offer errors of the three stores, and of the state machine's Restore")
-	joiners  = flag.Bool("joiners", false, "offer servers that start outside the cluster; implies -members")
-	outcomes = flag.Bool("outcomes", false, "tell clients what became of their proposals")
+	joiners  = flag.Bool("joiners", false, "offer servers that start outside the cluster; needs -members or -learners")
+	outcomes = flag.Bool("outcomes", false, "tell clients what became of their proposals; implies -await-transfers")
 	timed    = flag.Bool("clock", false, "offer virtual time; implies -lease")
 )
 
@@ -57,7 +57,7 @@ func main() {
 		fmt.Fprintf(os.Stderr, "%v; -help lists the flags\n", err)
 		os.Exit(2)
 	}
-	*members, *lease = *members || *learners || *joiners, *lease || *timed
+	*members, *lease, *handOver = *members || *learners, *lease || *timed, *handOver || *outcomes
 	name := strings.Join(append([]string{"hashicorp/raft", version()}, os.Args[1:]...), " ")
 	rd.ServeInBubble(rd.Driver{
 		Name: name, Limits: limits(), Start: start, Offers: offers(), WholeSteps: *wholeSteps, MostStarts: 1e6,
@@ -89,6 +89,8 @@ func checkFlags() error {
 		return fmt.Errorf("%q is no flag", flag.Arg(0))
 	case *reads && *barrier:
 		return fmt.Errorf("-reads and -barrier are two ways to read: choose one")
+	case *joiners && !*members && !*learners:
+		return fmt.Errorf("-joiners needs -members or -learners")
 	case *jobs && *slowApply:
 		return fmt.Errorf("-jobs and -slow-apply are two ways to delay the state machine: choose one")
 	case *batch < 1 || *batch > 1024:
