@@ -61,3 +61,34 @@ fn an_absence_leads_to_bugs_that_need_many_stages_in_a_row() {
         assert!(!hunt(&format!("--bug {bug}"), "", 100_000).findings.is_empty(), "{bug}");
     }
 }
+
+#[test]
+fn nothing_is_found_in_a_host_that_offers_everything() {
+    for style in [
+        "--pre-vote --lease --joint --window 2 --hints --checked-transfer --apply-unstored",
+        "--no-blank --batch 1 --index-file",
+    ] {
+        let flags = format!("--jobs all --errors --joining --clients --any-server --clock {style}");
+        let report = hunt(&flags, "", 30_000);
+        assert!(report.found_nothing(), "{flags}\n{report}");
+    }
+}
+
+#[test]
+fn a_bug_in_each_part_of_the_host_is_found_by_its_check() {
+    for (flags, name) in [
+        ("--bug stored-index-survives-truncation --jobs write", "promise-waits-for-disk: entries"),
+        ("--bug full-batch-drops-notice --jobs apply", "can-recover: only by a command"),
+        ("--bug asks-before-storing --errors", "promise-waits-for-disk: vote"),
+        (
+            "--bug change-at-joiner-panics --joining --any-server",
+            "nobody-halts: there are no voters to change",
+        ),
+        ("--bug writes-during-transfer --clients", "transfer-ends: with a command"),
+        ("--bug pre-vote-resets-timer --clock --pre-vote", "timer-runs-out"),
+        ("--bug window-leaks --window 2", "can-recover: no progress"),
+    ] {
+        let report = hunt(flags, name, 200_000);
+        assert!(report.findings.iter().any(|it| it.cause.name() == name), "{flags}\n{report}");
+    }
+}
