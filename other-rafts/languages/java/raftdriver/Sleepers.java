@@ -85,13 +85,10 @@ final class Sleepers {
                 update();
                 return false;
             }
-            for (Other other : watched) {
-                String state = read(other, other.stat()); // Such as "17 (name) S 1 ..".
-                int nameEnd = state.lastIndexOf(')');
-                if (!state.startsWith(") S", nameEnd)) {
-                    obstacle = "thread " + state.substring(0, nameEnd + 1) + " is awake";
-                    return false;
-                }
+            List<String> awake = awake(watched);
+            if (!awake.isEmpty()) {
+                obstacle = "awake are " + String.join(", ", awake);
+                return false;
             }
             return areParked == areParked() && !update() && before.equals(runTimes(watched));
         } catch (IOException failure) {
@@ -104,6 +101,18 @@ final class Sleepers {
         Thread[] threads = new Thread[Thread.activeCount() + 1];
         return Arrays.stream(threads, 0, Thread.enumerate(threads)).allMatch(thread -> thread == Thread.currentThread()
                 || thread.getState() == Thread.State.WAITING || thread.getState() == Thread.State.TIMED_WAITING);
+    }
+
+    private List<String> awake(List<Other> threads) throws IOException {
+        List<String> names = new ArrayList<>();
+        for (Other other : threads) {
+            String stat = read(other, other.stat()); // Such as "17 (name) S 1 ..".
+            int nameEnd = stat.lastIndexOf(')');
+            if (nameEnd > 0 && !stat.startsWith(") S", nameEnd)) {
+                names.add(stat.substring(stat.indexOf('(') + 1, nameEnd));
+            }
+        }
+        return names;
     }
 
     private List<String> runTimes(List<Other> threads) throws IOException {

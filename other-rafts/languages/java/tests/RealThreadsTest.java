@@ -76,7 +76,7 @@ final class RealThreadsTest {
             }
         }, "spinner").start();
         try {
-            misuse("(spinner) is awake", new RealThreads(Duration.ofMillis(300))::rest);
+            misuse("spinner", new RealThreads(Duration.ofMillis(300))::rest);
         } finally {
             spins.set(false);
         }
