@@ -416,6 +416,7 @@ impl Cluster {
         } else {
             // Nothing shows what the last messages of this server stand for.
             self.is_over |= !sent.is_empty();
+            self.ledger.has_stopped[place(server)] = true;
         }
         let own = &mut self.servers[place(server)];
         (own.path, own.view, own.host) = (taken.path.clone(), Arc::clone(view), Arc::clone(host));

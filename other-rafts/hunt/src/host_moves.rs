@@ -6,9 +6,10 @@ use raft_driver::{HostInput, Input, Role};
 
 use crate::capabilities::Feature;
 use crate::judge::time::TIMEOUTS_TO_CAMPAIGN;
+use crate::mishaps::RARE;
 use crate::moves::MOST_MESSAGES;
 use crate::path::hash;
-use crate::walk::{Group, RARE, Stop, Walk};
+use crate::walk::{Group, Stop, Walk};
 
 /// A server waits for at least this part of an election timeout in one step. Many timers only count ticks.
 const PARTS_OF_A_TIMEOUT: u64 = 20;
@@ -27,7 +28,11 @@ impl Walk<'_, '_> {
             return Ok(());
         }
         self.situations.count(delay);
-        self.give(server, HostInput::Hold { kind })
+        let others = kinds.iter().filter(|_| self.rng.u8(..4) == 0).cloned().collect_vec();
+        others
+            .into_iter()
+            .chain([kind])
+            .try_for_each(|kind| self.give(server, HostInput::Hold { kind }))
     }
 
     /// Lets a job end at a server of a group, unless it is left waiting. Returns whether one has.
@@ -41,11 +46,13 @@ impl Walk<'_, '_> {
         if all.is_empty() {
             return Ok(false);
         }
-        let is_lucky = self.chance(10);
-        let due = all.into_iter().filter(|(.., lags)| is_lucky || !lags).collect_vec();
-        let Some((server, job, _)) = self.rng.choice(due) else { return Ok(false) };
+        let is_lucky = self.chance(8);
+        let due = all.iter().filter(|(.., lags)| is_lucky || !lags).collect_vec();
+        let Some((server, job, _)) = self.rng.choice(due).cloned() else { return Ok(false) };
         // A server that stays slow makes a run long.
-        let input = if self.chance(20) { HostInput::Release } else { HostInput::Finish { job } };
+        let may_release =
+            !all.iter().any(|(id, _, lags)| *id == server && *lags) && self.chance(20);
+        let input = if may_release { HostInput::Release } else { HostInput::Finish { job } };
         self.give(server, input)?;
         Ok(true)
     }
@@ -164,13 +171,7 @@ impl Walk<'_, '_> {
             if roles != [Role::PreCandidate, Role::Follower] {
                 break;
             }
-            let letters = self.within(Group::of([candidate, follower]).only_to(follower));
-            if letters.len() > MOST_MESSAGES {
-                break;
-            }
-            letters
-                .into_iter()
-                .try_for_each(|it| self.give(follower, crate::cluster::Stimulus::Arrival(it)))?;
+            self.talk(Group::of([candidate]).only_to(follower), MOST_MESSAGES, None)?;
             self.give(follower, HostInput::Wait { ms: timeout.div_ceil(8) })?;
         }
         Ok(())

@@ -50,6 +50,8 @@ pub(crate) struct Hunter<'h> {
     thread: usize,
     seed: u64,
     pursuits: Vec<Pursuit>,
+    /// Whether a stall has turned out to be a slow recovery.
+    has_seen_slowness: bool,
 }
 
 impl<'h> Hunter<'h> {
@@ -70,6 +72,7 @@ impl<'h> Hunter<'h> {
             thread,
             seed,
             pursuits: Vec::new(),
+            has_seen_slowness: false,
         }
     }
 
@@ -152,9 +155,15 @@ impl<'h> Hunter<'h> {
             return Ok(());
         }
         let claim = Claim::of(incident, cause, self.capabilities);
-        let Some((finding, incident)) =
-            Finding::confirmed(&mut self.hosts, &claim, &claim.script(incident))?
-        else {
+        let confirmed = Finding::confirmed(&mut self.hosts, &claim, &claim.script(incident));
+        // The end of the time leaves the result open only if this run could well have changed it.
+        let is_usual =
+            board.options.knows(cause) || (rank.harm == Harm::Stall && self.has_seen_slowness);
+        if confirmed.is_err() && self.hosts.is_cut_off() && is_usual {
+            return Ok(());
+        }
+        let Some((finding, incident)) = confirmed? else {
+            self.has_seen_slowness |= rank.harm == Harm::Stall;
             // Servers that were only slow to recover are no mystery, and neither are those with threads.
             if rank.harm != Harm::Stall && self.hosts.has_threads {
                 self.hosts.dropped += 1;

@@ -165,10 +165,9 @@ impl<'c> Claim<'c> {
             follow::take(&mut incident.cluster, hosts, event, Fit::Loose)?;
         }
         let is_due = |trial: &&Trial| {
-            let all = recovery::trials(&incident.cluster);
             !self.is_met(&incident)
                 && !incident.cluster.is_over
-                && all.iter().any(|it| it.up.iter().eq(trial.up.iter().sorted()))
+                && recovery::is_fair(&incident.cluster, trial)
         };
         if let Some(trial) = trial.filter(is_due) {
             let events = incident.cluster.events.len();

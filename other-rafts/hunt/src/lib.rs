@@ -9,7 +9,7 @@
 //! | real servers and their network | `clock`, `path`, `network`, `reaction`, `hosts` |
 //! | what a step breaks | `check`, `judge` |
 //! | one run | `script_text`, `script`, `conventions`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
-//! | long runs | `mix`, `shapes`, `situations`, `walk`, `host_moves`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
+//! | long runs | `mix`, `shapes`, `situations`, `mishaps`, `walk`, `host_moves`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
 //! | findings | `incident`, `finding`, `board` |
 //! | the hunt | `options`, `hunter`, `lender`, `searches`, `hunt`, `report`, `show` |
 
@@ -31,6 +31,7 @@ mod judge;
 mod lender;
 mod long_run;
 mod long_runs;
+mod mishaps;
 mod mix;
 mod moves;
 mod network;

@@ -10,6 +10,7 @@ use crate::incident::Incident;
 use crate::judge::ledger::log;
 use crate::mix::{Mix, Theme};
 use crate::recovery::{self, Trial};
+use crate::script::Mishap;
 use crate::shapes::Shapes;
 use crate::walk::{Goal, Group, Stop, Walk};
 
@@ -40,8 +41,12 @@ impl LongRun<'_, '_> {
         if is_fresh {
             self.recover(server)?;
         }
-        if is_fresh && self.walk.cluster.events.last().is_some_and(|it| it.mishap.is_some()) {
-            self.aside(|run| run.walk.rival_of(server))?;
+        match self.walk.cluster.events.last().and_then(|it| it.mishap.as_ref()) {
+            Some(Mishap::Crash(_)) if is_fresh => self.aside(|run| run.walk.rival_of(server))?,
+            Some(Mishap::Error(_)) if is_fresh => {
+                (0..3).try_for_each(|_| self.aside(|run| run.walk.rival_after_restart(server)))?;
+            }
+            _ => {}
         }
         self.walk.move_after(server)?;
         self.look_around(if is_fresh { 50 } else { 10 })?;
@@ -104,7 +109,9 @@ impl LongRun<'_, '_> {
             self.probe()?;
         }
         if self.walk.cluster.clocks.is_some() && !self.walk.is_timed && self.walk.chance(5) {
+            let mix = std::mem::take(&mut self.walk.mix);
             self.aside(|run| run.walk.pester())?;
+            self.walk.mix = mix;
         }
         if self.walk.chance(percent) { self.recover(self.last()) } else { Ok(()) }
     }

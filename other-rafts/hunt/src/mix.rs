@@ -68,8 +68,9 @@ pub(crate) struct HostMix {
     pub(crate) lag: u8,
     /// A server crashes while a job waits.
     pub(crate) cut: u8,
+    /// An operation fails. Unless this is 0, it does so more often in a rare situation.
     pub(crate) error: u8,
-    /// Whether holds and errors come more often in a rare situation.
+    /// Whether holds come more often in a rare situation.
     pub(crate) favours_rare_steps: bool,
     /// A proposal is a retry.
     pub(crate) retry: u8,
@@ -80,16 +81,15 @@ pub(crate) struct HostMix {
 impl HostMix {
     /// Draws no random number for a driver that offers nothing.
     fn draw(rng: &mut Rng, offers: &Offers) -> HostMix {
-        let (holds, fails) =
-            (!offers.jobs.is_empty() && rng.bool(), offers.errors && rng.u8(..3) == 0);
+        let (holds, fails) = (!offers.jobs.is_empty() && rng.bool(), offers.errors && rng.bool());
         let mut rate =
             |is_on: bool, rates: &[u8]| if is_on { rates[rng.usize(..rates.len())] } else { 0 };
         HostMix {
             hold: rate(holds, &[2, 5, 15, 40]),
             lag: rate(holds, &[0, 30, 70, 95]),
             cut: rate(holds, &[0, 0, 5, 25]),
-            error: rate(fails, &[1, 3, 15]),
-            favours_rare_steps: rate(holds || fails, &[0, 1]) == 1,
+            error: rate(fails, &[1, 1, 3, 15]),
+            favours_rare_steps: rate(holds, &[0, 1]) == 1,
             retry: rate(offers.retries, &[0, 30, 60]),
             stray: rate(offers.any_server, &[0, 0, 10]),
         }

@@ -27,7 +27,8 @@ impl Walk<'_, '_> {
         }
         match (self.rng.u8(..100), leaders.last()) {
             (0..8, _) => (0..self.rng.u8(4..30)).try_for_each(|_| self.single_step()),
-            (8..38, _) | (_, None) => self.election(leaders.last().copied()),
+            (8..12, _) | (50..70, None) => self.split_vote(),
+            (12..38, _) | (_, None) => self.election(leaders.last().copied()),
             (38..50, _) => {
                 let leader = self.pick(&leaders);
                 self.spell(leader)
@@ -66,6 +67,12 @@ impl Walk<'_, '_> {
         }
         (0..behind.clamp(1, 3)).try_for_each(|_| self.give(rival, Input::ElectionTimeout))?;
         self.talk(Group::of([server, rival]), MOST_MESSAGES, None)
+    }
+
+    /// Lets a server that has gone on after an error restart, and meet a rival.
+    pub(crate) fn rival_after_restart(&mut self, server: u64) -> Result<(), Stop> {
+        self.give(server, Input::Restart { writes: None })?;
+        self.rival_of(server)
     }
 
     pub(crate) fn newest_leader(&self, group: Group) -> Option<u64> {
@@ -144,6 +151,43 @@ impl Walk<'_, '_> {
             candidate = self.any_server();
         }
         self.election_of(candidate).map(drop)
+    }
+
+    /// Lets two servers ask for votes in one term. A voter may restart between their requests.
+    ///
+    /// With pre-votes, both have to be candidates before any voter knows the term. Random steps seldom manage that.
+    fn split_vote(&mut self) -> Result<(), Stop> {
+        let mut servers = self.cluster.ids().collect_vec();
+        self.rng.shuffle(&mut servers);
+        let term = self.cluster.view(servers[0]).term;
+        servers.sort_by_key(|id| self.cluster.view(*id).term != term);
+        let [first, second, ..] = servers[..] else { return self.election(None) };
+        self.lose_within(Group::ALL)?;
+        for &server in &servers {
+            self.depose(server, Group::ALL)?;
+            self.let_vote(server)?;
+        }
+        [first, second].into_iter().try_for_each(|id| self.give(id, Input::ElectionTimeout))?;
+        for _ in 0..MOST_MESSAGES {
+            let network = &self.cluster.network;
+            let next = network.under_way().find(|it| {
+                network.packet(*it).candidate.is_none() && network.first_beside(*it) == *it
+            });
+            match next {
+                Some(letter) => self.hand_in(letter)?,
+                None if self.finish_job(Group::ALL)? => {}
+                None => break,
+            }
+        }
+        for &voter in servers[2..].iter().chain([&first]) {
+            self.talk(Group::of([first]).only_to(voter), MOST_MESSAGES, None)?;
+            if self.chance(if voter == first { 25 } else { 60 }) {
+                self.give(voter, Input::Restart { writes: None })?;
+                self.let_vote(voter)?;
+            }
+            self.talk(Group::of([second]).only_to(voter), MOST_MESSAGES, None)?;
+        }
+        self.talk(Group::ALL, MOST_MESSAGES, None)
     }
 
     /// Lets a server campaign. Returns the group in which it has done so.

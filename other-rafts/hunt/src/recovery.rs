@@ -65,6 +65,11 @@ pub(crate) fn trials(cluster: &Cluster) -> Vec<Trial> {
     all.map(trial).sorted_by_key(|trial| std::cmp::Reverse(trial.up.len())).collect()
 }
 
+/// Returns whether a cluster has to pass a trial with these servers.
+pub(crate) fn is_fair(cluster: &Cluster, trial: &Trial) -> bool {
+    trials(cluster).iter().any(|it| it.up.iter().eq(trial.up.iter().sorted()))
+}
+
 /// Makes a trial. A stall is noted as a breach at the step before the attempt.
 pub(crate) fn attempt(
     cluster: &mut Cluster,
@@ -77,6 +82,12 @@ pub(crate) fn attempt(
     match attempt.release().and_then(|()| attempt.lose_messages()).and_then(|()| attempt.run()) {
         Ok(()) | Err(End::Over) => Ok(()),
         Err(End::Driver(error)) => Err(error),
+        // A server may pass on an earlier request only now, and so change the members to some that are down.
+        Err(End::Stall(_))
+            if capabilities.conventions.asks_any_server && !is_fair(cluster, trial) =>
+        {
+            Ok(())
+        }
         Err(End::Stall(breach)) => {
             cluster.breaches.push(Arc::new(Breach { step, ..breach }));
             cluster.is_over = true;
@@ -164,8 +175,17 @@ impl Attempt<'_, '_> {
             return Ok(());
         }
         let Some(&target) = voters.iter().find(|voter| **voter != leader) else { return Ok(()) };
-        let Some(reason) = self.schedule().transfer(leader, target)? else { return Ok(()) };
         let (from, to) = (self.trial.up[leader], self.trial.up[target]);
+        let (reigns, members) =
+            (self.cluster.ledger.reigns.len(), self.cluster.members(from).clone());
+        let Some(reason) = self.schedule().transfer(leader, target)? else { return Ok(()) };
+        // An earlier request that was passed on only now may have undone or prevented it.
+        let has_led = self.cluster.ledger.reigns.iter().skip(reigns).any(|it| it.leader.0 == to);
+        if self.capabilities.conventions.asks_any_server
+            && (has_led || *self.cluster.members(from) != members)
+        {
+            return Ok(());
+        }
         let fails =
             |when| format!("n{from} hands over to n{to} while {when}, and n{to} is not elected.");
         let (variety, reason) = match self.load {

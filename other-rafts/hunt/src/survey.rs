@@ -11,6 +11,7 @@ use crate::cluster::{Cluster, Stimulus};
 use crate::conventions::Conventions;
 use crate::hosts::Hosts;
 use crate::judge::ledger::log;
+use crate::network::Letter;
 use crate::path::{MOST_SERVERS, Roster, place};
 use crate::reaction::Reaction;
 use crate::recovery::{self, Trial};
@@ -214,8 +215,14 @@ impl Survey<'_, '_> {
         for _ in 0..3 {
             self.give(&mut alone, leader, Input::CheckQuorum)?;
         }
+        // A target that campaigns and never wins is a finding, not a lack of the feature.
+        let takes_over = |after: Cluster| {
+            let mut new = after.network.letters[calm.network.letters.len()..].iter();
+            let campaigns = |it: &Letter| it.is_of_pre_candidate || it.packet.candidate.is_some();
+            after.leads(other) || new.any(|it| it.packet.from == other && campaigns(it))
+        };
         Ok([
-            (Feature::Transfers, transfer.is_some_and(|it| it.leads(other))),
+            (Feature::Transfers, transfer.is_some_and(takes_over)),
             (Feature::CheckQuorum, !alone.leads(leader)),
             (Feature::LeaderSilent, silent.view(other) != calm.view(other)),
         ])

@@ -1,6 +1,5 @@
 //! The random steps of a long run: messages that arrive, and the faults of its mix between them.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use fastrand::Rng;
@@ -12,24 +11,19 @@ use crate::capabilities::{Capabilities, Feature, Optional};
 use crate::cluster::{Cluster, Stimulus};
 use crate::hosts::Hosts;
 use crate::judge::time::is_by_hand;
+use crate::mishaps::{Choice, errors};
 use crate::mix::{Mix, Order};
-use crate::network::{Fate, Packet, kind};
+use crate::network::{Fate, Packet};
 use crate::path::hash;
 use crate::reach::Reach;
 use crate::reaction::Reaction;
-use crate::script::{Event, Mishap, Trigger};
+use crate::script::{Event, Trigger};
 use crate::situations::{self, Situations};
 
 /// The most commands, reads and changes of the members in a run.
 const MOST_COMMANDS: usize = 8;
 const MOST_READS: u64 = 6;
 const MOST_CHANGES: usize = 6;
-
-/// The most errors in a run.
-const MOST_ERRORS: usize = 3;
-
-/// A mishap is likelier in a step whose like has had it less often than this.
-pub(crate) const RARE: u32 = 3;
 
 /// The reason why a move ends early.
 pub(crate) enum Stop {
@@ -139,14 +133,14 @@ impl Walk<'_, '_> {
         }
         let before = Arc::clone(self.cluster.view(server));
         self.situations.count(outline);
-        let has_failed = |it: &&Event| matches!(it.mishap, Some(Mishap::Error(_)));
-        let may_fail = self.mix.host.error > 0
-            && self.cluster.events.iter().filter(has_failed).count() < MOST_ERRORS;
         let mut mishap = None;
+        let errors = if self.mix.host.error > 0 { errors(self.cluster) } else { Vec::new() };
         let choose = |reaction: &Reaction| {
             outline = hash(&(outline, situations::reaction(&before, reaction)));
-            mishap =
-                self::mishap(reaction, outline, (self.mix, may_fail), self.situations, self.rng);
+            let mut choice = Choice { mix: self.mix, situations: self.situations, rng: self.rng };
+            mishap = choice
+                .error(reaction, outline, (server, &errors))
+                .or_else(|| choice.crash(reaction, outline));
             mishap.clone()
         };
         let reaction =
@@ -189,10 +183,16 @@ impl Walk<'_, '_> {
         if self.chance(self.mix.loss) {
             self.lose(letter)?;
         } else {
-            self.give(self.cluster.network.packet(letter).to, Stimulus::Arrival(letter))?;
-            self.cluster.network.lose(letter);
+            self.hand_in(letter)?;
         }
         Ok(true)
+    }
+
+    /// Lets a letter arrive. It is lost if its receiver does not take it.
+    pub(crate) fn hand_in(&mut self, letter: usize) -> Result<(), Stop> {
+        self.give(self.cluster.network.packet(letter).to, Stimulus::Arrival(letter))?;
+        self.cluster.network.lose(letter);
+        Ok(())
     }
 
     /// Loses a letter. On an ordered network its connection breaks.
@@ -416,38 +416,6 @@ impl Walk<'_, '_> {
         }
         self.disturb()
     }
-}
-
-/// Chooses what goes wrong in a step with this outline: mostly nothing.
-fn mishap(
-    reaction: &Reaction,
-    outline: u64,
-    (mix, may_fail): (Mix, bool),
-    situations: &mut Situations,
-    rng: &mut Rng,
-) -> Option<Mishap> {
-    let Reaction::Done { host, .. } = reaction else { return None };
-    let mut happens = |rng: &mut Rng, like: u64, percent: u8, favours_rare: bool| {
-        let is_rare = favours_rare && situations.occurrences(like) < RARE;
-        let happens = rng.u8(..100) < percent.max(if is_rare { 30 } else { 0 });
-        happens.then(|| situations.count(like)).is_some()
-    };
-    if let Some(operation) = may_fail.then(|| rng.choice(&host.fallible)).flatten() {
-        let like = hash(&(outline, kind(operation).collect::<String>()));
-        if happens(rng, like, mix.host.error, mix.host.favours_rare_steps) {
-            return Some(Mishap::Error(operation.clone()));
-        }
-    }
-    let points = crash_points(reaction);
-    let point = (!points.is_empty()).then(|| rng.u64(points))?;
-    happens(rng, hash(&(outline, point)), mix.torn, mix.tears_rare_steps)
-        .then_some(Mishap::Crash(point))
-}
-
-/// Returns the numbers of writes after which a crash is neither one before the input nor one after it.
-fn crash_points(reaction: &Reaction) -> Range<u64> {
-    let Reaction::Done { sent, output, .. } = reaction else { return 0..0 };
-    u64::from(sent.iter().all(|packet| packet.after_writes > 0))..output.writes
 }
 
 /// Returns whether others can see that a step has happened.

@@ -78,6 +78,8 @@ pub(crate) struct Ledger {
     pub(crate) founders: Arc<Membership>,
     /// Each server, or the last that was seen of it before it stopped.
     pub(crate) servers: Vec<Arc<Whole>>,
+    /// Whether each has stopped. It may have stored more than was seen of it.
+    pub(crate) has_stopped: [bool; MOST_SERVERS],
     pub(crate) history: History,
     pub(crate) reigns: Vec<Reign>,
     /// The votes that views have shown, each with the end of the voter's log. A candidate may count no others.
@@ -124,6 +126,7 @@ impl Ledger {
         Ledger {
             founders: Arc::new(founders),
             servers,
+            has_stopped: [false; MOST_SERVERS],
             history,
             reigns: Vec::new(),
             shown_votes: Vec::new(),
@@ -214,6 +217,16 @@ impl Ledger {
                 acknowledged: had,
                 kept: had,
             });
+        }
+        // A leader may append entries and leave its term in one step, when several jobs or timers end in it.
+        let former = step.before.leads().filter(|former| !step.restarts && *former < term);
+        for reign in
+            self.reigns.iter_mut().filter(|it| Some(it.term) == former && it.leader == after.id)
+        {
+            let own = &entries[..entries.partition_point(|entry| entry.term <= reign.term)];
+            if own.starts_with(&reign.log) {
+                reign.log = own.into();
+            }
         }
         // A server that takes entries and campaigns in one step has had them in the term that it leaves.
         let campaigns =

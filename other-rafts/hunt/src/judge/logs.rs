@@ -1,5 +1,6 @@
 //! The obligations about logs, and about what a leader believes of them.
 
+use raft_core::{Index, NodeId};
 use raft_view::obligations::Obligation;
 use raft_view::obligations::whole_log::{last, up_to};
 
@@ -92,9 +93,10 @@ pub(crate) fn crash_keeps_commits(ledger: &Ledger, step: &Step<'_>) -> Result<()
     let committed = up_to(log(step.before), had);
     let holders = ledger.servers.iter().filter(|it| log(it).starts_with(committed));
     let holders: Vec<_> = holders.map(|server| server.id).collect();
+    let may_have = |other: NodeId| holders.contains(&other) || ledger.has_stopped[place(other.0)];
     let logs = ledger.servers.iter().map(|server| log(server)).chain([committed]);
-    let mut all = logs.flat_map(|log| ledger.from(log, raft_core::Index::ZERO));
-    if all.any(|members| members.has_majority(|id| holders.contains(&id))) {
+    let mut all = logs.flat_map(|log| ledger.from(log, Index::ZERO));
+    if all.any(|members| members.has_majority(may_have)) {
         return Ok(());
     }
     let detail = format!(

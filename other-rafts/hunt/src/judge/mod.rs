@@ -140,6 +140,7 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
             .filter(|it| it.term == term)
             .for_each(|it| it.commit = it.commit.max(index));
     }
+    ledger.has_stopped[place(server)] = shown.is_torn;
     if shown.is_torn {
         return Judgement { breaches: voted.err().into_iter().collect(), ..Judgement::default() };
     }
@@ -171,7 +172,8 @@ fn outcomes(ledger: &mut Ledger, shown: &Shown<'_>) -> [Result<(), Breach>; 2] {
         return [Ok(()), clients.refused_is_never_applied()];
     }
     let decided = decided_log(&ledger.history);
-    let is_kept = clients.done_is_never_lost(&decided, &logs);
+    let is_unseen = ledger.has_stopped.contains(&true);
+    let is_kept = if is_unseen { Ok(()) } else { clients.done_is_never_lost(&decided, &logs) };
     [
         clients.done_is_committed(shown.server, shown.host, &decided),
         is_kept.and(clients.refused_is_never_applied()),

@@ -118,6 +118,34 @@ fn a_removed_leader_may_commit_by_its_former_members_and_stop() {
 }
 
 #[test]
+fn a_leader_may_append_and_leave_its_term_in_one_step() {
+    assert_breaks(COMMITS, "n1 F2 [-1 -1] c1", &[]);
+    assert_breaks(COMMITS, "n2 F2 [-1 -1]", &["follower-keeps-what-agrees: takes"]);
+}
+
+#[test]
+fn an_error_may_undo_an_entry_that_nobody_has_counted() {
+    let taken = "n1 L1 [-1 -1] c1; n2 F1 v1 [-1 -1]";
+    assert_breaks(COMMITS, &format!("{taken}; fails n2 F1 v1 [-1]"), &[]);
+    assert_breaks(
+        COMMITS,
+        &format!("{taken}; n2 F1 v1 [-1]"),
+        &["follower-keeps-what-agrees: drops"],
+    );
+    let counted = format!("{taken}; n1 L1 [-1 -1] c2; fails n2 F1 v1 [-1]");
+    assert_breaks(COMMITS, &counted, &["promise-waits-for-disk: entries"]);
+}
+
+#[test]
+fn a_server_that_acknowledges_and_stops_in_one_step_still_has_the_entry() {
+    let log = "[-1 -1]";
+    let steps = format!(
+        "n1 L1 {log} c1; torn n2 S1 v1 {log}; n1 L1 {log} c2; n3 F1 {log}; restarts n3 F1 [-1]"
+    );
+    assert_breaks(COMMITS, &steps, &[]);
+}
+
+#[test]
 fn a_leader_that_stops_commits_nothing_that_no_majority_has() {
     let steps = "n1 L1 [-1 -1] c1; torn n1 S1 v1 [-1 -1]; restarts n1 F1 v1 [-1 -1] c2";
     assert_breaks(COMMITS, steps, &["follower-learns-commit"]);

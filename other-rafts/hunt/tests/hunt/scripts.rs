@@ -7,6 +7,7 @@ use crate::subjects::{Host, hunt, mutant, names, raft_core, steps, until_first};
 
 const ALL_KINDS: &str = "\
 servers 4
+founders 3
 n1 election timeout
 n2 <- n1 vote? t1 log start
 n1 <- n2 ack 1 t1 (no. 2)
@@ -23,6 +24,11 @@ n1 takes a snapshot
 n1 check quorum
 n2 leader silent
 n2 CRASH and restart
+n2 holds: write
+n2 ERROR in its next step: write log
+n2 finishes: write log 3..4
+n2 releases its jobs
+n4 waits 150 ms
 ";
 
 /// n1 leads, and n2 has its blank entry.
@@ -31,6 +37,21 @@ const LEADS: &str = "n1 election timeout\nn2 <- n1 vote?\nn1 <- n2 vote\nn2 <- n
 #[test]
 fn every_kind_of_step_is_written_as_it_is_read() {
     assert_eq!(Script::parse(ALL_KINDS).unwrap().to_string(), ALL_KINDS);
+}
+
+#[test]
+fn an_error_without_its_step_a_wrong_time_and_too_many_founders_are_refused() {
+    let error = "n1 ERROR in its next step: write";
+    for (text, line) in [
+        (error.to_owned(), 1),
+        (format!("{error}\nn2 heartbeat"), 2),
+        (format!("{error}\n{error}\nn1 heartbeat"), 2),
+        ("n1 waits 0 ms".to_owned(), 1),
+        ("n1 waits 3 s".to_owned(), 1),
+        ("servers 3\nfounders 4".to_owned(), 2),
+    ] {
+        assert_eq!(Script::parse(&text).unwrap_err().line, line, "{text}");
+    }
 }
 
 #[test]
