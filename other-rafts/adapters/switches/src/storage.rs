@@ -120,7 +120,8 @@ impl Node {
         }
         self.jobs.open.retain(|job| !matches!(job, Job::Write(Part::Log(_))));
         self.debts.clear();
-        if self.leads() {
+        // A candidate has asked for votes with these entries, and a leader has sent them.
+        if self.role != Role::Follower {
             self.assume(Role::Follower);
         } else if self.has(Bug::UnwrittenEntriesStay) {
             return;
