@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use raft_driver::{Control, Pipe, StopReason};
-use raft_hunt::{Finding, Options};
+use raft_hunt::{Finding, Options, Script};
 use serde::{Deserialize, Serialize};
 
 use crate::trials::LIMIT;
@@ -73,15 +73,19 @@ impl Hunts {
     pub(crate) fn run(&mut self, switch: &str, flags: &str) -> Result<Hunted> {
         let mut hunted = Hunted::default();
         for seed in 1..=self.seeds {
-            let (time, name) = hunt(&format!("--bug {switch} {flags}"), seed, LIMIT)?.unzip();
-            hunted.hunts.push(time);
-            hunted.finding = hunted.finding.or(name);
+            let finding = hunt(&format!("--bug {switch} {flags}"), seed, LIMIT)?;
+            hunted.hunts.push(finding.as_ref().map(|it| it.found_after));
+            if let Some(finding) = finding {
+                hunted.finding.get_or_insert(finding.cause.name());
+                hunted.false_alarm = hunted.false_alarm.or_else(|| replay(flags, &finding.script));
+            }
             if 2 * (seed - hunted.hits() as u64) >= self.seeds {
                 break;
             }
         }
         if let Some(longest) = hunted.hunts.iter().flatten().max() {
-            hunted.false_alarm = self.without_bug(flags, self.control.max(*longest))?;
+            let other = self.without_bug(flags, self.control.max(*longest))?;
+            hunted.false_alarm = hunted.false_alarm.or(other);
         }
         Ok(hunted)
     }
@@ -89,19 +93,25 @@ impl Hunts {
     fn without_bug(&mut self, flags: &str, time: Duration) -> Result<Option<String>> {
         let (so_far, finding) = self.controls.entry(flags.to_owned()).or_default();
         if finding.is_none() && *so_far < time {
-            (*so_far, *finding) = (time, hunt(flags, 1, time)?.map(|(_, name)| name));
+            (*so_far, *finding) = (time, hunt(flags, 1, time)?.map(|it| it.cause.name()));
         }
         Ok(finding.clone())
     }
 }
 
-/// Returns the time and the name of the first finding.
-fn hunt(flags: &str, seed: u64, time: Duration) -> Result<Option<(Duration, String)>> {
+/// Returns the name of a finding in a run. Without its bug, the Raft mostly cannot take the run at all.
+fn replay(flags: &str, script: &Script) -> Option<String> {
+    let replay = raft_hunt::replay(&Pipe::new(&format!("switches-driver {flags}")), script).ok()?;
+    Some(replay.findings.first()?.cause.name())
+}
+
+/// Returns the first finding.
+fn hunt(flags: &str, seed: u64, time: Duration) -> Result<Option<Finding>> {
     let driver = format!("switches-driver {flags}");
     let (mut options, control, first) = (Options::default(), Control::default(), OnceLock::new());
     (options.time, options.seed) = (time, seed);
     let listen = |finding: &Finding| {
-        first.get_or_init(|| (finding.found_after, finding.cause.name()));
+        first.get_or_init(|| finding.clone());
         control.stop(StopReason::Interrupted);
     };
     let report = raft_hunt::hunt_with(&Pipe::new(&driver), &options, &control, &listen)
