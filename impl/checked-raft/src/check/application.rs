@@ -1,23 +1,18 @@
 //! The state under test as an application of the testbed: behind sessions and a router, as in a [`Service`](crate::Service).
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Place;
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, NodeId, Payload};
-use raft_node::protocol::forwarded::Forwarded;
-use raft_node::protocol::wire::HEADER;
-use raft_node::replica::Replica;
-use raft_node::replica::effect::ReplicaEffect;
-use raft_node::router::Router;
 use raft_node::startup::start_with_sessions;
-use raft_node::{Call, CallError, Locked as _, Reply, SnapshotView, StateMachine};
-use raft_testbed::application::{Application, ExchangeId, Frontend, Proposed, Start};
+use raft_node::{Locked as _, SnapshotView, StateMachine};
+use raft_testbed::application::{Application, Start};
 use raft_testbed::failure::Failure;
-use raft_testbed::server::{ClientAnswer, Running, Sent, startup};
+use raft_testbed::routed::Routed;
+use raft_testbed::server::{Running, startup};
 
 use super::folder::Folder;
 use super::instance::reply_text;
@@ -65,13 +60,7 @@ impl<S: Checkable> Application for Tested<S> {
         let started = start_with_sessions(&directory, &startup(setup, seed), spy, self.remembered)?;
         let running =
             Running::new(setup, started, Machine { inner, reader }, now, seed, Some(observer));
-        Ok((
-            running,
-            Routed {
-                router: Router::new(setup.id, setup.founders.clone(), seed),
-                open: BTreeSet::new(),
-            },
-        ))
+        Ok((running, Routed::new(setup, seed)))
     }
 
     fn crash(&mut self, id: NodeId) -> Result<(), Failure> {
@@ -129,85 +118,5 @@ impl StateMachine for Spy {
 
     fn sync(&mut self) -> Result<(), Failure> {
         self.inner.locked().sync()
-    }
-}
-
-/// The end of a call.
-#[derive(Debug)]
-pub(super) struct Ended(pub(super) Result<Reply, CallError>);
-
-impl std::hash::Hash for Ended {
-    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
-        self.0.as_ref().ok().hash(state);
-    }
-}
-
-/// The router of a process, and the calls that it has.
-pub(super) struct Routed {
-    router: Router<ExchangeId>,
-    open: BTreeSet<ExchangeId>,
-}
-
-impl Frontend for Routed {
-    type Request = Call;
-    type Response = Ended;
-
-    const LISTS_COMMANDS: bool = false;
-
-    fn receive(
-        &mut self,
-        replica: &Replica,
-        now: Duration,
-        id: ExchangeId,
-        call: &Call,
-    ) -> Result<(), Failure> {
-        self.open.insert(id);
-        self.router.call(replica, now, call.clone(), id);
-        Ok(())
-    }
-
-    fn hang_up(&mut self, id: ExchangeId) {
-        self.open.remove(&id);
-    }
-
-    fn has(&self, id: ExchangeId) -> bool {
-        self.open.contains(&id)
-    }
-
-    fn advance(&mut self, replica: &mut Replica, now: Duration, _: &mut Proposed) {
-        self.router.advance(replica, now);
-    }
-
-    fn tell(&mut self, replica: &mut Replica, now: Duration, told: ClientAnswer) {
-        let effect = match told {
-            ClientAnswer::Proposal(id, result) => ReplicaEffect::AnswerProposal(id, result),
-            ClientAnswer::Read(id, result) => ReplicaEffect::AnswerRead(id, result),
-            ClientAnswer::MemberChange(id, result) => ReplicaEffect::AnswerMemberChange(id, result),
-            ClientAnswer::Transfer(..) => return,
-        };
-        self.router.take_effect(replica, now, effect);
-    }
-
-    fn poll(&mut self, replica: &Replica) -> Vec<(ExchangeId, Ended)> {
-        let replies = self.router.take_replies(replica).into_iter();
-        replies.filter(|(id, _)| self.open.remove(id)).map(|(id, it)| (id, Ended(it))).collect()
-    }
-
-    fn take_sent(&mut self) -> Vec<Sent> {
-        let frame = |(to, forwarded): (NodeId, Forwarded)| {
-            let mut bytes = Vec::new();
-            forwarded.encode(&mut bytes);
-            Sent::Frames(to, bytes)
-        };
-        self.router.take_messages().into_iter().map(frame).collect()
-    }
-
-    fn arrive(&mut self, replica: &mut Replica, now: Duration, from: NodeId, frame: &[u8]) -> bool {
-        let forwarded = frame.get(HEADER..).and_then(Forwarded::decode);
-        forwarded.map(|it| self.router.receive(replica, now, from, it)).is_some()
-    }
-
-    fn deadline(&self, replica: &Replica) -> Option<Duration> {
-        self.router.deadline(replica)
     }
 }

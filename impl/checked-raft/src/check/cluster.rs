@@ -8,8 +8,9 @@ use raft_node::{Address, Call, CallError, Locked as _, MemberChange, MemberChang
 use raft_testbed::application::ExchangeId;
 use raft_testbed::cluster::host::Survives;
 use raft_testbed::cluster::{Answered, Cluster, Options, Span};
+use raft_testbed::routed::Ended;
 
-use super::application::{Ended, Tested, numbered};
+use super::application::{Tested, numbered};
 use super::history::{Final, History, Seen, wrong};
 use super::instance::{canonical_bytes, command_bytes};
 use super::mismatch::{Mismatch, catching};
