@@ -198,6 +198,6 @@ int main(int count, char **arguments) {
     static const char *const limits[] = {"a limit", NULL};
     const rd_driver driver = {"probe", start, step, show, stop, limits, true, 1000};
     static const char *const kinds[] = {"write", "apply", NULL};
-    const rd_offers offers = {kinds, true, true, true, true, true, true, {300, wait_for, timer, true, 10, 20}};
+    const rd_offers offers = {kinds, true, true, true, true, true, true, true, {300, wait_for, timer, true, 10, 20}};
     return count > 1 && !strcmp(arguments[1], "host") ? rd_serve_offering(&driver, &offers) : rd_serve(&driver);
 }

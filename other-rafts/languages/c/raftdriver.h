@@ -127,6 +127,7 @@ typedef struct rd_offers {
     bool joining;            // Lets servers start outside the cluster; see `rd_is_joiner`.
     bool outcomes;           // Has `rd_done`, `rd_refused` and `rd_unknown` checked.
     bool retries;            // Promises that a command which is proposed again counts once.
+    bool learners_campaign;  // Learners campaign on purpose, so that one may lead.
     bool any_server;         // Servers that do not lead take the requests of clients and operators too.
     bool threads;            // One request may get two answers now and then.
     struct {
@@ -833,9 +834,10 @@ static inline void rd_flush_(rd_text_ *out, FILE *pipe) {
 
 // Collects the fields of `host` in the greeting.
 static inline void rd_show_offers_(rd_text_ *fields, const rd_offers *offers) {
-    const char *const names[] = {"errors", "joining", "outcomes", "retries", "any_server", "threads"};
-    const bool flags[] = {
-        offers->errors, offers->joining, offers->outcomes, offers->retries, offers->any_server, offers->threads};
+    const char *const names[] = {
+        "errors", "joining", "outcomes", "retries", "learners_campaign", "any_server", "threads"};
+    const bool flags[] = {offers->errors,     offers->joining, offers->outcomes, offers->retries, offers->learners_campaign,
+                          offers->any_server, offers->threads};
     rd_text_ kinds = {NULL, 0, 0};
     for (size_t i = 0; offers->jobs && offers->jobs[i]; i++) rd_add_name_(&kinds, offers->jobs[i]);
     rd_names_(fields, "jobs", &kinds), free(kinds.data);

@@ -128,6 +128,7 @@ func main() {
 	if drift := 10; len(os.Args) > 1 {
 		driver.Offers = rd.Offers{
 			Jobs: []string{"write", "apply"}, Errors: true, Joining: true, Outcomes: true, Retries: true, AnyServer: true,
+			LearnersCampaign: true,
 			Clock: rd.Timing{ElectionTimeout: 300, Drift: &drift, Recovery: 20}, Threads: true,
 		}
 	}

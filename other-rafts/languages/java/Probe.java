@@ -19,6 +19,7 @@ public final class Probe {
         Offers offers = new Offers();
         if (arguments.length > 0) {
             offers.jobs("write", "apply").errors().joining().outcomes().retries().anyServer().threads();
+            offers.learnersCampaign();
             offers.clock(300).drift(10).recovery(20);
         }
         new RaftDriver("probe").limit("a limit").ordered().offers(offers).serve(Obedient::new);

@@ -27,6 +27,7 @@ EVERYTHING = Offers(
     joining=True,
     outcomes=True,
     retries=True,
+    learners_campaign=True,
     any_server=True,
     clock=Timing(300, drift=10, recovery=20),
     threads=True,

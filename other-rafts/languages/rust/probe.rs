@@ -152,6 +152,7 @@ fn main() -> std::io::Result<()> {
         joining: true,
         outcomes: true,
         retries: true,
+        learners_campaign: true,
         any_server: true,
         clock: Some(Timing { election_timeout: 300, drift: Some(10), recovery: Some(20) }),
         threads: true,

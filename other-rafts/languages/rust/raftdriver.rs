@@ -399,6 +399,8 @@ pub struct Offers {
     pub outcomes: bool,
     /// Whether a command that is proposed again counts once.
     pub retries: bool,
+    /// Whether learners campaign on purpose, so that one may lead.
+    pub learners_campaign: bool,
     /// Whether servers that do not lead take the requests of clients and operators too.
     pub any_server: bool,
     /// Lets time pass, by [`Server::wait`] and [`Server::timer`].

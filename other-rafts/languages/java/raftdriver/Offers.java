@@ -40,6 +40,11 @@ public final class Offers {
         return with("retries", true);
     }
 
+    /** Says that learners campaign on purpose, so that one may lead. */
+    public Offers learnersCampaign() {
+        return with("learners_campaign", true);
+    }
+
     /** Says that servers which do not lead take the requests of clients and operators too. */
     public Offers anyServer() {
         return with("any_server", true);

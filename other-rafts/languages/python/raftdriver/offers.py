@@ -33,6 +33,8 @@ class Offers(NamedTuple):
     """Has `Host.done`, `Host.refused` and `Host.unknown` checked."""
     retries: bool = False
     """Promises that a command which is proposed again counts once."""
+    learners_campaign: bool = False
+    """Says that learners campaign on purpose, so that one may lead."""
     any_server: bool = False
     """Says that servers which do not lead take the requests of clients and operators too."""
     clock: Timing | None = None
