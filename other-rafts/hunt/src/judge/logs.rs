@@ -84,7 +84,7 @@ pub(crate) fn matches_are_facts(ledger: &Ledger, leader: &Whole) -> Result<(), B
     Ok(())
 }
 
-/// A crash or an error leaves each committed entry on a majority. It is enough if that is one of any configuration in a log.
+/// A crash or an error leaves each committed entry on a majority. It is enough if that is one of any configuration that a log has had.
 pub(crate) fn crash_keeps_commits(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
     let (id, had) = (step.after.id, ledger.decided_in(log(step.before)));
     if !step.forgets() || ledger.members_are_hidden || ledger.decided_in(log(step.after)) >= had {
@@ -95,6 +95,8 @@ pub(crate) fn crash_keeps_commits(ledger: &Ledger, step: &Step<'_>) -> Result<()
     let holders: Vec<_> = holders.map(|server| server.id).collect();
     let may_have = |other: NodeId| holders.contains(&other) || ledger.has_stopped[place(other.0)];
     let logs = ledger.servers.iter().map(|server| log(server)).chain([committed]);
+    // A leader may commit by a change that no disk has yet.
+    let logs = logs.chain(ledger.reigns.iter().map(|reign| &*reign.log));
     let mut all = logs.flat_map(|log| ledger.from(log, Index::ZERO));
     if all.any(|members| members.has_majority(may_have)) {
         return Ok(());

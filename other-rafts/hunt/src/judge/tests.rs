@@ -146,6 +146,14 @@ fn a_server_that_acknowledges_and_stops_in_one_step_still_has_the_entry() {
 }
 
 #[test]
+fn a_leader_may_commit_by_a_change_that_it_then_loses() {
+    let two = "[-1 {1,2}1]";
+    let pair = format!("n1 L1 {two} c1; n2 F1 v1 {two}; n1 L1 {two} c2");
+    let alone = "n1 L1 [-1 {1,2}1 -1] c2; n2 F1 v1 [-1 {1,2}1 -1]; n1 L1 [-1 {1,2}1 -1 {2}1] c3";
+    assert_breaks(COMMITS, &format!("{pair}; {alone}; restarts n1 F1 v1 {two}"), &[]);
+}
+
+#[test]
 fn a_leader_that_stops_commits_nothing_that_no_majority_has() {
     let steps = "n1 L1 [-1 -1] c1; torn n1 S1 v1 [-1 -1]; restarts n1 F1 v1 [-1 -1] c2";
     assert_breaks(COMMITS, steps, &["follower-learns-commit"]);
