@@ -44,7 +44,7 @@ func start(host *rd.Host) rd.Server {
 		host.Store(voteTermKey, uint64(0))
 	}
 	node, err := raft.NewRaft(c, s.machine, s.stores, s.stores, s.stores, s.net)
-	if err != nil && s.stores.hasErred {
+	if err != nil && s.stores.lastError != "" {
 		return s
 	}
 	s.node = rd.Must(node, err)

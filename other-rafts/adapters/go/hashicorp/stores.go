@@ -34,14 +34,14 @@ var errDisk = errors.New("the disk has failed")
 type stores struct {
 	host      *rd.Host
 	delays    *delays
-	hasFailed bool // with -failing-deletes: whether the last one has
-	hasErred  bool // whether a hunt has let any operation fail
+	hasFailed bool   // with -failing-deletes: whether the last one has
+	lastError string // the last operation that a hunt has let fail, with its term
 }
 
 // attempt returns an error if a hunt lets an operation fail.
 func (s *stores) attempt(operation string) error {
 	if s.host.Fails(operation) {
-		s.hasErred = true
+		s.lastError = fmt.Sprint(operation, " t", s.term())
 		return errDisk
 	}
 	return nil

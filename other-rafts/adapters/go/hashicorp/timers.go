@@ -41,7 +41,8 @@ func endBackoffs() { time.Sleep(longestBackoff) }
 func (s *server) timeOut() {
 	switch s.node.State() {
 	case raft.Candidate:
-		s.host.PassTime(2*electionTime, func() bool { return s.host.Sends() > 0 || s.leads() })
+		term := s.node.CurrentTerm() // it sends nothing if it is the only voter, or fails to store its vote
+		s.host.PassTime(2*electionTime, func() bool { return s.host.Sends() > 0 || s.node.CurrentTerm() > term })
 	case raft.Follower:
 		// After a heartbeat on the fast path, the first call only ends the loop of the former role.
 		for i := 0; i < 2 && s.node.State() == raft.Follower; i++ {

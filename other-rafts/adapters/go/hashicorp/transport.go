@@ -140,7 +140,7 @@ func (t *transport) receive(in rd.Input) {
 		t.requests <- rpc
 	}
 	answer := <-answers
-	if answer.Error != nil && t.server.stores.hasErred {
+	if answer.Error != nil && t.server.stores.lastError != "" {
 		return // the call fails
 	}
 	rd.Check(answer.Error) // no request is damaged

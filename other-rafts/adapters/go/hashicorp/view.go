@@ -34,6 +34,9 @@ func (s *server) View() rd.View {
 	if s.node.State() == raft.Candidate {
 		view.More["votes"] = strconv.Itoa(s.net.ballot.granted)
 		view.More["transfer"] = rd.Text(rd.Field(s.node, "candidateFromLeadershipTransfer"))
+		if s.stores.lastError != "" { // one that has failed to store its vote counts no others
+			view.More["last error"] = s.stores.lastError
+		}
 	} else if s.leads() {
 		s.showLeader(view.More)
 	}
