@@ -39,7 +39,8 @@ pub(crate) type Debts = BTreeSet<Owed>;
 impl Node {
     /// Returns the index up to which the disk has the log, and will still have it after each write under way.
     pub(crate) fn stored(&self) -> u64 {
-        if self.has(Bug::StoredIndexSurvivesTruncation) {
+        // This mistake is about truncations by an append, not by a snapshot.
+        if self.has(Bug::StoredIndexSurvivesTruncation) && self.log.base == self.disk.log.base {
             return self.disk.log.last().index;
         }
         let reported = self.switches.jobs.has(Kind::Report).then_some(&self.reports.read.log);

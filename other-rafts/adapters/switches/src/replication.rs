@@ -28,6 +28,11 @@ impl Node {
     pub(crate) fn note_match(&mut self, peer: u64, index: u64) {
         let last = self.log.last().index;
         let index = index.min(last);
+        // The libraries with this bug mend the next index at every acknowledgement, so it cannot stall them.
+        let mends = self.has(Bug::NextFallsToMatch);
+        if let Some(known) = self.followers.get_mut(&peer).filter(|_| mends) {
+            known.next_index = known.next_index.max(index + 1);
+        }
         let Some(known) = self.followers.get(&peer).filter(|it| index > it.match_index) else {
             return;
         };
