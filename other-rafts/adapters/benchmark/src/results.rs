@@ -77,7 +77,7 @@ impl Results {
         let (Settings { seeds, plain_seeds, hunts_only, .. }, run) = (self.settings, self.run());
         if hunts_only {
             format!(
-                "The hunts are from {run}, with {seeds} seeds for each bug. Plain steps and searches are from an earlier run."
+                "The hunts are from {run}. Seeds for each bug: {seeds}. Plain steps and searches are from an earlier run."
             )
         } else {
             format!(
@@ -90,7 +90,7 @@ impl Results {
     pub(crate) fn method_of_fixes(&self) -> String {
         let (Settings { fix_seeds, without_bug, .. }, run) = (self.settings, self.run());
         format!(
-            "These figures are from {run}, with {fix_seeds} seeds for each switch. Each hunt without a bug had at least {without_bug} s."
+            "These figures are from {run}. Seeds for each switch: {fix_seeds}. Each hunt without a bug had at least {without_bug} s."
         )
     }
 
