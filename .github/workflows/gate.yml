@@ -180,7 +180,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        library: [canonical, etcd, hashicorp, kraft, microraft, openraft, pysyncobj]
+        library:
+          [canonical, etcd, etcd-host, hashicorp, hashicorp-host, kraft, microraft, openraft, pysyncobj, raft-rs, sofa-jraft]
     env:
       LIBRARY: ${{ matrix.library }}
     steps:

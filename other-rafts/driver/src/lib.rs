@@ -50,11 +50,12 @@ pub use search::property_checks::CHECKED;
 pub use show::Style;
 pub use trace::{Trace, TraceError};
 
-/// The parts that raft-hunt shares with the check. A driver needs none of them.
+/// The parts that raft-hunt and the driver of our node share with the check. Other drivers need none of them.
 pub mod parts {
     pub use crate::check::check_suspecting;
     pub use crate::fair_schedule::{FairSchedule, Majority, Prompt};
     pub use crate::interface::common_view::{counts_when_applied, server as common_view};
+    pub use crate::interface::reference::view_of_node;
     pub use crate::learning::well_formed::{Age, normalise};
     pub use crate::run::describe;
     pub use crate::search::cluster::Suspicion;

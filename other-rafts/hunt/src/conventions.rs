@@ -10,7 +10,7 @@ pub(crate) struct Conventions {
     pub(crate) never_repeats: bool,
     /// Whether a change of the members may have an effect that no entry shows.
     pub(crate) hides_members: bool,
-    /// Whether a recovery begins [quietly](raft_driver::parts::FairSchedule::quiet).
+    /// Whether a recovery may begin [quietly](raft_driver::parts::FairSchedule::quiet).
     pub(crate) recovers_quietly: bool,
     pub(crate) learners_campaign: bool,
     pub(crate) tells_outcomes: bool,

@@ -16,7 +16,7 @@ use crate::follow::{self, Fit};
 use crate::hosts::Hosts;
 use crate::path::{Path, place};
 use crate::reaction::Reaction;
-use crate::recovery::{self, Trial};
+use crate::recovery::{self, Manner, Trial};
 use crate::script::{Event, Script, Trigger};
 
 /// A cluster at the end of a run.
@@ -297,11 +297,13 @@ pub(crate) fn at_end(
 ) -> Result<Vec<Incident>, DriverError> {
     let mut incidents = Vec::new();
     let trials = if cluster.is_over { Vec::new() } else { recovery::trials(&cluster) };
-    let rotated = trials.iter().flat_map(|it| (0..it.up.len()).map(|first| (it.clone(), first)));
-    let timed = trials.iter().filter(|_| cluster.clocks.is_some());
-    for (mut trial, first) in
-        rotated.chain(timed.map(|it| (Trial { is_timed: true, ..it.clone() }, 0)))
-    {
+    let all = Manner::all(capabilities.conventions).flat_map(|manner| {
+        // Timers decide by themselves who campaigns first.
+        let firsts = move |it: &Trial| if manner == Manner::Timed { 1 } else { it.up.len() };
+        trials.iter().flat_map(move |it| (0..firsts(it)).map(move |first| (manner, it, first)))
+    });
+    for (manner, trial, first) in all {
+        let mut trial = Trial { manner, ..trial.clone() };
         trial.up.rotate_left(first);
         let mut copy = cluster.clone();
         recovery::attempt(&mut copy, hosts, capabilities, &trial)?;

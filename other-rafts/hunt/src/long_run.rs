@@ -9,7 +9,7 @@ use crate::capabilities::Feature;
 use crate::incident::Incident;
 use crate::judge::ledger::log;
 use crate::mix::{Mix, Theme};
-use crate::recovery::{self, Trial};
+use crate::recovery::{self, Manner, Trial};
 use crate::script::Mishap;
 use crate::shapes::Shapes;
 use crate::walk::{Goal, Group, Stop, Walk};
@@ -147,7 +147,11 @@ impl LongRun<'_, '_> {
         trial.up.rotate_left(first);
         // A recovery by timers takes many steps.
         let percent = if walk.is_timed { 50 } else { 10 };
-        trial.is_timed = walk.cluster.clocks.is_some() && walk.chance(percent);
+        if walk.cluster.clocks.is_some() && walk.chance(percent) {
+            trial.manner = Manner::Timed;
+        } else if walk.capabilities.conventions.recovers_quietly && walk.rng.bool() {
+            trial.manner = Manner::Quiet;
+        }
         let (mut cluster, began) = (walk.cluster.clone(), walk.hosts.steps);
         recovery::attempt(&mut cluster, walk.hosts, walk.capabilities, &trial)
             .map_err(Stop::Driver)?;

@@ -42,7 +42,7 @@ pub struct Options {
     pub crashes: bool,
     /// Whether a message may arrive twice in long runs, where the network is not ordered.
     pub repeats: bool,
-    /// Whether heartbeats alone have to bring all members up to date, before a recovery proposes its command.
+    /// Whether heartbeats alone have to bring all members up to date, before some recoveries propose their command.
     pub quiet_recovery: bool,
 }
 

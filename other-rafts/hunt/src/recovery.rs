@@ -11,6 +11,7 @@ use raft_view::properties::Property;
 use crate::capabilities::{Capabilities, Feature};
 use crate::check::{Breach, Check};
 use crate::cluster::{Cluster, Stimulus};
+use crate::conventions::Conventions;
 use crate::hosts::Hosts;
 use crate::judge::ledger::{decided_log, log};
 use crate::path::place;
@@ -37,8 +38,27 @@ pub(crate) struct Trial {
     pub(crate) goes_on: bool,
     /// Whether the schedule is [patient](FairSchedule::patient). Only then is a failure reported.
     pub(crate) is_patient: bool,
-    /// Whether the servers have to recover by their own timers.
-    pub(crate) is_timed: bool,
+    pub(crate) manner: Manner,
+}
+
+/// How servers have to recover. Each way misses stalls that another one shows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Manner {
+    /// A leader gets a command at once.
+    #[default]
+    Busy,
+    /// Heartbeats alone have to bring all up to date [first](FairSchedule::quiet).
+    Quiet,
+    /// By their own timers.
+    Timed,
+}
+
+impl Manner {
+    /// Returns those in which the servers of a driver can be asked to recover.
+    pub(crate) fn all(conventions: Conventions) -> impl Iterator<Item = Manner> {
+        let quiet = conventions.recovers_quietly.then_some(Manner::Quiet);
+        [Some(Manner::Busy), quiet, conventions.timing.map(|_| Manner::Timed)].into_iter().flatten()
+    }
 }
 
 /// Returns all trials that a cluster has to pass, those with the most servers first.
@@ -131,7 +151,7 @@ enum Load {
 impl Attempt<'_, '_> {
     fn schedule(&mut self) -> FairSchedule<'_, Self> {
         let (size, is_patient) = (self.cluster.ledger.servers.len(), self.trial.is_patient);
-        let is_quiet = self.capabilities.conventions.recovers_quietly && !self.trial.is_timed;
+        let is_quiet = self.trial.manner == Manner::Quiet;
         let schedule = FairSchedule::new(self, size);
         let schedule = if is_quiet { schedule.quiet() } else { schedule };
         if is_patient { schedule.patient() } else { schedule }
@@ -139,7 +159,7 @@ impl Attempt<'_, '_> {
 
     fn run(&mut self) -> Result<(), End> {
         let capabilities = self.capabilities;
-        if self.trial.is_timed {
+        if self.trial.manner == Manner::Timed {
             return self.recover_in_time();
         }
         self.recover()?;

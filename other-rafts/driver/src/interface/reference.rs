@@ -111,46 +111,15 @@ impl Server for RaftCoreServer {
     fn view(&self) -> View {
         let node = &self.node;
         let mut view = View {
-            term: node.current_term.0,
-            voted_for: node.voted_for.map(|id| id.0),
-            snapshot: Position { index: node.log.base().index.0, term: node.log.base().term.0 },
-            log: node.log.entries().iter().map(entry).collect(),
-            commit: node.commit_index.0,
-            applied: node.last_applied.0,
-            commands: self.state_machine.iter().filter_map(|it| entry(it).command).collect(),
+            commands: self.state_machine.iter().filter_map(|it| entry(it, text).command).collect(),
             disk: Some(format!("{:?}", self.disk)),
-            ..View::default()
+            ..view_of_node(node, text)
         };
-        if let Some(members) = node.log.membership_at(node.log.base().index) {
-            let numbers = |ids: &BTreeSet<NodeId>| ids.iter().map(|id| id.0).collect::<Vec<_>>();
-            view.set_snapshot_voters(&numbers(&members.voters), &numbers(&members.old_voters));
-        }
         match &node.role {
-            raft_core::Role::Follower { leader, in_contact } => {
-                view.leader = leader.map(|id| id.0);
-                view.more("contact", in_contact);
-            }
-            raft_core::Role::PreCandidate { pre_votes } => {
-                view.role = Role::PreCandidate;
-                view.more("votes", pre_votes);
-            }
-            raft_core::Role::Candidate { votes } => {
-                view.role = Role::Candidate;
-                view.more("votes", votes);
-            }
-            raft_core::Role::Leader(leadership) => {
-                view.role = Role::Leader;
-                for (id, known) in &leadership.followers {
-                    view.followers.insert(
-                        id.0,
-                        Follower {
-                            match_index: known.match_index.0,
-                            next_index: known.next_index.0,
-                        },
-                    );
-                }
-                view.more("leadership", leadership);
-            }
+            raft_core::Role::Follower { in_contact, .. } => view.more("contact", in_contact),
+            raft_core::Role::PreCandidate { pre_votes: votes }
+            | raft_core::Role::Candidate { votes } => view.more("votes", votes),
+            raft_core::Role::Leader(leadership) => view.more("leadership", leadership),
         }
         // Under the paper's rules these follow from the rest. In a mutant they need not.
         view.more("derived", &(&node.membership, &node.disk, node.apply_requested, &self.memory));
@@ -219,18 +188,53 @@ fn ids(servers: &[u64]) -> BTreeSet<NodeId> {
     servers.iter().copied().map(NodeId).collect()
 }
 
-fn entry(entry: &raft_core::Entry) -> Entry {
-    let ids = |ids: &BTreeSet<NodeId>| ids.iter().map(|id| id.0).collect();
+fn numbers(ids: &BTreeSet<NodeId>) -> Vec<u64> {
+    ids.iter().map(|id| id.0).collect()
+}
+
+fn text(command: &Bytes) -> String {
+    String::from_utf8_lossy(command.as_slice()).into_owned()
+}
+
+/// Returns what the paper has names for in a node of raft-core, without its state machine. `command` reads a command.
+pub fn view_of_node(node: &Node, command: fn(&Bytes) -> String) -> View {
+    let base = node.log.base();
+    let mut view = View {
+        term: node.current_term.0,
+        voted_for: node.voted_for.map(|id| id.0),
+        snapshot: Position { index: base.index.0, term: base.term.0 },
+        log: node.log.entries().iter().map(|it| entry(it, command)).collect(),
+        commit: node.commit_index.0,
+        applied: node.last_applied.0,
+        ..View::default()
+    };
+    if let Some(members) = node.log.membership_at(base.index) {
+        view.set_snapshot_voters(&numbers(&members.voters), &numbers(&members.old_voters));
+    }
+    match &node.role {
+        raft_core::Role::Follower { leader, .. } => view.leader = leader.map(|id| id.0),
+        raft_core::Role::PreCandidate { .. } => view.role = Role::PreCandidate,
+        raft_core::Role::Candidate { .. } => view.role = Role::Candidate,
+        raft_core::Role::Leader(leadership) => {
+            view.role = Role::Leader;
+            for (id, known) in &leadership.followers {
+                let (match_index, next_index) = (known.match_index.0, known.next_index.0);
+                view.followers.insert(id.0, Follower { match_index, next_index });
+            }
+        }
+    }
+    view
+}
+
+fn entry(entry: &raft_core::Entry, command: fn(&Bytes) -> String) -> Entry {
     let term = entry.term.0;
     match &entry.payload {
         Payload::Noop => Entry::blank(term),
-        Payload::Command(command) => {
-            Entry::command(term, String::from_utf8_lossy(command.as_slice()))
-        }
+        Payload::Command(bytes) => Entry::command(term, command(bytes)),
         Payload::Membership(members) => Entry {
-            voters: Some(ids(&members.voters)),
-            old_voters: ids(&members.old_voters),
-            learners: ids(&members.learners),
+            voters: Some(numbers(&members.voters)),
+            old_voters: numbers(&members.old_voters),
+            learners: numbers(&members.learners),
             ..Entry::blank(term)
         },
     }
