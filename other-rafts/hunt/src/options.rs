@@ -8,6 +8,10 @@ use crate::check::Breach;
 use crate::path::MOST_SERVERS;
 use crate::script::Script;
 
+/// Findings that a known one stands for too. A bug that stops all progress in one run mostly stops it until the next
+/// command in another, and files of known findings that are older than the milder name have to keep working.
+const MILDER: [(&str, &str); 1] = [("can-recover: only by a command", "can-recover: no progress")];
+
 /// The options of a hunt. Begin with the [default](Options::default), and set fields.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -94,5 +98,7 @@ pub(crate) fn names(line: &str, cause: &Breach) -> bool {
             head.eq_ignore_ascii_case(name) && (rest.is_empty() || is_comment)
         })
     };
-    is_named(cause.check.name()) || is_named(&cause.name())
+    let name = cause.name();
+    let worse = MILDER.iter().filter(|(milder, _)| *milder == name).map(|(_, worse)| *worse);
+    worse.chain([cause.check.name(), &name]).any(is_named)
 }

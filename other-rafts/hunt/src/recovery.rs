@@ -98,16 +98,15 @@ pub(crate) fn attempt(
     trial: &Trial,
 ) -> Result<(), DriverError> {
     let step = cluster.steps;
+    // The members may turn out to need a server that is down: a stopped server may have stored a change in its last
+    // step, and any server may pass on an earlier request only now.
+    let may_surprise =
+        capabilities.conventions.asks_any_server || cluster.ledger.has_stopped.contains(&true);
     let mut attempt = Attempt { cluster, hosts, capabilities, trial, load: Load::None };
     match attempt.release().and_then(|()| attempt.lose_messages()).and_then(|()| attempt.run()) {
         Ok(()) | Err(End::Over) => Ok(()),
         Err(End::Driver(error)) => Err(error),
-        // A server may pass on an earlier request only now, and so change the members to some that are down.
-        Err(End::Stall(_))
-            if capabilities.conventions.asks_any_server && !is_fair(cluster, trial) =>
-        {
-            Ok(())
-        }
+        Err(End::Stall(_)) if may_surprise && !is_fair(cluster, trial) => Ok(()),
         Err(End::Stall(breach)) => {
             cluster.breaches.push(Arc::new(Breach { step, ..breach }));
             cluster.is_over = true;
