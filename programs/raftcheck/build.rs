@@ -25,8 +25,13 @@ const STARTERS: [(&str, &str, &str); 12] = [
 ];
 
 /// The pages that `init` writes for every language, at their paths in the repository. Messages name them.
-const PAGES: [&str; 5] =
-    ["docs/driver-host.md", "docs/driver-protocol.md", "docs/hunt.md", "docs/notation.md", "docs/your-own-raft.md"];
+const PAGES: [&str; 5] = [
+    "docs/driver-host.md",
+    "docs/driver-protocol.md",
+    "docs/hunt.md",
+    "docs/notation.md",
+    "docs/your-own-raft.md",
+];
 
 /// The endings of sources. Other files in those folders come from a build.
 const SOURCES: [&str; 12] = [
