@@ -102,3 +102,20 @@ pub(crate) fn names(line: &str, cause: &Breach) -> bool {
     let worse = MILDER.iter().filter(|(milder, _)| *milder == name).map(|(_, worse)| *worse);
     worse.chain([cause.check.name(), &name]).any(is_named)
 }
+
+#[cfg(test)]
+mod tests {
+    use raft_driver::Property;
+    use raft_driver::parts::Stall;
+
+    use super::*;
+
+    #[test]
+    fn a_known_stall_covers_its_milder_form_and_no_other() {
+        let breach = |it: &Stall| Breach::new(Property::CanRecover, String::new()).by(it.name());
+        let milder = breach(&Stall::OnlyByCommand { leader: 1, index: 1, lacking: vec![2] });
+        let worse = breach(&Stall::NoProgress { leader: 1, term: 1, lacking: vec![2] });
+        assert!(names(&worse.name(), &milder));
+        assert!(!names(&milder.name(), &worse) && !names(&worse.name(), &breach(&Stall::NoLeader)));
+    }
+}

@@ -87,15 +87,6 @@ fn a_follower_that_catches_up_only_by_a_command_is_found() {
 }
 
 #[test]
-fn a_stall_that_is_known_covers_its_milder_form() {
-    let mut options = steps(5_000);
-    options.known = vec!["can-recover: no progress".to_owned()];
-    let report = hunt(&Embedding::new(Some(Flaw::NoRepairWithoutCommand)), &options);
-    let mut known = report.findings.iter().filter(|it| it.is_known);
-    assert!(known.any(|it| it.cause.variety == "only by a command"), "{report}");
-}
-
-#[test]
 fn a_lease_is_judged_only_while_the_clocks_keep_to_the_drift() {
     let is_found = |wait_of_n1: u64| {
         let script = format!(
