@@ -129,7 +129,7 @@ func main() {
 		driver.Offers = rd.Offers{
 			Jobs: []string{"write", "apply"}, Errors: true, Joining: true, Outcomes: true, Retries: true, AnyServer: true,
 			LearnersCampaign: true,
-			Clock: rd.Timing{ElectionTimeout: 300, Drift: &drift, Recovery: 20}, Threads: true,
+			Clock:            rd.Timing{ElectionTimeout: 300, Drift: &drift, Recovery: 20}, Threads: true,
 		}
 	}
 	rd.Serve(driver.Ordered())
