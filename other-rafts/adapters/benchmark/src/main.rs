@@ -4,6 +4,7 @@ mod fixes;
 mod fixes_page;
 mod page;
 mod results;
+mod settings;
 mod subjects;
 mod trials;
 
@@ -17,7 +18,8 @@ use raft_support::shard::Shard;
 
 use fixes::{Fix, Hunts};
 use page::{Row, Summary};
-use results::{Results, Settings};
+use results::Results;
+use settings::Settings;
 use subjects::Subject;
 
 #[global_allocator]

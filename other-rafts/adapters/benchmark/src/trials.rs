@@ -8,7 +8,7 @@ use raft_driver::{Bounds, Control, Pipe, PropertySet, StopReason, Trace};
 use raft_hunt::{Finding, Method, Options, Script};
 use raft_support::watchdog::watched;
 
-use crate::results::Settings;
+use crate::settings::Settings;
 use crate::subjects::{Bug, Harm, Subject};
 
 /// The time of one trial. A miss counts as this.

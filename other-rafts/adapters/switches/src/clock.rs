@@ -1,43 +1,13 @@
 //! The clock and its timers. Times are in ms.
 
-use std::collections::BTreeMap;
-
 use raft_driver::Role;
 
 use crate::node::Node;
+use crate::parts::Timer;
 
 pub(crate) const SHORTEST_TIMEOUT: u32 = 100;
 pub(crate) const LONGEST_TIMEOUT: u32 = 2 * SHORTEST_TIMEOUT;
 const HEARTBEAT: u32 = 40;
-
-/// Timers that are due at once fire in this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Timer {
-    LeaderSilent,
-    Election,
-    Transfer,
-    CheckQuorum,
-    Heartbeat,
-}
-
-#[derive(Debug, Default, PartialEq)]
-pub(crate) struct Clock {
-    /// The time that each running timer has left.
-    left: BTreeMap<Timer, u64>,
-    /// How often the election timer has run out. Pre-votes raise no term, and yet need new timeouts.
-    elections: u64,
-}
-
-impl Clock {
-    /// Lets a timer begin again at the end of this step.
-    pub(crate) fn reset(&mut self, timer: Timer) {
-        self.left.remove(&timer);
-    }
-
-    pub(crate) fn next(&self) -> Option<u64> {
-        self.left.values().copied().min()
-    }
-}
 
 impl Node {
     /// Ends a step: exactly the timers that the server needs now are running.

@@ -3,9 +3,9 @@
 use raft_driver::Role;
 
 use crate::bug::Bug;
-use crate::clock::Timer;
 use crate::message::{Body, Message};
 use crate::node::Node;
+use crate::parts::Timer;
 
 impl Node {
     pub(crate) fn receive(&mut self, from: u64, Message { term, body }: Message) {

@@ -1,40 +1,12 @@
 //! How much of the log is stored, and what waits for that: acknowledgements, commits and the state machine.
 
-use std::collections::BTreeSet;
-
 use raft_driver::Role;
 
 use crate::bug::Bug;
-use crate::jobs::{Job, Kind};
-use crate::log::Log;
+use crate::job::{Job, Kind, Report};
 use crate::message::Body;
 use crate::node::Node;
-
-/// The disk's word that a write of the log has ended. Writes end in order, and their reports need not.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Report {
-    pub(crate) number: u64,
-    pub(crate) log: Log,
-}
-
-#[derive(Debug, Default, PartialEq)]
-pub(crate) struct Reports {
-    count: u64,
-    /// The channel from the disk to the Raft. It keeps one report.
-    latest: Report,
-    /// The newest report that the Raft has read.
-    pub(crate) read: Report,
-}
-
-/// An acknowledgement that waits for the disk.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Owed {
-    term: u64,
-    leader: u64,
-    index: u64,
-}
-
-pub(crate) type Debts = BTreeSet<Owed>;
+use crate::parts::Owed;
 
 impl Node {
     /// Returns the index up to which the disk has the log, and will still have it after each write under way.

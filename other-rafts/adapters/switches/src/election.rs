@@ -5,10 +5,10 @@ use std::mem::take;
 use raft_driver::{Position, Role};
 
 use crate::bug::Bug;
-use crate::clock::Timer;
 use crate::log::Payload;
 use crate::message::Body;
 use crate::node::Node;
+use crate::parts::Timer;
 
 impl Node {
     pub(crate) fn election_timeout(&mut self) {

@@ -1,18 +1,8 @@
 //! Operations that fail, and the stop of a server that cannot go on.
 
-use raft_driver::{HostOutput, Output, Role};
+use raft_driver::Role;
 
-use crate::node::{Disk, Node};
-
-#[derive(Default)]
-pub(crate) struct Errors {
-    /// The operation that fails in the next input.
-    pub(crate) next: Option<String>,
-    /// The operation that fails in the present input.
-    pub(crate) present: Option<String>,
-    /// The disk and the output at the moment of a stop. The rest of that input has no effect.
-    stop: Option<(Disk, Output, HostOutput)>,
-}
+use crate::node::Node;
 
 impl Node {
     /// Tries an operation, and returns whether it fails.

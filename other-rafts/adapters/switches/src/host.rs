@@ -8,11 +8,12 @@ use raft_driver::{
     About, HostInput, HostOutput, Input, Offers, Output, Raft, Role, Server, Timing, View,
 };
 
-use crate::clock::{LONGEST_TIMEOUT, Timer};
-use crate::jobs::Kind;
+use crate::clock::LONGEST_TIMEOUT;
+use crate::job::Kind;
 use crate::lease::DRIFT;
 use crate::log::Servers;
-use crate::node::{Disk, Node};
+use crate::node::Node;
+use crate::parts::{Disk, Timer};
 use crate::switches::Switches;
 
 /// A server with its disk and its state machine.

@@ -1,29 +1,18 @@
 //! Reads by a lease (thesis, 6.4.1). A server that has heard a leader helps no candidate for the shortest election
 //! timeout, also if it restarts or sees a later term meanwhile.
 
-use std::collections::BTreeMap;
-
 use itertools::Itertools;
 
 use crate::clock::SHORTEST_TIMEOUT;
 use crate::message::Body;
 use crate::node::Node;
+use crate::parts::Lease;
 
 /// By how many percent a follower's clock may run faster than its leader's.
 pub(crate) const DRIFT: u16 = 10;
 
 /// By the leader's clock, a follower keeps its promise for at least this time.
 const DURATION: u64 = SHORTEST_TIMEOUT as u64 * 100 / (100 + DRIFT as u64);
-
-#[derive(Debug, Default, PartialEq)]
-pub(crate) struct Lease {
-    /// The time since the election.
-    now: u64,
-    /// When the latest request left that each follower has answered.
-    granted: BTreeMap<u64, u64>,
-    /// A successor may campaign at any later time in this term, and the others will vote despite their promise.
-    pub(crate) is_void: bool,
-}
 
 impl Node {
     pub(crate) fn age_lease(&mut self, ms: u64) {

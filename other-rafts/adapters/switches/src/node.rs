@@ -3,33 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft_driver::{Follower, HostOutput, Output, Role};
-use serde::Serialize;
 
 use crate::bug::Bug;
-use crate::clock::Clock;
-use crate::durability::{Debts, Reports};
-use crate::errors::Errors;
-use crate::jobs::Jobs;
-use crate::lease::Lease;
+use crate::job::Jobs;
 use crate::log::{Config, Log, Servers, Snapshot};
 use crate::message::{Body, Message};
-use crate::state_machine::Proposals;
+use crate::parts::{Clock, Debts, Disk, Errors, Lease, Proposals, Reports, Window};
 use crate::switches::Switches;
-use crate::window::Window;
-
-/// What survives a crash.
-#[derive(Clone, Default, PartialEq, Serialize)]
-pub(crate) struct Disk {
-    pub(crate) term: u64,
-    pub(crate) vote: Option<u64>,
-    pub(crate) snapshot: Snapshot,
-    pub(crate) log: Log,
-    /// The index of the last change that it has applied. Only [`Bug::RestartForgetsChange`] writes it.
-    pub(crate) applied_change: u64,
-    /// The index of the snapshot to which the index file belongs.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) index_file: Option<u64>,
-}
 
 #[derive(Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]

@@ -6,21 +6,10 @@ use itertools::Itertools;
 use raft_driver::{Follower, Position};
 
 use crate::bug::Bug;
-use crate::jobs::Job;
+use crate::job::{Job, Sending};
 use crate::log::{Entry, Snapshot};
 use crate::message::Body;
 use crate::node::Node;
-
-/// A job that reads for a follower.
-#[derive(Debug, PartialEq)]
-pub(crate) struct Sending {
-    pub(crate) peer: u64,
-    term: u64,
-    /// The entries that it holds.
-    entries: Vec<Position>,
-    /// The snapshot that it has opened. It has not read the commands yet.
-    snapshot: Option<Snapshot>,
-}
 
 impl Node {
     pub(crate) fn replicate(&mut self, peer: u64) {

@@ -1,7 +1,7 @@
 //! Snapshots (paper, 7). A snapshot is stored before the log gets shorter, so that a crash leaves no gap.
 
 use crate::bug::Bug;
-use crate::jobs::Job;
+use crate::job::Job;
 use crate::log::Snapshot;
 use crate::message::Body;
 use crate::node::Node;

@@ -1,17 +1,12 @@
 //! The state machine, which may lag behind the commit index, and the clients that wait for it.
 
-use std::collections::BTreeMap;
-
 use crate::bug::Bug;
-use crate::jobs::Job;
+use crate::job::Job;
 use crate::log::{Entry, Payload};
 use crate::node::Node;
 
 /// The most notices of commits that the state machine takes at once.
 const BATCH: usize = 2;
-
-/// The commands whose clients wait, by the index and the term of their entries.
-pub(crate) type Proposals = BTreeMap<(u64, u64), String>;
 
 impl Node {
     pub(crate) fn commit_up_to(&mut self, index: u64) {

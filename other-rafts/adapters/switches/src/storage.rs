@@ -5,19 +5,11 @@
 use raft_driver::Role;
 
 use crate::bug::Bug;
-use crate::jobs::{Job, Kind};
-use crate::log::{Log, Snapshot};
-use crate::node::{Disk, Node};
+use crate::job::{Job, Kind, Part};
+use crate::log::Log;
+use crate::node::Node;
+use crate::parts::Disk;
 use crate::switches::Switches;
-
-/// What one job writes.
-#[derive(Debug, PartialEq)]
-pub(crate) enum Part {
-    Log(Log),
-    Snapshot(Snapshot),
-    /// The second file of the snapshot up to this index.
-    IndexFile(u64),
-}
 
 impl Node {
     pub(crate) fn boot(id: u64, switches: Switches, disk: Disk) -> Node {

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 
 use crate::bug::Bug;
-use crate::jobs::Kinds;
+use crate::job::Kinds;
 
 /// Runs servers of a small Raft for `raftcheck check --driver`. It is correct unless it is given a bug.
 #[derive(Clone, Copy, Debug, Default, clap::Parser)]

@@ -5,14 +5,7 @@ use std::ops::Range;
 
 use crate::bug::Bug;
 use crate::node::Node;
-
-#[derive(Debug, Default, PartialEq)]
-pub(crate) struct Window {
-    is_open: bool,
-    /// The indexes of the entries under way.
-    entries: Vec<u64>,
-    bytes: usize,
-}
+use crate::parts::Window;
 
 impl Node {
     /// Without a window, the leader pipelines from the first match on.
