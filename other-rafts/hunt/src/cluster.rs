@@ -471,7 +471,7 @@ impl Cluster {
         let Reaction::Done { view, output, host, .. } = reaction else { return };
         let Taken { server, input, packet, meant, .. } = *taken;
         let vote = self.vote(taken, reaction, left);
-        let (restarts, fails) = (is_restart(input), meant.is_some());
+        let (restarts, fails, is_mute) = (is_restart(input), meant.is_some(), left.is_empty());
         let is_in_order = !self.network.disorder.is_needed();
         let sender = packet.map(|it| it.from).filter(|from| *from != server);
         let shown = Shown {
@@ -481,6 +481,7 @@ impl Cluster {
             host,
             restarts,
             fails,
+            is_mute,
             is_torn,
             sender,
             is_in_order,

@@ -21,6 +21,8 @@ pub(crate) struct Step<'s> {
     pub(crate) restarts: bool,
     /// Whether an operation fails in it.
     pub(crate) fails: bool,
+    /// Whether no message leaves in it.
+    pub(crate) is_mute: bool,
     /// The candidate whose request gets the vote of the server in this step, and the end of that candidate's log.
     pub(crate) vote: Option<(NodeId, LogPosition)>,
 }
@@ -53,7 +55,8 @@ impl Step<'_> {
 pub(crate) struct Reign {
     pub(crate) term: Term,
     pub(crate) leader: NodeId,
-    /// Whether the leader won by its own vote alone, crashed in that step, and has not led since. Its term may be free.
+    /// Whether the leader crashed in the step in which it won, has not led since, and has won by its own vote alone or told
+    /// nobody. Its term may be free.
     pub(crate) may_be_undone: bool,
     /// The longest log that the leader has had.
     pub(crate) log: Arc<[Entry]>,
@@ -206,8 +209,9 @@ impl Ledger {
             }
             let (leader, log, commit) = (after.id, entries.into(), Index::ZERO);
             let mut votes = self.shown_votes.iter().map(|(vote, _)| vote);
-            let may_be_undone = is_torn
-                && !votes.any(|it| (it.term, it.candidate) == (term, leader) && it.voter != leader);
+            let has_voters =
+                votes.any(|it| (it.term, it.candidate) == (term, leader) && it.voter != leader);
+            let may_be_undone = is_torn && (step.is_mute || !has_voters);
             self.reigns.push(Reign {
                 term,
                 leader,

@@ -40,6 +40,8 @@ pub(crate) struct Shown<'s> {
     pub(crate) restarts: bool,
     /// As in [`Step`].
     pub(crate) fails: bool,
+    /// As in [`Step`].
+    pub(crate) is_mute: bool,
     /// Whether the server crashes or stops in the middle of it. Then only its messages count, and the restart shows the rest.
     pub(crate) is_torn: bool,
     /// The server whose message arrives.
@@ -79,6 +81,7 @@ pub(crate) fn open(views: &[Arc<View>], founders: u64) -> Ledger {
                 shown,
                 restarts: false,
                 fails: false,
+                is_mute: true,
                 vote: None,
             },
             false,
@@ -107,7 +110,7 @@ fn replaced(ledger: &Ledger, base: LogPosition) -> Option<Vec<Entry>> {
 
 /// Judges a step, and enters it into the ledger.
 pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
-    let Shown { server, view, restarts, fails, vote, .. } = *shown;
+    let Shown { server, view, restarts, fails, is_mute, vote, .. } = *shown;
     let before = Arc::clone(&ledger.servers[place(server)]);
     let mut folded = common_view(server, view, view);
     let has_seen_entries =
@@ -122,7 +125,7 @@ pub(crate) fn judge(ledger: &mut Ledger, shown: &Shown<'_>) -> Judgement {
         return Judgement { breaches, is_blind: true, ..Judgement::default() };
     };
     let after = Arc::new(unfold(&replaced, folded));
-    let step = Step { before: &before, after: &after, shown: view, restarts, fails, vote };
+    let step = Step { before: &before, after: &after, shown: view, restarts, fails, is_mute, vote };
     let wins = elections::wins(ledger, &step);
     ledger.reigns.retain(|reign| !(wins && reign.may_be_undone && reign.term == after.term));
     let wins = wins && !shown.is_torn;

@@ -78,7 +78,8 @@ fn broken(steps: &str) -> Vec<String> {
             host: &raft_driver::HostOutput::default(),
             fails: how == "fails",
             restarts: how == "restarts",
-            is_torn: how == "torn",
+            is_torn: how.ends_with("torn"),
+            is_mute: how == "mutely-torn",
             sender: (how == "hears").then_some(2),
             is_in_order: true,
             vote,
@@ -151,6 +152,13 @@ fn a_leader_may_commit_by_a_change_that_it_then_loses() {
     let pair = format!("n1 L1 {two} c1; n2 F1 v1 {two}; n1 L1 {two} c2");
     let alone = "n1 L1 [-1 {1,2}1 -1] c2; n2 F1 v1 [-1 {1,2}1 -1]; n1 L1 [-1 {1,2}1 -1 {2}1] c3";
     assert_breaks(COMMITS, &format!("{pair}; {alone}; restarts n1 F1 v1 {two}"), &[]);
+}
+
+#[test]
+fn a_term_is_still_free_if_its_winner_stopped_before_it_stored_or_told_anything() {
+    let lost = "n1 C1 []; grants n3 F1 v1 []; mutely-torn n1 L1 [-1]; restarts n1 F0 []";
+    let again = "n2 C1 []; grants n1 F1 v2 []; n2 L1 [-1]; n2 L1 [-1 -1]";
+    assert_eq!(broken(&format!("{lost}; {again}")), [""; 0]);
 }
 
 #[test]
