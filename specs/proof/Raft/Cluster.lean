@@ -37,7 +37,7 @@ def Cluster.set (c : Cluster) (n : ServerId) (h : Host) : Cluster :=
   { c with hosts := fun m => if m = n then h else c.hosts m }
 
 inductive Event
-  | step (input : Input) (reaction : Reaction) | flush | sync | apply
+  | step (input : Input) (reaction : Reaction) | flush | sync | apply (count : Nat)
   | crash (left : Stored) (survived : Nat)
 
 /-- At time `now`, the event can happen at server `n`, and turns the cluster `c` into `c'`. -/
@@ -60,10 +60,10 @@ def Cluster.Happens (c c' : Cluster) (now : Nat) (n : ServerId) (event : Event) 
   | .sync =>
     let outbox := h.outbox.map fun m => { m with waits := m.waits - 1 }
     1 < h.disk.length ∧ c' = c.set n { h with disk := h.disk.tail, outbox }
-  -- The state machine applies the next entry that it was handed (6).
-  | .apply =>
-    h.lastApplied < h.state.machine.length
-    ∧ c' = c.set n { h with lastApplied := h.lastApplied + 1 }
+  -- The state machine applies the next entries that it was handed (6). A snapshot brings many.
+  | .apply count =>
+    h.lastApplied + count ≤ h.state.machine.length
+    ∧ c' = c.set n { h with lastApplied := h.lastApplied + count }
   -- A crash leaves one of the disk's states (4), and loses the outbox and the memory (5). The
   -- commit index is not stored: it restarts at the snapshot, which has only committed entries.
   -- The state machine may have storage of its own, so `survived` of its applied entries remain.

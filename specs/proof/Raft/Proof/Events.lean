@@ -13,7 +13,7 @@ def Host.next (h : Host) : Event → Host
   | .flush => { h with outbox := h.outbox.filter (·.waits ≠ 0) }
   | .sync =>
     { h with disk := h.disk.tail, outbox := h.outbox.map fun m => { m with waits := m.waits - 1 } }
-  | .apply => { h with lastApplied := h.lastApplied + 1 }
+  | .apply count => { h with lastApplied := h.lastApplied + count }
   | .crash left survived =>
     let machine :=
       if survived ≤ left.snapshot then left.log.take left.snapshot
@@ -37,7 +37,7 @@ def Cluster.Allows (c : Cluster) (kept : Obligation → Prop) (founders : Config
       | .other => True
   | .flush => True
   | .sync => 1 < (c.hosts n).disk.length
-  | .apply => (c.hosts n).lastApplied < (c.hosts n).state.machine.length
+  | .apply count => (c.hosts n).lastApplied + count ≤ (c.hosts n).state.machine.length
   | .crash left survived => left ∈ (c.hosts n).disk ∧ survived ≤ (c.hosts n).lastApplied
 
 /-- The two descriptions of an event are equivalent. -/

@@ -103,19 +103,29 @@ theorem Arrives.covers (h : Arrives r a read s) (serves : Acts r j a s') (le : r
       ((List.take_prefix ..).trans (h.acts.does.appends h.acts.leads))
     exact (List.prefix_take_iff.1 ((hx.trans base).trans (led.base_prefix h.own.symm))).2
 
-/-- A served read sees all that was chosen when it arrived. -/
-theorem served {input reaction} (event : r.event j = .step input reaction)
-    (mem : i ∈ reaction.serves) : i ≤ j ∧ ∀ x, Chosen r i x → x <+: r.applied j (r.server j) := by
-  have does := does_of_event event
-  obtain ⟨read, due, rfl, applied, quorum⟩ := (does.keeps .readWaitsForMajority).2 i mem
+/-- The same, for any read that a step may serve. -/
+theorem Does.covers (does : Does r j n s) (due : read ∈ s.dueReads)
+    (quorum : s.ByQuorum (s.confirms read.round)) :
+    read.id ≤ j ∧ ∀ x, Chosen r read.id x → x.length ≤ read.index := by
   obtain ⟨a, acts, -⟩ := does.acts <| .inl <| Classical.byContradiction fun h => by
     rw [Step.Was] at h
     rw [Step.dueReads, if_neg h] at due
     cases due
   obtain ⟨le, s, arrives⟩ := acts.due due
-  refine ⟨le, fun x chosen => ?_⟩
-  have short := Nat.le_trans (arrives.covers acts le quorum chosen) applied
-  have comparable := chosen.comparable (settled r j (r.server j)).machine
-  exact List.prefix_take_iff.2 ⟨comparable.prefix (Nat.le_trans short applied_le), short⟩
+  exact ⟨le, fun _ => arrives.covers acts le quorum⟩
+
+/-- A state machine has each chosen log that is not longer than what it has applied. -/
+theorem Chosen.applied (chosen : Chosen r i x) (short : x.length ≤ (host r j n).lastApplied) :
+    x <+: r.applied j n :=
+  have comparable := chosen.comparable (settled r j n).machine
+  List.prefix_take_iff.2 ⟨comparable.prefix (Nat.le_trans short applied_le), short⟩
+
+/-- A served read sees all that was chosen when it arrived. -/
+theorem served {input reaction} (event : r.event j = .step input reaction)
+    (mem : i ∈ reaction.serves) : i ≤ j ∧ ∀ x, Chosen r i x → x <+: r.applied j (r.server j) := by
+  have does := does_of_event event
+  obtain ⟨read, due, rfl, applied, quorum⟩ := (does.keeps .readWaitsForMajority).2 i mem
+  exact (does.covers due quorum).imp_right fun covers x chosen =>
+    chosen.applied (Nat.le_trans (covers x chosen) applied)
 
 end Raft.Proof

@@ -173,7 +173,7 @@ def commits (index : Nat) : Plan := self.does ({ · with commit := index })
 
 /-- Its state machine applies the next entry, which has this index. -/
 def applies (index : Nat) : Plan :=
-  { self.does fun s => { s with machine := s.log.take index } with next := [.apply] }
+  { self.does fun s => { s with machine := s.log.take index } with next := [.apply 1] }
 
 def takesSnapshot (index : Nat) : Plan := (self.does ({ · with snapshot := index })).durably
 

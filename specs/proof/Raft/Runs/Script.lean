@@ -36,7 +36,7 @@ def Possible (c : Cluster) (founders : Config) (broken : List Obligation) (now :
       | .other => true
   | .flush => true
   | .sync => 1 < (c.hosts n).disk.length
-  | .apply => (c.hosts n).lastApplied < (c.hosts n).state.machine.length
+  | .apply count => (c.hosts n).lastApplied + count ≤ (c.hosts n).state.machine.length
   | .crash left survived => left ∈ (c.hosts n).disk && survived ≤ (c.hosts n).lastApplied
 
 theorem allows_of_possible {c founders broken now n event} {kept : Obligation → Prop}
