@@ -13,13 +13,13 @@ namespace Core
 def numberLimit : Nat := 2 ^ 62
 def diskLimit : Nat := 2 ^ 63
 
--- Notations and not abbreviations, because `omega` does not look through those.
-scoped notation "Term" => Nat
-scoped notation "Index" => Nat
-scoped notation "NodeId" => Nat
-scoped notation "Mark" => Nat
-scoped notation "ReadId" => Nat
-scoped notation "ReadRound" => Nat
+-- These are macros and not abbreviations, because `omega` does not look through those.
+scoped macro "Term" : term => `(Nat)
+scoped macro "Index" : term => `(Nat)
+scoped macro "NodeId" : term => `(Nat)
+scoped macro "Mark" : term => `(Nat)
+scoped macro "ReadId" : term => `(Nat)
+scoped macro "ReadRound" : term => `(Nat)
 
 abbrev Bytes := List Nat
 
