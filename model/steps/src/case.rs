@@ -68,7 +68,9 @@ impl Case {
             Stimulus::Restart => (None, &[][..]),
         };
         let mut names = vec![node.config.id];
-        if let Some(Input::Receive { from, .. }) = input {
+        if let Some(Input::Receive { from, .. }) = input
+            && *from != node.config.id
+        {
             names.push(*from);
         }
         let others: Vec<_> =
@@ -97,7 +99,8 @@ impl Case {
         protocol: &dyn Protocol,
         look: &mut dyn FnMut(&ServerStep<'_>),
     ) -> Result<LoneServer, Fault> {
-        Judge::new(protocol, &self.server).take(&self.stimulus, look).map(LoneServer::of)
+        let (node, _) = Judge::new(protocol, &self.server).take(&self.stimulus, look)?;
+        Ok(LoneServer::of(node))
     }
 }
 

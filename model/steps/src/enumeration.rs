@@ -1,11 +1,12 @@
 //! Tries all cases of a size, or random ones, on several threads.
 //!
 //! The work is a list of numbered tasks. The failure of the lowest number is reported, so the result does not depend
-//! on the threads. A broken obligation says more than a state that is not well-formed, so only that ends the work.
+//! on the threads. A broken obligation says more than any other fault, so only that ends the work.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
+use fastrand::Rng;
 use raft_support::shard::Shard;
 use raft_view::protocol::Protocol;
 
@@ -13,12 +14,17 @@ use crate::case::Case;
 use crate::choices::{Choices, Odometer};
 use crate::inputs::stimulus;
 use crate::judge::{Fault, Judge};
-use crate::lone_server::LoneServer;
+use crate::lone_server::Stimulus;
+use crate::moved::difference;
+use crate::offsets::Offsets;
 use crate::size::Size;
 use crate::states::{Beginning, beginning, server};
 
 /// The inputs that a random state gets. A state is more work to make than a step.
 const INPUTS_OF_A_SAMPLE: u64 = 16;
+
+/// One step of so many is also taken with its numbers moved far up.
+const STEPS_FOR_A_MOVED_ONE: u32 = 16;
 
 /// The means to watch an enumeration, and to stop it.
 #[derive(Debug, Default)]
@@ -56,6 +62,8 @@ pub struct Outcome {
     pub failure: Option<Failure>,
     /// Whether it was stopped before its end.
     pub stopped: bool,
+    /// How many of the steps were also taken with their numbers moved far up.
+    pub moved: u64,
 }
 
 /// Judges every step of a size.
@@ -90,22 +98,27 @@ pub fn enumerate_shard(
     };
     share(threads, watch, &|| {
         let (number, first) = next()?;
-        let outcome = shard.has(number).then(|| all_states(size, &first, protocol, watch));
+        let task = Task::new(size, number);
+        let outcome = shard.has(number).then(|| all_states(task, &first, protocol, watch));
         Some((number, outcome.unwrap_or_default()))
     })
 }
 
-fn all_states(size: &Size, first: &Beginning, protocol: &dyn Protocol, watch: &Watch) -> Outcome {
-    let mut outcome = Outcome::default();
+fn all_states(
+    mut task: Task<'_>,
+    first: &Beginning,
+    protocol: &dyn Protocol,
+    watch: &Watch,
+) -> Outcome {
     Choices::each(|choices| {
-        if let Some(server) = server(choices, size, first) {
+        if let Some(server) = server(choices, task.size, first) {
             let judge = Judge::new(protocol, &server);
-            outcome.states += 1;
-            Choices::each(|choices| outcome.try_input(choices, size, &server, &judge));
+            task.outcome.states += 1;
+            Choices::each(|choices| task.try_input(choices, &judge));
         }
-        !outcome.is_final() && !watch.stop.load(Relaxed)
+        !task.outcome.is_final() && !watch.stop.load(Relaxed)
     });
-    outcome
+    task.outcome
 }
 
 /// Judges random steps from about `states` random states of a size. The same seed gives the same steps.
@@ -132,38 +145,62 @@ pub fn sample_shard(
     watch.all.store(tasks, Relaxed);
     share(threads, watch, &|| {
         let number = Some(next.fetch_add(1, Relaxed)).filter(|number| *number < tasks)?;
-        let mut random = fastrand::Rng::with_seed(seed.rotate_left(32) ^ number);
+        let mut random = Rng::with_seed(seed.rotate_left(32) ^ number);
+        let mut task = Task::new(size, !random.get_seed());
         let mut draw = || random.u64(..);
-        let (choices, mut outcome) = (&mut Choices::Drawn(&mut draw), Outcome::default());
-        while shard.has(number) && outcome.states < STATES_OF_A_TASK && !outcome.is_final() {
+        let choices = &mut Choices::Drawn(&mut draw);
+        while shard.has(number)
+            && task.outcome.states < STATES_OF_A_TASK
+            && !task.outcome.is_final()
+        {
             let first = beginning(choices, size);
             let Some(server) = first.and_then(|it| server(choices, size, &it)) else { continue };
             let judge = Judge::new(protocol, &server);
-            outcome.states += 1;
-            (0..INPUTS_OF_A_SAMPLE).all(|_| outcome.try_input(choices, size, &server, &judge));
+            task.outcome.states += 1;
+            (0..INPUTS_OF_A_SAMPLE).all(|_| task.try_input(choices, &judge));
         }
-        Some((number, outcome))
+        Some((number, task.outcome))
     })
 }
 
-impl Outcome {
-    /// Judges the step that the choices lead to, if they lead to one. Returns whether the work goes on.
-    fn try_input(
-        &mut self,
-        choices: &mut Choices<'_>,
-        size: &Size,
-        server: &LoneServer,
-        judge: &Judge<'_>,
-    ) -> bool {
-        let Some(stimulus) = stimulus(choices, size, server) else { return true };
-        self.steps += 1;
-        let Err(fault) = judge.take(&stimulus, &mut |_| {}) else { return true };
-        if self.failure.is_none() || matches!(fault, Fault::Broken(..)) {
-            self.failure = Some(Failure { case: Case::new(server.clone(), stimulus), fault });
-        }
-        !self.is_final()
+/// A task in progress.
+struct Task<'s> {
+    size: &'s Size,
+    /// Chooses the steps that are moved, and their offsets. Each task has its own, so the threads decide nothing.
+    random: Rng,
+    outcome: Outcome,
+}
+
+impl Task<'_> {
+    fn new(size: &Size, seed: u64) -> Task<'_> {
+        Task { size, random: Rng::with_seed(seed), outcome: Outcome::default() }
     }
 
+    /// Judges the step that the choices lead to, if they lead to one. Returns whether the work goes on.
+    fn try_input(&mut self, choices: &mut Choices<'_>, judge: &Judge<'_>) -> bool {
+        let Some(stimulus) = stimulus(choices, self.size, judge.server) else { return true };
+        let Err(fault) = self.take(&stimulus, judge) else { return true };
+        if self.outcome.failure.is_none() || matches!(fault, Fault::Broken(..)) {
+            let case = Case::new(judge.server.clone(), stimulus);
+            self.outcome.failure = Some(Failure { case, fault });
+        }
+        !self.outcome.is_final()
+    }
+
+    fn take(&mut self, stimulus: &Stimulus, judge: &Judge<'_>) -> Result<(), Fault> {
+        self.outcome.steps += 1;
+        let small = judge.take(stimulus, &mut |_| {})?;
+        if self.random.u32(..STEPS_FOR_A_MOVED_ONE) > 0 {
+            return Ok(());
+        }
+        self.outcome.moved += 1;
+        let offsets = Offsets::draw(self.size, &mut || self.random.u64(..));
+        let differs = difference(judge.protocol, &judge.server.node, stimulus, small, offsets);
+        differs.map_or(Ok(()), |_| Err(Fault::Moved(offsets)))
+    }
+}
+
+impl Outcome {
     fn is_final(&self) -> bool {
         matches!(self.failure, Some(Failure { fault: Fault::Broken(..), .. }))
     }
@@ -186,6 +223,7 @@ fn share(
             let (failed, total) = &mut *total.lock().unwrap_or_else(PoisonError::into_inner);
             total.states += outcome.states;
             total.steps += outcome.steps;
+            total.moved += outcome.moved;
             let rank = (!outcome.is_final(), number);
             if outcome.failure.is_some() && rank < *failed {
                 (*failed, total.failure) = (rank, outcome.failure);

@@ -11,9 +11,9 @@
 //! Nothing else is assumed of messages: any term, index, hint or round may come at any time.
 
 use raft_core::{
-    AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, Input, InstallOutcome,
+    AppendEntries, AppendEntriesReply, AppendOutcome, Entry, Index, Input, InstallOutcome,
     InstallSnapshot, InstallSnapshotReply, LogPosition, Mark, Message, PreVote, PreVoteReply,
-    ReadId, ReadRound, RequestVote, RequestVoteReply, Role, Term, TimeoutNow,
+    ReadRound, RequestVote, RequestVoteReply, Role, Term, TimeoutNow,
 };
 use raft_view::obligations::whole_log::{common, last, up_to};
 use raft_view::snapshot_data::encode;
@@ -21,7 +21,7 @@ use raft_view::snapshot_data::encode;
 use crate::choices::{Choices, Example};
 use crate::lone_server::{LoneServer, Stimulus};
 use crate::size::{Size, Varies};
-use crate::states::{command, entry, servers, snapshot};
+use crate::states::{command, context, entry, read_id, servers, snapshot};
 
 /// The part of an example's input that matches a pattern.
 macro_rules! part {
@@ -71,7 +71,12 @@ pub(crate) fn stimulus(c: &mut Choices<'_>, size: &Size, server: &LoneServer) ->
         AckInputs => ack(c, size, term)?,
         _ => refusal(c, size, term)?,
     };
-    Some(Stimulus::Input(Input::Receive { from: c.name(2), message }, offered))
+    let is_own = c.flag(
+        size.varies(Varies::OwnMessages),
+        |it| matches!(it.input, Some(Input::Receive { from, .. }) if *from == it.node.config.id),
+    );
+    let from = c.name(if is_own { 1 } else { 2 });
+    Some(Stimulus::Input(Input::Receive { from, message }, offered))
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -129,9 +134,9 @@ fn local(c: &mut Choices<'_>, size: &Size, server: &LoneServer) -> Option<Stimul
         Local::CheckQuorum => Input::CheckQuorum,
         Local::EndTransfer => Input::EndTransfer,
         Local::Propose => proposal(c, size, server)?,
-        Local::Read => Input::Read {
-            id: c.opaque(|| ReadId(size.reads + 1), part!(Input::Read { id } => *id)),
-        },
+        Local::Read => {
+            Input::Read { id: read_id(c, size, size.reads + 1, part!(Input::Read { id } => *id))? }
+        }
         Local::Transfer => {
             let to = c.server(1, size.servers, part!(Input::TransferLeadership { to } => *to))?;
             Input::TransferLeadership { to }
@@ -184,7 +189,8 @@ fn change(c: &mut Choices<'_>, size: &Size) -> Input {
         &|_| size.varies(Varies::Learners),
         &|it, id| matches!(it.input, Some(Input::ChangeMembers { learners, .. }) if learners.contains(&id)),
     );
-    Input::ChangeMembers { voters, learners, context: Bytes::empty() }
+    let context = context(c, size, part!(Input::ChangeMembers { context, .. } => context.clone()));
+    Input::ChangeMembers { voters, learners, context }
 }
 
 /// Chooses a position in some log, up to an index and a term.

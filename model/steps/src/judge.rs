@@ -17,6 +17,7 @@ use raft_view::snapshot_data::decode;
 use raft_view::{LogView, View};
 
 use crate::lone_server::{LoneServer, Stimulus, least_disk};
+use crate::offsets::Offsets;
 use crate::well_formed::{self, Formed, need};
 
 /// What is wrong with a step. Each text is a clause about "it", the server.
@@ -27,28 +28,34 @@ pub enum Fault {
     Broken(Obligation, &'static str),
     /// It does not lead to a well-formed state, so nothing is known about the steps after it.
     IllFormed(&'static str),
+    /// It is right as it is, and does something else when its numbers are moved up by these offsets.
+    /// [`Case::difference`](crate::Case::difference) says what.
+    Moved(Offsets),
 }
 
 impl Fault {
-    /// Returns the name of the obligation, or `well-formed`.
+    /// Returns the name of the obligation, `well-formed` or `same-when-moved`.
     pub fn name(self) -> &'static str {
         match self {
             Fault::Broken(obligation, _) => obligation.name(),
             Fault::IllFormed(_) => "well-formed",
+            Fault::Moved(_) => "same-when-moved",
         }
     }
 
     /// Returns what the server has done wrong.
     pub fn wrong(self) -> &'static str {
-        let (Fault::Broken(_, wrong) | Fault::IllFormed(wrong)) = self;
-        wrong
+        match self {
+            Fault::Broken(_, wrong) | Fault::IllFormed(wrong) => wrong,
+            Fault::Moved(_) => "it does something else with large numbers than with small ones",
+        }
     }
 }
 
 /// The judge of all steps from one state.
 pub(crate) struct Judge<'s> {
-    protocol: &'s dyn Protocol,
-    server: &'s LoneServer,
+    pub(crate) protocol: &'s dyn Protocol,
+    pub(crate) server: &'s LoneServer,
     founders: Membership,
     before: State<'s>,
     disk: Vec<Stored<'s>>,
@@ -82,12 +89,15 @@ struct Context<'s> {
     durable: Mark,
 }
 
-/// Takes a step. Returns the node after it, and its effects.
+/// The node after a step, and the effects of the step.
+pub(crate) type Taken = (Node, Vec<Effect>);
+
+/// Takes a step.
 pub(crate) fn run(
     protocol: &dyn Protocol,
     before: &Node,
     stimulus: &Stimulus,
-) -> Result<(Node, Vec<Effect>), &'static str> {
+) -> Result<Taken, &'static str> {
     let step = || match stimulus {
         Stimulus::Input(input, _) => {
             let (mut node, mut memory, mut effects) = (before.clone(), Memory::new(), Vec::new());
@@ -116,12 +126,12 @@ impl<'s> Judge<'s> {
         }
     }
 
-    /// Takes a step, shows it to `look`, and judges it. Returns the node after it.
+    /// Takes a step, shows it to `look`, and judges it.
     pub(crate) fn take(
         &self,
         stimulus: &Stimulus,
         look: &mut dyn FnMut(&ServerStep<'_>),
-    ) -> Result<Node, Fault> {
+    ) -> Result<Taken, Fault> {
         let LoneServer { node: earlier, log } = self.server;
         let (node, effects) = run(self.protocol, earlier, stimulus).map_err(Fault::IllFormed)?;
         let (context, crashed) = (self.context(stimulus), self.crashed(stimulus));
@@ -169,7 +179,7 @@ impl<'s> Judge<'s> {
             )
         };
         formed().map_err(Fault::IllFormed)?;
-        Ok(node)
+        Ok((node, effects))
     }
 
     fn context<'c>(&'c self, stimulus: &'c Stimulus) -> Context<'c> {

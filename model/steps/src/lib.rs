@@ -11,6 +11,7 @@
 //! | How large are they, and what varies? | `size`, `slices` |
 //! | How are they made? | `states` and `inputs`, from `choices`; `case` joins the two |
 //! | How is a step judged? | `judge` |
+//! | Does it do the same with large numbers? | `moved`, with `offsets` |
 //! | How are all of them tried? | `enumeration` |
 //! | What is shown of a wrong step? | `explanation` |
 
@@ -21,6 +22,8 @@ mod explanation;
 mod inputs;
 mod judge;
 mod lone_server;
+mod moved;
+mod offsets;
 mod size;
 mod slices;
 mod states;
@@ -30,5 +33,7 @@ pub use case::Case;
 pub use enumeration::{Failure, Outcome, Watch, enumerate, enumerate_shard, sample, sample_shard};
 pub use judge::Fault;
 pub use lone_server::{LoneServer, Stimulus};
+pub use moved::Difference;
+pub use offsets::Offsets;
 pub use size::{Size, Varies};
 pub use slices::{Scale, Slice, slices};

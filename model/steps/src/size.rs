@@ -47,6 +47,12 @@ pub enum Varies {
     RefusalInputs,
     /// Inputs: an operator asks for any members.
     ChangeInputs,
+    /// Configurations, and requests for them, may have a context.
+    Contexts,
+    /// A message may come from the server itself.
+    OwnMessages,
+    /// A read may have the id of one that waits.
+    RepeatedReads,
 }
 
 /// The bounds of an enumeration. Every number goes from its least value up to its bound.
@@ -83,6 +89,9 @@ impl Size {
 
     /// Returns a size in which everything varies, with up to `most` writes, changes and reads. It is far too large
     /// to be enumerated: cases are drawn from it.
+    ///
+    /// Only [contexts](Varies::Contexts) stay empty. The data of a snapshot does not hold them, so the server after
+    /// a step could not be made from its node.
     pub fn everything(servers: u64, entries: u64, terms: u64, most: u64) -> Size {
         let (writes, changes, reads, paces, limits) = (most, most, most, servers, entries);
         Size {
@@ -95,7 +104,7 @@ impl Size {
             paces,
             limits,
             first_term: 1,
-            varying: u32::MAX,
+            varying: !(1 << Varies::Contexts as u32),
         }
     }
 

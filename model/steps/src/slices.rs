@@ -62,9 +62,11 @@ impl Scale {
 /// Returns the slices at a scale. Those with the plainest states come first, so that a wrong step is shown in one
 /// of these.
 pub fn slices(scale: Scale) -> Vec<Slice> {
-    let all =
-        [elections_and_logs(), disk_and_reads(), members_and_stability()].into_iter().flatten();
-    all.map(|(name, about, size)| Slice { name, about, size: scale.apply(size) }).collect()
+    let all = [elections_and_logs(), disk_and_reads(), members_and_stability(), mixes()];
+    all.into_iter()
+        .flatten()
+        .map(|(name, about, size)| Slice { name, about, size: scale.apply(size) })
+        .collect()
 }
 
 type Row = (&'static str, &'static str, Size);
@@ -169,5 +171,37 @@ fn members_and_stability() -> Vec<Row> {
             Follower, Candidate, Leader, Votes, Commit, Snapshots, Matches, Stability, Transfers,
             LocalInputs, ElectionInputs, OfferInputs, AckInputs,
         ])),
+    ]
+}
+
+#[rustfmt::skip]
+fn mixes() -> Vec<Row> {
+    vec![
+        ("queued-changes", "a change waits for the disk", Size { writes: 1, changes: 1, ..Size::new(2, 2, 2, &[
+            Candidate, Leader, Commit, Matches, Joint, LocalInputs, AckInputs, ChangeInputs,
+        ]) }),
+        ("queued-members", "a follower writes a change", Size { writes: 1, changes: 1, ..Size::new(2, 2, 2, &[
+            Follower, Commit, Snapshots, LocalInputs, OfferInputs,
+        ]) }),
+        ("queued-reads", "reads and writes wait together", Size { writes: 1, reads: 1, ..Size::new(2, 2, 2, &[
+            Leader, Commit, Matches, Lag, LocalInputs, AckInputs,
+        ]) }),
+        ("stable-elections", "pre-vote, and two majorities", Size { changes: 1, ..Size::new(3, 1, 2, &[
+            Candidate, Joint, Stability, ElectionInputs,
+        ]) }),
+        ("stable-changes", "check quorum during a change", Size { changes: 1, ..Size::new(2, 1, 2, &[
+            Follower, Leader, Commit, Matches, Joint, Stability, Transfers,
+            LocalInputs, ElectionInputs, AckInputs, ChangeInputs,
+        ]) }),
+        ("contexts", "configurations carry a context", Size { changes: 1, ..Size::new(2, 2, 2, &[
+            Follower, Leader, Commit, Snapshots, Contexts, LocalInputs, OfferInputs, AckInputs, ChangeInputs,
+        ]) }),
+        ("own-messages", "a message from the server itself", Size::new(2, 1, 2, &[
+            Follower, Candidate, Leader, Commit, Snapshots, Stability, OwnMessages,
+            ElectionInputs, OfferInputs, AckInputs, RefusalInputs,
+        ])),
+        ("repeated-reads", "two reads have one id", Size { reads: 2, ..Size::new(2, 1, 1, &[
+            Leader, Commit, Lag, RepeatedReads, LocalInputs, AckInputs,
+        ]) }),
     ]
 }

@@ -105,7 +105,34 @@ fn membership(
     let may_learn = |id| size.varies(Varies::Learners) && !voters.contains(&id);
     let learners =
         servers(c, size, &may_learn, &|it, id| of(it).is_some_and(|m| m.learners.contains(&id)));
-    Some(Membership { voters, old_voters, learners, context: Bytes::empty() })
+    let context = context(c, size, |it| Some(of(it)?.context.clone()));
+    Some(Membership { voters, old_voters, learners, context })
+}
+
+/// Chooses the context of a configuration: none, or one that stands for any.
+pub(crate) fn context(
+    c: &mut Choices<'_>,
+    size: &Size,
+    of: impl Fn(&Example<'_>) -> Option<Bytes>,
+) -> Bytes {
+    let has_one = |it: &Example<'_>| of(it).is_some_and(|it| !it.as_slice().is_empty());
+    if c.flag(size.varies(Varies::Contexts), has_one) {
+        c.opaque(|| "addresses".into(), of)
+    } else {
+        Bytes::empty()
+    }
+}
+
+/// Chooses the id of the read with a number: a new one, or that of an earlier read.
+pub(crate) fn read_id(
+    c: &mut Choices<'_>,
+    size: &Size,
+    number: u64,
+    of: impl FnOnce(&Example<'_>) -> Option<ReadId>,
+) -> Option<ReadId> {
+    let lowest = if size.varies(Varies::RepeatedReads) { 1 } else { number };
+    let usual = c.number(lowest, number, |_| Some(number))?;
+    Some(c.opaque(|| ReadId(usual), of))
 }
 
 /// Chooses any set of the servers that are allowed.
@@ -290,7 +317,7 @@ fn leadership(c: &mut Choices<'_>, size: &Size, node: &Node) -> Option<Leadershi
         let place = reads.len();
         let read = |it: &Example<'_>| leads(it)?.reads.get(place).copied();
         reads.push_back(PendingRead {
-            id: c.opaque(|| ReadId(number), |it| Some(read(it)?.id)),
+            id: read_id(c, size, number, |it| Some(read(it)?.id))?,
             read_index: Index(c.number(0, node.commit_index.0, |it| Some(read(it)?.read_index.0))?),
             round: ReadRound(c.number(1, read_round.0, |it| Some(read(it)?.round.0))?),
         });
