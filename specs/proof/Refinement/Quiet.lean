@@ -99,7 +99,7 @@ theorem quiet_requestApply : Quiet c s s.requestApply := by
   rw [if_neg ‹_›] at sound
   exact { h.quiet_rfl with
     sound
-    effects := fun effect mem => (List.mem_append.1 mem).imp_right fun | .head _ => rfl }
+    effects := fun effect mem => (List.mem_append.1 mem).imp_right fun mem => by rw [List.mem_singleton.1 mem]; rfl }
 
 end Sound
 
