@@ -27,7 +27,8 @@ def Node.FitsRole (node : Node) : Prop :=
   | .follower .. | .preCandidate _ => True
   | .candidate _ => node.votedFor = some node.id
   | .leader leadership => node.votedFor = some node.id ∧ node.membership.voters ≠ []
-    ∧ (node.id :: leadership.followers.map (·.1)).Nodup ∧ ∀ it ∈ leadership.followers, it.2.matchIndex ≤ node.log.lastIndex
+    ∧ (node.id :: leadership.followers.map (·.1)).Nodup
+    ∧ (∀ it ∈ leadership.followers, it.2.matchIndex ≤ node.log.lastIndex) ∧ ∀ read ∈ leadership.reads, 0 < read.round
 
 /-- The disk `d`, as it is after the write `mark`, has all of the node that waits for no later write. -/
 structure Node.Believes (node : Node) (data : Data) (mark : Mark) (d : Stored) : Prop where
