@@ -16,7 +16,8 @@ theorem Ids.forall_mem_insert {P : NodeId → Prop} {id : NodeId} {ids : Ids} (n
     ∀ it ∈ ids.insert id, P it := by
   fun_induction Ids.insert <;> simp_all
 
-theorem Ids.ascending_insert {id : NodeId} {ids : Ids} (h : ids.Pairwise (· < ·)) : (ids.insert id).Pairwise (· < ·) := by
+theorem Ids.ascending_insert {id : NodeId} {ids : Ids} (h : ids.Pairwise (· < ·)) :
+    (ids.insert id).Pairwise (· < ·) := by
   fun_induction Ids.insert with
   | case1 => exact List.pairwise_singleton ..
   | case2 first rest lt =>
@@ -40,6 +41,7 @@ theorem Context.Acked.zero {follower : NodeId} : c.Acked follower 0 0 := ⟨Nat.
 
 namespace Step
 
+/-- `append` is `put` at the end of the log. -/
 theorem append_eq_put (entries : List Entry) : s.append entries =
     let put := s.put s.node.log.lastIndex entries s.node.membership
     if entries.any (·.membership.isSome) then put.adoptMembership else put := by
@@ -75,7 +77,7 @@ theorem adoptMembership
   refine { justified with distinct := h.sound.peers_distinct _, acked := List.forall_mem_map.2 fun id _ => ?_ }
   cases found : leadership.followers.lookup id
   · exact .zero
-  · exact justified.acked _ (List.mem_of_lookup found)
+  · exact justified.acked _ (mem_of_lookup found)
 
 variable (h : Leads c s) (once : s.node.log = c.before.log)
 include h once
@@ -84,7 +86,7 @@ include h once
 theorem config_eq : c.idle.config = s.node.membership.abs := by
   rw [← h.sound.latestConfig h.valid h.voters, once]; rfl
 
-/-- What a quorum has agreed to so far, it has agreed to in the configuration before the step. That stays true. -/
+/-- Every quorum that the step has counted so far is one of the configuration before it. So it still counts. -/
 theorem put {membership : Membership} (terms : ∀ entry ∈ entries, entry.term = s.node.currentTerm)
     (latest : membership.abs = latestConfig ⟨s.node.config.voters, []⟩ (c.log ++ entries.map Entry.abs))
     (voters : membership.voters ≠ [])
@@ -113,9 +115,10 @@ theorem append (plain : ∀ entry ∈ entries, entry.term = s.node.currentTerm �
   rw [h.sound.formed.membership, once]
   exact Raft.Proof.latestConfig_congr (by rw [Raft.Proof.configs_append, none, List.append_nil]; rfl)
 
-/-- It appends a configuration. -/
+/-- It appends a configuration. `adoptMembership` finds that one at the end of the log. -/
 theorem append_membership {next : Membership} (voters : next.voters ≠ [])
-    (may : c.MayChangeTo s.node.commitIndex next.abs) : Leads c (s.append [⟨s.node.currentTerm, .membership next⟩]) := by
+    (may : c.MayChangeTo s.node.commitIndex next.abs) :
+    Leads c (s.append [⟨s.node.currentTerm, .membership next⟩]) := by
   have put := h.put once (entries := [⟨s.node.currentTerm, .membership next⟩]) (membership := next)
     (List.forall_mem_singleton.2 rfl) (by rw [List.map_singleton, Raft.Proof.latestConfig_concat]; rfl) voters
     (List.forall_mem_singleton.2 ⟨rfl, may⟩)

@@ -7,8 +7,6 @@ more is durable. So a leader cannot commit what it has appended in the same step
 
 namespace Core
 
-open Raft (lastTerm)
-
 variable {c : Context} {s : Step} {leadership : Leadership} {index : Index} {agrees : NodeId → Bool}
 
 /-! ## Counting -/
@@ -49,7 +47,7 @@ theorem Step.indexOnMajority_quorum (role : s.node.role = .leader leadership)
     (others : ∀ it ∈ leadership.followers, index ≤ it.2.matchIndex → agrees it.1) :
     s.node.membership.abs.Quorum agrees := by
   let servers := leadership.followers.map (fun it => (it.1, it.2.matchIndex)) ++ [(s.node.id, s.node.durableIndex)]
-  have majority (voters : Ids) := majority_of_le_reachedBy (servers := servers) (voters := voters) (agrees := agrees) pos
+  have majority (voters : Ids) := majority_of_le_reachedBy (servers := servers) (voters := voters) pos
     (by rw [List.map_append, List.map_map]; exact (List.perm_append_singleton ..).nodup_iff.2 distinct)
     (List.forall_mem_append.2 ⟨List.forall_mem_map.2 others, List.forall_mem_singleton.2 own⟩)
   have indexes (voters : Ids) : (leadership.followers.filter (·.1 ∈ voters)).map (·.2.matchIndex)
@@ -110,11 +108,12 @@ theorem indexOnMajority (leader : s.node.isLeader) (pos : 0 < s.indexOnMajority)
 theorem led (own : c.idle.OwnEntry index) : c.before.isLeader :=
   h.elected.resolve_right fun ⟨candidate, _⟩ => Nat.ne_of_lt (h.valid.candidate candidate _ (List.take_prefix ..)) own.2
 
+/-- What the step has sent and appended so far is allowed with a higher commit index too. -/
 theorem raiseCommit (gt : s.node.commitIndex < index) (own : c.idle.OwnEntry index)
     (quorum : s.node.membership.abs.Quorum (c.idle.holds index)) : Leads c (s.raiseCommit index) := by
   have le := Nat.le_of_lt gt
   have raised : Leads c { s with node.commitIndex := index } := { h with
-    sound := h.sound.setCommit le (Nat.le_trans own.1 (h.sound.length ▸ h.isPrefix.length_le))
+    sound := h.sound.setCommit le (Nat.le_trans own.1 h.length_le)
     log := h.log.imp fun _ ⟨log, terms, change⟩ => ⟨log, terms, fun next mem =>
       (change next mem).imp_right (.imp_right (.imp fun _ => .imp_left (Nat.le_trans · le)))⟩
     commit := .inr ⟨h.commit.elim (· ▸ gt) (Nat.lt_trans ·.1 gt), own, h.quorate quorum⟩

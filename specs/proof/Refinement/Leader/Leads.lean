@@ -32,7 +32,8 @@ structure Justifies (leadership : Leadership) : Prop where
   distinct : (c.before.id :: leadership.followers.map (·.1)).Nodup
   acked : ∀ it ∈ leadership.followers, c.Acked it.1 it.2.matchIndex it.2.ackedRound
   round : c.before.role.leadership.readRound ≤ leadership.readRound
-  due : ∀ read ∈ leadership.reads, ⟨read.id, read.readIndex, read.round⟩ ∈ c.idle.dueReads
+  /-- A positive round needs an acknowledgement even of a follower that the step has added. -/
+  due : ∀ read ∈ leadership.reads, 0 < read.round ∧ ⟨read.id, read.readIndex, read.round⟩ ∈ c.idle.dueReads
 
 /-- A leader with this commit index may append the configuration `next`. -/
 def MayChangeTo (commit : Index) (next : Raft.Config) : Prop :=
@@ -60,8 +61,10 @@ structure Leads (c : Context) (s : Step) : Prop where
   role : s.node.role.abs = .leader ∨ c.before.isLeader ∧ s.node.role.abs = .follower
   justified : ∀ {leadership}, s.node.role = .leader leadership → c.Justifies leadership
   voters : s.node.membership.voters ≠ []
+  /-- It has only appended: entries of its term, with at most one configuration. -/
   log : ∃ new, s.node.log.abs c.data = c.log ++ new ∧ (∀ entry ∈ new, entry.term = c.before.currentTerm)
     ∧ ∀ next ∈ configs new, configs new = [next] ∧ c.MayChangeTo s.node.commitIndex next
+  /-- Its commit index has risen only to an entry of its term that a quorum holds. -/
   commit : s.node.commitIndex = c.before.commitIndex ∨ c.before.commitIndex < s.node.commitIndex
     ∧ c.idle.OwnEntry s.node.commitIndex ∧ c.Quorate (s.node.log.abs c.data) (c.idle.holds s.node.commitIndex)
   effects : ∀ effect ∈ s.effects, c.Emits (s.node.log.abs c.data) s.node.commitIndex s.node.role effect
@@ -73,7 +76,7 @@ theorem Node.abs_of_isLeader {node : Node} (leader : node.isLeader) : node.role.
   unfold isLeader at leader
   split at leader <;> simp_all [Role.abs]
 
-/-- An effect stays allowed while the leader goes on. -/
+/-- An effect stays allowed when the leader appends for the first time, commits, begins a round or steps down. -/
 theorem Context.Emits.mono {log log' : Raft.Log} {commit commit' : Index} {role role' : Role} {effect : Effect}
     (h : c.Emits log commit role effect) (grows : log' = log ∨ log = c.log ∧ log <+: log') (rises : commit ≤ commit')
     (round : role'.abs = .leader → role.abs = .leader ∧ role.leadership.readRound ≤ role'.leadership.readRound) :
@@ -97,12 +100,12 @@ theorem start (valid : c.Valid) (leader : c.before.isLeader) : Leads c { node :=
   have abs := Node.abs_of_isLeader leader
   have fits := valid.role
   rw [Node.FitsRole, Role.eq_leader abs] at fits
-  obtain ⟨-, voters, distinct, within⟩ := fits
+  obtain ⟨-, voters, distinct, within, pos⟩ := fits
   refine ⟨valid, valid.sound, rfl, rfl, .inl leader, .inl abs, fun {leadership} role => ?_, voters,
     ⟨[], (List.append_nil _).symm, nofun, nofun⟩, .inl rfl, nofun⟩
   obtain rfl : c.before.role.leadership = leadership := congrArg Role.leadership role
   have was : c.idle.before.role = .leader ∧ c.idle.after.term = c.idle.before.term := ⟨abs, rfl⟩
-  refine ⟨distinct, fun it mem => ?_, Nat.le_refl _, fun read mem => ?_⟩
+  refine ⟨distinct, fun it mem => ?_, Nat.le_refl _, fun read mem => ⟨pos read mem, ?_⟩⟩
   · have ack : ⟨it.1, it.2.matchIndex, it.2.ackedRound⟩ ∈ c.idle.acks := by
       rw [Raft.Step.acks, if_pos was]
       exact List.mem_append_left _ (List.mem_map.2 ⟨it, mem, rfl⟩)
@@ -168,6 +171,8 @@ theorem becomeFollower (leader : c.before.isLeader) : Leads c (s.becomeFollower 
 
 theorem isPrefix : c.log <+: s.node.log.abs c.data := h.log.elim fun new log => ⟨new, log.1.symm⟩
 
+theorem length_le : c.log.length ≤ s.node.log.lastIndex := h.sound.length ▸ h.isPrefix.length_le
+
 /-- A leader does not commit what it appends in the same step. -/
 theorem commit_le : s.node.commitIndex ≤ c.log.length :=
   h.commit.elim (· ▸ Nat.le_trans h.valid.sound.formed.commit (Nat.le_of_eq h.valid.sound.length.symm)) (·.2.1.1)
@@ -191,8 +196,8 @@ theorem fitsRole : s.node.FitsRole := by
   rw [h.vote, h.sound.id]
   split <;> try trivial
   have justified := h.justified ‹_›
-  exact ⟨voted, h.voters, justified.distinct, fun it mem =>
-    Nat.le_trans (justified.acked it mem).within (h.sound.length ▸ h.isPrefix.length_le)⟩
+  exact ⟨voted, h.voters, justified.distinct,
+    fun it mem => Nat.le_trans (justified.acked it mem).within h.length_le, (justified.due · · |>.1)⟩
 
 theorem keeps (o : Raft.Obligation) : (c.step s).Keeps o := by
   have notCandidate : s.node.role.abs ≠ .candidate := by rcases h.role with role | ⟨-, role⟩ <;> simp [role]
@@ -221,7 +226,7 @@ theorem keeps (o : Raft.Obligation) : (c.step s).Keeps o := by
   case changeAfterCommit => exact fun _ next mem => (change next mem).imp_right .inr
   case readNotesCommit =>
     exact fun leader => ⟨fun _ => (justified leader).round, List.forall_mem_map.2 fun read mem =>
-      ⟨_, (justified leader).due read mem, rfl, Nat.le_refl _, Nat.le_refl _⟩⟩
+      ⟨_, ((justified leader).due read mem).2, rfl, Nat.le_refl _, Nat.le_refl _⟩⟩
   case readWaitsForMajority =>
     exact ⟨fun leader => List.forall_mem_map.2 fun it mem => ((justified leader).acked it mem).round, nofun⟩
 

@@ -44,6 +44,7 @@ theorem log_eq (h : Leads c s) (only : c.AppendsOnlyConfigs s.node.log)
   only.resolve_right fun some => some <| List.sublist_nil.1 <|
     h.sound.configs_uncommitted settled ▸ (List.drop_sublist_drop_left _ h.commit_le).filterMap _
 
+/-- The index that the obligation asks for is the commit index. -/
 theorem mayChangeTo (h : Leads c s) (once : s.node.log = c.before.log) (may : s.MayAppend next) :
     c.MayChangeTo s.node.commitIndex next.abs := by
   have before : s.node.log.abs c.data = c.log := congrArg (·.abs c.data) once
@@ -55,6 +56,8 @@ theorem mayChangeTo (h : Leads c s) (once : s.node.log = c.before.log) (may : s.
   rcases may.shares with same | same
   · exact same ▸ latter.1
   · exact same ▸ latter.2.resolve_left fun none => h.voters (same.symm.trans none)
+
+/-! The three functions call each other, and so do their lemmas. They hold for any fuel. -/
 
 mutual
 
@@ -70,8 +73,8 @@ theorem advanceCommit_fuel {s : Step} (h : Leads c s) (only : c.before.isLeader 
     exact continueChange (h.raiseCommit gt own quorum) (h.led own) (Step.raiseCommit_log.symm ▸ only (h.led own)) fuel
 termination_by structural fuel => fuel
 
-theorem continueChange {s : Step} (h : Leads c s) (leader : c.before.isLeader) (only : c.AppendsOnlyConfigs s.node.log) :
-    ∀ fuel, Leads c (s.continueChange fuel)
+theorem continueChange {s : Step} (h : Leads c s) (leader : c.before.isLeader)
+    (only : c.AppendsOnlyConfigs s.node.log) : ∀ fuel, Leads c (s.continueChange fuel)
   | 0 => h
   | fuel + 1 => by
     have append := fun may => appendMembership (next := { s.node.membership with oldVoters := [] }) h only may fuel

@@ -7,11 +7,9 @@ they only choose the part of the log. -/
 
 namespace Core
 
-open Raft (lastTerm)
-
 variable {c : Context} {s : Step} {leadership : Leadership} {follower : NodeId} {progress : Progress}
 
-theorem List.mem_of_lookup {α β : Type} [BEq α] [LawfulBEq α] {pairs : List (α × β)} {key : α} {value : β}
+theorem mem_of_lookup {α β : Type} [BEq α] [LawfulBEq α] {pairs : List (α × β)} {key : α} {value : β}
     (h : pairs.lookup key = some value) : (key, value) ∈ pairs := by
   obtain ⟨_, _, rfl, -⟩ := List.lookup_eq_some_iff.1 h
   exact List.mem_append_right _ (.head _)
@@ -31,7 +29,8 @@ theorem broadcast_log {toEach : Step → NodeId → Step} (each : ∀ {s} to, (t
     (s.broadcast toEach).node.log = s.node.log :=
   broadcast_induction (P := (·.node.log = s.node.log)) rfl fun _ to same => (each to).trans same
 
-theorem updateLeadership_log (change : Leadership → Leadership) : (s.updateLeadership change).node.log = s.node.log := by
+theorem updateLeadership_log (change : Leadership → Leadership) :
+    (s.updateLeadership change).node.log = s.node.log := by
   unfold updateLeadership; split <;> rfl
 
 theorem setProgress_log : (s.setProgress follower progress).node.log = s.node.log := updateLeadership_log _
@@ -44,8 +43,8 @@ theorem sendBatch_log (to : NodeId) : (s.sendBatch to).node.log = s.node.log := 
 /-- The loop does two things: it sends entries, and it moves the follower's `nextIndex`. -/
 theorem sendAhead_induction {P : Step → Prop} {to : NodeId} (first : P s)
     (send : ∀ s max, P s → P (s.sendEntries to max).1)
-    (move : ∀ s progress nextIndex, P s → s.progress to = some progress → P (s.setProgress to { progress with nextIndex })) :
-    P (s.sendAhead to) := by
+    (move : ∀ s progress nextIndex, P s → s.progress to = some progress →
+      P (s.setProgress to { progress with nextIndex })) : P (s.sendAhead to) := by
   unfold sendAhead
   generalize s.node.log.entries.length + 1 = fuel
   induction fuel generalizing s with
@@ -75,7 +74,7 @@ theorem acked (found : s.progress follower = some progress) :
     c.Acked follower progress.matchIndex progress.ackedRound := by
   unfold Step.progress at found
   split at found
-  · exact (h.justified ‹_›).acked _ (List.mem_of_lookup found)
+  · exact (h.justified ‹_›).acked _ (mem_of_lookup found)
   · cases found
 
 theorem setProgress (acked : c.Acked follower progress.matchIndex progress.ackedRound) :
@@ -97,7 +96,8 @@ theorem broadcast {toEach : Step → NodeId → Step} (each : ∀ {s}, Leads c s
 theorem sendAppendEntries {prevLog : LogPosition} {entries : List Entry} (to : NodeId)
     (role : s.node.role = .leader leadership) (present : s.node.log.termAt prevLog.index = .present prevLog.term)
     (follow : entries.map Entry.abs <+: (s.node.log.abs c.data).drop prevLog.index) :
-    Leads c (s.send to (.appendEntries ⟨s.node.currentTerm, prevLog, entries, s.node.commitIndex, leadership.readRound⟩)) := by
+    Leads c (s.send to <|
+      .appendEntries ⟨s.node.currentTerm, prevLog, entries, s.node.commitIndex, leadership.readRound⟩) := by
   obtain ⟨-, within, term⟩ := (Log.termAt_present h.sound.formed.snapshot).1 present
   refine h.effect (.offer h.term ⟨_, List.length_take_of_le (h.sound.length ▸ within), term, rfl⟩ ?_ (Nat.le_refl _)
     fun _ => role ▸ Nat.le_refl _)
