@@ -6,5 +6,6 @@ mod node_stepper;
 mod panics;
 mod replica;
 mod snapshot_store;
+mod startup;
 mod support;
 mod threads;

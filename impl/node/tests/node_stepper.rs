@@ -2,8 +2,8 @@
 
 use raft_core::{
     AppendEntries, AppendEntriesReply, AppendOutcome, Bytes, Entry, Index, Input, InstallSnapshot,
-    LeaderStability, LogPosition, Mark, Message, NodeId, Payload, ReadRound, RequestVote,
-    RequestVoteReply, Snapshot, Term,
+    LeaderStability, LogPosition, LogWrite, Mark, Message, NodeId, Payload, ReadRound, RequestVote,
+    RequestVoteReply, Snapshot, Term, Write,
 };
 use raft_node::node_stepper::{Answer, NodeStepper, ProposalId, Task};
 
@@ -149,6 +149,22 @@ fn writes_that_wait_become_one_transaction() {
     }
     assert_eq!(sync(&mut stepper), 5);
     assert_eq!(stepper.take_writes(), None);
+}
+
+#[test]
+fn writes_and_tasks_keep_the_order_of_their_steps() {
+    let mut stepper = leader();
+    propose(&mut stepper, 1, "x");
+    propose(&mut stepper, 2, "y");
+    let batches = [(Index(2), vec![entry(1, "x")]), (Index(3), vec![entry(1, "y")])];
+    let (mark, writes) = stepper.take_writes().unwrap();
+    let appends = batches.clone().map(|(first, entries)| LogWrite::Append { first, entries });
+    assert_eq!(writes, appends.map(|log| Write { vote: None, log: Some(log) }));
+    stepper.input(Input::Durable { mark }, None);
+    acknowledge(&mut stepper, 2);
+    acknowledge(&mut stepper, 3);
+    let tasks: Vec<_> = std::iter::from_fn(|| stepper.take_task()).collect();
+    assert_eq!(tasks, batches.map(|(first, entries)| Task::Apply { first, entries }));
 }
 
 #[test]

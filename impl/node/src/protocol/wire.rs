@@ -299,6 +299,20 @@ mod tests {
         header.decode_body(body)
     }
 
+    #[test]
+    fn a_part_of_a_request_differs_only_in_its_entries_and_the_position_before_them() {
+        let mut whole = append(&[1, 1, 1]);
+        whole.entries[2].term = Term(3);
+        let part = |skip, count, term| {
+            let prev_log = LogPosition { term: Term(term), index: Index(7).plus(skip) };
+            let entries = whole.entries[skip..skip + count].to_vec();
+            Message::AppendEntries(AppendEntries { prev_log, entries, ..whole.clone() })
+        };
+        let message = Message::AppendEntries(whole.clone());
+        assert_eq!(heartbeat_after(&message, 0), Some(part(3, 0, 3)));
+        assert_eq!(split(message, 1), [part(0, 1, 1), part(1, 1, 2), part(2, 1, 2)]);
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(raft_testing::size(8, 256)))]
 

@@ -1,6 +1,6 @@
 //! Real nodes in the program of a user, whose state machine may fail or be slow.
 
-mod bank;
+pub(crate) mod bank;
 mod cluster;
 mod ends;
 mod failures;

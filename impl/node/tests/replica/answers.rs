@@ -63,6 +63,22 @@ fn a_leader_that_nobody_answers_answers_its_clients_when_their_time_is_over() {
 }
 
 #[test]
+fn a_read_waits_for_a_round_that_began_after_it_arrived() {
+    let mut server = Server::leads();
+    let reads = [(); 2].map(|()| {
+        let read = server.replica.read(SECOND);
+        server.advance(SECOND);
+        read
+    });
+    for (round, read) in (1..).zip(reads) {
+        assert!(server.answers.is_empty(), "a read is answered before round {round}");
+        server.acknowledge(SECOND, 1, round);
+        let answer = server.answers.pop();
+        assert!(matches!(answer, Some(ReplicaEffect::AnswerRead(id, Ok(Index(1)))) if id == read));
+    }
+}
+
+#[test]
 fn reads_that_wait_are_answered_when_the_leader_is_deposed() {
     let mut server = Server::leads();
     let reads: Vec<_> = (0..8)
