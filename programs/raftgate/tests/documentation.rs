@@ -120,6 +120,27 @@ fn the_page_about_results_has_every_property_with_its_sentence() {
 }
 
 #[test]
+fn every_assumption_about_the_host_names_tests_that_exist() {
+    let path = Path::new("specs/host.md");
+    let page = std::fs::read_to_string(repository(path)).unwrap();
+    for section in page.split("\n## ").skip(1) {
+        let links = section.split("[`").filter_map(|rest| rest.split_once(')'));
+        let tests: Vec<_> = links.filter_map(|(link, _)| link.split_once("`](")).collect();
+        assert!(!tests.is_empty(), "this section names no test:\n{section}");
+        for (name, link) in tests {
+            let (file, _) = target(path, link).unwrap();
+            let source = std::fs::read_to_string(repository(file)).unwrap();
+            let code: Vec<&str> = source.lines().collect();
+            let is_test = |pair: &[&str]| {
+                (pair[0].contains("#[test]") || pair[0].contains("#[tokio::test"))
+                    && pair[1].contains(&format!("fn {name}("))
+            };
+            assert!(code.windows(2).any(is_test), "{link} has no test {name}, or ignores it");
+        }
+    }
+}
+
+#[test]
 fn the_readme_is_one_page() {
     let readme = std::fs::read_to_string(repository("README.md")).unwrap();
     let lines = readme.lines().count();
