@@ -186,7 +186,7 @@ fn mixes() -> Vec<Row> {
         ("queued-reads", "reads and writes wait together", Size { writes: 1, reads: 1, ..Size::new(2, 2, 2, &[
             Leader, Commit, Matches, Lag, LocalInputs, AckInputs,
         ]) }),
-        ("stable-elections", "pre-vote, and two majorities", Size { changes: 1, ..Size::new(3, 1, 2, &[
+        ("stable-votes", "pre-vote, and two majorities", Size { changes: 1, ..Size::new(3, 1, 2, &[
             Candidate, Joint, Stability, ElectionInputs,
         ]) }),
         ("stable-changes", "check quorum during a change", Size { changes: 1, ..Size::new(2, 1, 2, &[

@@ -30,6 +30,7 @@ mod measurement;
 mod memory;
 mod merge;
 mod mpi_job;
+mod moved_step;
 mod mutants;
 mod mutants_by_steps;
 mod prove;

@@ -11,7 +11,9 @@ use raft_cli::interrupt::Interrupt;
 use raft_cli::options::similar;
 use raft_cli::progress::{INTERVAL, Progress, Share};
 use raft_cli::quantity::count;
-use raft_steps::{Outcome, Scale, Size, Watch, enumerate_shard, sample_shard, slices};
+use raft_steps::{
+    Fault, Offsets, Outcome, Scale, Size, Watch, enumerate_shard, sample_shard, slices,
+};
 use raft_support::columns::table;
 use raft_support::shard::Shard;
 use raft_support::text_width::wrap;
@@ -150,9 +152,18 @@ impl Steps {
         table(&columns, self.rows.iter().map(cells), 3..)
     }
 
-    /// Says what was enumerated, and up to which size.
+    fn sum(&self, of: fn(&Outcome) -> u64) -> u64 {
+        self.slices().map(|row| of(&row.outcome)).sum()
+    }
+
+    /// Says what was enumerated, up to which size, and how much of it was moved.
     pub(crate) fn enumerated(&self) -> String {
-        self.claim(&format!("{} steps", count(self.slices().map(|row| row.outcome.steps).sum())))
+        format!(
+            "{}. A sample of {} of them gives the moved result with indexes, terms and rounds moved \
+             up, as far as 2^62",
+            self.claim(&format!("{} steps", count(self.sum(|it| it.steps)))),
+            count(self.sum(|it| it.moved)),
+        )
     }
 
     fn claim(&self, steps: &str) -> String {
@@ -171,6 +182,11 @@ impl Steps {
     /// Returns the verdict, as the last words of the output.
     pub(crate) fn sentence(&self) -> String {
         match (self.failure(), self.verdict()) {
+            (Some(raft_steps::Failure { fault: Fault::Moved(_), .. }), _) => {
+                "VIOLATED: a step does something else with large numbers, so the slices say nothing of \
+                 a server that has run for long."
+                    .to_owned()
+            }
             (Some(failure), _) => format!(
                 "VIOLATED: a step breaks {}, so the theorem does not cover this code.",
                 failure.fault.name()
@@ -215,7 +231,9 @@ impl Steps {
                 mutant.as_deref().unwrap_or("none")
             ),
             claim: format!("HOLDS: {}.", self.claim("steps")),
-            counts: [("steps".to_owned(), self.slices().map(|row| row.outcome.steps).sum())].into(),
+            counts: [("steps", self.sum(|it| it.steps)), ("moved", self.sum(|it| it.moved))]
+                .map(|(unit, amount)| (unit.to_owned(), amount))
+                .into(),
             seconds: self.rows.iter().map(|row| row.seconds).sum(),
             cases: self.rows.iter().map(case).collect(),
         })
@@ -227,7 +245,7 @@ impl Steps {
             json!({
                 "name": row.name, "verdict": row.verdict(self.shard), "seconds": row.seconds,
                 "servers": servers, "entries": entries, "terms": terms,
-                "states": outcome.states, "steps": outcome.steps,
+                "states": outcome.states, "steps": outcome.steps, "moved": outcome.moved,
             })
         });
         let failure = self.failure().map(|it| {
@@ -236,7 +254,13 @@ impl Steps {
                 _ => json!("restart"),
             };
             let (broken, how, node) = (it.fault.name(), it.fault.wrong(), &it.case.server.node);
-            json!({ "broken": broken, "how": how, "node": node, "input": input })
+            let offsets = match it.fault {
+                Fault::Moved(Offsets { index, term, round, mark, .. }) => {
+                    json!({ "index": index, "term": term, "round": round, "mark": mark })
+                }
+                _ => json!(null),
+            };
+            json!({ "broken": broken, "how": how, "node": node, "input": input, "offsets": offsets })
         });
         // A shard alone cannot say that something holds.
         let verdict =

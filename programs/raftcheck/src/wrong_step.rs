@@ -1,4 +1,4 @@
-//! Explains a step that breaks an obligation, and looks for a run of a cluster in which that does damage.
+//! Explains a wrong step, and looks for a run of a cluster in which that does damage.
 
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -21,6 +21,7 @@ use raft_trace::ClusterTrace;
 
 use crate::counterexample::{self, Traces};
 use crate::failure::Failure;
+use crate::moved_step;
 
 /// The time for one configuration, and for all of them.
 const TIME_FOR_ONE: Duration = Duration::from_secs(8);
@@ -36,6 +37,12 @@ pub(crate) fn explain(
             format!("A step breaks the obligation {}", obligation.name()),
             format!("{} ({})", obligation.sentence(), obligation.source()),
         ),
+        Fault::Moved(_) => (
+            "A step does not give the moved result".to_owned(),
+            "The step below is right. With its numbers moved up it has to do the same. Look for a cast, \
+             a narrow type or a threshold."
+                .to_owned(),
+        ),
         _ => (
             "A step leads to a state that is not well-formed".to_owned(),
             "Nothing is known of the steps from such a state. If the state is harmless, allow it in \
@@ -45,7 +52,12 @@ pub(crate) fn explain(
     };
     let mut out = format!("\nX {title}: {}.", fault.wrong());
     out = format!("\n{}\n{}\n\n", wrap(out.trim_start(), ""), wrap(&sentence, "    "));
-    for (heading, lines) in case.describe(damage::protocol(mutant)) {
+    let protocol = damage::protocol(mutant);
+    let mut parts = case.describe(protocol);
+    if let Fault::Moved(offsets) = fault {
+        parts.extend(moved_step::describe(case, protocol, *offsets));
+    }
+    for (heading, lines) in parts {
         for (place, line) in lines.iter().enumerate() {
             let heading = if place == 0 { heading } else { "" };
             let _ = writeln!(out, "    {heading:8}{}", wrap(line, &" ".repeat(12)).trim_start());
@@ -67,7 +79,8 @@ pub(crate) struct DamageSearch<'a> {
 }
 
 impl DamageSearch<'_> {
-    /// Looks for a run with damage, and shows it, or says where there was none. Returns whether there is one.
+    /// Looks for a run with damage, and shows it, or says where there was none. Returns false if other clusters may
+    /// still show one.
     pub(crate) fn show(
         &self,
         out: &mut Output,
@@ -75,6 +88,13 @@ impl DamageSearch<'_> {
         threads: ThreadsArgs,
         interrupt: &Interrupt,
     ) -> Result<bool, Failure> {
+        if let Fault::Moved(_) = wrong.fault {
+            writeln!(
+                out,
+                "\nNo run with damage is looked for: no search of a cluster gets to such numbers."
+            );
+            return Ok(true);
+        }
         let (began, mut progress, mut tried) = (Instant::now(), Progress::new(), Vec::new());
         // A folder of the user's need not have these configurations.
         let names = damage::configurations_for(wrong).into_iter();

@@ -1,37 +1,20 @@
-//! Rafts that differ from raft-core in harmless ways keep the obligations.
+//! Rafts that differ from raft-core in harmless ways keep the obligations, and give the moved results.
 
 use raft_core::{
-    AppendOutcome, Config, Effect, HaltReason, Index, Input, LogPosition, Message, Node, Paper,
-    PersistentState, Rule, Rules, step,
+    AppendOutcome, Effect, Index, Input, LogPosition, Message, Paper, Role, Rule, Rules, step,
 };
 use raft_steps::{Scale, Watch, enumerate, sample, slices};
 use raft_testing::size;
-use raft_view::protocol::{Memory, Protocol};
+use raft_view::protocol::Protocol;
+
+use super::{Answer, Changed};
 
 fn assert_keeps_the_obligations(protocol: &(dyn Protocol + Sync)) {
     let (watch, scale) = (Watch::default(), size(Scale::new(2, 1, 1), Scale::new(3, 1, 2)));
     let random = sample(&Scale::DEFAULT.of_sample(), (size(500, 5_000), 0), protocol, 1, &watch);
     let all = slices(scale).into_iter().take(9).map(|it| enumerate(&it.size, protocol, 1, &watch));
     for outcome in all.chain([random]) {
-        assert!(outcome.steps > 0 && outcome.failure.is_none(), "{outcome:#?}");
-    }
-}
-
-/// Raft-core with another step function.
-struct Changed(fn(&mut Node, Input, &mut Vec<Effect>));
-
-impl Protocol for Changed {
-    fn step(&self, node: &mut Node, _: &mut Memory, input: Input, effects: &mut Vec<Effect>) {
-        self.0(node, input, effects);
-    }
-
-    fn restart(
-        &self,
-        config: Config,
-        disk: PersistentState,
-        applied: Index,
-    ) -> Result<Node, HaltReason> {
-        Node::restart(&Paper, config, disk, applied)
+        assert!(outcome.moved > 0 && outcome.failure.is_none(), "{outcome:#?}");
     }
 }
 
@@ -64,6 +47,25 @@ fn a_heartbeat_after_every_step_is_harmless() {
     assert_keeps_the_obligations(&Changed(|node, input, effects| {
         step(&Paper, node, input, effects);
         step(&Paper, node, Input::Heartbeat, effects);
+    }));
+}
+
+#[test]
+fn a_way_of_its_own_for_an_empty_log_is_harmless() {
+    assert_keeps_the_obligations(&Changed(|node, input, effects| {
+        let has_entries = node.log.last_index() > Index(0);
+        step(&Answer(Rule::NoopAtTermStart, has_entries), node, input, effects);
+    }));
+}
+
+#[test]
+fn rounds_that_begin_at_one_are_harmless() {
+    assert_keeps_the_obligations(&Changed(|node, input, effects| {
+        let led = node.is_leader();
+        step(&Paper, node, input, effects);
+        if !led && let Role::Leader(leadership) = &mut node.role {
+            leadership.read_round.0 = 1;
+        }
     }));
 }
 

@@ -9,13 +9,16 @@ use raft_steps::{Failure, Scale, Watch, enumerate, slices};
 use raft_view::obligations::Obligation;
 use raft_view::properties::Property;
 
+use super::slice;
+
 fn mutant(id: &str) -> Mutant {
     mutants::all().into_iter().find(|it| it.id == id).expect(id)
 }
 
-fn failure(mutant: &Mutant, slice: &str, threads: usize) -> Failure {
-    let slice = slices(Scale::DEFAULT).into_iter().find(|it| it.name == slice).expect(slice);
-    enumerate(&slice.size, mutant, threads, &Watch::default()).failure.expect(&mutant.id)
+fn failure(mutant: &Mutant, name: &str, threads: usize) -> Failure {
+    enumerate(&slice(name, Scale::DEFAULT), mutant, threads, &Watch::default())
+        .failure
+        .expect(&mutant.id)
 }
 
 #[test]

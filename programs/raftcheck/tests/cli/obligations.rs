@@ -19,6 +19,19 @@ fn a_slice_holds_and_its_size_is_named() {
 }
 
 #[test]
+fn the_moved_steps_are_counted_in_the_verdict_and_in_the_json_report() {
+    let line = "steps votes --entries 2 --terms 2";
+    let report = parse_json(&stdout(&run(&format!("{line} --json -"))));
+    let [moved, steps] = ["moved", "steps"].map(|key| report["slices"][0][key].as_u64().unwrap());
+    assert!((steps / 20..steps / 12).contains(&moved), "{report}");
+    let text = stdout(&run(line)).replace('\n', " ").replace(',', "");
+    assert!(
+        text.contains(&format!("A sample of {moved} of them gives the moved result")),
+        "{text}"
+    );
+}
+
+#[test]
 fn random_steps_alone_are_never_a_pass() {
     assert_exit(&run("steps random --random 100"), 6);
 }

@@ -33,6 +33,7 @@ fn the_shards_of_steps_together_take_the_steps_of_the_whole() {
     assert_says(&run("merge 2.json 1.json --json all.json", folder.path()), 0, &["HOLDS"]);
     let [whole, all] = ["whole.json", "all.json"].map(|name| json(&folder.path().join(name)));
     assert_eq!(all["counts"]["steps"], whole["slices"][0]["steps"]);
+    assert_eq!(all["counts"]["moved"], whole["slices"][0]["moved"]);
 }
 
 #[test]

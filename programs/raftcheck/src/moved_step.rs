@@ -1,0 +1,85 @@
+//! Explains a step that does something else when its numbers are moved far up.
+
+use raft_steps::{Case, Difference, Offsets};
+use raft_support::difference::differences;
+use raft_support::text_width::cut;
+use raft_view::protocol::Protocol;
+use serde_json::{Value, json};
+
+/// The most characters of a value.
+const SHOWN: usize = 76;
+
+/// Returns what follows the description of the small step, as pairs of a heading and its lines: the offsets, and the
+/// first field that differs in the effects and in the node.
+pub(crate) fn describe(
+    case: &Case,
+    protocol: &dyn Protocol,
+    offsets: Offsets,
+) -> Vec<(&'static str, Vec<String>)> {
+    let Offsets { index, term, round, mark, .. } = offsets;
+    let kinds = [("indexes", index), ("terms", term), ("rounds", round), ("marks", mark)];
+    let moves = kinds.map(|(kind, offset)| format!("{kind:7} by {}", below_a_power(offset)));
+    let mut parts = vec![("moved", moves.to_vec())];
+    match case.difference(protocol, offsets) {
+        Some(Difference { expected: (node, effects), found: Ok(found), .. }) => {
+            parts.extend(first("effects", &json!(effects), &json!(found.1)));
+            parts.extend(first("node", &json!(node), &json!(found.0)));
+        }
+        Some(Difference { found: Err(wrong), .. }) => parts.push(("then", vec![wrong.to_owned()])),
+        None => parts.push(("then", vec!["it did not do the same a second time".to_owned()])),
+    }
+    parts
+}
+
+fn below_a_power(offset: u64) -> String {
+    let power = offset.next_power_of_two();
+    format!("{offset} = 2^{} - {}", power.ilog2(), power - offset)
+}
+
+fn first(name: &str, expected: &Value, found: &Value) -> Option<(&'static str, Vec<String>)> {
+    let first = differences(name, expected, found).into_iter().next()?;
+    let show = |it: Option<&Value>| it.map_or("nothing".into(), |it| cut(&it.to_string(), SHOWN));
+    let (expected, found) = (show(first.left), show(first.right));
+    Some(("differs", vec![first.path, format!("expected {expected}"), format!("found    {found}")]))
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{
+        AppendEntries, Config, Entry, Index, Input, LeaderStability, Limits, LogPosition, Message,
+        Node, NodeId, Paper, Payload, ReadRound, Rule, Rules, Term,
+    };
+
+    use super::*;
+
+    /// A follower keeps eight bits of what it may commit.
+    struct EightBits;
+
+    impl Rules for EightBits {
+        fn holds(&self, _: Rule, answer: bool) -> bool {
+            answer
+        }
+
+        fn value(&self, rule: Rule, value: u64) -> u64 {
+            if rule == Rule::FollowerCommit { value % 256 } else { value }
+        }
+    }
+
+    #[test]
+    fn the_offsets_and_the_first_field_that_differs_are_named() {
+        let founders = [NodeId(1), NodeId(2)].into();
+        let config = Config::new(NodeId(1), founders, Limits::default(), LeaderStability::off());
+        let message = Message::AppendEntries(AppendEntries {
+            term: Term(1),
+            prev_log: LogPosition::default(),
+            entries: vec![Entry { term: Term(1), payload: Payload::Noop }],
+            leader_commit: Index(1),
+            read_round: ReadRound(0),
+        });
+        let input = Input::Receive { from: NodeId(2), message };
+        let case = Case::of(Node::boot(&Paper, config).unwrap(), input);
+        let parts = describe(&case, &EightBits, Offsets::new(255, 126, 127, 127));
+        assert_eq!(parts[0].1[..2], ["indexes by 255 = 2^8 - 1", "terms   by 126 = 2^7 - 2"]);
+        assert_eq!(parts[1].1, ["node.commit_index", "expected 256", "found    255"]);
+    }
+}
