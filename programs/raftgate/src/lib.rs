@@ -3,6 +3,7 @@
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
+mod compare;
 mod conform;
 mod failure;
 mod files;
@@ -45,6 +46,7 @@ enum Command {
     Validate(validate::Args),
     Log(log::Args),
     Lab(lab::Args),
+    Compare(compare::Args),
 }
 
 /// Runs the program with the arguments of this process. It is all that this library offers.
@@ -72,5 +74,6 @@ fn run(args: &Args) -> Result<Exit, Failure> {
         Command::Validate(args) => validate::run(args),
         Command::Log(args) => log::run(args),
         Command::Lab(args) => lab::run(args),
+        Command::Compare(args) => compare::run(args),
     }
 }

@@ -11,11 +11,12 @@
 pub mod plan;
 pub mod shrink;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, NodeId};
 use raft_kv::command::{Command, Operation};
-use raft_trace::Action;
+use raft_trace::{Action, NodeRecord};
 
 use crate::clients::Clients;
 use crate::cluster::checks::Broken;
@@ -134,7 +135,13 @@ pub fn run(seed: u64, servers: u64, length: Length, record: bool) -> Outcome {
 
 /// Runs one seed, or a smaller variant of it.
 pub fn run_variant(variant: &Variant, length: Length, record: bool) -> Outcome {
-    let mut plan = variant.plan(length, record);
+    run_plan(variant, variant.plan(length, record), length).0
+}
+
+/// The records of each server.
+type NodeLogs = BTreeMap<NodeId, Vec<NodeRecord>>;
+
+fn run_plan(variant: &Variant, mut plan: Plan, length: Length) -> (Outcome, NodeLogs) {
     let mut outcome = Outcome {
         variant: variant.clone(),
         founders: plan.options.founders,
@@ -156,14 +163,14 @@ pub fn run_variant(variant: &Variant, length: Length, record: bool) -> Outcome {
         Ok(cluster) => cluster,
         Err(error) => {
             outcome.broken = Some(Broken { property: "simulation", what: error.to_string() });
-            return outcome;
+            return (outcome, NodeLogs::new());
         }
     };
     if let Err(error) = run_on(&mut cluster, &mut plan, length, &mut outcome) {
         cluster.checks().complain("simulation", error.to_string());
     }
     let mut checks = cluster.checks();
-    Outcome {
+    let outcome = Outcome {
         hash: checks.hash(),
         simulated: cluster.now(),
         steps: checks.steps,
@@ -173,7 +180,16 @@ pub fn run_variant(variant: &Variant, length: Length, record: bool) -> Outcome {
         recorded: checks.recorded.take().unwrap_or_default(),
         decided: checks.decided.clone(),
         ..outcome
-    }
+    };
+    (outcome, checks.node_logs.take().unwrap_or_default())
+}
+
+/// Runs one seed, and returns what each server would have written to its trace log: its starts and its steps.
+pub fn node_logs(seed: u64, servers: u64, length: Length) -> BTreeMap<NodeId, Vec<NodeRecord>> {
+    let variant = Variant::of(seed, servers);
+    let mut plan = variant.plan(length, false);
+    plan.options.node_logs = true;
+    run_plan(&variant, plan, length).1
 }
 
 /// The time between two checks whether a property is broken, so that a record ends soon after that.

@@ -1,0 +1,64 @@
+//! Far states: those that no enumeration and no short run reaches. They need no whole log, so they are made directly.
+//!
+//! A seed makes one state, and a short walk from it. Its inputs fit the state, so that most of them pass validation
+//! and make a handler work. All features vary together, and each size varies by itself.
+
+mod dice;
+mod disks;
+mod inputs;
+mod offers;
+mod states;
+
+use std::mem::discriminant;
+
+use raft_comparison_case::{Answer, Case};
+use raft_core::{Effect, Input, Node, Paper};
+
+use self::dice::Dice;
+
+/// The steps from one state.
+const STEPS: usize = 24;
+
+/// Shows the cases of a seed. Returns whether the visitor wants more.
+pub(crate) fn walk(seed: u64, visit: &mut (dyn FnMut(&Case) -> bool + Send)) -> bool {
+    let dice = &mut Dice::new(seed);
+    let mut node = states::node(dice);
+    if !visit(&disks::restart(dice, &node)) || !visit(&disks::write(dice, &node)) {
+        return false;
+    }
+    let mut last: Option<Input> = None;
+    for _ in 0..STEPS {
+        let echo = last.take().and_then(|input| inputs::echo(dice, &node, input));
+        let input = last.insert(echo.unwrap_or_else(|| inputs::input(dice, &node))).clone();
+        let case = Case::Step { node: node.clone(), input };
+        if !visit(&case) {
+            return false;
+        }
+        let Some((after, effects)) = next(case) else { continue };
+        if let Some(Effect::Persist { write, .. }) = effects.into_iter().next()
+            && dice.percent(10)
+            && !visit(&Case::Write { disk: disks::stored(&node), write })
+        {
+            return false;
+        }
+        // A step may use up what the state was made for: its role, its waiting reads, its writes under way.
+        let keeps_role = discriminant(&after.role) == discriminant(&node.role);
+        if dice.percent(if keeps_role { 60 } else { 20 }) {
+            node = after;
+        }
+    }
+    true
+}
+
+/// Returns the node after a case and the effects, by the paper's rules.
+pub(crate) fn next(case: Case) -> Option<(Node, Vec<Effect>)> {
+    let answer = case.answer(
+        |node, input, effects| raft_core::step(&Paper, node, input, effects),
+        |config, disk, applied| Node::restart(&Paper, config, disk, applied),
+    );
+    match answer {
+        Answer::Step { node, effects } => Some((node, effects)),
+        Answer::Restart(started) => Some((started.ok()?, Vec::new())),
+        Answer::Write(_) => None,
+    }
+}

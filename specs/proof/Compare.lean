@@ -1,0 +1,48 @@
+import Compare.Formats
+import Core.Step
+
+/-! # The model as a program, for `raftgate compare`
+
+It reads frames from its input: a length of four bytes, the lowest first, and so many bytes. Those are cases, one
+after the other. It answers each frame with a frame of the answers. `conformance/comparison/case` has both types. -/
+
+namespace Compare
+open Core
+
+inductive Case
+  | step (node : Node) (input : Input)
+  | restart (config : Config) (disk : PersistentState) (applied : Index)
+  | write (disk : PersistentState) (write : Write)
+
+inductive Answer
+  | step (node : Node) (effects : List Effect)
+  | restart (result : Except HaltReason Node)
+  | write (disk : PersistentState)
+
+postcard Case | step node input | restart config disk applied | write disk write
+postcard Answer | step node effects | restart result | write disk
+
+def Case.answer : Case → Answer
+  | .step node input => let (node, effects) := Core.step node input; .step node effects
+  | .restart config disk applied => .restart (Node.restart config disk applied)
+  | .write disk change => .write (disk.write change)
+
+def answerAll (cases : ByteArray) : IO ByteArray := do
+  let mut (position, answers) := (0, ByteArray.empty)
+  while position < cases.size do
+    let (case, next) := (Postcard.read : Reader Case) cases position
+    if next > cases.size then throw (.userError "a case ends too early")
+    (position, answers) := (next, write answers case.answer)
+  return answers
+
+end Compare
+
+def main : IO Unit := do
+  let (input, output) := (← IO.getStdin, ← IO.getStdout)
+  repeat
+    let length ← input.read 4
+    if length.size < 4 then break
+    let answers ← Compare.answerAll (← input.read (length.data.foldr (·.toUSize + 256 * ·) 0))
+    output.write ⟨#[0, 8, 16, 24].map fun shift => (answers.size >>> shift).toUInt8⟩
+    output.write answers
+    output.flush
