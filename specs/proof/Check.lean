@@ -1,26 +1,39 @@
-import Raft.Safety
+import Cluster
 import Raft
 
 /-! # What `raftcheck prove` asks of the proof
 
 Lean accepts `sorry` and new axioms, and a proof could prove something else. So the theorems are stated here once
-more, and Lean says what they rest on. The program carries this file, and those that `Safety.lean` needs. -/
+more, and Lean says what they rest on. The program carries this file, and the definitions that it speaks of. Only the
+model in `Core` and the proofs come from the folder. -/
 
-theorem Check.safe : ∀ r : Raft.Run (fun _ => True), r.ElectionSafety ∧ r.LeaderAppendOnly ∧ r.LogMatching
-  ∧ r.LeaderCompleteness ∧ r.StateMachineSafety ∧ r.LinearizableReads ∧ r.CommitsAreReal := Raft.safe
+theorem Check.Core.safe : ∀ r : Core.Run, r.ElectionSafety ∧ r.LeaderAppendOnly ∧ r.LogMatching ∧ r.LeaderCompleteness
+  ∧ r.StateMachineSafety ∧ r.LinearizableReads ∧ r.FollowerReads ∧ r.CommitsAreReal ∧ r.TasksAreInOrder :=
+  _root_.Core.safe
 
-theorem Check.not_vacuous : ∃ r : Raft.Run (fun _ => True),
-    r.founders = { voters := [1, 2, 3] }
-    ∧ (∃ i left survived, r.event i = .crash left survived ∧ r.Leads i 1 1
-      ∧ (r.state (i + 1) 1).log.length < (r.state i 1).log.length)
-    ∧ (∃ i, r.Leads i 2 2 ∧ (r.state i 2).commit < 5 ∧ (r.state (i + 1) 2).commit = 5
-      ∧ Raft.configs ((r.state i 2).log.take 4)
-        = [{ voters := [2, 3, 4], oldVoters := [1, 2, 3] }, { voters := [2, 3, 4] }])
-    ∧ ∃ i j input reaction, r.event j = .step input reaction ∧ i ∈ reaction.serves
-      ∧ r.server j = 2 ∧ (r.applied j 2).length = 5 ∧ (r.state j 2).snapshot = 5 := Raft.not_vacuous
+theorem Check.Core.not_vacuous : ∃ (r : Core.Run) (t : Nat),
+    let log : List Core.Entry := [
+      ⟨1, .noop⟩, ⟨1, .command [10]⟩, ⟨2, .noop⟩,
+      ⟨2, .membership { voters := [1, 2, 3], learners := [4] }⟩,
+      ⟨2, .membership { voters := [1, 2, 4], oldVoters := [1, 2, 3] }⟩,
+      ⟨2, .membership { voters := [1, 2, 4] }⟩,
+      ⟨2, .command [30]⟩]
+    r.founders = [1, 2, 3]
+    ∧ (∃ i < t, r.event i = .crash 0 ∧ r.Leads i 1 1 ∧ r.log i 1 = r.log (i + 1) 1 ++ [⟨1, .command [20]⟩]
+      ∧ r.event (i + 1) = .start { id := 1, voters := [1, 2, 3] })
+    ∧ (∃ i < t, r.event i = .start { id := 4, voters := [] })
+    ∧ (∃ i < t, r.applied i 4 = [] ∧ r.applied (i + 1) 4 = log.take 3)
+    ∧ (∃ i < t, r.Commits i 2 2 log)
+    ∧ (∃ i < t, r.event i = .step (.read i) ∧ ∃ j < t, r.Serves j 2 i log.length)
+    ∧ r.applied t 1 = log ∧ r.applied t 4 = log := _root_.Core.not_vacuous
 
-theorem Check.each_is_needed : ∀ o : Raft.Obligation, ∃ r : Raft.Run (· ≠ o), ¬r.Safe := Raft.each_is_needed
+theorem Check.Raft.safe : ∀ r : Raft.Run (fun _ => True), r.ElectionSafety ∧ r.LeaderAppendOnly ∧ r.LogMatching
+  ∧ r.LeaderCompleteness ∧ r.StateMachineSafety ∧ r.LinearizableReads ∧ r.CommitsAreReal := _root_.Raft.safe
 
-#print axioms Check.safe
-#print axioms Check.not_vacuous
-#print axioms Check.each_is_needed
+theorem Check.Raft.each_is_needed : ∀ o : Raft.Obligation, ∃ r : Raft.Run (· ≠ o), ¬r.Safe :=
+  _root_.Raft.each_is_needed
+
+#print axioms Check.Core.safe
+#print axioms Check.Core.not_vacuous
+#print axioms Check.Raft.safe
+#print axioms Check.Raft.each_is_needed

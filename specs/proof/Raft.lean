@@ -1,2 +1,2 @@
-import Raft.NotVacuous
+import Raft.EachIsNeeded
 import Raft.Theorem

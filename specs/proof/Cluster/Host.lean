@@ -19,16 +19,21 @@ structure Envelope where
 
 /-- Work for the state machine. -/
 inductive Task
-  | apply (entry : Entry)
+  | apply (index : Index) (entry : Entry)
   | restore (snapshot : Snapshot) (after : Mark)
 
 /-- The write that has to be durable first. -/
 def Task.after : Task → Mark
-  | .apply _ => 0
+  | .apply .. => 0
   | .restore _ after => after
 
+/-- The index that the state machine reports after the task. -/
+def Task.index : Task → Index
+  | .apply index _ => index
+  | .restore snapshot _ => snapshot.lastIncludedIndex
+
 def Task.run (data : Data) (machine : List Entry) : Task → List Entry
-  | .apply entry => machine ++ [entry]
+  | .apply _ entry => machine ++ [entry]
   | .restore snapshot _ => data snapshot.handle
 
 structure Host where
@@ -46,7 +51,7 @@ structure Host where
   tasks : List Task := []
 
 def Effect.tasks : Effect → List Task
-  | .apply _ entries => entries.map .apply
+  | .apply first entries => (entries.zipIdx first).map fun (entry, index) => .apply index entry
   | .restore snapshot after => [.restore snapshot after]
   | _ => []
 
@@ -119,11 +124,11 @@ def Host.next (h : Host) (data : Data) (self : NodeId) : Event → Host
   | .apply => match h.tasks with
     | task :: tasks => if task.after ≤ h.durable then { h with machine := task.run data h.machine, tasks } else h
     | [] => h
-  -- All else is lost (5). The state machine loads the snapshot, unless it has kept more (6).
+  -- All else is lost (5). The state machine loads the snapshot, if it has kept less (6).
   | .crash survived =>
     let kept := h.machine.take survived
     let snapshot := h.disk.log.snapshot
-    { disk := h.disk, machine := if kept.length ≤ snapshot.lastIncludedIndex then data snapshot.handle else kept }
+    { disk := h.disk, machine := if kept.length < snapshot.lastIncludedIndex then data snapshot.handle else kept }
 
 /-- The messages that leave in the event. -/
 def Host.leaving (h : Host) : Event → List Envelope

@@ -52,8 +52,10 @@ def FollowerReads := ∀ i j k a b index,
   r.Serves j a i index → index ≤ (r.applied k b).length → r.IsFresh i (r.applied k b)
 /-- A server decides only what a leader has committed before. -/
 def CommitsAreReal := ∀ i b x, r.Decided i b x → x = [] ∨ ∃ k < i, ∃ a term, r.Commits k a term x
+/-- A state machine that does its next task has applied as many entries as the task says. -/
+def TasksAreInOrder := ∀ i a, ∀ task ∈ (r.host i a).tasks.head?, (task.run r.data (r.applied i a)).length = task.index
 
 def Safe := r.ElectionSafety ∧ r.LeaderAppendOnly ∧ r.LogMatching ∧ r.LeaderCompleteness ∧ r.StateMachineSafety
-  ∧ r.LinearizableReads ∧ r.FollowerReads ∧ r.CommitsAreReal
+  ∧ r.LinearizableReads ∧ r.FollowerReads ∧ r.CommitsAreReal ∧ r.TasksAreInOrder
 
 end Core.Run

@@ -7,7 +7,7 @@ import Core.Step.Append
 namespace Core.Step
 
 /-! A commit can continue a change, and a new configuration can commit more. So these three functions call each other.
-The longest chain has six calls: it appends `C_old,new`, then `C_new`, and steps down. -/
+From any state, reachable or not, the chain ends after six calls: `C_new` is the last configuration that it can append. -/
 
 mutual
 

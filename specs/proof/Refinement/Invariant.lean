@@ -36,13 +36,13 @@ structure Node.Believes (node : Node) (data : Data) (mark : Mark) (d : Stored) :
   log : ∀ index, (∀ part ∈ node.disk.unsynced, part.first ≤ index → part.mark ≤ mark) →
     (node.log.abs data).take index <+: d.log
 
-/-- The tasks take the state machine from one list of entries to another. Each only adds entries, and its result is
-`backed` once the write that it waits for is durable. -/
+/-- The tasks take the state machine from one list of entries to another. Each only adds entries, up to its index.
+Its result is `backed` once the write that it waits for is durable. -/
 def Queued (data : Data) (backed : Mark → Raft.Log → Prop) : Raft.Log → List Task → Raft.Log → Prop
   | machine, [], last => machine = last
   | machine, task :: tasks, last =>
-    machine <+: task.abs data machine ∧ backed task.after (task.abs data machine)
-      ∧ Queued data backed (task.abs data machine) tasks last
+    let result := task.abs data machine
+    (machine <+: result ∧ result.length = task.index) ∧ backed task.after result ∧ Queued data backed result tasks last
 
 /-! ## The surroundings of a step -/
 

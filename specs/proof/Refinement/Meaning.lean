@@ -67,7 +67,7 @@ def Node.abs (node : Node) (data : Data) : Raft.State where
   reads := node.role.leadership.reads.map fun read => ⟨read.id, read.readIndex, read.round⟩
 
 def Task.abs (data : Data) (machine : Raft.Log) : Task → Raft.Log
-  | .apply entry => machine ++ [entry.abs]
+  | .apply _ entry => machine ++ [entry.abs]
   | .restore snapshot _ => snapshot.abs data
 
 /-- Whether safety rests on the message. -/

@@ -39,6 +39,12 @@ theorem latestConfig (valid : c.Valid) (voters : s.node.membership.voters ≠ []
 
 end Sound
 
+theorem Node.isLeader_iff {node : Node} : node.isLeader ↔ node.role.abs = .leader := by
+  unfold isLeader; cases node.role <;> simp [Role.abs]
+
+theorem Role.eq_leader {role : Role} (abs : role.abs = .leader) : role = .leader role.leadership := by
+  cases role <;> first | rfl | cases abs
+
 /-- What `has_majority` counts is a quorum. -/
 theorem Membership.quorum {m : Membership} {agrees more : NodeId → Bool} (h : m.hasMajority agrees)
     (implies : ∀ id, agrees id → more id) : m.abs.Quorum more := by
@@ -57,6 +63,12 @@ def Effect.isMute : Effect → Bool
 
 theorem Context.permits_mute {effect : Effect} (mute : effect.isMute) : c.Permits s effect := by
   cases effect <;> simp_all [Effect.isMute, Permits]
+
+theorem Step.becomeFollower_effects {leader : Option NodeId} :
+    ∀ effect ∈ (s.becomeFollower leader).effects, effect ∈ s.effects ∨ effect.isMute :=
+  fun effect mem => (List.mem_append.1 mem).imp_right fun mem => by
+    split at mem <;> simp at mem
+    rcases mem with rfl | ⟨_, -, rfl⟩ <;> rfl
 
 /-- From `s` to `s'`, nothing changes that depends on the role. -/
 structure Quiet (c : Context) (s s' : Step) : Prop where

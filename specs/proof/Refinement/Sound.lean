@@ -23,17 +23,17 @@ theorem Queued.isPrefix {first last : Raft.Log} {tasks : List Task} (h : Queued 
     first <+: last := by
   induction tasks generalizing first with
   | nil => exact (h : first = last) ▸ List.prefix_rfl
-  | cons task tasks ih => exact h.1.trans (ih h.2.2)
+  | cons task tasks ih => exact h.1.1.trans (ih h.2.2)
 
-theorem Queued.entries {machine : Raft.Log} {entries : List Entry}
+theorem Queued.entries {machine : Raft.Log} {entries : List Entry} (next : machine.length + 1 = index)
     (h : ∀ x, x <+: machine ++ entries.map Entry.abs → backed 0 x) :
-    Queued data backed machine (entries.map .apply) (machine ++ entries.map Entry.abs) := by
-  induction entries generalizing machine with
+    Queued data backed machine (Effect.apply index entries).tasks (machine ++ entries.map Entry.abs) := by
+  induction entries generalizing machine index with
   | nil => exact (List.append_nil _).symm
   | cons entry entries ih =>
     rw [List.map_cons, List.append_cons] at h
-    rw [List.map_cons, List.map_cons, List.append_cons]
-    exact ⟨List.prefix_append .., h _ (List.prefix_append ..), ih h⟩
+    rw [List.map_cons, List.append_cons]
+    exact ⟨⟨List.prefix_append .., List.length_append.trans next⟩, h _ (List.prefix_append ..), ih (by simpa [Task.abs]) h⟩
 
 /-- The log up to `index` is replaced by `entries` from there on, and these members are in force. Both a leader's
 `append` and a follower's `store` come to this. -/
@@ -171,8 +171,9 @@ theorem requestApply : Sound c s.requestApply := by
     formed := { h.formed with base := Nat.le_add_right_of_le base, requested := by simp [Step.effect]; omega }
     believes := fun j d disk => { h.believes j d disk with }
     tasks := ?_ }
-  simp only [Step.effect, List.flatMap_append, List.flatMap_singleton, Effect.tasks, Node.handed, ← handed]
-  refine h.tasks.append (.entries fun x hx j d disk _ => hx.trans (.trans ?_ (h.durableIndex disk)))
+  simp only [Step.effect, List.flatMap_append, List.flatMap_singleton, Node.handed, ← handed]
+  refine h.tasks.append (.entries (by simp [Node.handed, h.length]; omega) fun x hx j d disk _ => ?_)
+  refine hx.trans (.trans ?_ (h.durableIndex disk))
   exact handed ▸ List.take_prefix_take_left (by omega)
 
 theorem abs_put (le : s.node.commitIndex ≤ index) (entries : List Entry) (membership : Membership) :
@@ -214,7 +215,7 @@ theorem install (valid : c.Valid) {snapshot : Snapshot} (names : snapshot.Names 
   · cases i with
     | zero => exact List.nil_prefix
     | succ i => exact absurd (waits _ (.head _) (Nat.succ_pos i)) (h.unwritten valid disk)
-  · refine List.flatMap_append ▸ h.tasks.append ⟨(List.take_prefix_take_left h.formed.requested).trans keeps,
+  · refine List.flatMap_append ▸ h.tasks.append ⟨⟨(List.take_prefix_take_left h.formed.requested).trans keeps, names.index⟩,
       fun j d disk le => absurd le (h.unwritten valid disk), ?_⟩
     show snapshot.abs c.data = (snapshot.abs c.data ++ []).take snapshot.lastIncludedIndex
     simp [← names.index]

@@ -101,7 +101,7 @@ theorem requestVote {candidate : NodeId} {request : RequestVote} (receives : c.R
   unfold voter
   split
   · exact h.grant valid receives (by omega) ‹_› fresh
-  · exact (h.castVote valid (by cases voted : reset.node.votedFor <;> simp_all) _).grant valid receives
+  · exact (h.castVote valid (by clear vote; cases voted : reset.node.votedFor <;> simp_all) _).grant valid receives
       (by show _ = reset.node.currentTerm; omega) rfl fresh
 
 end Follows

@@ -42,9 +42,6 @@ structure Untouched (c : Context) (s : Step) : Prop where
   log : s.node.log = c.before.log
   commit : s.node.commitIndex = c.before.commitIndex
 
-theorem Node.isLeader_iff {node : Node} : node.isLeader ↔ node.role.abs = .leader := by
-  unfold isLeader; cases node.role <;> simp [Role.abs]
-
 theorem Follows.start (valid : c.Valid) (role : ¬c.before.isLeader) : Follows c { node := c.before } := by
   rw [Node.isLeader_iff] at role
   refine ⟨valid.sound, role, .inr ⟨rfl, role, .inr rfl⟩, fun votes (is : c.before.role = _) => ?_, .inl rfl, .inl rfl, nofun⟩
@@ -73,10 +70,8 @@ theorem setRole {role : Role} (follower : role.abs = .follower) : Follows c { s 
 
 theorem becomeFollower (leader : Option NodeId) : Follows c (s.becomeFollower leader) := by
   have follows := h.setRole (role := .follower leader (leader.isSome && s.node.config.stability.needsContact)) rfl
-  refine follows.quiet (follows.sound.quiet_emit ?_)
-  split
-  · exact absurd (congrArg Role.abs ‹_›) h.role
-  · nofun
+  exact follows.quiet
+    { follows.sound.quiet_rfl with sound := h.sound.becomeFollower leader, effects := Step.becomeFollower_effects }
 
 theorem not_leads : ¬(c.step s).Leads := fun leads =>
   leads.elim (fun ⟨was, (same : s.node.currentTerm = c.before.currentTerm)⟩ =>
@@ -198,10 +193,7 @@ theorem Follows.reply (h : Follows c s) (valid : c.Valid) {to : NodeId} {message
 /-- A higher term makes any server a follower. -/
 theorem Follows.adoptTerm (valid : c.Valid) {term : Term} (higher : c.before.currentTerm < term) :
     Follows c (Step.adoptTerm { node := c.before } term) := by
-  refine ⟨(valid.sound.becomeFollower none).writeVote valid term none, nofun, .inl higher, nofun, .inl rfl, .inl rfl,
-    fun effect (mem : effect ∈ (Step.becomeFollower _ none).effects) => ?_⟩
-  dsimp only [Step.becomeFollower] at mem
-  split at mem <;> simp at mem
-  rcases mem with rfl | ⟨_, -, rfl⟩ <;> rfl
+  exact ⟨(valid.sound.becomeFollower none).writeVote valid term none, nofun, .inl higher, nofun, .inl rfl, .inl rfl,
+    fun effect mem => (Step.becomeFollower_effects (leader := none) effect mem).resolve_left nofun⟩
 
 end Core

@@ -92,7 +92,7 @@ theorem ownEntry (present : s.node.log.termAt index = .present s.node.currentTer
 theorem indexOnMajority (leader : s.node.isLeader) (pos : 0 < s.indexOnMajority)
     (present : s.node.log.termAt s.indexOnMajority = .present s.node.currentTerm) :
     c.idle.OwnEntry s.indexOnMajority ∧ s.node.membership.abs.Quorum (c.idle.holds s.indexOnMajority) := by
-  have role := Role.eq_leader (Node.abs_of_isLeader leader)
+  have role := Role.eq_leader (Node.isLeader_iff.1 leader)
   have justified := h.justified role
   have quorum (agrees) := Step.indexOnMajority_quorum (agrees := agrees) role (h.sound.id ▸ justified.distinct) pos
     (Nat.le_refl _)

@@ -69,13 +69,6 @@ structure Leads (c : Context) (s : Step) : Prop where
     ∧ c.idle.OwnEntry s.node.commitIndex ∧ c.Quorate (s.node.log.abs c.data) (c.idle.holds s.node.commitIndex)
   effects : ∀ effect ∈ s.effects, c.Emits (s.node.log.abs c.data) s.node.commitIndex s.node.role effect
 
-theorem Role.eq_leader {role : Role} (abs : role.abs = .leader) : role = .leader role.leadership := by
-  cases role <;> first | rfl | cases abs
-
-theorem Node.abs_of_isLeader {node : Node} (leader : node.isLeader) : node.role.abs = .leader := by
-  unfold isLeader at leader
-  split at leader <;> simp_all [Role.abs]
-
 /-- An effect stays allowed when the leader appends for the first time, commits, begins a round or steps down. -/
 theorem Context.Emits.mono {log log' : Raft.Log} {commit commit' : Index} {role role' : Role} {effect : Effect}
     (h : c.Emits log commit role effect) (grows : log' = log ∨ log = c.log ∧ log <+: log') (rises : commit ≤ commit')
@@ -97,7 +90,7 @@ namespace Leads
 /-! ## How it begins -/
 
 theorem start (valid : c.Valid) (leader : c.before.isLeader) : Leads c { node := c.before } := by
-  have abs := Node.abs_of_isLeader leader
+  have abs := Node.isLeader_iff.1 leader
   have fits := valid.role
   rw [Node.FitsRole, Role.eq_leader abs] at fits
   obtain ⟨-, voters, distinct, within, pos⟩ := fits
@@ -162,10 +155,8 @@ theorem becomeFollower (leader : c.before.isLeader) : Leads c (s.becomeFollower 
     sound := h.sound.becomeFollower _
     role := .inr ⟨leader, rfl⟩
     justified := nofun
-    effects := List.forall_mem_append.2
-      ⟨fun effect mem => (h.effects effect mem).mono (.inl rfl) (Nat.le_refl _) nofun, fun effect mem => .mute (by
-        split at mem <;> simp at mem
-        rcases mem with rfl | ⟨_, -, rfl⟩ <;> rfl)⟩ }
+    effects := fun effect mem => (Step.becomeFollower_effects effect mem).elim
+      (fun mem => (h.effects effect mem).mono (.inl rfl) (Nat.le_refl _) nofun) .mute }
 
 /-! ## What follows from it -/
 
@@ -184,12 +175,12 @@ theorem quorate {agrees : NodeId → Bool} (quorum : s.node.membership.abs.Quoru
 /-- After this rewriting, what the server knows in the step is by definition what it knows in `c.idle`. -/
 theorem step_eq : c.step s = c.step { s with node.currentTerm := c.before.currentTerm } := by rw [← h.term]
 
-theorem leads : (c.step s).Leads := h.role.symm.imp_left fun ⟨leader, _⟩ => ⟨Node.abs_of_isLeader leader, h.term⟩
+theorem leads : (c.step s).Leads := h.role.symm.imp_left fun ⟨leader, _⟩ => ⟨Node.isLeader_iff.1 leader, h.term⟩
 
 theorem fitsRole : s.node.FitsRole := by
   have voted : c.before.votedFor = some c.before.id := by
     have fits := h.valid.role
-    have elected := h.elected.imp Node.abs_of_isLeader (·.1)
+    have elected := h.elected.imp Node.isLeader_iff.1 (·.1)
     unfold Node.FitsRole at fits
     split at fits <;> simp_all [Role.abs]
   unfold Node.FitsRole
@@ -217,7 +208,7 @@ theorem keeps (o : Raft.Obligation) : (c.step s).Keeps o := by
   case stateIsWritten => exact h.sound.stateIsWritten h.valid
   all_goals rw [h.step_eq]
   case majorityElects =>
-    exact ⟨(absurd · notCandidate), fun _ => h.elected.imp (⟨Node.abs_of_isLeader ·, rfl⟩) (.imp_left (⟨·, rfl⟩))⟩
+    exact ⟨(absurd · notCandidate), fun _ => h.elected.imp (⟨Node.isLeader_iff.1 ·, rfl⟩) (.imp_left (⟨·, rfl⟩))⟩
   case leaderOnlyAppends => exact fun _ => ⟨h.isPrefix, terms⟩
   case majorityCommits =>
     exact ⟨fun leader => List.forall_mem_map.2 fun it mem => ((justified leader).acked it mem).index,

@@ -21,7 +21,7 @@ theorem registerRead (valid : c.Valid) (leader : c.before.isLeader) (input : c.i
     round := Nat.le_succ_of_le justified.round
     due := List.forall_mem_append.2 ⟨justified.due, List.forall_mem_singleton.2 ⟨Nat.succ_pos _, ?_⟩⟩ } (Nat.le_succ _)
   obtain rfl : c.before.role.leadership = leadership := congrArg Role.leadership role
-  rw [Raft.Step.dueReads, if_pos ⟨Node.abs_of_isLeader leader, rfl⟩, show c.idle.input = _ from input]
+  rw [Raft.Step.dueReads, if_pos ⟨Node.isLeader_iff.1 leader, rfl⟩, show c.idle.input = _ from input]
   exact List.mem_append_right _ (List.mem_ite_nil_right.2 ⟨own, .head _⟩)
 
 /-- The servers that `serveReads` counts have confirmed the round. -/

@@ -28,7 +28,7 @@ theorem Context.Valid.acked (valid : c.Valid) (leader : c.before.isLeader)
   have ack : ⟨sender, index, round⟩ ∈ c.idle.acks := by
     rw [Raft.Step.acks, heard]; exact List.mem_append_right _ (.head _)
   refine ⟨?_, .inr ⟨_, ack, rfl, Nat.le_refl _⟩, .inr ⟨_, ack, rfl, Nat.le_refl _⟩⟩
-  rw [MessageValidation.accepted, Role.eq_leader (Node.abs_of_isLeader leader)] at accepted
+  rw [MessageValidation.accepted, Role.eq_leader (Node.isLeader_iff.1 leader)] at accepted
   simp [MessageValidation.ensure] at accepted
   exact Nat.le_trans accepted.2 (Nat.le_of_eq valid.sound.length.symm)
 

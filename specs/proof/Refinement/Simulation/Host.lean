@@ -73,10 +73,8 @@ theorem apply : ∃ answer, Answers world n h .apply c answer := by
   case neg => exact t.idles (if_neg ready)
   obtain _ | node := node
   · cases (t.down rfl).2.1
-  obtain ⟨grows, backed, rest⟩ := t.tasks
-  have result : task.abs world.data (machine.map Entry.abs) = (task.run world.data machine).map Entry.abs := by
-    cases task <;> simp [Task.abs, Task.run, Snapshot.abs]
-  simp only [result] at grows backed rest
+  obtain ⟨⟨grows, -⟩, backed, rest⟩ := t.tasks
+  simp only [Task.abs_map] at grows backed rest
   have longer : machine.length ≤ (task.run world.data machine).length := by simpa using grows.length_le
   have runs := t.up node rfl
   refine ⟨.apply ((task.run world.data machine).length - (c.hosts n).lastApplied), { allowed := ?_, twin := ?_ }⟩

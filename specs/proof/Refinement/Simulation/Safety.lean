@@ -81,7 +81,7 @@ theorem serves (h : r.Serves j a i index) : i ≤ j ∧ ∃ due, due ≤ index �
 
 theorem safe : r.Safe := by
   obtain ⟨election, appends, matching, complete, machines, -, real⟩ := Raft.Proof.safe twin
-  refine ⟨?_, ?_, ?_, ?_, ?_, ?_, ?_, ?_⟩
+  refine ⟨?_, ?_, ?_, ?_, ?_, ?_, ?_, ?_, ?_⟩
   · simpa only [Raft.Run.ElectionSafety, ElectionSafety, t.leads] using election
   · simpa only [Raft.Run.LeaderAppendOnly, LeaderAppendOnly, t.leads, t.log, map_abs_prefix] using appends
   · intro i j a b x y
@@ -99,6 +99,10 @@ theorem safe : r.Safe := by
     exact fresh k b (Nat.le_trans le applied)
   · intro i b x decided
     simpa only [t.commits, List.map_eq_nil_iff] using real i b _ (t.decided decided)
+  · intro i a task next
+    obtain ⟨later, tasks⟩ := List.head?_eq_some_iff.1 next
+    have index := (tasks ▸ (t.hosts i a).tasks : Queued _ _ _ (task :: later) _).1.2
+    rwa [Task.abs_map, List.length_map] at index
 
 end Core.Run.Twin
 

@@ -18,6 +18,10 @@ theorem Queued.weaken {data : Data} {backed backed' : Mark → Raft.Log → Prop
   | nil => exact h
   | cons task tasks ih => exact ⟨h.1, weaker _ _ h.2.2.isPrefix h.2.1, ih h.2.2⟩
 
+theorem Task.abs_map (task : Task) (data : Data) (machine : List Entry) :
+    task.abs data (machine.map Entry.abs) = (task.run data machine).map Entry.abs := by
+  cases task <;> simp [abs, run, Snapshot.abs]
+
 namespace Host
 
 variable (h : Host) (data : Data)

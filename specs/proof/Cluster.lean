@@ -1,0 +1,2 @@
+import Cluster.NotVacuous
+import Cluster.Theorem
