@@ -96,7 +96,7 @@ pub(crate) enum Command {
     Check(Box<CheckArgs>),
     /// Hold every step of raft-core, up to a size, to the obligations that give Figure 3
     Steps(StepsArgs),
-    /// Check the proof that the obligations give Figure 3 without any bound; needs Lean
+    /// Check the proof that raft-core's algorithm has Figure 3 at any size; needs Lean
     Prove(ProveArgs),
     /// Check solutions of the Raft and key/value labs of MIT's 6.5840 (6.824), or of TinyKV
     Lab(LabArgs),

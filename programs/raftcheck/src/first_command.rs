@@ -8,18 +8,12 @@ use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 
 use crate::args::{CheckArgs, StepsArgs};
+use crate::claims::{PROVED, TESTED, TRUSTED};
 use crate::counterexample::Traces;
 use crate::failure::Failure;
 use crate::steps::Steps;
 use crate::watch::Watch;
 use crate::{check, wrong_step};
-
-const PROVED: &str = "Proved without bounds: servers that keep the obligations of specs/obligations.md \
-    have the five properties of Figure 3 and linearizable reads (`raftcheck prove` checks that, with Lean).";
-
-const TRUSTED: &str = "Trusted: that larger states and other mixes of features behave like these; that \
-    messages are not forged, a vote reaches only its addressee, and a disk keeps its writes whole and in \
-    order; the code around raft-core; Lean, the compiler and this checker.";
 
 pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
     let (of_steps, of_clusters) = (StepsArgs::default(), CheckArgs::default());
@@ -41,7 +35,7 @@ pub(crate) fn run(folder: Option<&Path>) -> Result<Exit, Failure> {
     let exit = check::run_watched(folder, &of_clusters, None, &mut watch)?.min(steps.exit());
     if exit == Exit::Fine {
         let enumerated = format!("Enumerated: {}.", steps.enumerated());
-        for sentence in [PROVED, &enumerated, TRUSTED] {
+        for sentence in [&enumerated, PROVED, TESTED, TRUSTED] {
             writeln!(out, "\n{}", wrap(sentence, ""));
         }
     } else if steps.exit() == Exit::Fine {

@@ -13,23 +13,23 @@ use std::time::Instant;
 use raft_cli::file::FileError;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
-use raft_cli::progress::Progress;
+use raft_cli::progress::{Progress, Share};
 use raft_cli::text::printable;
 use raft_support::columns::table;
 use raft_support::process::ProcessGroup;
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
-use raft_view::obligations::Obligation;
 
 use crate::args::ProveArgs;
 use crate::failure::{Failure, print};
-use crate::statement;
+use crate::{claims, statement};
 
 /// The theorems, and what each says.
-const THEOREMS: [(&str, &str); 3] = [
-    ("safe", "the obligations give Figure 3 and linearizable reads"),
-    ("not_vacuous", "they allow leaders in turn, a change of members, a commit and a read"),
-    ("each_is_needed", "without any one of them, there is a run with damage"),
+const THEOREMS: [(&str, &str); 4] = [
+    ("Core.safe", "a cluster of the model's nodes has Figure 3 and linearizable reads"),
+    ("Core.not_vacuous", "it can elect, crash, change its members, commit and read"),
+    ("Raft.safe", "any servers that keep the obligations are safe"),
+    ("Raft.each_is_needed", "without any one obligation, there is a run with damage"),
 ];
 
 /// The axioms of Lean's own logic.
@@ -68,7 +68,7 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
     let mut out = Output::stdout();
     let exit = match checked {
         Ok(()) => {
-            out.print(&proved(began.elapsed().as_secs_f64()));
+            out.print(&proved(&args.proof, began.elapsed().as_secs_f64()));
             Exit::Fine
         }
         Err(NotProved::Refused(output)) => {
@@ -76,7 +76,11 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
             for line in lines.filter(|line| !line.starts_with("trace:")).take(MOST_LINES) {
                 writeln!(out, "{}", printable(line));
             }
-            writeln!(out, "\nNOT PROVED: see above. The proof is written for Lean {version}.");
+            let verdict = format!(
+                "NOT PROVED: see above. The proof is written for Lean {version}. If you have changed the model, \
+                 the change is unsafe, or the lemma at the first error has to follow it (CONTRIBUTING.md)."
+            );
+            writeln!(out, "\n{}", wrap(&verdict, ""));
             Exit::Violated
         }
         Err(NotProved::Stopped) => {
@@ -146,7 +150,8 @@ impl Lean<'_> {
         let (mut group, mut progress) =
             (ProcessGroup::spawn(&mut command).map_err(no_prover)?, Progress::new());
         let status = group.wait_while(|_| {
-            progress.show("Lean checks the proof", None);
+            let share = fs::read_to_string(&log).ok().and_then(|output| share(&output));
+            progress.show("Lean checks the proof", share);
             self.began.elapsed() < self.args.time_limit && !self.interrupt.requested()
         });
         progress.clear();
@@ -173,43 +178,58 @@ fn only_usual_axioms(output: String) -> Result<(), NotProved> {
     Err(NotProved::Refused(output + &format!("Each theorem has to rest on {allowed} alone.")))
 }
 
-fn proved(seconds: f64) -> String {
+/// Returns how many of its jobs Lake has done, by the last `[done/all]` of its output.
+fn share(output: &str) -> Option<Share> {
+    output.lines().rev().find_map(|line| {
+        let (done, all) = line.split_once('[')?.1.split_once(']')?.0.split_once('/')?;
+        Some(Share { done: done.parse().ok()?, all: all.parse().ok()? })
+    })
+}
+
+fn proved(folder: &Path, seconds: f64) -> String {
     let rows = THEOREMS.map(|(name, says)| [name, says, "PROVED"].map(str::to_owned));
-    let sentence = format!(
-        "PROVED, by Lean in {seconds:.0} s: servers that keep the {} obligations have Election Safety, \
-         Leader Append-Only, Log Matching, Leader Completeness, State Machine Safety and linearizable \
-         reads, with any number of servers, terms, entries, crashes, snapshots and changes of the \
-         members. specs/obligations.md names the assumptions. `raftcheck steps` holds raft-core to \
-         the obligations.",
-        Obligation::ALL.len()
+    let verdict = format!(
+        "PROVED, by Lean in {seconds:.0} s: the algorithm of raft-core, as the model in {} has it, with \
+         every handler and the restart. It has Election Safety, Leader Append-Only, Log Matching, Leader \
+         Completeness, State Machine Safety, and linearizable reads at leaders and followers. Servers, \
+         terms, entries, writes under way, crashes, snapshots and changes of the members have no bound.",
+        printable(&folder.join("Core").display().to_string())
     );
-    format!(
-        "{}\n{}\n",
-        table(&["theorem", "what it says", "verdict"], rows, 3..),
-        wrap(&sentence, "")
-    )
+    let table = table(&["theorem", "what it says", "verdict"], rows, 3..);
+    format!("{table}\n{}\n\n{}\n", wrap(&verdict, ""), wrap(claims::TESTED, ""))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn answers(of_safe: &str) -> String {
-        let answer = |name, axioms| format!("'Check.{name}' depends on axioms: [{axioms}]\n");
-        answer("safe", of_safe)
-            + &answer("not_vacuous", "propext")
-            + &answer("each_is_needed", "propext")
+    /// Returns Lean's answers if one theorem rests on these axioms.
+    fn answers(theorem: usize, axioms: &str) -> String {
+        let answer = |(place, (name, _)): (usize, &(&str, &str))| {
+            let axioms = if place == theorem { axioms } else { "propext" };
+            format!("'Check.{name}' depends on axioms: [{axioms}]")
+        };
+        THEOREMS.iter().enumerate().map(answer).collect::<Vec<_>>().join("\n")
+    }
+
+    #[test]
+    fn progress_is_the_last_count_of_jobs() {
+        let share = share("✔ [3/9] Built Core.Log (1s)\n✔ [4/10] Built Core.Node\nerror: x[i]\n");
+        assert_eq!(share.map(|it| (it.done, it.all)), Some((4, 10)));
     }
 
     #[test]
     fn the_axioms_of_leans_logic_are_accepted() {
-        assert!(only_usual_axioms(answers("propext,\n Classical.choice, Quot.sound")).is_ok());
+        assert!(only_usual_axioms(answers(0, "propext,\n Classical.choice, Quot.sound")).is_ok());
     }
 
     #[test]
     fn a_gap_a_new_axiom_or_a_missing_answer_is_no_proof() {
-        for output in [answers("propext, sorryAx"), answers("Raft.trust_me"), String::new()] {
-            assert!(only_usual_axioms(output).is_err());
+        for theorem in 0..THEOREMS.len() {
+            for axioms in ["propext, sorryAx", "Raft.trust_me", "Lean.ofReduceBool"] {
+                assert!(only_usual_axioms(answers(theorem, axioms)).is_err());
+            }
         }
+        assert!(only_usual_axioms(String::new()).is_err());
     }
 }

@@ -1,5 +1,5 @@
-//! The statement of the theorem, as this program was built with it. `raftcheck prove` takes only the proof from a
-//! folder: what it says has been proved must not depend on that folder's definitions.
+//! The statement of the theorem, as this program was built with it. `raftcheck prove` takes only the model and
+//! the proof from a folder: what it says of the model must not depend on that folder's definitions.
 
 use std::path::Path;
 use std::{fs, io};
@@ -10,9 +10,16 @@ macro_rules! embedded {
     };
 }
 
-/// The definitions that the theorems speak of. They import nothing else.
-const DEFINITIONS: [(&str, &str); 4] =
-    embedded!("Raft/Server.lean", "Raft/Obligations.lean", "Raft/Cluster.lean", "Raft/Safety.lean");
+/// The definitions that the theorems speak of. They import nothing else but the model.
+const DEFINITIONS: [(&str, &str); 7] = embedded!(
+    "Cluster/Host.lean",
+    "Cluster/Run.lean",
+    "Cluster/Safety.lean",
+    "Raft/Server.lean",
+    "Raft/Obligations.lean",
+    "Raft/Cluster.lean",
+    "Raft/Safety.lean"
+);
 
 /// The theorems, and the settings with which Lean finds the definitions.
 const CHECK: [(&str, &str); 2] = embedded!("Check.lean", "lakefile.toml");
@@ -56,11 +63,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_definitions_import_only_each_other() {
+    fn the_definitions_import_only_each_other_and_the_model() {
         for (name, text) in DEFINITIONS {
             for module in text.lines().filter_map(|line| line.strip_prefix("import ")) {
                 let file = module.trim().replace('.', "/") + ".lean";
-                assert!(DEFINITIONS.iter().any(|it| it.0 == file), "{name} imports {module}");
+                let is_carried = DEFINITIONS.iter().any(|it| it.0 == file);
+                assert!(is_carried || file == "Core/Step.lean", "{name} imports {module}");
             }
         }
     }

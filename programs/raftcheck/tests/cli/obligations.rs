@@ -105,15 +105,17 @@ fn a_folder_with_another_statement_is_not_proved_and_one_with_other_comments_get
         let folder = TempDir::new().unwrap();
         let copy = std::process::Command::new("cp")
             .arg("-R")
-            .args(["specs/proof/Raft", "specs/proof/lean-toolchain"].map(repository))
+            .args(
+                ["Cluster", "Raft", "lean-toolchain"].map(|it| repository("specs/proof").join(it)),
+            )
             .arg(folder.path())
             .status();
         assert!(copy.unwrap().success());
-        let path = folder.path().join("Raft/Safety.lean");
+        let path = folder.path().join("Cluster/Safety.lean");
         std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace(old, new)).unwrap();
         raftcheck(&["prove", "--proof", ".", "--lake", "no-such-lake"], folder.path())
     };
     let weaker = says("def LogMatching := ", "def LogMatching := r = r ∨ ");
-    assert_says(&weaker, 1, &["NOT PROVED", "built with", "differ: Raft/Safety.lean."]);
+    assert_says(&weaker, 1, &["NOT PROVED", "built with", "differ: Cluster/Safety.lean."]);
     assert_says(&says("-- The five", "-- All five"), 2, &["no-such-lake cannot be started"]);
 }
