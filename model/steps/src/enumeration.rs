@@ -1,7 +1,7 @@
 //! Tries all cases of a size, or random ones, on several threads.
 //!
-//! The work is a list of numbered tasks. The failure of the lowest number is reported, so the result does not depend
-//! on the threads. A broken obligation says more than any other fault, so only that ends the work.
+//! The work is a list of numbered tasks. Of the failures that say most, that of the lowest number is reported, so the
+//! result does not depend on the threads. A broken obligation says most, so only that ends the work.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
@@ -180,7 +180,7 @@ impl Task<'_> {
     fn try_input(&mut self, choices: &mut Choices<'_>, judge: &Judge<'_>) -> bool {
         let Some(stimulus) = stimulus(choices, self.size, judge.server) else { return true };
         let Err(fault) = self.take(&stimulus, judge) else { return true };
-        if self.outcome.failure.is_none() || matches!(fault, Fault::Broken(..)) {
+        if self.outcome.failure.as_ref().is_none_or(|it| rank(fault) < rank(it.fault)) {
             let case = Case::new(judge.server.clone(), stimulus);
             self.outcome.failure = Some(Failure { case, fault });
         }
@@ -206,6 +206,15 @@ impl Outcome {
     }
 }
 
+/// Returns the place of a fault among the kinds, from the one that says most.
+fn rank(fault: Fault) -> u8 {
+    match fault {
+        Fault::Broken(..) => 0,
+        Fault::IllFormed(_) => 1,
+        Fault::Moved(_) => 2,
+    }
+}
+
 /// Does tasks on several threads until there are none, or one has broken an obligation. `next` does a task, and
 /// returns its number.
 fn share(
@@ -213,7 +222,7 @@ fn share(
     watch: &Watch,
     next: &(dyn Fn() -> Option<(u64, Outcome)> + Sync),
 ) -> Outcome {
-    let total = Mutex::new(((true, u64::MAX), Outcome::default()));
+    let total = Mutex::new(((u8::MAX, u64::MAX), Outcome::default()));
     let work = || {
         while !watch.stop.load(Relaxed)
             && let Some((number, outcome)) = next()
@@ -224,9 +233,10 @@ fn share(
             total.states += outcome.states;
             total.steps += outcome.steps;
             total.moved += outcome.moved;
-            let rank = (!outcome.is_final(), number);
-            if outcome.failure.is_some() && rank < *failed {
-                (*failed, total.failure) = (rank, outcome.failure);
+            if let Some(failure) = outcome.failure
+                && (rank(failure.fault), number) < *failed
+            {
+                (*failed, total.failure) = ((rank(failure.fault), number), Some(failure));
             }
             if total.is_final() {
                 return;

@@ -18,7 +18,7 @@ pub(crate) fn describe(
 ) -> Vec<(&'static str, Vec<String>)> {
     let Offsets { index, term, round, mark, .. } = offsets;
     let kinds = [("indexes", index), ("terms", term), ("rounds", round), ("marks", mark)];
-    let moves = kinds.map(|(kind, offset)| format!("{kind:7} by {}", below_a_power(offset)));
+    let moves = kinds.map(|(kind, offset)| format!("{kind} by {}", below_a_power(offset)));
     let mut parts = vec![("moved", moves.to_vec())];
     match case.difference(protocol, offsets) {
         Some(Difference { expected: (node, effects), found: Ok(found), .. }) => {
@@ -40,7 +40,7 @@ fn first(name: &str, expected: &Value, found: &Value) -> Option<(&'static str, V
     let first = differences(name, expected, found).into_iter().next()?;
     let show = |it: Option<&Value>| it.map_or("nothing".into(), |it| cut(&it.to_string(), SHOWN));
     let (expected, found) = (show(first.left), show(first.right));
-    Some(("differs", vec![first.path, format!("expected {expected}"), format!("found    {found}")]))
+    Some(("differs", vec![first.path, format!("expected {expected}"), format!("found {found}")]))
 }
 
 #[cfg(test)]
@@ -79,7 +79,7 @@ mod tests {
         let input = Input::Receive { from: NodeId(2), message };
         let case = Case::of(Node::boot(&Paper, config).unwrap(), input);
         let parts = describe(&case, &EightBits, Offsets::new(255, 126, 127, 127));
-        assert_eq!(parts[0].1[..2], ["indexes by 255 = 2^8 - 1", "terms   by 126 = 2^7 - 2"]);
-        assert_eq!(parts[1].1, ["node.commit_index", "expected 256", "found    255"]);
+        assert_eq!(parts[0].1[..2], ["indexes by 255 = 2^8 - 1", "terms by 126 = 2^7 - 2"]);
+        assert_eq!(parts[1].1, ["node.commit_index", "expected 256", "found 255"]);
     }
 }

@@ -38,7 +38,7 @@ pub(crate) fn explain(
             format!("{} ({})", obligation.sentence(), obligation.source()),
         ),
         Fault::Moved(_) => (
-            "A step does not give the moved result".to_owned(),
+            "A moved step is wrong".to_owned(),
             "The step below is right. With its numbers moved up it has to do the same. Look for a cast, \
              a narrow type or a threshold."
                 .to_owned(),

@@ -43,6 +43,11 @@ fn a_broken_obligation_is_shown_rather_than_an_earlier_state_that_is_not_well_fo
 }
 
 #[test]
+fn a_state_that_is_not_well_formed_is_shown_rather_than_an_earlier_moved_step() {
+    assert_eq!(failure(&mutant("AT-11"), "roles", 2).fault.name(), "well-formed");
+}
+
+#[test]
 fn the_wrong_step_does_not_depend_on_the_threads() {
     let mutant = mutant("EL-06");
     assert!([1, 2, 5].map(|threads| failure(&mutant, "votes", threads).case).iter().all_equal());

@@ -12,7 +12,7 @@ use super::shards::ShardArgs;
 
 const STEPS_EXAMPLES: &str = "\
 Examples:
-  raftcheck steps                         All slices: 12 s on two cores
+  raftcheck steps                         All slices: 13 s on two cores
   raftcheck steps follower --entries 5    One slice, with longer logs
   raftcheck steps --mutant CO-01          What a broken obligation looks like: Figure 8
 
