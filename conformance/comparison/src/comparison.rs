@@ -161,12 +161,14 @@ pub fn record(count: usize) -> Vec<u8> {
         part.each_case(&mut |case| {
             let before = recording.len();
             append(&mut recording, case);
-            match answer(&Paper, case) {
-                Ok(answer) if left > 0 && recording.len() - before <= LARGEST => {
-                    append(&mut recording, &answer);
-                    left -= 1;
-                }
-                _ => recording.truncate(before),
+            if left > 0
+                && recording.len() - before <= LARGEST
+                && let Ok(answer) = answer(&Paper, case)
+            {
+                append(&mut recording, &answer);
+                left -= 1;
+            } else {
+                recording.truncate(before);
             }
             left > 0
         });

@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 
 use itertools::Itertools as _;
@@ -23,10 +24,12 @@ pub struct Function {
     pub name: String,
     /// Its file, from the root of the repository.
     pub file: String,
-    /// The number of its first line.
-    pub line: usize,
+    /// The numbers of its lines, from 1 on.
+    pub lines: Range<usize>,
     /// Its code, without comments, in one line.
     pub code: String,
+    /// The line that begins the last `impl` before it.
+    owner: String,
 }
 
 /// The functions of both languages.
@@ -41,7 +44,7 @@ pub struct Functions {
 
 impl fmt::Display for Function {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{} in {}:{}", self.name, self.file, self.line)
+        write!(out, "{} in {}:{}", self.name, self.file, self.lines.start)
     }
 }
 
@@ -54,22 +57,23 @@ impl Function {
 
     /// Returns whether a Rust function takes `self`.
     fn is_method(&self) -> bool {
-        let (_, parameters) = self.code.split_once('(').unwrap_or_default();
+        let parameters = self.code.split_once("fn ").and_then(|(_, it)| it.split_once('('));
+        let (_, parameters) = parameters.unwrap_or_default();
         words(parameters).find(|word| *word != "mut") == Some("self")
     }
 
-    /// Returns whether a Rust function may call another. It does not know the types, so it errs on this side.
+    /// Returns whether a Rust function may call another. A call of a method counts for all of that name.
     fn calls(&self, other: &Function) -> bool {
         let (_, body) = self.code.split_once('{').unwrap_or_default();
         body.match_indices(&other.name).any(|(place, name)| {
             let (before, after) = (&body[..place], &body[place + name.len()..]);
             let is_word = !before.ends_with(is_of_a_word) && !after.starts_with(is_of_a_word);
             let is_call = after.starts_with('(') && before.ends_with('.') == other.is_method();
-            // Only the handlers call methods of `Step`, and they call them on `self`.
-            let is_on_self = ["self.", "step."].iter().any(|it| before.ends_with(it));
-            let fits =
-                !is_on_self || other.file != format!("{RUST}/log.rs") || self.file == other.file;
-            is_word && fits && (is_call || before.ends_with("::"))
+            let Some(path) = before.strip_suffix("::").and_then(|it| words(it).next_back()) else {
+                return is_word && is_call;
+            };
+            let is_module = path.starts_with(char::is_lowercase);
+            is_word && (is_module || path == "Self" || words(&other.owner).any(|it| it == path))
         })
     }
 }
@@ -113,10 +117,12 @@ impl Functions {
                 line.trim().is_empty() || indentation(line) > indentation(first) || continues
             };
             let body = lines[place + 1..].iter().take_while(goes_on);
+            let owner = lines[..place].iter().rfind(|line| line.starts_with("impl"));
             all.push(Function {
+                owner: owner.copied().unwrap_or_default().to_owned(),
                 name: path.rsplit('.').next().unwrap_or(path).to_owned(),
                 file: file.to_owned(),
-                line: place + 1,
+                lines: place + 1..place + 2 + body.clone().count(),
                 code: [first]
                     .into_iter()
                     .chain(body)
@@ -135,7 +141,10 @@ impl Functions {
 
     /// Returns the Rust functions that some others may lead to, these included. Each comes after its caller, whose
     /// place in the list it has beside it.
-    pub fn reached<'f>(&'f self, first: &[&'f Function]) -> Vec<(&'f Function, Option<usize>)> {
+    pub(crate) fn reached<'f>(
+        &'f self,
+        first: &[&'f Function],
+    ) -> Vec<(&'f Function, Option<usize>)> {
         let mut reached: Vec<_> = first.iter().map(|it| (*it, None)).collect();
         let mut place = 0;
         while let Some((caller, _)) = reached.get(place).copied() {
@@ -149,8 +158,15 @@ impl Functions {
         reached
     }
 
+    /// Returns the Rust functions that a step, a restart or a write may use.
+    pub fn compared(&self) -> Vec<&Function> {
+        let first: Vec<_> =
+            ["step", "restart", "write"].iter().filter_map(|it| self.named(it)).collect();
+        self.reached(&first).into_iter().map(|(function, _)| function).collect()
+    }
+
     /// Returns the Rust method of a name, or else the function.
-    pub fn named(&self, name: &str) -> Option<&Function> {
+    pub(crate) fn named(&self, name: &str) -> Option<&Function> {
         self.rust.iter().filter(|it| it.name == name).min_by_key(|it| !it.is_method())
     }
 }

@@ -18,6 +18,9 @@ use crate::presumptions::is_presumed;
 /// The bytes of all cases that are tried. It takes some seconds, and only a case that has to stay large uses it up.
 const EFFORT: usize = 30_000_000;
 
+/// The most parts into which a list is cut. One that has to stay long would take all the effort otherwise.
+const FINEST: usize = 32;
+
 /// Numbers of one kind are compared with each other, so they move together.
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
@@ -25,26 +28,24 @@ enum Kind {
     Term,
     Round,
     Mark,
-    Limit,
     Id,
 }
 
 impl Kind {
-    const ALL: [Kind; 6] =
-        [Kind::Index, Kind::Id, Kind::Term, Kind::Round, Kind::Mark, Kind::Limit];
+    const ALL: [Kind; 5] = [Kind::Index, Kind::Id, Kind::Term, Kind::Round, Kind::Mark];
 
-    fn of(key: &str) -> Kind {
-        match key {
+    fn of(key: &str) -> Option<Kind> {
+        Some(match key {
             "first" | "applied" | "last_applied" | "apply_requested" | "leader_commit" => {
                 Kind::Index
             }
             "mark" | "issued" | "durable" | "unsynced_vote" => Kind::Mark,
-            "batch" | "window" | "reads" => Kind::Limit,
+            "batch" | "window" | "reads" => return None,
             _ if key.ends_with("index") => Kind::Index,
             _ if key.ends_with("term") => Kind::Term,
             _ if key.ends_with("round") => Kind::Round,
             _ => Kind::Id,
-        }
+        })
     }
 }
 
@@ -57,7 +58,11 @@ pub fn shrink(case: Case, fails: impl FnMut(&Case) -> bool) -> Case {
         for kind in Kind::ALL {
             shrinker.close_gaps(kind);
         }
+        shrinker.narrow_gaps(Kind::Index);
         shrinker.simplify("", "");
+        for kind in Kind::ALL {
+            shrinker.narrow_gaps(kind);
+        }
         if shrinker.case == before {
             return before;
         }
@@ -89,23 +94,43 @@ impl<F: FnMut(&Case) -> bool> Shrinker<F> {
         is_kept
     }
 
-    /// Moves the numbers of a kind down, each to the one below it or as near as it can be.
-    fn close_gaps(&mut self, kind: Kind) {
-        let lowest = u64::from(matches!(kind, Kind::Id | Kind::Limit));
+    /// Returns the numbers of a kind in the case, in ascending order, after the lowest that it should have.
+    fn numbers(&mut self, kind: Kind) -> Vec<u64> {
+        let lowest = u64::from(kind == Kind::Id);
         let mut numbers = BTreeSet::from([lowest]);
         each_field(&mut self.json, &mut |key, value| {
             each_number(kind, key, value, &mut |number| _ = numbers.insert(lowest.max(*number)));
             numbers.extend(span(value).filter(|_| kind == Kind::Index).map(|(_, last)| last));
         });
-        let is_crowded = numbers.len() > 50;
-        for (high, low) in numbers.into_iter().rev().tuple_windows() {
-            let mut gap = high - low;
-            let mut closes = |by| self.attempt(|json| take_out(json, kind, low, by));
-            if (gap == 1 && is_crowded) || closes(gap) || closes(gap - 1) {
-                continue;
+        numbers.into_iter().collect()
+    }
+
+    /// Makes neighbouring numbers of a kind equal.
+    fn close_gaps(&mut self, kind: Kind) {
+        let mut numbers = self.numbers(kind);
+        let Ok(()) = delta_debug::<Infallible>(numbers.len() - 1, |gaps| {
+            let (low, high) = (numbers[gaps.start], numbers[gaps.end]);
+            if gaps.len() <= numbers.len() / FINEST
+                || !self.attempt(|json| take_out(json, kind, low, high - low))
+            {
+                return Ok(None);
             }
-            for by in (0..=gap.ilog2()).rev().map(|bits| 1 << bits) {
-                gap -= if by < gap && closes(by) { by } else { 0 };
+            numbers = self.numbers(kind);
+            Ok(Some(numbers.len() - 1))
+        });
+    }
+
+    /// Brings neighbouring numbers of a kind nearer to each other. Steps of powers of two keep their low bits.
+    fn narrow_gaps(&mut self, kind: Kind) {
+        for (mut high, low) in self.numbers(kind).into_iter().rev().tuple_windows() {
+            let powers = (0..=(high - low).ilog2()).rev().map(|bits| 1 << bits);
+            for by in [high - low - 1].into_iter().chain(powers) {
+                let mut works = |from| self.attempt(|json| take_out(json, kind, from, by));
+                if (1..high - low).contains(&by)
+                    && (works(low) || (kind == Kind::Index && works(high - by)))
+                {
+                    high -= by;
+                }
             }
         }
     }
@@ -128,8 +153,7 @@ impl<F: FnMut(&Case) -> bool> Shrinker<F> {
             return;
         }
         if let Value::Array(items) = &before {
-            // A list that has to stay long would take all the effort.
-            let smallest = items.len() / 32;
+            let smallest = items.len() / FINEST;
             let Ok(()) = delta_debug::<Infallible>(items.len(), |range| {
                 let drain =
                     |it: &mut Value| _ = it.as_array_mut().map(|it| it.drain(range.clone()));
@@ -140,7 +164,7 @@ impl<F: FnMut(&Case) -> bool> Shrinker<F> {
         }
         let parts: Vec<String> = match self.json.pointer(pointer) {
             Some(Value::Object(fields)) => fields.keys().cloned().collect(),
-            Some(Value::Array(items)) if items.len() <= 32 => {
+            Some(Value::Array(items)) if items.len() <= FINEST => {
                 (0..items.len()).map(|place| place.to_string()).collect()
             }
             _ => Vec::new(),
@@ -218,7 +242,7 @@ fn each_field(json: &mut Value, visit: &mut dyn FnMut(&str, &mut Value)) {
 
 /// Shows the numbers of a kind that a field is, or lists, or has as its keys.
 fn each_number(kind: Kind, key: &str, value: &mut Value, visit: &mut dyn FnMut(&mut u64)) {
-    if Kind::of(key) != kind {
+    if Kind::of(key) != Some(kind) {
         return;
     }
     let mut changed = |mut number| {

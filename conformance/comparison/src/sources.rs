@@ -2,7 +2,6 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
 use raft_comparison_case::Case;
 use raft_core::{Config, Effect, HaltReason, Index, Input, Node, Paper, PersistentState};
@@ -24,7 +23,7 @@ const STATES_OF_A_SLICE: u64 = 512;
 const SHARDS: u64 = 8;
 
 /// The far states of a part.
-const FAR_STATES: u64 = 500;
+const FAR_STATES: u64 = 250;
 
 /// A source of cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,7 +93,7 @@ impl Source {
             (Source::Slices, Amount::Sample) => sizes.map(Work::SampleOfSlice).collect(),
             (Source::Slices, Amount::All) => sizes.flat_map(shards).collect(),
             (Source::Far, Amount::Sample) => far(60),
-            (Source::Far, Amount::All) => far(1200),
+            (Source::Far, Amount::All) => far(1600),
             (Source::Simulated, Amount::Sample) => clusters(8),
             (Source::Simulated, Amount::All) => clusters(400),
         };
@@ -118,8 +117,7 @@ impl Part {
                 (first_seed..first_seed + FAR_STATES).all(|seed| far::walk(seed, visit));
             }
             Work::Cluster { seed } => {
-                let length = Length { chaos: Duration::from_secs(5), ..Length::default() };
-                let logs = simulate::node_logs(seed, 3 + 2 * (seed % 4), length);
+                let logs = simulate::node_logs(seed, 3 + 2 * (seed % 4), Length::default());
                 logs.into_values().all(|log| replay(log, visit));
             }
         }

@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
+use raft_comparison::{Functions, record};
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 
-use self::cargo_mutants::{CargoMutants, Tests};
+use self::cargo_mutants::{CargoMutants, RECORDED, Tests};
 use self::explanations::{EXPLANATIONS, Explanations};
 use self::mutation::{Mutation, Outcome};
 use crate::failure::Failure;
@@ -22,6 +23,9 @@ use crate::repository::{CORE, git, root, target};
 
 /// The page of the results for all of raft-core.
 const PAGE: &str = "specs/mutations.md";
+
+/// The cases that a changed core answers for the comparison. A core that is not noticed takes some seconds for them.
+const RECORDED_CASES: usize = 40_000;
 
 /// Change lines of raft-core, one at a time, and name the changes that its tests do not notice.
 ///
@@ -39,32 +43,46 @@ pub(crate) struct Args {
     /// Write specs/mutations.md
     #[arg(long, conflicts_with = "since")]
     write: bool,
+    /// Judge the changes by the cases of `raftgate compare`, and not by the tests. It needs no Lean
+    #[arg(long)]
+    compare: bool,
 }
 
 pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     // Ctrl-C reaches cargo-mutants as well. This program stays, to save the outcomes so far.
     let _interrupt = Interrupt::listen();
     let root = root()?;
-    let explanations = Explanations::read(&root)?;
-    let (mutations, obstacle) = try_all(args, &root, &explanations)?;
+    let explanations = Explanations::read(&root, args.compare)?;
+    let unreadable = |source| Failure::Read { path: root.clone(), source };
+    let functions = args.compare.then(|| Functions::read(&root)).transpose().map_err(unreadable)?;
+    let (mutations, obstacle) = try_all(args, &root, &explanations, functions.as_ref())?;
     let mut out = Output::stdout();
     if let Some(obstacle) = obstacle {
         writeln!(out, "INCOMPLETE: cargo-mutants {obstacle}.");
         out.finish()?;
         return Ok(Exit::Incomplete);
     }
-    let mut is_fine = print(&mut out, &mutations, &explanations);
+    let mut is_fine = print(&mut out, &mutations, &explanations, args.compare);
     if args.since.is_none() {
         for change in explanations.unused(&mutations) {
             let text = format!("Remove from {EXPLANATIONS} what is noticed or gone: {change}");
             writeln!(out, "{}", wrap(&text, ""));
             is_fine = false;
         }
-        let (path, page) = (root.join(PAGE), page::page(&mutations, &explanations));
+        let (path, old) = (root.join(PAGE), read(&root.join(PAGE)).unwrap_or_default());
+        let page = match &functions {
+            Some(functions) => {
+                let outside = mutations.iter().filter(|it| it.outcome == Outcome::Outside);
+                let outside = outside.filter_map(|it| Some(it.function(functions)?.name.as_str()));
+                page::with_comparison(&old, &mutations, &explanations, &outside.collect())
+            }
+            None => page::with_tests(&old, &mutations, &explanations),
+        };
         if args.write {
             write(&path, &page)?;
-        } else if read(&path).ok() != Some(page) {
-            writeln!(out, "{PAGE} is out of date: run `raftgate mutate --resume --write`.");
+        } else if old != page {
+            let also = if args.compare { " --compare" } else { "" };
+            writeln!(out, "{PAGE} is out of date: run `raftgate mutate{also} --resume --write`.");
             is_fine = false;
         }
     }
@@ -72,27 +90,44 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     Ok(if is_fine { Exit::Fine } else { Exit::Vacuous })
 }
 
-/// Returns the changes with their outcomes, and the reason if not all were tried.
+/// Returns the changes with their outcomes, and the reason if not all were tried. With `functions`, the comparison
+/// judges them.
 fn try_all(
     args: &Args,
     root: &Path,
     explanations: &Explanations,
+    functions: Option<&Functions>,
 ) -> Result<(Vec<Mutation>, Option<&'static str>), Failure> {
     let folder = target(root).join("raftgate/mutate");
     create_folder(&folder)?;
     let diff = args.since.as_ref().map(|since| write_diff(root, since, &folder)).transpose()?;
     let tool = CargoMutants::find_or_install(root, &folder, diff)?;
     let mut mutations = tool.list()?;
-    let last_run = folder.join(if args.since.is_some() { "changed.json" } else { "all.json" });
+    let judge = if args.compare { "compared-" } else { "" };
+    let last_run = folder
+        .join(format!("{judge}{}.json", if args.since.is_some() { "changed" } else { "all" }));
     if args.resume {
         resume(&mut mutations, &last_run)?;
     }
-    // The golden scripts notice most changes, in a fraction of the time of all tests.
-    let tried = tool.try_unnoticed(mutations.iter_mut(), Tests::Golden).and_then(|()| {
-        // Random tests with false inputs may or may not notice a harmless change, and the page must not vary.
-        let open = mutations.iter_mut().filter(|mutation| explanations.of(mutation).is_none());
-        tool.try_unnoticed(open, Tests::All)
-    });
+    let tried = if let Some(functions) = functions {
+        let compared = functions.compared();
+        for mutation in &mut mutations {
+            if mutation.function(functions).is_some_and(|it| !compared.contains(&it)) {
+                mutation.outcome = Outcome::Outside;
+            }
+        }
+        let path = folder.join(RECORDED);
+        std::fs::write(&path, record(RECORDED_CASES))
+            .map_err(|source| Failure::Write { path, source })?;
+        tool.try_unnoticed(mutations.iter_mut(), Tests::Comparison)
+    } else {
+        // The golden scripts notice most changes, in a fraction of the time of all tests.
+        tool.try_unnoticed(mutations.iter_mut(), Tests::Golden).and_then(|()| {
+            // Random tests with false inputs may or may not notice a harmless change, and the page must not vary.
+            let open = mutations.iter_mut().filter(|mutation| explanations.of(mutation).is_none());
+            tool.try_unnoticed(open, Tests::All)
+        })
+    };
     write(&last_run, &serde_json::json!(mutations).to_string())?;
     Ok((mutations, tried.err()))
 }
@@ -127,7 +162,12 @@ fn resume(mutations: &mut [Mutation], last_run: &Path) -> Result<(), Failure> {
 }
 
 /// Prints the changes that are neither noticed nor explained, and a verdict. Returns whether there are none.
-fn print(out: &mut Output, mutations: &[Mutation], explanations: &Explanations) -> bool {
+fn print(
+    out: &mut Output,
+    mutations: &[Mutation],
+    explanations: &Explanations,
+    compares: bool,
+) -> bool {
     let with = |outcome| mutations.iter().filter(move |mutation| mutation.outcome == outcome);
     let (explained, open): (Vec<_>, Vec<_>) =
         with(Outcome::Unnoticed).partition(|mutation| explanations.of(mutation).is_some());
@@ -135,8 +175,17 @@ fn print(out: &mut Output, mutations: &[Mutation], explanations: &Explanations) 
         writeln!(out, "\n{}\n    {line}", wrap(name, ""));
     }
     let verdict = if open.is_empty() { "WATCHED" } else { "UNNOTICED" };
+    let (judge, remedy) = if compares {
+        let outside = with(Outcome::Outside).count();
+        (
+            format!("the comparison, {outside} are outside of it"),
+            "cases to conformance/comparison/src/far",
+        )
+    } else {
+        ("a test".to_owned(), "a test to model/core/tests")
+    };
     let summary = format!(
-        "{verdict}: of {} changes, {} fail a test, {} do not compile, {} are explained, and nobody notices {}.",
+        "{verdict}: of {} changes, {} fail {judge}, {} do not compile, {} are explained, and nobody notices {}.",
         mutations.len(),
         with(Outcome::Noticed).count(),
         with(Outcome::DoesNotCompile).count(),
@@ -145,7 +194,7 @@ fn print(out: &mut Output, mutations: &[Mutation], explanations: &Explanations) 
     );
     writeln!(out, "\n{}", wrap(&summary, ""));
     if !open.is_empty() {
-        writeln!(out, "Add a test to model/core/tests, or the reason to {EXPLANATIONS}.");
+        writeln!(out, "Add {remedy}, or the reason to {EXPLANATIONS}.");
     }
     open.is_empty()
 }

@@ -49,8 +49,6 @@ postcard Effect
   | proposed first term | proposalRefused leader | transferRefused to reason | membershipRefused reason
   | readReady id readIndex | readRefused id reason | rejected rejection | halt reason
 
-postcard PersistentState | mk currentTerm votedFor log
-
 postcard Limits | mk batch window reads
 postcard LeaderStability | mk preVote checkQuorum
 postcard Config | mk id voters limits stability
@@ -61,6 +59,18 @@ postcard Progress | mk nextIndex matchIndex pace ackedRound
 postcard PendingRead | mk id readIndex round
 postcard Leadership | mk followers readRound reads answered transfer
 postcard Role | follower leader inContact | preCandidate preVotes | candidate votes | leader leadership
+
+/-- The format of a log that is quick for one known log. Many cases in a row have the same long log, and most steps
+leave it alone. To read and write it each time would take most of the model's time. -/
+@[instance_reducible, noinline] def knowing (known : Log) (bytes : ByteArray) : Postcard Log where
+  read input position :=
+    let next := position + bytes.size
+    if input.extract position next == bytes then (known, next) else Postcard.read input position
+  write out log := if unsafe ptrEq log known then out ++ bytes else write out log
+
+variable [Postcard Log]
+
+postcard PersistentState | mk currentTerm votedFor log
 postcard Node | mk config currentTerm votedFor log membership disk commitIndex lastApplied applyRequested role
 
 end Compare

@@ -14,8 +14,6 @@ class Postcard (α : Type) where
 
 export Postcard (write)
 
-@[inline] def readByte : Reader UInt8 := fun bytes position => (bytes[position]?.getD 0, position + 1)
-
 def readNumber (bytes : ByteArray) (position : Nat) (shift sum : UInt64) : Nat × Nat :=
   if h : position < bytes.size then
     let sum := sum ||| (bytes[position] &&& 127).toUInt64 <<< shift
@@ -39,7 +37,11 @@ def readItems {α : Type} (item : Reader α) (reversed : List α) : (count : Nat
 instance {α : Type} [item : Postcard α] : Postcard (List α) := list item
 
 /-- A `u8` is written as it is. -/
-@[instance_reducible] def bytes : Postcard (List Nat) := list ⟨(·.toNat) <$> readByte, (·.push ·.toUInt8)⟩
+@[instance_reducible] def bytes : Postcard (List Nat) where
+  read input position :=
+    let (count, first) := readNumber input position 0 0
+    ((min count input.size).foldRev (fun place _ rest => (input[first + place]?.getD 0).toNat :: rest) [], first + count)
+  write out items := items.foldl (·.push ·.toUInt8) (write out items.length)
 
 /-- A field, with its format if that is not the one of its type. -/
 syntax field := ident ("[" term "]")?

@@ -8,9 +8,21 @@ use std::collections::BTreeSet;
 
 use raft_core::{Bytes, NUMBER_LIMIT, NodeId};
 
-/// The sizes of the largest things in a walk, each with its share of 1,000 walks. Time goes with the size.
-const SCALES: [(u64, u64); 7] =
-    [(5, 360), (20, 200), (80, 180), (300, 130), (1300, 90), (5000, 38), (HUGE, 2)];
+/// The sizes of the longest lists in a walk, each with its share of 10,000 walks. Time goes with the size.
+const SCALES: [(u64, u64); 8] = [
+    (5, 3000),
+    (20, 2400),
+    (80, 1900),
+    (300, 1400),
+    (1300, 850),
+    (5000, 390),
+    (18_000, 45),
+    (HUGE, 15),
+];
+
+/// The same for the longest command, context or handle of a state or of an input.
+const BYTES: [(u64, u64); 5] =
+    [(0, 8000), (600, 1600), (10_000, 300), (80_000, 90), (1_200_000, 10)];
 
 /// More than 16 bits can count.
 const HUGE: u64 = 70_000;
@@ -22,19 +34,23 @@ pub(super) struct Dice {
     pub(super) scale: u64,
     /// The servers that states and inputs name.
     pub(super) servers: Vec<NodeId>,
-    /// The bytes that long commands, contexts and handles may still take.
-    spare_bytes: u64,
+    /// The chance in percent that the server itself, the first of those, is in a configuration.
+    pub(super) belongs: u64,
+    /// The length of the longest command, context or handle.
+    bytes: u64,
 }
 
 impl Dice {
     pub(super) fn new(seed: u64) -> Dice {
         let random = fastrand::Rng::with_seed(seed);
-        let mut dice = Dice { random, scale: 0, servers: Vec::new(), spare_bytes: 0 };
+        let mut dice = Dice { random, scale: 0, servers: Vec::new(), belongs: 0, bytes: 0 };
         dice.scale = dice.weighted(&SCALES);
-        dice.spare_bytes = if dice.percent(15) { 64 * dice.scale } else { 0 };
+        // Every step carries the bytes of the state.
+        dice.bytes = dice.weighted(&BYTES[..4]);
+        dice.belongs = dice.weighted(&[(100, 45), (75, 40), (20, 15)]);
         let most = dice.weighted(&[(3, 25), (5, 25), (12, 38), (dice.scale.min(300), 12)]);
         // A leader may send its whole log to each of them.
-        let most = most.min(3 * HUGE / dice.scale / 2).max(3);
+        let most = most.min(2 * HUGE / (dice.scale + dice.bytes / 16)).max(3);
         let count = dice.uniform(most.div_ceil(2), most);
         let style = dice.uniform(0, 3);
         let mut servers = BTreeSet::new();
@@ -51,8 +67,19 @@ impl Dice {
         dice
     }
 
+    /// Chooses the length of bytes for the next input. Returns whether they are too long to keep.
+    pub(super) fn vary_bytes(&mut self) -> bool {
+        self.bytes = self.weighted(&BYTES).min(15_000_000 / self.servers.len() as u64);
+        self.bytes > 10_000
+    }
+
     pub(super) fn percent(&mut self, chance: u64) -> bool {
         self.uniform(1, 100) <= chance
+    }
+
+    /// Returns a chance in percent for all items of a list. Without that, no long list would be of one kind.
+    pub(super) fn chance(&mut self, usual: u64) -> u64 {
+        self.weighted(&[(usual, 6), (0, 1), (100, 2)])
     }
 
     /// Returns a number from `lowest` to `highest`; `lowest` if there is none.
@@ -80,7 +107,7 @@ impl Dice {
     }
 
     /// Returns a number up to `most` that is a power of two or a round decimal one, or is next to one.
-    fn edge(&mut self, most: u64) -> u64 {
+    pub(super) fn edge(&mut self, most: u64) -> u64 {
         let (two, ten) = (most.max(1).ilog2(), most.max(1).ilog10());
         let round = match self.uniform(0, 5) {
             0 => 10_u64.pow(self.random.u32(0..=ten)).saturating_mul(self.pick(&[1, 1, 2, 5])),
@@ -107,9 +134,14 @@ impl Dice {
             0..=2 => self.uniform(0, most.min(3)),
             3 => self.spread(most),
             4 | 5 => self.edge(most),
-            _ if most == HUGE => self.uniform(1 << 16, most),
-            _ => self.uniform(most / 4, most),
+            _ => self.large(most),
         }
+    }
+
+    /// Returns a size that is mostly above the round numbers near `most`.
+    pub(super) fn large(&mut self, most: u64) -> u64 {
+        let lowest = if self.percent(60) { most - most / 16 } else { most / 4 };
+        self.uniform(lowest, most)
     }
 
     /// Returns the beginning of a range of `length` numbers. Most of these ranges lie across an edge.
@@ -203,11 +235,14 @@ impl Dice {
         servers.into_iter().take(length(count)).collect()
     }
 
-    pub(super) fn bytes(&mut self) -> Bytes {
-        let is_long = self.spare_bytes > 0 && self.percent(30);
-        let count = if is_long { self.within(0, self.spare_bytes) } else { self.uniform(0, 2) };
-        self.spare_bytes -= if is_long { count } else { 0 };
-        let mut bytes = vec![0; length(count)];
+    /// Returns one of `count` commands, contexts or handles that share the bytes of the walk.
+    pub(super) fn bytes(&mut self, count: u64) -> Bytes {
+        let most = match self.uniform(0, count.max(2)) {
+            0 => self.bytes,
+            _ if self.percent(30) => self.bytes / count.max(1),
+            _ => 0,
+        };
+        let mut bytes = vec![0; length(self.within(0, most.max(2)))];
         self.random.fill(&mut bytes);
         bytes.into()
     }

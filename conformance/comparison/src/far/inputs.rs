@@ -64,7 +64,7 @@ pub(super) fn echo(dice: &mut Dice, node: &Node, input: Input) -> Option<Input> 
 
 fn propose(dice: &mut Dice, _: &Node) -> Input {
     let count = dice.size(u64::MAX) + u64::from(dice.percent(50));
-    Input::Propose { commands: (0..count).map(|_| dice.bytes()).collect() }
+    Input::Propose { commands: (0..count).map(|_| dice.bytes(count)).collect() }
 }
 
 fn read(dice: &mut Dice, node: &Node) -> Input {
@@ -92,13 +92,14 @@ fn change_members(dice: &mut Dice, node: &Node) -> Input {
         voters.retain(|id| {
             now.contains(id) || *id == node.id() || progress(node, *id).is_some_and(is_near)
         });
-        voters.extend(dice.percent(25).then(|| dice.one_of(node.peers())));
+        let learners = node.membership.learners.iter().copied();
+        voters.extend(dice.percent(50).then(|| dice.one_of(learners)));
     }
     let others: Vec<_> = dice.servers.iter().copied().filter(|it| !voters.contains(it)).collect();
     let count = dice.within(0, others.len() as u64);
     let mut learners = dice.some_of(count, others);
     learners.extend(dice.percent(6).then(|| dice.one_of(voters.iter().copied())));
-    Input::ChangeMembers { voters, learners, context: dice.bytes() }
+    Input::ChangeMembers { voters, learners, context: dice.bytes(1) }
 }
 
 fn durable(dice: &mut Dice, node: &Node) -> Input {
@@ -121,7 +122,7 @@ fn snapshot_taken(dice: &mut Dice, node: &Node) -> Input {
         0 => index(dice, node),
         _ => dice.within(node.log.base().index.0, node.last_applied.0),
     };
-    Input::SnapshotTaken { index: Index(dice.mostly(90, index)), handle: dice.bytes() }
+    Input::SnapshotTaken { index: Index(dice.mostly(90, index)), handle: dice.bytes(1) }
 }
 
 fn leadership(node: &Node) -> Option<&Leadership> {

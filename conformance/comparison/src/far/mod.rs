@@ -17,17 +17,20 @@ use raft_core::{Effect, Input, Node, Paper};
 use self::dice::Dice;
 
 /// The steps from one state.
-const STEPS: usize = 24;
+const STEPS: usize = 16;
 
 /// Shows the cases of a seed. Returns whether the visitor wants more.
 pub(crate) fn walk(seed: u64, visit: &mut (dyn FnMut(&Case) -> bool + Send)) -> bool {
     let dice = &mut Dice::new(seed);
     let mut node = states::node(dice);
-    if !visit(&disks::restart(dice, &node)) || !visit(&disks::write(dice, &node)) {
+    if !visit(&disks::restart(dice, &node))
+        || (dice.percent(50) && !visit(&disks::write(dice, &node)))
+    {
         return false;
     }
     let mut last: Option<Input> = None;
     for _ in 0..STEPS {
+        let is_long = dice.vary_bytes();
         let echo = last.take().and_then(|input| inputs::echo(dice, &node, input));
         let input = last.insert(echo.unwrap_or_else(|| inputs::input(dice, &node))).clone();
         let case = Case::Step { node: node.clone(), input };
@@ -36,14 +39,15 @@ pub(crate) fn walk(seed: u64, visit: &mut (dyn FnMut(&Case) -> bool + Send)) -> 
         }
         let Some((after, effects)) = next(case) else { continue };
         if let Some(Effect::Persist { write, .. }) = effects.into_iter().next()
-            && dice.percent(10)
+            && dice.percent(5)
             && !visit(&Case::Write { disk: disks::stored(&node), write })
         {
             return false;
         }
-        // A step may use up what the state was made for: its role, its waiting reads, its writes under way.
-        let keeps_role = discriminant(&after.role) == discriminant(&node.role);
-        if dice.percent(if keeps_role { 60 } else { 20 }) {
+        // A step may use up what the state was made for: its role, its log, its reads, its writes under way.
+        let is_alike = discriminant(&after.role) == discriminant(&node.role)
+            && after.log.last() == node.log.last();
+        if !is_long && dice.percent(if is_alike { 50 } else { 15 }) {
             node = after;
         }
     }

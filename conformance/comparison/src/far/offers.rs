@@ -30,7 +30,11 @@ pub(super) fn position(dice: &mut Dice, node: &Node, index: u64, term: Term) -> 
     let (base, last) = (node.log.base().term.0, node.log.last().term.0);
     let fitting = match node.log.term_at(Index(index)) {
         _ if index == 0 => 0,
-        TermAt::Present(term) if dice.percent(75) => term.0,
+        TermAt::Present(own) if dice.percent(70) => own.0,
+        TermAt::Present(own) if dice.percent(50) => {
+            let (lower, higher) = (dice.within(1, own.0), dice.within(own.0, term.0));
+            dice.pick(&[lower, higher])
+        }
         TermAt::Present(_) => {
             let other = dice.within(node.log.base().index.0, node.log.last_index().0);
             let other = node.log.entry(Index(other)).map_or(base, |entry| entry.term.0);

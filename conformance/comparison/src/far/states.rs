@@ -31,16 +31,21 @@ pub(super) fn node(dice: &mut Dice) -> Node {
         [(Kind::Follower, 32), (Kind::PreCandidate, 7), (Kind::Candidate, 13), (Kind::Leader, 48)];
     let kind = dice.weighted(&kinds);
     let writes = if dice.percent(35) { 0 } else { dice.size(5000) };
-    let count = dice.size(u64::MAX).max(writes);
+    // Most other things need entries to be large.
+    let count =
+        if dice.percent(50) { dice.large(dice.scale) } else { dice.size(u64::MAX) }.max(writes);
     let (log, current_term) = log(dice, kind, count);
     let config = config(dice, kind, &log);
     let (base, last) = (log.base().index.0, log.last_index().0);
     let commit_index = Index(match dice.uniform(0, 9) {
         0 => last,
-        1 | 2 => dice.within(base, last),
         // Much of what a leader does needs a committed entry of its term, and no change under way.
-        3..=5 => dice.within(first_of_last_term(&log), last),
-        _ => dice.within(first_of_last_term(&log).max(last_change(&log)), last),
+        3..=5 if kind == Kind::Leader => dice.within(first_of_last_term(&log), last),
+        6..=9 if kind == Kind::Leader => {
+            dice.within(first_of_last_term(&log).max(last_change(&log)), last)
+        }
+        1 => base,
+        _ => dice.within(base, last),
     });
     let mut node = Node {
         membership: config.membership_at(&log, log.last_index()),
@@ -77,7 +82,7 @@ fn log(dice: &mut Dice, kind: Kind, count: u64) -> (Log, Term) {
     };
     let log = Log::new(snapshot, entries(dice, count, first_term, terms, NUMBER_LIMIT + 3));
     let last = log.last().term.0;
-    let later = last + 1 + if dice.percent(70) { 0 } else { dice.distance(NUMBER_LIMIT / 4) };
+    let later = last + 1 + if dice.percent(50) { 0 } else { dice.distance(NUMBER_LIMIT / 4) };
     let term = match kind {
         Kind::Leader if last > 0 && dice.percent(95) => last,
         Kind::Follower | Kind::PreCandidate if dice.percent(40) => last,
@@ -87,8 +92,8 @@ fn log(dice: &mut Dice, kind: Kind, count: u64) -> (Log, Term) {
 }
 
 pub(super) fn snapshot(dice: &mut Dice, index: Index, term: Term) -> Snapshot {
-    let membership = dice.percent(60).then(|| Arc::new(membership(dice)));
-    let handle = dice.bytes();
+    let membership = dice.percent(60).then(|| Arc::new(membership(dice, 1)));
+    let handle = dice.bytes(1);
     Snapshot { last_included_index: index, last_included_term: term, handle, membership }
 }
 
@@ -103,46 +108,50 @@ pub(super) fn entries(
     let most_changes = 3000 / dice.servers.len() as u64;
     let changes = match dice.uniform(0, 9) {
         0..=3 => 0,
-        4..=8 => dice.uniform(1, 3),
+        4..=7 => dice.uniform(1, 3),
+        8 => dice.uniform(4, 20),
         _ => dice.size(most_changes),
     };
     let mut places = |number| dice.ascending(number, 1, count).into_iter().peekable();
-    let (mut rises, mut changes) = (places(rises), places(changes));
-    let common = Payload::Command("x".into());
+    let (mut rises, mut changing) = (places(rises), places(changes));
+    let commands = dice.chance(20);
     let mut entry = |place| {
         if rises.next_if_eq(&place).is_some() {
             let gap = if dice.percent(80) { 0 } else { dice.distance(NUMBER_LIMIT >> 16) };
             term = (term + 1 + gap).min(highest.max(term));
         }
-        let payload = match dice.uniform(0, 7) {
-            _ if changes.next_if_eq(&place).is_some() => {
-                Payload::Membership(Arc::new(membership(dice)))
-            }
-            0 | 1 => Payload::Noop,
-            2..=4 => common.clone(),
-            _ => Payload::Command(dice.bytes()),
+        let payload = if changing.next_if_eq(&place).is_some() {
+            Payload::Membership(Arc::new(membership(dice, changes)))
+        } else if dice.percent(commands) {
+            Payload::Command(dice.bytes(count))
+        } else {
+            Payload::Noop
         };
         Entry { term: Term(term), payload }
     };
     (1..=count).map(&mut entry).collect()
 }
 
-/// Returns voters among the servers of the walk. The first of those is the server itself, and is mostly one of them.
+/// Returns voters among the servers of the walk.
 pub(super) fn voters(dice: &mut Dice) -> BTreeSet<NodeId> {
     let (all, own) = (dice.servers.len() as u64, dice.servers[0]);
     let count = if dice.percent(10) { 1 } else { dice.within(all.div_ceil(3), all) };
-    let is_voter = all == 1 || dice.percent(85);
+    let is_voter = all == 1 || dice.percent(dice.belongs);
     let mut voters = dice.some_of(count - u64::from(is_voter), dice.servers[1..].to_vec());
     voters.extend(is_voter.then_some(own));
     voters
 }
 
-fn membership(dice: &mut Dice) -> Membership {
+/// Returns one of `count` configurations.
+fn membership(dice: &mut Dice, count: u64) -> Membership {
+    let context = dice.bytes(count);
     let voters = voters(dice);
     let old_voters = if dice.percent(40) { self::voters(dice) } else { BTreeSet::new() };
-    let others: Vec<_> = dice.servers.iter().copied().filter(|it| !voters.contains(it)).collect();
+    let first = usize::from(!dice.percent(dice.belongs));
+    let others: Vec<_> =
+        dice.servers[first..].iter().copied().filter(|it| !voters.contains(it)).collect();
     let count = if dice.percent(40) { 0 } else { dice.within(0, others.len() as u64) };
-    Membership { learners: dice.some_of(count, others), voters, old_voters, context: dice.bytes() }
+    Membership { learners: dice.some_of(count, others), voters, old_voters, context }
 }
 
 fn first_of_last_term(log: &Log) -> u64 {
@@ -252,13 +261,17 @@ fn leadership(dice: &mut Dice, node: &Node) -> Leadership {
     };
     let served = dice.start(waiting);
     let round = served + waiting + if dice.percent(80) { 0 } else { dice.distance(NUMBER_LIMIT) };
-    let (ahead, high_match) = (supporters(dice, node), dice.within(commit, last));
+    let ahead = if dice.percent(15) { node.peers().collect() } else { supporters(dice, node) };
+    let high_match = dice.within(commit, last);
     let (prompt, high_round) = (supporters(dice, node), dice.within(served, round));
+    let replicating = dice.chance(65);
     let follower = |id| {
         let match_index = match dice.uniform(0, 9) {
+            _ if dice.percent(12) => last - dice.edge(last),
             _ if ahead.contains(&id) => dice.within(high_match, last),
             0 => 0,
             1 => dice.within(0, base),
+            5 => dice.within(0, last),
             2 => dice.mostly(50, last.saturating_sub(node.config.limits.window as u64)).min(last),
             3 | 4 => dice.within(base, last),
             _ => dice.within(base, commit),
@@ -266,7 +279,9 @@ fn leadership(dice: &mut Dice, node: &Node) -> Leadership {
         let (lowest, highest) =
             if prompt.contains(&id) { (high_round, round) } else { (0, served) };
         let acked_round = ReadRound(dice.within(lowest, highest));
-        (id, progress(dice, node, match_index, acked_round))
+        let pace = if dice.percent(replicating) { Pace::Replicate } else { Pace::Probe };
+        let next_index = Index(sent(dice, node, match_index) + 1);
+        (id, Progress { next_index, match_index: Index(match_index), pace, acked_round })
     };
     let followers = node.peers().map(follower).collect();
     let checks = node.config.stability.check_quorum;
@@ -279,10 +294,11 @@ fn leadership(dice: &mut Dice, node: &Node) -> Leadership {
     }
 }
 
-fn progress(dice: &mut Dice, node: &Node, matched: u64, acked_round: ReadRound) -> Progress {
+/// Returns the last index that a leader has sent to a follower.
+fn sent(dice: &mut Dice, node: &Node, matched: u64) -> u64 {
     let last = node.log.last_index().0;
     let full = matched.saturating_add(node.config.limits.window as u64);
-    let sent = match dice.uniform(0, 299) {
+    match dice.uniform(0, 299) {
         // The server halts.
         0 => last + 1 + dice.distance(NUMBER_LIMIT),
         1..70 => matched,
@@ -290,9 +306,7 @@ fn progress(dice: &mut Dice, node: &Node, matched: u64, acked_round: ReadRound) 
         140..200 => dice.mostly(60, full).clamp(matched, last),
         200..230 => dice.mostly(50, node.log.base().index.0).clamp(matched, last),
         _ => dice.within(matched, last),
-    };
-    let pace = if dice.percent(70) { Pace::Replicate } else { Pace::Probe };
-    Progress { next_index: Index(sent + 1), match_index: Index(matched), pace, acked_round }
+    }
 }
 
 /// Returns the reads of the rounds after `served`.

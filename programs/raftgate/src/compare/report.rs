@@ -39,12 +39,14 @@ impl Report {
 
     pub(super) fn text(&self) -> String {
         let mut parts = self.difference.describe();
-        let value = |it: &Option<Value>| it.as_ref().map_or("nothing".to_owned(), Value::to_string);
         parts.extend(self.fields.iter().take(MOST_SHOWN).map(
             |Field { path, rust, model, .. }| {
-                let values =
-                    [format!("  Rust   {}", value(rust)), format!("  model  {}", value(model))];
-                ("differs", [path.clone()].into_iter().chain(values).collect())
+                let lines = [
+                    vec![path.clone()],
+                    side("Rust", rust.as_ref()),
+                    side("model", model.as_ref()),
+                ];
+                ("differs", lines.concat())
             },
         ));
         parts.extend(self.functions.iter().take(MOST_SHOWN).map(|(model, rust, why)| {
@@ -57,7 +59,7 @@ impl Report {
                 lines.splice(from..to, [format!("({} more lines)", to - from)]);
             }
             for (heading, line) in [heading].into_iter().chain(std::iter::repeat("")).zip(lines) {
-                let _ = writeln!(text, " {heading:9}{}", without_middle(&printable(&line)));
+                let _ = writeln!(text, " {heading:9}{}", without_middle(&printable(&line), WIDTH));
             }
         }
         text
@@ -73,7 +75,8 @@ impl Report {
     }
 
     pub(super) fn json(&self) -> Value {
-        let place = |it: &Function| json!({ "name": it.name, "file": it.file, "line": it.line });
+        let place =
+            |it: &Function| json!({ "name": it.name, "file": it.file, "line": it.lines.start });
         let pair = |(model, rust, why): &(_, _, _)| json!({ "model": place(model), "rust": place(rust), "why": why });
         let functions: Vec<_> = self.functions.iter().map(pair).collect();
         let mut all = json!(self.difference);
@@ -98,12 +101,24 @@ fn earlier(root: &Path) -> Vec<Functions> {
     commits.into_iter().filter_map(at).filter(|it| !it.model.is_empty()).collect()
 }
 
+/// Returns the lines of one side's value.
+fn side(name: &str, value: Option<&Value>) -> Vec<String> {
+    const ROOM: usize = WIDTH - 9;
+    let text = value.map_or("nothing".to_owned(), Value::to_string);
+    let letters: Vec<char> = without_middle(&text, 3 * ROOM).chars().collect();
+    let names = [name].into_iter().chain(std::iter::repeat(""));
+    names
+        .zip(letters.chunks(ROOM))
+        .map(|(name, it)| format!("  {name:7}{}", String::from_iter(it)))
+        .collect()
+}
+
 /// Shortens a line. The ends of a log or a list say most.
-fn without_middle(line: &str) -> String {
+fn without_middle(line: &str, width: usize) -> String {
     let letters: Vec<char> = line.chars().collect();
-    if letters.len() <= WIDTH {
+    if letters.len() <= width {
         return line.to_owned();
     }
-    let (head, tail) = (&letters[..WIDTH / 2 - 2], &letters[letters.len() - WIDTH / 2 + 1..]);
+    let (head, tail) = (&letters[..width / 2 - 2], &letters[letters.len() - width / 2 + 1..]);
     format!("{} .. {}", String::from_iter(head), String::from_iter(tail))
 }

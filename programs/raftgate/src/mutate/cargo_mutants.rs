@@ -20,11 +20,16 @@ const MOST_JOBS: usize = 4;
 /// The exit codes of a run that came to its end: all caught, some missed, some did not end.
 const ENDED: [i32; 3] = [0, 2, 3];
 
+/// The file of the recording, in the folder of the results.
+pub(super) const RECORDED: &str = "comparison.postcard";
+
 /// The tests that judge a change.
 #[derive(Clone, Copy)]
 pub(super) enum Tests {
     Golden,
     All,
+    /// The cases of the comparison with the model, from a recording.
+    Comparison,
 }
 
 pub(super) struct CargoMutants<'a> {
@@ -83,17 +88,19 @@ impl<'a> CargoMutants<'a> {
         if open.is_empty() {
             return Ok(());
         }
-        let (which, filter) = match tests {
-            Tests::Golden => ("the golden scripts", Some("golden::")),
-            Tests::All => ("all tests of raft-core", None),
+        // The tests of the core belong to the package with the former name.
+        let (which, package, filter) = match tests {
+            Tests::Golden => ("the golden scripts", "raft-core", Some("golden::")),
+            Tests::All => ("all tests of raft-core", "raft-core", None),
+            Tests::Comparison => ("the comparison", "raft-comparison-case", Some("--ignored")),
         };
         complain(format!("Trying {} changes with {which}.", open.len()));
         let results = self.folder.join("mutants.out");
         let _ = std::fs::remove_dir_all(&results);
         let jobs = std::thread::available_parallelism().map_or(1, NonZero::get).min(MOST_JOBS);
         let mut run = self.command();
-        // The tests belong to the package with the former name.
-        run.args(["--cargo-arg=--package=raft-core", "--cargo-arg=--tests"]);
+        run.env(raft_comparison::RECORDING, self.folder.join(RECORDED));
+        run.args([&format!("--cargo-arg=--package={package}"), "--cargo-arg=--tests"]);
         run.args(["--profile=mutations", "--cap-lints=true", "--gitignore=true"]);
         run.args(["--minimum-test-timeout=5", &format!("--jobs={jobs}"), "--output"])
             .arg(self.folder);
@@ -112,6 +119,9 @@ impl<'a> CargoMutants<'a> {
         }
         match code {
             Some(code) if ENDED.contains(&code) => Ok(()),
+            Some(4) if matches!(tests, Tests::Comparison) => {
+                Err("needs a raftgate that was built from these sources of raft-core")
+            }
             Some(4) => Err("needs tests that pass: run `cargo test -p raft-core`"),
             _ => Err("did not come to its end; --resume goes on"),
         }

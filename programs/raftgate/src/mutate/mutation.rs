@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use raft_comparison::{Function, Functions};
 use serde::{Deserialize, Serialize};
 
 use crate::repository::CORE;
@@ -27,9 +28,18 @@ pub(super) enum Outcome {
     DoesNotCompile,
     /// No test that was run so far fails.
     Unnoticed,
+    /// It is in a function that the comparison does not call, and was not tried.
+    Outside,
 }
 
 impl Mutation {
+    /// Returns the function that it changes; none if it changes a constant.
+    pub(super) fn function<'f>(&self, all: &'f Functions) -> Option<&'f Function> {
+        let mut place = self.name.split(':');
+        let (path, number) = (place.next()?, place.next()?.parse().ok()?);
+        all.rust.iter().find(|it| it.file == path && it.lines.contains(&number))
+    }
+
     /// Returns the change of this name; none if it names no line of raft-core.
     pub(super) fn named(root: &Path, name: &str) -> Option<Mutation> {
         let (place, change) = name.split_once(": ")?;

@@ -1,6 +1,7 @@
 //! `raftgate` as scripts use it: signals, pipes, files, and options with the same meaning in every
 //! command.
 
+mod compare;
 mod conform;
 mod lab;
 mod log;

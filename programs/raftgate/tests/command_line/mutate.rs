@@ -11,6 +11,7 @@ case "$*" in
     *--version*) echo cargo-mutants 27.1.0 ;;
     *--list*) change 1; change 2; change 3 ;;
     *golden::*) printf '%s\n' "$@" > asked; change 1 > $out/caught.txt; exit "$(cat code)" ;;
+    *raft-comparison-case*) test -s "$RAFT_COMPARISON_RECORDING" && change 1 > $out/caught.txt ;;
     *) change 2 > $out/timeout.txt; exit 3 ;;
 esac
 "#;
@@ -55,6 +56,24 @@ fn an_explanation_of_what_is_noticed_has_to_go() {
     let repository = repository();
     explain(&repository, &[1, 3]);
     repository.says("mutate --write", 5, "noticed or gone: replace + with - in f1");
+}
+
+#[test]
+#[ignore = "the recording takes long in an unoptimised build"]
+fn the_comparison_has_its_own_part_of_the_page_and_tries_only_what_a_step_uses() {
+    let repository = repository();
+    repository.write("model/core/src/a.rs", "fn step() {\n    a + 2 }\nfn show() { a + 3 }\n");
+    repository.says("mutate --write", 5, "UNNOTICED");
+    let of_tests = repository.read("specs/mutations.md");
+    let reason = "change = 'replace + with - in f2'\nline = 'a + 2 }'\nbecause = 'Unused.'";
+    repository.write("specs/mutations.toml", &format!("[[same_answers]]\n{reason}"));
+    let said =
+        repository.says("mutate --compare --write", 0, "1 fail the comparison, 1 are outside");
+    assert!(said.contains("Trying 2 changes with the comparison"), "{said}");
+    let page = repository.read("specs/mutations.md");
+    assert!(page.starts_with(&of_tests) && page.contains("Not tried: `show`."), "{page}");
+    repository.says("mutate --write", 5, "UNNOTICED");
+    assert_eq!(repository.read("specs/mutations.md"), page);
 }
 
 #[test]
