@@ -149,7 +149,7 @@ impl Frame {
 }
 
 fn append(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    *bytes = postcard::to_extend(value, std::mem::take(bytes)).expect("memory takes any value");
+    postcard::to_io(value, bytes).expect("memory takes any value");
 }
 
 /// Returns the first small cases among the far ones of the sample, each followed by the answer of this program's

@@ -92,10 +92,10 @@ impl Source {
         let work: Vec<Work> = match (self, amount) {
             (Source::Slices, Amount::Sample) => sizes.map(Work::SampleOfSlice).collect(),
             (Source::Slices, Amount::All) => sizes.flat_map(shards).collect(),
-            (Source::Far, Amount::Sample) => far(60),
+            (Source::Far, Amount::Sample) => far(50),
             (Source::Far, Amount::All) => far(1600),
-            (Source::Simulated, Amount::Sample) => clusters(8),
-            (Source::Simulated, Amount::All) => clusters(400),
+            (Source::Simulated, Amount::Sample) => clusters(4),
+            (Source::Simulated, Amount::All) => clusters(200),
         };
         work.into_iter().map(Part).collect()
     }

@@ -63,7 +63,7 @@ pub(super) fn append_entries(dice: &mut Dice, node: &Node, term: Term) -> Append
         _ => dice.within(newest, term.0).min(u64::MAX / 2),
     };
     // Entries of the term that the log has there are looked up too.
-    let most = if replaced == Some(first_term) { lookups(node) } else { u64::MAX };
+    let most = if replaced == Some(first_term) { lookups(dice, node) } else { u64::MAX };
     let count = if dice.percent(25) { 0 } else { dice.size(most).max(1) };
     let rises = dice.distance(count);
     entries.extend(self::entries(dice, count, first_term, rises, term.0));
@@ -80,8 +80,10 @@ pub(super) fn append_entries(dice: &mut Dice, node: &Node, term: Term) -> Append
     AppendEntries { term, prev_log, entries, leader_commit, read_round }
 }
 
-fn lookups(node: &Node) -> u64 {
-    MOST_LOOKUPS / (node.log.entries().len() as u64 + 1)
+/// Returns how many entries of a request may be in the log already. Now and then it may take long.
+fn lookups(dice: &mut Dice, node: &Node) -> u64 {
+    dice.weighted(&[(MOST_LOOKUPS, 7), (16 * MOST_LOOKUPS, 1)])
+        / (node.log.entries().len() as u64 + 1)
 }
 
 /// Returns entries after `prev` that the node has already, in its snapshot or in its log.
@@ -99,7 +101,7 @@ fn known_entries(dice: &mut Dice, node: &Node, prev: u64) -> Vec<Entry> {
         1 | 2 => all,
         _ => dice.within(committed, all),
     };
-    let from_log = count.saturating_sub(compacted).min(lookups(node));
+    let from_log = count.saturating_sub(compacted).min(lookups(dice, node));
     let from_log = log.entries_from(Index(prev).max(base.index).next(), length(from_log));
     [&vec![blank; length(compacted.min(count))], from_log].concat()
 }

@@ -15,8 +15,8 @@ use super::dice::{Dice, length};
 /// The model appends each effect to a list, so its time grows with the square of their number.
 const MOST_EFFECTS: u64 = 2100;
 
-/// It finds an entry by walking along a list. This is the most items that it passes in one step.
-pub(super) const MOST_LOOKUPS: u64 = 8_000_000;
+/// It finds an entry by walking along a list. A step should not pass more items than this.
+pub(super) const MOST_LOOKUPS: u64 = 2_000_000;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
@@ -183,7 +183,7 @@ fn limits(dice: &mut Dice) -> Limits {
     let limits = Limits { batch: length(batch), window: length(window), reads: length(reads) };
     let mut limits = if dice.percent(35) { Limits::default() } else { limits };
     // One step may fill the window of every follower.
-    let each = length(MOST_EFFECTS.min(MOST_LOOKUPS / 8 / dice.scale)) / dice.servers.len();
+    let each = length(MOST_EFFECTS.min(MOST_LOOKUPS / 2 / dice.scale)) / dice.servers.len();
     limits.window = limits.window.min(limits.batch.saturating_mul(each.max(16)));
     limits
 }
