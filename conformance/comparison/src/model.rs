@@ -51,7 +51,7 @@ impl Model {
         let mut length = u32::try_from(cases.len()).map_err(io::Error::other)?.to_le_bytes();
         input.write_all(&length)?;
         input.write_all(cases)?;
-        output.read_exact(&mut length)?;
+        output.read_exact(&mut length).map_err(|_| io::Error::other("its program has ended"))?;
         let mut answers = vec![0; u32::from_le_bytes(length) as usize];
         output.read_exact(&mut answers)?;
         Ok(answers)

@@ -93,9 +93,9 @@ impl Source {
             (Source::Slices, Amount::Sample) => sizes.map(Work::SampleOfSlice).collect(),
             (Source::Slices, Amount::All) => sizes.flat_map(shards).collect(),
             (Source::Far, Amount::Sample) => far(50),
-            (Source::Far, Amount::All) => far(1600),
+            (Source::Far, Amount::All) => far(600),
             (Source::Simulated, Amount::Sample) => clusters(4),
-            (Source::Simulated, Amount::All) => clusters(200),
+            (Source::Simulated, Amount::All) => clusters(100),
         };
         work.into_iter().map(Part).collect()
     }

@@ -40,7 +40,8 @@ instance {α : Type} [item : Postcard α] : Postcard (List α) := list item
 @[instance_reducible] def bytes : Postcard (List Nat) where
   read input position :=
     let (count, first) := readNumber input position 0 0
-    ((min count input.size).foldRev (fun place _ rest => (input[first + place]?.getD 0).toNat :: rest) [], first + count)
+    let byte (place : Nat) : Nat := (input[first + place]?.getD 0).toNat
+    ((min count input.size).foldRev (fun place _ rest => byte place :: rest) [], first + count)
   write out items := items.foldl (·.push ·.toUInt8) (write out items.length)
 
 /-- A field, with its format if that is not the one of its type. -/

@@ -76,27 +76,3 @@ impl Case {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use raft_core::Paper;
-
-    use super::*;
-
-    #[test]
-    #[ignore = "`raftgate mutate --compare` makes the recording"]
-    fn the_core_gives_the_recorded_answers() {
-        let recording = std::fs::read(std::env::var_os(RECORDING).expect(RECORDING)).unwrap();
-        let mut rest = &recording[..];
-        assert!(!rest.is_empty());
-        while !rest.is_empty() {
-            let (case, recorded) = postcard::take_from_bytes::<Case>(rest).unwrap();
-            let answer = case.answer(
-                |node, input, effects| raft_core::step(&Paper, node, input, effects),
-                |config, disk, applied| Node::restart(&Paper, config, disk, applied),
-            );
-            let answer = postcard::to_stdvec(&answer).unwrap();
-            rest = recorded.strip_prefix(&answer[..]).expect("the answer is the recorded one");
-        }
-    }
-}

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use raft_comparison::{Difference, Field, Function, Functions, MODEL, RUST, suspects};
 use raft_support::printable::printable;
+use raft_support::text_width::wrapped;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
@@ -105,12 +106,9 @@ fn earlier(root: &Path) -> Vec<Functions> {
 fn side(name: &str, value: Option<&Value>) -> Vec<String> {
     const ROOM: usize = WIDTH - 9;
     let text = value.map_or("nothing".to_owned(), Value::to_string);
-    let letters: Vec<char> = without_middle(&text, 3 * ROOM).chars().collect();
+    let lines = wrapped(&without_middle(&text.replace(',', ", "), 3 * ROOM), ROOM);
     let names = [name].into_iter().chain(std::iter::repeat(""));
-    names
-        .zip(letters.chunks(ROOM))
-        .map(|(name, it)| format!("  {name:7}{}", String::from_iter(it)))
-        .collect()
+    names.zip(lines).map(|(name, line)| format!("  {name:7}{line}")).collect()
 }
 
 /// Shortens a line. The ends of a log or a list say most.

@@ -89,10 +89,12 @@ impl<'a> CargoMutants<'a> {
             return Ok(());
         }
         // The tests of the core belong to the package with the former name.
-        let (which, package, filter) = match tests {
-            Tests::Golden => ("the golden scripts", "raft-core", Some("golden::")),
-            Tests::All => ("all tests of raft-core", "raft-core", None),
-            Tests::Comparison => ("the comparison", "raft-comparison-case", Some("--ignored")),
+        let of_core = ["--package=raft-core", "--tests"];
+        let recording = ["--package=raft-comparison-case", "--test=recording"];
+        let (which, target, filter) = match tests {
+            Tests::Golden => ("the golden scripts", of_core, Some("golden::")),
+            Tests::All => ("all tests of raft-core", of_core, None),
+            Tests::Comparison => ("the comparison", recording, None),
         };
         complain(format!("Trying {} changes with {which}.", open.len()));
         let results = self.folder.join("mutants.out");
@@ -100,7 +102,7 @@ impl<'a> CargoMutants<'a> {
         let jobs = std::thread::available_parallelism().map_or(1, NonZero::get).min(MOST_JOBS);
         let mut run = self.command();
         run.env(raft_comparison::RECORDING, self.folder.join(RECORDED));
-        run.args([&format!("--cargo-arg=--package={package}"), "--cargo-arg=--tests"]);
+        run.args(target.map(|argument| format!("--cargo-arg={argument}")));
         run.args(["--profile=mutations", "--cap-lints=true", "--gitignore=true"]);
         run.args(["--minimum-test-timeout=5", &format!("--jobs={jobs}"), "--output"])
             .arg(self.folder);

@@ -49,7 +49,8 @@ pub(super) fn with_comparison(
     let columns = [Outcome::Noticed, Outcome::DoesNotCompile, Outcome::Unnoticed, Outcome::Outside];
     let (table, tests) = (table(mutations, &columns), old.split(COMPARED).next().unwrap_or(old));
     let outside = outside.iter().map(|name| format!("`{name}`")).join(", ");
-    let outside = wrapped(&format!("Not tried: {outside}."), 120).join("\n");
+    let outside = wrapped(&format!("Not tried: {outside}."), 120);
+    let outside = outside.iter().map(|line| line.trim_start()).join("\n");
     let unnoticed = unnoticed(mutations, reasons);
     format!(
         "{tests}{COMPARED}{HEAD_OF_COMPARED}{table}\n{outside}\n\n### The same answers\n{unnoticed}"
