@@ -141,6 +141,32 @@ fn every_assumption_about_the_host_names_tests_that_exist() {
 }
 
 #[test]
+fn the_readme_and_the_program_claim_the_steps_that_the_comparison_has() {
+    let read = |path: &str| std::fs::read_to_string(repository(path)).unwrap();
+    let page = read("docs/comparison.md");
+    let row = page.lines().find(|line| line.starts_with("| all |")).unwrap();
+    let steps: u64 = row.split('|').nth_back(1).unwrap().trim().replace(',', "").parse().unwrap();
+    let claim = format!("on {} million steps", steps / 1_000_000);
+    for path in ["README.md", "programs/raftcheck/src/claims.rs"] {
+        assert!(read(path).contains(&claim), "{path} should say: {claim}");
+    }
+}
+
+#[test]
+fn the_change_that_contributors_are_shown_fits_the_sources() {
+    let page = std::fs::read_to_string(repository("CONTRIBUTING.md")).unwrap();
+    let diffs: Vec<_> =
+        page.split("```diff\n--- ").skip(1).filter_map(|it| it.split_once("```")).collect();
+    assert!(!diffs.is_empty());
+    for (diff, _) in diffs {
+        let (path, lines) = diff.split_once('\n').unwrap();
+        let old: Vec<_> = lines.lines().filter_map(|it| it.strip_prefix([' ', '-'])).collect();
+        let source = std::fs::read_to_string(repository(path)).unwrap();
+        assert!(source.contains(&old.join("\n")), "{path} does not have these lines:\n{lines}");
+    }
+}
+
+#[test]
 fn the_readme_is_one_page() {
     let readme = std::fs::read_to_string(repository("README.md")).unwrap();
     let lines = readme.lines().count();
