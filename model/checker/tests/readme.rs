@@ -32,7 +32,7 @@ fn the_numbers_of_clusters_and_properties_are_right() {
 
 #[test]
 fn the_obligations_and_the_size_of_the_steps_are_right() {
-    assert_says(&format!("keep [{} obligations]", Obligation::ALL.len()));
+    assert_says(&format!("holds the Rust to [{} obligations]", Obligation::ALL.len()));
     assert_eq!(Scale::DEFAULT, Scale::new(5, 4, 4));
     assert_says("up to five servers, four entries and four terms");
 }

@@ -7,7 +7,7 @@ import Core.Step.Append
 namespace Core.Step
 
 /-! A commit can continue a change, and a new configuration can commit more. So these three functions call each other.
-From any state, reachable or not, the chain ends after six calls: `C_new` is the last configuration that it can append. -/
+From any state, the chain ends after six calls: `C_new` is the last configuration that it can append. -/
 
 mutual
 

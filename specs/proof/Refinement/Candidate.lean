@@ -22,8 +22,9 @@ theorem Behaves.quiet (h : Behaves c s) (q : Quiet c s s') : Behaves c s' := h.i
 theorem Behaves.lawful (h : Behaves c s) (valid : c.Valid) : Lawful c s := h.elim (·.lawful valid) (·.lawful)
 
 /-- A candidate adds a true vote to those that it has, and leads if they are a quorum. -/
-theorem Context.Valid.countVotes (valid : c.Valid) (q : Quiet c { node := c.before } s) (once : s.node.log = c.before.log)
-    (role : s.node.role = .candidate votes) {voter : NodeId} (vote : c.idle.hasVote voter) :
+theorem Context.Valid.countVotes (valid : c.Valid) (q : Quiet c { node := c.before } s)
+    (once : s.node.log = c.before.log) (role : s.node.role = .candidate votes) {voter : NodeId}
+    (vote : c.idle.hasVote voter) :
     Behaves c (Step.countVotes { s with node.role := .candidate (votes.insert voter) }) := by
   have candidate : c.before.role.abs = .candidate := congrArg Role.abs (q.role.symm.trans role)
   have h := (Follows.start valid (by simp [Node.isLeader_iff, candidate])).quiet q
@@ -34,7 +35,8 @@ theorem Context.Valid.countVotes (valid : c.Valid) (q : Quiet c { node := c.befo
   split
   next enough =>
     replace enough : c.before.membership.hasMajority (· ∈ votes.insert voter) := q.membership ▸ enough
-    have voters : c.before.membership.voters ≠ [] := fun none => by simp [Membership.hasMajority, none, majority] at enough
+    have voters : c.before.membership.voters ≠ [] := fun none => by
+      simp [Membership.hasMajority, none, majority] at enough
     have quorum := Membership.quorum enough fun id mem => counted id (of_decide_eq_true mem)
     exact .inr (Leads.becomeLeader (s := s) valid q once candidate voters
       ((congrArg (Raft.Config.Quorum · _) (valid.sound.latestConfig valid voters)).mpr quorum))

@@ -3,8 +3,8 @@ import Refinement.Meaning
 
 /-! # The invariant of a node, and what a step has to achieve
 
-`step_lawful` in `Step.lean` says: in a `Valid` context, every input that it `Admits` leads to a `Lawful` step. The
-files before it prove that, and the files after it use nothing else of the handlers. -/
+`step_lawful` in `Step.lean` says: in a `Valid` context, every input that it `Admits` leads to a `Lawful` step.
+`Follower` and `Leader` prove that, and `Simulation` uses nothing else of the handlers. -/
 
 namespace Core
 

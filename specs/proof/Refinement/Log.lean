@@ -79,7 +79,8 @@ theorem allFrom_abs (le : log.snapshot.lastIncludedIndex ≤ index) :
 
 /-- The log up to an index, with the entries that follow it, is a prefix of the log. -/
 theorem take_entriesFrom (le : log.snapshot.lastIncludedIndex ≤ index) (max : Nat) :
-    (log.abs data).take index ++ (log.entriesFrom (index + 1) max).map Entry.abs = (log.abs data).take (index + max) := by
+    (log.abs data).take index ++ (log.entriesFrom (index + 1) max).map Entry.abs
+      = (log.abs data).take (index + max) := by
   rw [entriesFrom, List.map_take, allFrom_abs names le, List.take_add]
 
 theorem abs_truncateFrom (le : log.snapshot.lastIncludedIndex ≤ index) :

@@ -78,11 +78,12 @@ def Message.obliges : Message → Bool
   | .installSnapshotReply reply => reply.outcome ≠ .staleTerm
   | .preVote _ | .preVoteReply _ | .timeoutNow _ => false
 
-/-- The message to the server `to` stands for `body`. AppendEntries stands for a whole log, of which it shows the end. -/
+/-- The message to the server `to` stands for `body`. AppendEntries shows the end of a whole log. -/
 def Message.Means (data : Data) (to : NodeId) (body : Raft.Body) : Message → Prop
   | .requestVote request => body = .requestVote request.lastLog.term request.lastLog.index
   | .requestVoteReply _ => body = .vote to
-  | .appendEntries request => ∃ earlier, earlier.length = request.prevLog.index ∧ lastTerm earlier = request.prevLog.term
+  | .appendEntries request => ∃ earlier,
+    earlier.length = request.prevLog.index ∧ lastTerm earlier = request.prevLog.term
     ∧ body = .offer ⟨earlier ++ request.entries.map Entry.abs, request.leaderCommit, request.readRound⟩
   | .installSnapshot request => request.snapshot.Names data
     ∧ body = .offer ⟨request.snapshot.abs data, request.snapshot.lastIncludedIndex, request.readRound⟩

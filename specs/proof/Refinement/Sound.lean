@@ -33,7 +33,8 @@ theorem Queued.entries {machine : Raft.Log} {entries : List Entry} (next : machi
   | cons entry entries ih =>
     rw [List.map_cons, List.append_cons] at h
     rw [List.map_cons, List.append_cons]
-    exact ⟨⟨List.prefix_append .., List.length_append.trans next⟩, h _ (List.prefix_append ..), ih (by simpa [Task.abs]) h⟩
+    exact ⟨⟨List.prefix_append .., List.length_append.trans next⟩, h _ (List.prefix_append ..),
+      ih (by simpa [Task.abs]) h⟩
 
 /-- The log up to `index` is replaced by `entries` from there on, and these members are in force. Both a leader's
 `append` and a follower's `store` come to this. -/
@@ -177,7 +178,8 @@ theorem requestApply : Sound c s.requestApply := by
   exact handed ▸ List.take_prefix_take_left (by omega)
 
 theorem abs_put (le : s.node.commitIndex ≤ index) (entries : List Entry) (membership : Membership) :
-    (s.put index entries membership).node.log.abs c.data = (s.node.log.abs c.data).take index ++ entries.map Entry.abs := by
+    (s.put index entries membership).node.log.abs c.data
+      = (s.node.log.abs c.data).take index ++ entries.map Entry.abs := by
   have ⟨names, _, _, _, _, _, _⟩ := h.formed
   exact (Log.abs_append entries).trans (by rw [Log.abs_truncateFrom names (by omega)])
 
@@ -207,7 +209,8 @@ theorem put (valid : c.Valid) (once : s.node.log = c.before.log) (ge : s.node.co
 
 /-- A snapshot from the leader replaces the log, if it has all that is committed. -/
 theorem install (valid : c.Valid) {snapshot : Snapshot} (names : snapshot.Names c.data)
-    (keeps : (s.node.log.abs c.data).take s.node.commitIndex <+: snapshot.abs c.data) : Sound c (s.install snapshot) := by
+    (keeps : (s.node.log.abs c.data).take s.node.commitIndex <+: snapshot.abs c.data) :
+    Sound c (s.install snapshot) := by
   refine ⟨⟨names, Config.membershipAt_abs (log := ⟨snapshot, []⟩) _ names, Nat.le_refl _, Nat.le_refl _, Nat.le_refl _,
       List.pairwise_singleton .., h.voteMark⟩,
     fun j d disk => ⟨(h.believes j d disk).vote, fun i waits => ?_⟩, h.config, h.durable, h.applied, h.mark,
@@ -215,7 +218,8 @@ theorem install (valid : c.Valid) {snapshot : Snapshot} (names : snapshot.Names 
   · cases i with
     | zero => exact List.nil_prefix
     | succ i => exact absurd (waits _ (.head _) (Nat.succ_pos i)) (h.unwritten valid disk)
-  · refine List.flatMap_append ▸ h.tasks.append ⟨⟨(List.take_prefix_take_left h.formed.requested).trans keeps, names.index⟩,
+  · refine List.flatMap_append ▸ h.tasks.append
+      ⟨⟨(List.take_prefix_take_left h.formed.requested).trans keeps, names.index⟩,
       fun j d disk le => absurd le (h.unwritten valid disk), ?_⟩
     show snapshot.abs c.data = (snapshot.abs c.data ++ []).take snapshot.lastIncludedIndex
     simp [← names.index]
@@ -225,7 +229,8 @@ theorem compact (once : s.node.log = c.before.log) {snapshot : Snapshot} (names 
     (abs : (s.node.log.compact snapshot).abs c.data = s.node.log.abs c.data)
     (le : snapshot.lastIncludedIndex ≤ s.node.applyRequested) :
     Sound c (Step.writeLog { s with node.log := s.node.log.compact snapshot } (.compact snapshot)) := by
-  refine ⟨⟨names, h.formed.membership.trans (congrArg _ abs.symm), le, h.formed.requested, ?_, h.formed.parts, h.voteMark⟩,
+  refine ⟨⟨names, h.formed.membership.trans (congrArg _ abs.symm), le, h.formed.requested, ?_,
+      h.formed.parts, h.voteMark⟩,
     fun j d disk => ⟨(h.believes j d disk).vote, fun i waits => ?_⟩, h.config, h.durable, h.applied, h.mark,
     h.written_log once _, ?_⟩
   · show _ ≤ (s.node.log.compact snapshot).lastIndex

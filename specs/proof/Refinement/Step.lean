@@ -122,13 +122,15 @@ theorem installSnapshot {request : InstallSnapshot} (receives : c.Receives sende
   · exact follows.installSnapshot valid same receives term
 
 /-- It is enough to look at a leader that stays in its term, and at any server that does not lead. -/
-theorem byRole (handler : Step → Step) (term : Term) (leads : c.before.isLeader → Lawful c (handler { node := c.before }))
+theorem byRole (handler : Step → Step) (term : Term)
+    (leads : c.before.isLeader → Lawful c (handler { node := c.before }))
     (follows : ∀ {s}, Follows c s → Untouched c s → Lawful c (handler s)) : Lawful c (handler (c.adopted term)) := by
   rcases valid.adopted term with ⟨eq, -⟩ | ⟨eq, -, h⟩ <;> rw [eq]
   · exact if leader : c.before.isLeader then leads leader else follows (.start valid leader) ⟨rfl, rfl⟩
   · exact follows h ⟨rfl, rfl⟩
 
-theorem receive (receives : c.Receives sender message) : Lawful c (Step.receive { node := c.before } sender message) := by
+theorem receive (receives : c.Receives sender message) :
+    Lawful c (Step.receive { node := c.before } sender message) := by
   unfold Step.receive
   split; exact valid.mute _
   rename_i checked
@@ -152,7 +154,8 @@ theorem receive (receives : c.Receives sender message) : Lawful c (Step.receive 
   | installSnapshotReply reply =>
     refine valid.byRole (·.installSnapshotReply sender reply) _
       (Leads.installSnapshotReply valid · receives checked |>.lawful) fun h _ => ?_
-    cases outcome : reply.outcome <;> simpa [Step.installSnapshotReply, outcome, h.followerAnswers_eq] using h.lawful valid
+    cases outcome : reply.outcome <;>
+      simpa [Step.installSnapshotReply, outcome, h.followerAnswers_eq] using h.lawful valid
   | preVote request => exact valid.mute _
   | preVoteReply reply =>
     refine valid.byRole (·.preVoteReply sender reply) _ (fun leader => ?_) (·.preVoteReply valid · _ _)
@@ -176,7 +179,8 @@ theorem durable {mark : Mark} (le : mark ≤ c.synced) : Lawful c (Step.durable 
     rfl
   exact (advanced.quiet advanced.sound.quiet_requestApply).lawful valid
 
-theorem reportsApplied {index : Index} (le : index ≤ c.applied) : Lawful c (Step.applied { node := c.before } index) := by
+theorem reportsApplied {index : Index} (le : index ≤ c.applied) :
+    Lawful c (Step.applied { node := c.before } index) := by
   unfold Step.applied
   split; exact valid.mute _
   rcases (Behaves.start valid).quiet (valid.sound.quiet_setApplied le) with h | h

@@ -165,7 +165,8 @@ theorem Obeys.acknowledges (h : Obeys c s o) {index mark : Nat} (durable : Durab
     (c.step s).MaySend ⟨s.node.currentTerm, .ack index o.round, mark - c.synced⟩ := by
   refine ⟨rfl, durable.begun, ⟨o, h.offers.offer, Nat.le_refl _, ?_⟩, fun d mem => (durable.has d mem).imp_right (·.2)⟩
   rcases has with committed | ⟨within, has⟩
-  · exact ⟨Nat.le_trans committed (Nat.le_trans h.sound.formed.commit (Nat.le_of_eq h.sound.length.symm)), .inr committed⟩
+  · exact ⟨Nat.le_trans committed (Nat.le_trans h.sound.formed.commit (Nat.le_of_eq h.sound.length.symm)),
+      .inr committed⟩
   · exact ⟨Nat.le_trans within has.length_le,
       .inl (.trans (Raft.Proof.take_eq_of_prefix has within ▸ List.prefix_rfl) (List.take_prefix index _))⟩
 

@@ -82,8 +82,9 @@ theorem grant {candidate : NodeId} {request : RequestVote} (receives : c.Receive
     simpa [LogPosition.isAtLeast, show s.node.log.last.index = s.node.log.lastIndex from rfl] using fresh
 
 omit same in
-theorem requestVote {candidate : NodeId} {request : RequestVote} (receives : c.Receives candidate (.requestVote request))
-    (adopted : request.term ≤ s.node.currentTerm) : Lawful c (s.requestVote candidate request) := by
+theorem requestVote {candidate : NodeId} {request : RequestVote}
+    (receives : c.Receives candidate (.requestVote request)) (adopted : request.term ≤ s.node.currentTerm) :
+    Lawful c (s.requestVote candidate request) := by
   unfold Step.requestVote
   split; exact (h.quiet (h.sound.quiet_effect _)).lawful valid
   rename_i grants

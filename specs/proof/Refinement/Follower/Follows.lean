@@ -12,7 +12,8 @@ open Raft (lastTerm)
 variable {c : Context} {s s' : Step}
 
 /-- The input is a request of the leader of `term`. -/
-def Context.Offers (c : Context) (term : Term) (o : Raft.Offer) : Prop := ∃ sender, c.input = .receive ⟨sender, term, .offer o⟩
+def Context.Offers (c : Context) (term : Term) (o : Raft.Offer) : Prop :=
+  ∃ sender, c.input = .receive ⟨sender, term, .offer o⟩
 
 theorem Context.Offers.offer {o} (h : c.Offers s.node.currentTerm o) : o ∈ (c.step s).offer := by
   obtain ⟨sender, input⟩ := h
@@ -44,7 +45,8 @@ structure Untouched (c : Context) (s : Step) : Prop where
 
 theorem Follows.start (valid : c.Valid) (role : ¬c.before.isLeader) : Follows c { node := c.before } := by
   rw [Node.isLeader_iff] at role
-  refine ⟨valid.sound, role, .inr ⟨rfl, role, .inr rfl⟩, fun votes (is : c.before.role = _) => ?_, .inl rfl, .inl rfl, nofun⟩
+  refine ⟨valid.sound, role, .inr ⟨rfl, role, .inr rfl⟩, fun votes (is : c.before.role = _) => ?_,
+    .inl rfl, .inl rfl, nofun⟩
   refine ⟨by simpa [Node.FitsRole, is] using valid.role, rfl, .inr ⟨by rw [is]; rfl, rfl, fun id mem => ?_⟩⟩
   simp [Raft.Step.hasVote, Context.idle, Context.step, Node.abs, is, Role.abs, Role.votes, mem]
 
@@ -123,7 +125,8 @@ theorem lawful (valid : c.Valid) : Lawful c s :=
   ⟨h.sound, h.fitsRole, h.keeps valid, fun effect mem => Context.permits_mute (h.effects effect mem)⟩
 
 /-- The step ends with messages that it may send. -/
-theorem sends (valid : c.Valid) {effects : List Effect} (may : ∀ effect ∈ effects, effect.tasks = [] ∧ c.Permits s effect) :
+theorem sends (valid : c.Valid) {effects : List Effect}
+    (may : ∀ effect ∈ effects, effect.tasks = [] ∧ c.Permits s effect) :
     Lawful c { s with effects := s.effects ++ effects } :=
   ⟨h.sound.emit (may · · |>.1), h.fitsRole, h.keeps valid, fun effect mem =>
     (List.mem_append.1 mem).elim ((h.lawful valid).effects effect) (may effect · |>.2)⟩
