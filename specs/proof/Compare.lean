@@ -40,6 +40,7 @@ def answerAll (cases : ByteArray) (known : Log × ByteArray) : IO (ByteArray × 
   while position < cases.size do
     let (case, next) := let _ := knowing known.1 known.2; (Postcard.read : Reader Case) cases position
     if next > cases.size then throw (.userError "a case ends too early")
+    -- As in `knowing`: an equal log at another address is only written once more.
     unless unsafe ptrEq case.log known.1 do known := (case.log, write .empty case.log)
     (position, answers) := let _ := knowing known.1 known.2; (next, write answers case.answer)
   return (answers, known)

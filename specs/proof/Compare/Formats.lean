@@ -66,6 +66,8 @@ leave it alone. To read and write it each time would take most of the model's ti
   read input position :=
     let next := position + bytes.size
     if input.extract position next == bytes then (known, next) else Postcard.read input position
+  -- Values never change, so one address means one log. An equal log at another address takes the slow way, to the
+  -- same bytes. So the result does not depend on addresses, which is all that `unsafe` warns of here.
   write out log := if unsafe ptrEq log known then out ++ bytes else write out log
 
 variable [Postcard Log]
