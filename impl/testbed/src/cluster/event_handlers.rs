@@ -23,6 +23,7 @@ impl<A: Application> Cluster<A> {
     pub(super) fn happen(&mut self, event: Event) -> Result<(), Failure> {
         let (server, incarnation) = match &event {
             Event::Transfer(number) => return self.go_on_with_transfer(*number),
+            Event::Transmitted(id, frame) => return self.end_transmission(*id, frame),
             Event::Wake(server) | Event::Arrive { to: server, .. } => (*server, None),
             Event::Commit { server, incarnation }
             | Event::Apply { server, incarnation }
@@ -59,7 +60,7 @@ impl<A: Application> Cluster<A> {
                 self.check_deadline(server, exchange);
                 return Ok(());
             }
-            Event::Transfer(_) => Ok(()),
+            Event::Transfer(_) | Event::Transmitted(..) => Ok(()),
         };
         match done {
             Ok(()) => self.touch(server),
@@ -231,6 +232,10 @@ impl<A: Application> Cluster<A> {
                 Sent::Frames(to, bytes) => {
                     self.counters.messages += 1;
                     self.counters.bytes += bytes.len() as u64;
+                    if self.network.bandwidth.is_some() {
+                        self.send_on_connection(id, to, &bytes);
+                        continue;
+                    }
                     let late = self.reply_holdup(&bytes);
                     for time in self.network.arrivals(id, to, &mut self.random) {
                         let time = time + late;

@@ -1,8 +1,9 @@
-//! A flipped bit in the log of a server, a disk that goes back, and the checks of each server by
-//! itself after all faults have ended.
+//! A flipped bit in the log of a server, a damaged snapshot, a disk that goes back, and the checks of each
+//! server by itself after all faults have ended.
 
 use raft_core::NodeId;
-use raft_node::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
+use raft_node::storage::snapshot_store::SnapshotName;
+use raft_node::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY};
 use rand::RngExt;
 use rand::seq::IndexedRandom as _;
 
@@ -51,6 +52,40 @@ impl<A: Application> Cluster<A> {
             self.checks().complain("disk-is-fact", what);
         }
         Ok(())
+    }
+
+    /// Flips a bit in each snapshot of a running server, truncates it, or removes it. Spares one that the server still
+    /// has to restore. Returns the number of damaged files. The server cannot restart before it has replaced them.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the simulation itself fails.
+    #[doc(hidden)]
+    pub fn damage_snapshots(&mut self, id: NodeId) -> Result<usize, Failure> {
+        let Some(running) = self.running(id) else { return Ok(0) };
+        let applied = running.replica.stepper().node().last_applied;
+        let directory =
+            self.host(id).disk.root().directory("node")?.directory(SNAPSHOT_DIRECTORY)?;
+        let mut names = directory.list()?;
+        names.retain(|it| {
+            it.parse().is_ok_and(|it: SnapshotName| it.last_included.index <= applied)
+        });
+        for name in &names {
+            let file = directory.open(name)?;
+            let length = file.len()?;
+            let (at, mut byte) = (self.random.random_range(0..length.max(1)), [0]);
+            match self.random.random_range(0..4) {
+                0 | 1 if at < length => {
+                    file.read(at, &mut byte)?;
+                    file.write(at, &[byte[0] ^ 1 << self.random.random_range(0..8)])?;
+                }
+                2 => file.set_len(at)?,
+                _ => directory.remove(name)?,
+            }
+            file.sync_data()?;
+        }
+        directory.sync()?;
+        Ok(names.len())
     }
 
     /// Kills a server, and puts its disk back to an earlier moment. Raft does not allow for this: if an election

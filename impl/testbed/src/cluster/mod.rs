@@ -6,6 +6,7 @@
 //! of a cluster cuts connections, crashes and starts servers, and reads the answers to clients.
 
 pub mod checks;
+mod connections;
 mod event;
 mod event_handlers;
 mod faults;
@@ -34,6 +35,7 @@ use crate::event_queue::EventQueue;
 use crate::failure::Failure;
 use crate::server::{Running, SMALL_FILES, Setup};
 use checks::{Broken, Checks};
+use connections::Connections;
 use event::Event;
 use host::{Host, Survives};
 use network::place;
@@ -142,6 +144,7 @@ pub struct Cluster<A: Application> {
     hosts: Vec<Host<A>>,
     now: Duration,
     events: EventQueue<Event>,
+    connections: Connections,
     transfers: Transfers,
     random: SmallRng,
     checks: Arc<Mutex<Checks>>,
@@ -180,6 +183,7 @@ impl<A: Application> Cluster<A> {
             hosts,
             now: Duration::ZERO,
             events: EventQueue::new(),
+            connections: Connections::default(),
             transfers: Transfers::default(),
             random,
             checks: Arc::default(),
@@ -445,6 +449,7 @@ impl<A: Application> Cluster<A> {
             }
             Ok(Err(what)) => self.checks().complain("disk-is-fact", what),
         }
+        self.connections.forget(id);
         self.transfers.forget(id);
         Ok(())
     }

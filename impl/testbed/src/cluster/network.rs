@@ -1,5 +1,6 @@
 //! A network that loses, repeats, delays and reorders messages. Any connection of it can be cut.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use raft_core::NodeId;
@@ -43,6 +44,9 @@ pub struct Network {
     pub snapshot_frames: Option<u64>,
     /// The additional time that a message from or to a slow server takes.
     pub slowness: Duration,
+    /// The bytes per second of each direction between two servers. With it, messages travel as over TCP: one after the
+    /// other, and they are lost only when their connection is cut or one of its servers crashes.
+    pub bandwidth: Option<NonZeroU64>,
     slow: Vec<bool>,
     /// Whether the direction from one server to another is cut.
     cut: Vec<Vec<bool>>,
@@ -60,6 +64,7 @@ impl Network {
             resend: None,
             snapshot_frames: None,
             slowness: Duration::ZERO,
+            bandwidth: None,
             slow: vec![false; servers],
             cut: vec![vec![false; servers]; servers],
         }
@@ -102,6 +107,11 @@ impl Network {
         }
         let copies = 1 + usize::from(random.random_range(0..1000) < self.duplication);
         (0..copies).map(|_| self.latency(from, to, random)).collect()
+    }
+
+    /// Returns the time for which this many bytes occupy a link.
+    pub(super) fn transmission(&self, bytes: u64) -> Duration {
+        Duration::from_nanos(self.bandwidth.map_or(0, |rate| bytes * 1_000_000_000 / rate))
     }
 
     /// Picks the latency of a message that arrives.

@@ -136,12 +136,14 @@ impl<A: Application> Cluster<A> {
         }
         let gone = !self.network.connects(from, to) || !self.network.connects(to, from) || lost;
         let paused = self.hosts[place(to)].paused || self.hosts[place(from)].paused;
+        let sent_before = self.counters.bytes;
         let progress = match (gone, paused) {
             (true, _) => Err("the connection broke".into()),
             (false, true) => Ok(false),
             (false, false) => self.transfer_frame(&mut transfer),
         };
-        let time = self.network.latency(from, to, &mut self.random);
+        let time = self.network.latency(from, to, &mut self.random)
+            + self.network.transmission(self.counters.bytes - sent_before);
         match progress {
             Ok(true) => {
                 self.transfers.expected.remove(&(from, to));
