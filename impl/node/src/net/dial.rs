@@ -13,6 +13,7 @@ use super::{By, Connection, NetError, Refusals, Security};
 use crate::health::{HealthReport, WANTS_REPORTS};
 use crate::metrics::OpenConnection;
 use crate::metrics::recorder::{self, Counter};
+use crate::protocol::flow_control::Outbox;
 use crate::protocol::forwarded::Forwarded;
 use crate::protocol::peer_message::PeerMessage;
 use crate::protocol::wire::{BATCH_BYTES, Hello, Purpose, WireError};
@@ -23,6 +24,9 @@ use crate::threads::panic_supervisor::Supervisor;
 /// The maximum number of messages in the queue to one server. Further messages are dropped, as a
 /// network may drop them.
 const QUEUE: usize = 4096;
+
+/// The number of messages that are taken from that queue at a time.
+const BATCH: usize = 64;
 
 /// The first wait between two attempts to connect. Each further wait is twice as long.
 const RETRY: Duration = Duration::from_millis(20);
@@ -255,26 +259,33 @@ async fn pass_on(
 ) -> Result<(), NetError> {
     let _open = OpenConnection::new("outgoing");
     connection.send(&WANTS_REPORTS).await?;
-    let mut batch = Vec::new();
-    let mut frames = Vec::new();
+    let (began, mut outbox, mut batch) = (Instant::now(), Outbox::default(), Vec::new());
     loop {
+        let has_more = connection.send_from(&mut outbox, began.elapsed()).await?;
         tokio::select! {
             biased;
-            count = messages.recv_many(&mut batch, 64) => if count == 0 {
-                return Ok(());
-            },
-            // A learner that is removed sends nothing more, and would never greet again to learn of it.
-            error = connection.closed() => return Err(error),
+            // This also notices the end of the connection. A learner that is removed sends nothing more, and would
+            // never greet again to learn of it.
+            pong = connection.receive_pong() => {
+                pong?;
+                outbox.pong(began.elapsed());
+            }
+            count = messages.recv_many(&mut batch, BATCH), if outbox.frames() < BATCH => {
+                if count == 0 && !has_more {
+                    return Ok(());
+                }
+            }
+            () = std::future::ready(()), if has_more => {}
         }
         for outgoing in batch.drain(..) {
             match outgoing {
-                Outgoing::Message(message) => frames.extend(message.frames(BATCH_BYTES)),
-                // These may overtake messages. No message overtakes them.
+                Outgoing::Message(message) => {
+                    message.frames(BATCH_BYTES).into_iter().for_each(|it| outbox.push_frame(it));
+                }
+                // It may overtake messages. No message overtakes it.
                 Outgoing::HealthReport(it) => connection.send_other(|out| it.encode(out)).await?,
-                Outgoing::Forwarded(it) => connection.send_other(|out| it.encode(out)).await?,
+                Outgoing::Forwarded(calls) => outbox.push_calls(calls),
             }
         }
-        connection.send_all(&frames).await?;
-        frames.clear();
     }
 }

@@ -26,9 +26,10 @@ use super::{
 use crate::health::{HealthReport, SharedMonitor, WANTS_REPORTS};
 use crate::membership::Members;
 use crate::metrics::{OpenConnection, rejected_frame};
+use crate::protocol::flow_control::{PING, Reassembly};
 use crate::protocol::forwarded::Forwarded;
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
-use crate::protocol::wire::{Frame, Hello, MAX_BODY, Purpose, WireError};
+use crate::protocol::wire::{Frame, Hello, Purpose, WireError};
 use crate::storage::GAP_AGREEMENT;
 use crate::storage::log_store::{Identity, ids};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
@@ -290,14 +291,19 @@ impl Listener {
 
     async fn pass_on(&self, mut connection: Connection, from: NodeId) -> Result<(), NetError> {
         let connected = self.monitor.connected(from);
+        let (mut fragments, mut wants_reports) = (Reassembly::default(), false);
         loop {
-            let arrived = match connection.receive(MAX_BODY).await {
-                Ok(frame) if frame == WANTS_REPORTS => {
+            let arrived = match connection.receive_whole(&mut fragments).await? {
+                Some(frame) if frame == WANTS_REPORTS && !wants_reports => {
+                    wants_reports = true;
                     connected.asks_for_reports();
                     continue;
                 }
-                // The body is whole, and is no `Frame`.
-                Err(NetError::Wire(WireError::Body)) => {
+                Some(frame) if frame == PING => {
+                    connection.send_pong().await?;
+                    continue;
+                }
+                None => {
                     if let Some(report) = HealthReport::decode(&connection.buffer) {
                         connected.receive_report(report);
                         continue;
@@ -305,8 +311,8 @@ impl Listener {
                     let forwarded = Forwarded::decode(&connection.buffer);
                     FromPeer::Forwarded(from, forwarded.ok_or(WireError::Body)?)
                 }
-                frame => {
-                    FromPeer::Message(from, PeerMessage::of(frame?).ok_or(NetError::OutOfTurn)?)
+                Some(frame) => {
+                    FromPeer::Message(from, PeerMessage::of(frame).ok_or(NetError::OutOfTurn)?)
                 }
             };
             // A full inbox slows the sender down.

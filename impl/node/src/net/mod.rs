@@ -1,7 +1,7 @@
 //! Connections between servers, which carry frames over TCP, with or without TLS.
 //!
 //! Each server dials every other server, and sends its messages on the connection that it dialled.
-//! So a pair of servers has two connections, each of which is used in one direction after the
+//! So a pair of servers has two connections, each of which carries frames in one direction after the
 //! *greeting*: the handshake in which the dialling server says who it is ([`Hello`]). A snapshot is
 //! sent on a separate connection, so that it does not delay messages.
 
@@ -32,6 +32,7 @@ use stream::Stream;
 pub use stream::certificate_name;
 pub use tls::Security;
 
+use crate::protocol::flow_control::{Outbox, Reassembly};
 use crate::protocol::wire::{self, Frame, HEADER, Header, Hello, WireError};
 
 /// The time limit for the whole greeting.
@@ -47,6 +48,9 @@ const MAX_GREETING: usize = 4096;
 
 /// The number of bytes from which on a frame is large: its task then lets the others of its thread take their turn.
 const LARGE: usize = 256 << 10;
+
+/// The answer to a [ping](crate::protocol::flow_control::PING).
+const PONG: u8 = 0;
 
 /// The reason why a connection ended.
 #[derive(Debug, thiserror::Error)]
@@ -140,36 +144,33 @@ impl Connection {
         self.send_buffer().await
     }
 
-    /// Waits until the other side ends a connection on which it has nothing to say.
-    async fn closed(&mut self) -> NetError {
-        self.stream.read_u8().await.map_or_else(NetError::Io, |_| NetError::OutOfTurn)
+    /// Waits for a pong, which is all that the receiver of messages says.
+    async fn receive_pong(&mut self) -> Result<(), NetError> {
+        if self.stream.read_u8().await? == PONG { Ok(()) } else { Err(NetError::OutOfTurn) }
+    }
+
+    async fn send_pong(&mut self) -> Result<(), NetError> {
+        self.send_other(|out| out.push(PONG)).await
     }
 
     /// Sends one frame.
     async fn send(&mut self, frame: &Frame) -> Result<(), NetError> {
-        self.send_all(std::slice::from_ref(frame)).await
+        self.send_other(|out| wire::encode(frame, out)).await
     }
 
-    /// Sends several frames together. Each large one leaves at once, with a heartbeat, so that only a small part of a
-    /// long batch is in memory twice, and neither its receiver nor any other server waits for all of it.
-    async fn send_all(&mut self, frames: &[Frame]) -> Result<(), NetError> {
+    /// Sends what may leave an outbox, up to about [`LARGE`] bytes. Returns whether there may be more.
+    async fn send_from(&mut self, outbox: &mut Outbox, now: Duration) -> Result<bool, NetError> {
         self.buffer.clear();
-        for frame in frames {
-            wire::encode(frame, &mut self.buffer);
-            if let Frame::Raft(message) = frame
-                && self.buffer.len() >= LARGE
-            {
-                if let Some(heartbeat) = wire::heartbeat_after(message, LARGE) {
-                    wire::encode(&Frame::Raft(heartbeat), &mut self.buffer);
-                }
-                self.send_buffer().await?;
-                tokio::task::yield_now().await;
-            }
+        while self.buffer.len() < LARGE && outbox.write(now, &mut self.buffer) {}
+        let has_more = self.buffer.len() >= LARGE;
+        self.send_buffer().await?;
+        if has_more {
+            tokio::task::yield_now().await;
         }
-        self.send_buffer().await
+        Ok(has_more)
     }
 
-    /// Sends a frame whose body is no [`Frame`].
+    /// Sends the bytes that `encode` writes.
     async fn send_other(&mut self, encode: impl FnOnce(&mut Vec<u8>)) -> Result<(), NetError> {
         self.buffer.clear();
         encode(&mut self.buffer);
@@ -181,7 +182,7 @@ impl Connection {
         self.stream.flush().await?;
         // The memory for a large batch must not be kept forever.
         self.buffer.clear();
-        self.buffer.shrink_to(LARGE);
+        self.buffer.shrink_to(2 * LARGE);
         Ok(())
     }
 
@@ -212,6 +213,30 @@ impl Connection {
             tokio::task::yield_now().await;
         }
         Ok(frame)
+    }
+
+    /// Receives one frame, whole or in fragments. A body that is no [`Frame`] is left in the buffer.
+    async fn receive_whole(
+        &mut self,
+        fragments: &mut Reassembly,
+    ) -> Result<Option<Frame>, NetError> {
+        loop {
+            let mut received = self.receive(wire::MAX_BODY).await;
+            if matches!(received, Err(NetError::Wire(WireError::Body)))
+                && Reassembly::is_fragment(&self.buffer)
+            {
+                let Some((header, frame)) = fragments.add(&self.buffer)? else { continue };
+                received = header.decode_body(&frame[HEADER..]).map_err(NetError::Wire);
+                if received.is_err() {
+                    frame[HEADER..].clone_into(&mut self.buffer);
+                }
+                tokio::task::yield_now().await;
+            }
+            return match received {
+                Err(NetError::Wire(WireError::Body)) => Ok(None),
+                received => received.map(Some),
+            };
+        }
     }
 }
 

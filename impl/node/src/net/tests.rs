@@ -5,10 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use raft_core::{
-    AppendEntries, Bytes, Entry, InstallSnapshot, LogPosition, Membership, Message, NodeId,
-    Payload, ReadRound, Snapshot, Term,
-};
+use raft_core::{InstallSnapshot, Membership, NodeId, ReadRound, Snapshot, Term};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::WebPkiClientVerifier;
@@ -21,8 +18,9 @@ use super::{
     By, Connection, Dialler, KnownPeers, Listener, MAX_GREETING, NetError, Refusals, Security,
     certificate_name,
 };
-use crate::health::SharedMonitor;
+use crate::health::{SharedMonitor, WANTS_REPORTS};
 use crate::membership::{AddressBook, Members};
+use crate::protocol::flow_control::PING;
 use crate::protocol::peer_message::FromPeer;
 use crate::protocol::wire::{self, Frame, Hello, Purpose, VERSION};
 use crate::storage::directory::OsDirectory;
@@ -415,22 +413,13 @@ fn a_sender_keeps_its_snapshot_for_a_receiver_that_reads_but_not_for_ever() {
 }
 
 #[tokio::test]
-async fn a_heartbeat_follows_each_large_entry_of_a_burst_and_no_small_one() {
-    let entry =
-        |size| Entry { term: Term(2), payload: Payload::Command(Bytes::from(vec![0; size])) };
-    let burst = Message::AppendEntries(AppendEntries {
-        term: Term(2),
-        prev_log: LogPosition::default(),
-        entries: [1 << 20, 1 << 20, 1].map(entry).to_vec(),
-        leader_commit: raft_core::Index(0),
-        read_round: ReadRound(0),
-    });
-    let frames: Vec<_> = wire::split(burst, 1).into_iter().map(Frame::Raft).collect();
-    let (near, far) = tokio::io::duplex(4 << 20);
-    Connection::new(Box::new(near)).send_all(&frames).await.unwrap();
-    let (mut receiver, mut arrived) = (Connection::new(Box::new(far)), Vec::new());
-    while let Ok(Frame::Raft(Message::AppendEntries(it))) = receiver.receive(wire::MAX_BODY).await {
-        arrived.push((it.prev_log.index.0, it.prev_log.term.0, it.entries.len()));
+async fn only_a_repeated_ping_is_answered_because_an_earlier_release_expects_no_byte() {
+    let one = One::listens(None).await;
+    let mut connection = one.dialler(hello(TWO, 2), None).dial().await.unwrap();
+    for frame in [WANTS_REPORTS, PING] {
+        connection.send(&frame).await.unwrap();
     }
-    assert_eq!(arrived, [(0, 0, 1), (1, 2, 0), (1, 2, 1), (2, 2, 0), (2, 2, 1)]);
+    connection.stream.shutdown().await.unwrap();
+    connection.receive_pong().await.unwrap();
+    assert!(connection.receive_pong().await.is_err());
 }

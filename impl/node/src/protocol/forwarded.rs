@@ -18,6 +18,9 @@ pub(crate) enum Ask {
     /// To append this entry.
     Command(Bytes),
     /// Its read index (thesis, section 6.4).
+    ///
+    /// Under the number of a command or a change, this is a *probe*. A leader ignores a number that it still works on.
+    /// So any answer to a probe means that the attempt before it, or its outcome, was lost.
     Read,
     ChangeMember(MemberChange),
 }
@@ -31,6 +34,16 @@ pub(crate) enum Outcome {
     /// This attempt has had no effect, and will have none.
     Refused,
     Unknown,
+}
+
+impl Outcome {
+    /// Returns whether it says that its attempt has had no effect, and will have none.
+    pub(crate) fn is_refusal(&self) -> bool {
+        match self {
+            Outcome::Changed(Err(error)) => *error != MemberChangeError::Unknown,
+            outcome => *outcome == Outcome::Refused,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,6 +75,11 @@ pub struct Forwarded {
 }
 
 impl Forwarded {
+    /// Returns an upper bound on the length of its parts, in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.parts.iter().map(|(_, part)| part.bytes()).sum()
+    }
+
     /// Appends it to `out`, as a frame.
     pub fn encode(&self, out: &mut Vec<u8>) {
         wire::encode_body(&(TAG, self), out);

@@ -1,5 +1,7 @@
 //! What servers send to each other, without the connections that carry it.
 
+#[doc(hidden)]
+pub mod flow_control;
 pub mod forwarded;
 pub mod peer_message;
 pub mod snapshot_transfer;

@@ -272,6 +272,17 @@ pub(crate) fn heartbeat_after(message: &Message, bytes: usize) -> Option<Message
         .then_some(Message::AppendEntries(rest))
 }
 
+/// Returns the heartbeat that may arrive before a message with at least `bytes` of commands: its empty beginning.
+pub(crate) fn heartbeat_before(message: &Message, bytes: usize) -> Option<Message> {
+    let Message::AppendEntries(request) = message else { return None };
+    let length = |entry: &Entry| match &entry.payload {
+        Payload::Command(command) => command.as_slice().len(),
+        Payload::Noop | Payload::Membership(_) => 0,
+    };
+    (request.entries.iter().map(length).sum::<usize>() >= bytes)
+        .then(|| Message::AppendEntries(AppendEntries { entries: Vec::new(), ..*request }))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -309,6 +320,7 @@ mod tests {
             Message::AppendEntries(AppendEntries { prev_log, entries, ..whole.clone() })
         };
         let message = Message::AppendEntries(whole.clone());
+        assert_eq!(heartbeat_before(&message, 0), Some(part(0, 0, 1)));
         assert_eq!(heartbeat_after(&message, 0), Some(part(3, 0, 3)));
         assert_eq!(split(message, 1), [part(0, 1, 1), part(1, 1, 2), part(2, 1, 2)]);
     }

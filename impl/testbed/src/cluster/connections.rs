@@ -1,22 +1,27 @@
-//! Connections with a [bandwidth](super::Network::bandwidth). Their buffers have no limit, which is the worst case: what
-//! a server has written delays all that it writes later.
+//! Connections with a [bandwidth](super::Network::bandwidth), and with the flow control of production. Their buffers have
+//! no limit, which is the worst case: what a server has written delays all that it writes later.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::NodeId;
+use raft_node::protocol::flow_control::{Outbox, PING, Reassembly};
+use raft_node::protocol::forwarded::Forwarded;
 use raft_node::protocol::wire::{HEADER, Header};
 
 use super::Cluster;
 use super::event::{ConnectionId, Event};
 use crate::application::Application;
 use crate::failure::Failure;
+use crate::server::frames;
 
 struct Connection {
     id: ConnectionId,
     latency: Duration,
     /// The time at which all that was written has left the sender.
     busy_until: Duration,
+    outbox: Outbox,
+    fragments: Reassembly,
 }
 
 #[derive(Default)]
@@ -43,9 +48,35 @@ impl<A: Application> Cluster<A> {
             *opened += 1;
             let id = ConnectionId { from, to, number: *opened };
             let latency = self.network.latency(from, to, &mut self.random);
-            Connection { id, latency, busy_until: self.now }
+            let (outbox, fragments) = Default::default();
+            let mut connection =
+                Connection { id, latency, busy_until: self.now, outbox, fragments };
+            // In production, a connection is opened before it is needed.
+            connection.outbox.pong(self.now);
+            connection
         });
-        for frame in split_into_frames(bytes) {
+        match bytes.get(HEADER..).and_then(Forwarded::decode) {
+            Some(calls) => connection.outbox.push_calls(calls),
+            None => {
+                frames(bytes).into_iter().flatten().for_each(|it| connection.outbox.push_frame(it))
+            }
+        }
+        let id = connection.id;
+        self.transmit(id);
+    }
+
+    pub(super) fn receive_pong(&mut self, id: ConnectionId) {
+        let Some(connection) = self.connections.get(id) else { return };
+        connection.outbox.pong(self.now);
+        self.transmit(id);
+    }
+
+    /// Writes all that may leave the outbox.
+    fn transmit(&mut self, id: ConnectionId) {
+        let Some(connection) = self.connections.get(id) else { return };
+        let mut bytes = Vec::new();
+        while connection.outbox.write(self.now, &mut bytes) {}
+        for frame in split_into_frames(&bytes) {
             let begins = connection.busy_until.max(self.now);
             connection.busy_until = begins + self.network.transmission(frame.len() as u64);
             let arrival = Event::Transmitted(connection.id, frame.to_vec());
@@ -62,10 +93,16 @@ impl<A: Application> Cluster<A> {
         if !self.network.connects(from, to) || !self.is_up(to) {
             self.connections.open.remove(&(from, to));
         }
-        if self.connections.get(id).is_none() {
-            return Ok(());
-        }
-        self.happen(Event::Arrive { from, to, bytes: frame.to_vec() })
+        let Some(connection) = self.connections.get(id) else { return Ok(()) };
+        let whole = if Reassembly::is_fragment(&frame[HEADER..]) {
+            connection.fragments.add(&frame[HEADER..])?.map(|(_, whole)| whole)
+        } else if frames(frame).is_ok_and(|frames| frames == [PING]) {
+            self.events.push(self.now + connection.latency, Event::Pong(id));
+            None
+        } else {
+            Some(frame.to_vec())
+        };
+        whole.map_or(Ok(()), |bytes| self.happen(Event::Arrive { from, to, bytes }))
     }
 }
 

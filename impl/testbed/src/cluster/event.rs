@@ -20,6 +20,8 @@ pub(super) enum Event {
     Arrive { from: NodeId, to: NodeId, bytes: Vec<u8> },
     /// A frame reaches the end of a connection with a bandwidth.
     Transmitted(ConnectionId, Vec<u8>),
+    /// The answer to a ping reaches its beginning.
+    Pong(ConnectionId),
     /// A transaction is durable.
     Commit { server: NodeId, incarnation: u64 },
     /// The state machine has done a task.

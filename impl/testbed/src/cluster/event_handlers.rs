@@ -24,6 +24,10 @@ impl<A: Application> Cluster<A> {
         let (server, incarnation) = match &event {
             Event::Transfer(number) => return self.go_on_with_transfer(*number),
             Event::Transmitted(id, frame) => return self.end_transmission(*id, frame),
+            Event::Pong(id) => {
+                self.receive_pong(*id);
+                return Ok(());
+            }
             Event::Wake(server) | Event::Arrive { to: server, .. } => (*server, None),
             Event::Commit { server, incarnation }
             | Event::Apply { server, incarnation }
@@ -60,7 +64,7 @@ impl<A: Application> Cluster<A> {
                 self.check_deadline(server, exchange);
                 return Ok(());
             }
-            Event::Transfer(_) | Event::Transmitted(..) => Ok(()),
+            Event::Transfer(_) | Event::Transmitted(..) | Event::Pong(_) => Ok(()),
         };
         match done {
             Ok(()) => self.touch(server),

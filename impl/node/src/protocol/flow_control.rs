@@ -1,0 +1,293 @@
+//! Flow control on a connection for messages, without the socket and the clock.
+//!
+//! What is written to a socket delays all that follows, and a server that hears nothing for an election timeout gives
+//! its peer up. At 100 Mbit/s, one command of 2 MiB takes that long. So:
+//!
+//! - A large frame travels in *fragments*. Raft's messages and forwarded calls each have a *lane*, and take turns.
+//! - The fragments of an AppendEntries have heartbeats between them, which the follower answers at once.
+//! - Calls have a window. A [`PING`] follows each [`FRAGMENT`] bytes of them, and the receiver answers it with one byte,
+//!   a *pong*. So calls wait here, where Raft's messages pass them, and not in the buffers of the network.
+//!
+//! Earlier releases ignore a ping, and know no fragments. So frames stay whole until the first pong.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use raft_core::{Bytes, Term};
+
+use super::forwarded::Forwarded;
+use super::wire::{self, Frame, HEADER, Header, WireError};
+
+/// The bytes of a frame in one fragment: 26 ms at 20 Mbit/s.
+const FRAGMENT: usize = 64 << 10;
+
+/// The first byte of the body of a fragment. No [`Frame`] begins with it. The lane and the bytes follow.
+const TAG: u8 = 0x7c;
+
+/// Asks for a pong, unless it is the first frame of its connection: that one asks for health reports.
+pub const PING: Frame = Frame::LeaderAlive(Term::ZERO);
+
+/// The window is [`LEAST_WINDOW`] fragments, and as many as were answered within this time. So on a link of any speed,
+/// calls delay a message by about this much at most.
+const DELAY: Duration = Duration::from_millis(50);
+const LEAST_WINDOW: usize = 2;
+
+/// The bytes of calls and replies that may wait. Further ones are dropped, and are asked for again.
+const WAITING_CALLS: usize = 64 << 20;
+
+/// The bytes of entries that a heartbeat follows.
+const LARGE: usize = 256 << 10;
+
+#[derive(Clone, Copy, serde::Serialize, serde::Deserialize)]
+enum Lane {
+    Raft,
+    Calls,
+}
+
+/// The sending side of one connection.
+#[derive(Debug)]
+pub struct Outbox {
+    frames: VecDeque<Frame>,
+    calls: VecDeque<Forwarded>,
+    call_bytes: usize,
+    /// For each lane, the frame that is being sent in fragments, and the number of bytes that have left.
+    begun: [Option<(Vec<u8>, usize)>; 2],
+    /// What goes between the fragments of Raft's lane.
+    heartbeat: Option<Frame>,
+    /// None until the first pong.
+    window: Option<Window>,
+}
+
+#[derive(Debug, Default)]
+struct Window {
+    /// The bytes of calls since the last ping.
+    bytes: usize,
+    unanswered_pings: usize,
+    /// The times of the latest pongs.
+    pongs: VecDeque<Duration>,
+}
+
+impl Window {
+    fn is_open(&mut self, now: Duration) -> bool {
+        while self.pongs.pop_front_if(|time| *time + DELAY <= now).is_some() {}
+        self.unanswered_pings < LEAST_WINDOW + self.pongs.len()
+    }
+
+    fn count(&mut self, bytes: usize, out: &mut Vec<u8>) {
+        self.bytes += bytes;
+        while self.bytes >= FRAGMENT {
+            self.bytes -= FRAGMENT;
+            self.unanswered_pings += 1;
+            wire::encode(&PING, out);
+        }
+    }
+}
+
+impl Default for Outbox {
+    fn default() -> Outbox {
+        let (calls, begun) = Default::default();
+        Outbox { frames: [PING].into(), calls, call_bytes: 0, begun, heartbeat: None, window: None }
+    }
+}
+
+impl Outbox {
+    /// Queues a frame of Raft. These have no window, so the caller has to limit their number.
+    pub fn push_frame(&mut self, frame: Frame) {
+        let heartbeat = match &frame {
+            Frame::Raft(message) => wire::heartbeat_after(message, LARGE),
+            _ => None,
+        };
+        self.frames.push_back(frame);
+        self.frames.extend(heartbeat.map(Frame::Raft));
+    }
+
+    /// Returns the number of Raft's frames that wait.
+    pub(crate) fn frames(&self) -> usize {
+        self.frames.len()
+    }
+
+    /// Queues calls or replies, unless too many wait.
+    pub fn push_calls(&mut self, calls: Forwarded) {
+        if self.call_bytes < WAITING_CALLS {
+            self.call_bytes += calls.bytes();
+            self.calls.push_back(calls);
+        }
+    }
+
+    /// Notes that the receiver has answered a ping.
+    pub fn pong(&mut self, now: Duration) {
+        let window = self.window.get_or_insert_default();
+        if window.unanswered_pings > 0 {
+            window.unanswered_pings -= 1;
+            window.pongs.push_back(now);
+        }
+    }
+
+    /// Gives each lane one turn, and appends the frames to `out`. Returns false if nothing may leave now.
+    pub fn write(&mut self, now: Duration, out: &mut Vec<u8>) -> bool {
+        let start = out.len();
+        self.write_raft(out);
+        if self.window.as_mut().is_none_or(|window| window.is_open(now)) {
+            self.write_calls(out);
+        }
+        out.len() > start
+    }
+
+    fn write_raft(&mut self, out: &mut Vec<u8>) {
+        if self.begun[Lane::Raft as usize].is_some() {
+            self.heartbeat.iter().for_each(|heartbeat| wire::encode(heartbeat, out));
+        } else if let Some(frame) = self.frames.pop_front() {
+            self.begin(Lane::Raft, out, |out| wire::encode(&frame, out));
+            if let Frame::Raft(message) = &frame {
+                self.heartbeat = wire::heartbeat_before(message, FRAGMENT).map(Frame::Raft);
+            }
+        }
+        self.write_fragment(Lane::Raft, out);
+    }
+
+    fn write_calls(&mut self, out: &mut Vec<u8>) {
+        let start = out.len();
+        if self.begun[Lane::Calls as usize].is_none()
+            && let Some(calls) = self.calls.pop_front()
+        {
+            self.call_bytes -= calls.bytes();
+            self.begin(Lane::Calls, out, |out| calls.encode(out));
+        }
+        self.write_fragment(Lane::Calls, out);
+        if let Some(window) = &mut self.window {
+            window.count(out.len() - start, out);
+        }
+    }
+
+    /// Appends a frame to `out`, and takes it back if it has to travel in fragments.
+    fn begin(&mut self, lane: Lane, out: &mut Vec<u8>, encode: impl FnOnce(&mut Vec<u8>)) {
+        let start = out.len();
+        encode(out);
+        if self.window.is_some() && out.len() - start > FRAGMENT {
+            let frame = if start == 0 { std::mem::take(out) } else { out.split_off(start) };
+            self.begun[lane as usize] = Some((frame, 0));
+        }
+    }
+
+    fn write_fragment(&mut self, lane: Lane, out: &mut Vec<u8>) {
+        let Some((frame, sent)) = self.begun[lane as usize].take() else { return };
+        let end = frame.len().min(sent + FRAGMENT);
+        wire::encode_body(&(TAG, lane, Bytes::from(&frame[sent..end])), out);
+        self.begun[lane as usize] = (end < frame.len()).then_some((frame, end));
+    }
+}
+
+/// The receiving side of one connection: the fragments that have arrived on each lane.
+#[derive(Debug, Default)]
+pub struct Reassembly([Vec<u8>; 2]);
+
+impl Reassembly {
+    /// Returns whether this is the body of a fragment.
+    pub fn is_fragment(body: &[u8]) -> bool {
+        body.first() == Some(&TAG)
+    }
+
+    /// Takes the body of a fragment. If that was the last one of a frame, returns its header and all its bytes.
+    ///
+    /// # Errors
+    ///
+    /// The fragments are not those of a frame. The connection has to end.
+    pub fn add(&mut self, body: &[u8]) -> Result<Option<(Header, Vec<u8>)>, WireError> {
+        let (_tag, lane, bytes): (u8, Lane, &[u8]) =
+            postcard::from_bytes(body).map_err(|_| WireError::Body)?;
+        let frame = &mut self.0[lane as usize];
+        frame.extend_from_slice(bytes);
+        let header = Header::decode(*frame.first_chunk().ok_or(WireError::Body)?)?;
+        let missing = (HEADER + header.length).checked_sub(frame.len()).ok_or(WireError::Body)?;
+        frame.reserve_exact(missing);
+        Ok((missing == 0).then(|| (header, std::mem::take(frame))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{AppendEntries, Entry, Index, LogPosition, Message, Payload, ReadRound};
+
+    use super::*;
+    use crate::protocol::forwarded::{Ask, Part};
+
+    const NOW: Duration = Duration::ZERO;
+
+    fn append(after: u64, sizes: &[usize]) -> Frame {
+        let entry = |size| Entry { term: Term(1), payload: Payload::Command(vec![7; size].into()) };
+        Frame::Raft(Message::AppendEntries(AppendEntries {
+            term: Term(1),
+            prev_log: LogPosition { term: Term(1), index: Index(after) },
+            entries: sizes.iter().copied().map(entry).collect(),
+            leader_commit: Index(1),
+            read_round: ReadRound(0),
+        }))
+    }
+
+    fn call(size: usize) -> Forwarded {
+        Forwarded { session: 1, parts: vec![(1, Part::Ask(Ask::Command(vec![7; size].into())))] }
+    }
+
+    /// Returns what the receiver gets if it answers no ping. None stands for calls.
+    fn arrivals(outbox: &mut Outbox) -> Vec<Option<Frame>> {
+        let (mut out, mut reassembly, mut arrived) =
+            (Vec::new(), Reassembly::default(), Vec::new());
+        while outbox.write(NOW, &mut out) {}
+        let mut rest = out.as_slice();
+        while let Some(header) = rest.first_chunk().map(|it| Header::decode(*it).unwrap()) {
+            let body = &rest.split_off(..HEADER + header.length).unwrap()[HEADER..];
+            if !Reassembly::is_fragment(body) {
+                arrived.push(header.decode_body(body).ok());
+            } else if let Some((header, frame)) = reassembly.add(body).unwrap() {
+                arrived.push(header.decode_body(&frame[HEADER..]).ok());
+            }
+        }
+        arrived
+    }
+
+    fn after_the_first_pong() -> Outbox {
+        let mut outbox = Outbox::default();
+        assert_eq!(arrivals(&mut outbox), [Some(PING)]);
+        outbox.pong(NOW);
+        outbox
+    }
+
+    #[test]
+    fn an_earlier_release_gets_whole_frames_and_a_heartbeat_after_each_large_entry() {
+        let (mut outbox, large, small) =
+            (Outbox::default(), append(1, &[1 << 20]), append(2, &[1]));
+        outbox.push_calls(call(1 << 20));
+        outbox.push_frame(large.clone());
+        outbox.push_frame(small.clone());
+        let expected = [Some(PING), None, Some(large), Some(append(2, &[])), Some(small)];
+        assert!(arrivals(&mut outbox) == expected);
+    }
+
+    #[test]
+    fn the_heartbeats_between_fragments_name_the_position_before_the_entries() {
+        let (mut outbox, large) = (after_the_first_pong(), append(4, &[2 * FRAGMENT]));
+        outbox.push_frame(large.clone());
+        assert!(arrivals(&mut outbox) == [append(4, &[]), append(4, &[]), large].map(Some));
+    }
+
+    #[test]
+    fn a_message_passes_the_calls_that_wait_for_a_pong() {
+        let mut outbox = after_the_first_pong();
+        outbox.push_calls(call(1 << 20));
+        assert_eq!(arrivals(&mut outbox), [PING; LEAST_WINDOW].map(Some));
+        outbox.push_frame(append(1, &[]));
+        assert_eq!(arrivals(&mut outbox), [Some(append(1, &[]))]);
+    }
+
+    #[test]
+    fn fragments_that_are_no_frame_or_more_than_one_are_refused() {
+        let mut two = Vec::new();
+        wire::encode(&PING, &mut two);
+        two.extend_from_within(..);
+        for (lane, bytes) in [(0_u8, &two[..]), (0, &two[..3]), (0, &two[1..]), (2, &two[..HEADER])]
+        {
+            let body = postcard::to_stdvec(&(TAG, lane, bytes)).unwrap();
+            assert!(Reassembly::default().add(&body).is_err(), "{lane} {bytes:?}");
+        }
+    }
+}
