@@ -12,5 +12,6 @@ mod mistakes;
 #[path = "../examples/queue/state.rs"]
 mod queue;
 mod right_states;
+mod simulation;
 mod support;
 mod upgrades;

@@ -122,4 +122,25 @@ pub enum CallError {
     /// A command cannot be turned into bytes and back, or a query has failed. Contains the reason.
     #[error("{0}")]
     State(String),
+    /// The leader's log has reached [`Bounds::log_bytes`](crate::Bounds::log_bytes): see
+    /// [`Alarm::LogFull`](crate::Alarm::LogFull).
+    #[error(
+        "the leader's log is full, and nothing was changed. A snapshot makes room; if snapshots fail, \
+         an alarm says why. To take commands meanwhile, restart with a higher `bounds.log_bytes`"
+    )]
+    LogFull,
+    /// This server cannot join, because the others refuse its connections. Contains the reason that one of them gives.
+    #[error("the other servers refuse this one: {0}")]
+    Refused(String),
+}
+
+impl CallError {
+    /// Returns what may be said in the place of this error, if an earlier attempt or step may have had an effect.
+    pub(crate) fn after_doubt(self) -> CallError {
+        match self {
+            // Nothing is left of that server, and nothing can bring it back.
+            CallError::Members(MemberChangeError::WasRemoved(_)) => self,
+            _ => CallError::Unknown,
+        }
+    }
 }

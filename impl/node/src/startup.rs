@@ -161,10 +161,8 @@ fn start_with(
 ) -> Result<Started, NodeError> {
     let Startup { identity, seed, log_sizes, .. } = startup;
     let (log, state) = open_log(directory, identity, *seed, *log_sizes)?;
-    let inside = directory
-        .directory(SNAPSHOT_DIRECTORY)
+    let snapshots = SnapshotStore::inside(directory, startup.snapshot_rate)
         .map_err(NodeError::file(directory.path(SNAPSHOT_DIRECTORY)))?;
-    let snapshots = SnapshotStore::new(inside, startup.snapshot_rate);
     let machine = machine(&snapshots, &state.log).map_err(ApplyError::StateMachine)?;
     let mut applier = Applier::new(machine, snapshots.clone());
     restore(&mut applier, &snapshots, &state)?;

@@ -32,12 +32,24 @@ pub struct ServerHealth {
     pub(crate) takes_snapshot: bool,
     /// The space on its disk, and an index that it had applied before that was measured.
     pub(crate) space: Option<(Space, Index)>,
+    /// A health report has it at its end, because earlier releases do not send it.
+    #[serde(skip)]
+    pub(crate) log: LogHealth,
+}
+
+/// What keeps a server's log from growing, or from being compacted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LogHealth {
+    pub(crate) is_full: bool,
+    /// Whether the server needs one more entry to replace a damaged snapshot.
+    pub(crate) awaits_entry: bool,
 }
 
 impl ServerHealth {
     /// Returns whether servers that know the `former` health should be told at once.
     pub fn is_news(&self, former: &ServerHealth) -> bool {
-        let urgent = |it: &ServerHealth| (it.fitness, it.refuses_entries, it.takes_snapshot);
+        let urgent =
+            |it: &ServerHealth| (it.fitness, it.refuses_entries, it.takes_snapshot, it.log);
         urgent(self) != urgent(former)
     }
 }

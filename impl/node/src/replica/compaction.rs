@@ -1,5 +1,6 @@
 //! When a server takes a snapshot, and when it compacts its log.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use raft_core::{Index, Input, NodeId, Progress, Role};
@@ -28,7 +29,9 @@ impl Replica {
             }
             Snapshotting::Taking => {}
             Snapshotting::Stored(name) => {
-                if self.may_compact(name.last_included.index, sending) {
+                if self.must_replace_snapshot()
+                    || self.may_compact(name.last_included.index, sending)
+                {
                     self.snapshotting = Snapshotting::Idle;
                     self.catching_up.clear();
                     self.failed_snapshots = 0;
@@ -54,6 +57,7 @@ impl Replica {
         let own = usual - usual / 4 / (node.peers().count() as u64 + 1) * place;
         let takes_one = |id| self.health_of(now, id).is_some_and(|it| it.takes_snapshot);
         let due = if node.peers().any(takes_one) { own.saturating_add(usual / 2) } else { own };
+        let due = if self.must_replace_snapshot() { 0 } else { due };
         // What was deleted takes space until the next snapshot.
         now >= self.next_snapshot
             && (self.log_bytes >= due || self.is_short_of_space() || self.failed_snapshots > 0)
@@ -71,12 +75,29 @@ impl Replica {
         self.failed_snapshots = (self.failed_snapshots + 1).min(DOUBLINGS);
     }
 
-    /// Returns the last index of a snapshot that is stored.
-    pub(crate) fn stored_snapshot(&self) -> Index {
-        match self.snapshotting {
+    /// Returns whether the latest attempt to store a snapshot has failed.
+    pub(crate) fn snapshots_fail(&self) -> bool {
+        self.failed_snapshots > 0 && !matches!(self.snapshotting, Snapshotting::Stored(_))
+    }
+
+    /// Returns whether a snapshot is damaged, and the log was not compacted with a later one yet.
+    fn must_replace_snapshot(&self) -> bool {
+        self.scrub.damaged >= Some(self.base)
+    }
+
+    /// Returns the last index of a snapshot that is stored, or none while a damaged one is being replaced.
+    pub(crate) fn stored_snapshot(&self) -> Option<Index> {
+        self.scrub.damaged.is_none().then_some(match self.snapshotting {
             Snapshotting::Stored(name) => name.last_included.index,
             Snapshotting::Idle | Snapshotting::Taking => self.base,
-        }
+        })
+    }
+
+    /// Returns the indexes between the base of the log and the snapshot that was just stored. The log will never build on
+    /// a snapshot with one of them, not even on a leader's: they are committed here.
+    #[doc(hidden)]
+    pub fn superseded_snapshots(&self) -> Range<Index> {
+        self.base.next()..self.stored_snapshot().unwrap_or(self.base)
     }
 
     /// Begins to take a snapshot, unless one is being taken, the latest one covers everything that is
@@ -86,13 +107,14 @@ impl Replica {
         let covered = match self.snapshotting {
             Snapshotting::Taking => return,
             Snapshotting::Idle => self.base,
+            Snapshotting::Stored(_) if self.must_replace_snapshot() => return,
             // Otherwise frequent requests would put off the compaction for ever.
             Snapshotting::Stored(name) if self.may_compact(name.last_included.index, false) => {
                 return;
             }
             Snapshotting::Stored(name) => name.last_included.index,
         };
-        if self.stepper.node().last_applied > covered {
+        if self.stepper.node().last_applied > covered && !self.awaits_entry() {
             self.snapshotting = Snapshotting::Taking;
             self.wants_view = true;
         }

@@ -10,7 +10,7 @@ use super::backlog::bytes_between;
 use super::compaction::PAUSE;
 use super::{Replica, Snapshotting};
 use crate::handle::NodeHandle;
-use crate::health::{COST, Fitness, Headroom, Monitor, ServerHealth, Space};
+use crate::health::{COST, Fitness, Headroom, LogHealth, Monitor, ServerHealth, Space};
 
 /// The time for which a reported health is valid.
 const FRESH: Duration = Duration::from_secs(3);
@@ -54,7 +54,16 @@ impl Replica {
             refuses_entries: self.refuses_entries(),
             takes_snapshot: self.snapshotting == Snapshotting::Taking,
             space: self.space,
+            log: LogHealth {
+                is_full: self.log_bytes >= self.bounds.log_bytes,
+                awaits_entry: self.awaits_entry(),
+            },
         }
+    }
+
+    /// Returns whether a server says that its log has no room for commands.
+    pub(crate) fn log_is_full_at(&self, now: Duration, server: NodeId) -> bool {
+        self.health_of(now, server).is_some_and(|it| it.log.is_full)
     }
 
     /// Takes the health of another server. One that reports none is judged by its log alone.

@@ -18,6 +18,7 @@ mod lost_entries;
 mod member_changes;
 pub mod pending_requests;
 mod requests;
+mod scrub;
 mod stopping;
 pub mod timers;
 
@@ -48,6 +49,7 @@ pub use bounds::Bounds;
 use effect::{IdleWorkers, MemberChangeId, ReaderId, ReplicaEffect, TransferId};
 use leadership_transfer::LeadershipTransfer;
 use lost_entries::LostEntries;
+use scrub::Scrub;
 use timers::{Timer, Timers, Timing};
 
 /// The maximum number of groups of reads that wait for a proof of leadership at the same time.
@@ -161,6 +163,7 @@ pub struct Replica {
     next_snapshot: Duration,
     /// The number of snapshots in a row that have failed.
     failed_snapshots: u32,
+    scrub: Scrub,
     wants_view: bool,
     wants_sync: bool,
     /// The new snapshot at the base of the log, and the write that stores this base, until that
@@ -231,6 +234,7 @@ impl Replica {
             snapshotting: Snapshotting::Idle,
             next_snapshot: now,
             failed_snapshots: 0,
+            scrub: Scrub::default(),
             wants_view: false,
             wants_sync: false,
             new_base: None,
@@ -379,6 +383,7 @@ impl Replica {
         self.input(now, Input::Durable { mark });
         if let Some((_, name)) = self.new_base.take_if(|(write, _)| *write <= mark) {
             self.durable_base = Some(name);
+            self.scrub.damaged.take_if(|index| *index < name.last_included.index);
         }
     }
 
@@ -513,6 +518,7 @@ impl Replica {
                     // leader is alive.
                     let message = PeerMessage::LeaderAlive(offer.term);
                     self.catching_up.insert(to);
+                    self.scrub_for(now, to);
                     effects.push(ReplicaEffect::SendSnapshot { to, offer });
                     effects.push(ReplicaEffect::Send { to, message });
                 }
@@ -584,6 +590,7 @@ impl Replica {
         self.log_bytes = log_bytes(self.stepper.node().log.entries());
         self.metrics.publish(&self.stepper, self.log_bytes);
         self.hand_over_if_due(now);
+        self.append_if_awaited(now);
         self.compact_if_due(now, sending);
     }
 }

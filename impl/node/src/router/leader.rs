@@ -24,11 +24,16 @@ pub(super) struct CallId {
 pub(super) struct Served {
     /// By the number in the replica's id, which is unique among all kinds of requests.
     calls: HashMap<u64, CallId>,
-    /// Those of other servers. They come again if they take long, and must not fill the log then.
+    /// Those of other servers. A copy of one, or a probe for it, gets no answer of its own.
     forwarded: HashSet<CallId>,
 }
 
 impl Served {
+    /// Returns whether the replica works on a call of another server.
+    pub(super) fn works_on(&self, call: CallId) -> bool {
+        self.forwarded.contains(&call)
+    }
+
     /// Gives a call to the replica. Returns its outcome if that is known at once.
     pub(super) fn begin(
         &mut self,
@@ -38,7 +43,7 @@ impl Served {
         ask: Ask,
     ) -> Option<Outcome> {
         let is_forwarded = call.server != replica.stepper().node().id();
-        if is_forwarded && self.forwarded.contains(&call) {
+        if is_forwarded && self.works_on(call) {
             return None;
         }
         let id = match ask {

@@ -1,15 +1,19 @@
 //! The way of a call from any server to the leader and back, without threads, sockets and clocks.
 //!
 //! A [`Router`] stands beside a [`Replica`]. It gives each [`Call`] to the leader, which may be that replica, and asks
-//! again when the leader changes, refuses, or is silent. Sessions make the repetition of a command harmless. A read
-//! gets the leader's read index, and waits until this server has applied it (thesis, section 6.4).
+//! again when the leader changes or refuses, or when a probe shows that an attempt was lost. Sessions make the repetition
+//! of a command harmless. A read gets the leader's read index, and waits until this server has applied it
+//! (thesis, section 6.4).
 //!
 //! In each turn its caller passes on calls and messages, [advances](Router::advance) it before the replica, shows it the
 //! [effects](Router::take_effect) of the replica, and takes its [messages](Router::take_messages) and
 //! [replies](Router::take_replies).
 
+mod in_flight;
 mod leader;
 mod open_call;
+mod snapshot_calls;
+mod tickets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,8 +27,11 @@ use crate::protocol::wire::BATCH_BYTES;
 use crate::replica::Replica;
 use crate::replica::effect::ReplicaEffect;
 use crate::sessions::envelope::Client;
+use in_flight::InFlight;
 use leader::{CallId, Served};
-use open_call::{Caller, OpenCall, Work};
+use open_call::{Caller, OpenCall, Pending, Work};
+use snapshot_calls::SnapshotCalls;
+use tickets::{TakenTickets, is_ticket, ticket};
 
 /// The pause after a refusal, and between two looks for a leader.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -34,9 +41,6 @@ const COMMAND_BYTES: usize = 64 << 20;
 
 /// The number of commands without a name that may follow the oldest one without a reply. The cluster remembers them all.
 const WINDOW: u64 = 1 << 15;
-
-/// The number of calls that may wait for a snapshot.
-const SNAPSHOT_CALLS: usize = 64;
 
 /// The time within which reads count as having arrived together.
 const TOGETHER: Duration = Duration::from_millis(1);
@@ -59,8 +63,12 @@ pub struct Router<T> {
     due: BTreeSet<(Duration, u64)>,
     /// The reads that have their index, and wait until it is applied.
     read_indexes: BTreeSet<(Index, u64)>,
-    /// The calls for a snapshot, each with the index that it has to cover.
-    snapshots: Vec<(Index, T)>,
+    snapshots: SnapshotCalls<T>,
+    in_flight: InFlight,
+    /// The call of each ticket that has no outcome yet.
+    tickets: BTreeMap<u64, u64>,
+    last_ticket: u32,
+    taken_tickets: TakenTickets,
     leader: Option<(Term, NodeId)>,
     /// Whether the commit index has reached a leader's term since the start. A command that names an older one could be
     /// taken for a late copy.
@@ -85,7 +93,11 @@ impl<T> Router<T> {
             last_serial: 0,
             due: BTreeSet::new(),
             read_indexes: BTreeSet::new(),
-            snapshots: Vec::new(),
+            snapshots: SnapshotCalls::new(),
+            in_flight: InFlight::default(),
+            tickets: BTreeMap::new(),
+            last_ticket: 0,
+            taken_tickets: TakenTickets::default(),
             leader: None,
             knows_commits: false,
             served: Served::default(),
@@ -102,9 +114,7 @@ impl<T> Router<T> {
         }
         let ask = match call {
             Call::Command(name, command) => return self.open_command(now, name, command, caller),
-            Call::Snapshot => {
-                return self.snapshots.push((replica.stepper().node().last_applied, caller));
-            }
+            Call::Snapshot => return self.snapshots.add(replica, now, caller),
             Call::Read => {
                 // The read index must be one from after the read has arrived, so a read that was sent is closed.
                 let is_joinable = |last: &&mut OpenCall<T>| {
@@ -139,7 +149,7 @@ impl<T> Router<T> {
                 }
                 false
             }
-            Call::Snapshot => self.snapshots.len() >= SNAPSHOT_CALLS,
+            Call::Snapshot => self.snapshots.is_full(),
             Call::Read => false,
         };
         (is_full || self.load.0 >= replica.bounds().unanswered).then_some(CallError::Overloaded)
@@ -184,8 +194,18 @@ impl<T> Router<T> {
         self.due.insert((time, number));
     }
 
+    /// Ends a call with an error that promises no effect, as far as that is true.
+    fn refuse(&mut self, now: Duration, number: u64, error: CallError) {
+        let Some(call) = self.calls.get(&number) else { return };
+        self.in_flight.remove(now, number);
+        self.close(number, &Err(call.refusal(error)));
+    }
+
     fn close(&mut self, number: u64, result: &Result<Reply, CallError>) {
         let Some(call) = self.calls.remove(&number) else { return };
+        if call.change().is_some() {
+            self.tickets.retain(|_, of| *of != number);
+        }
         self.load = (self.load.0 - call.callers.len(), self.load.1 - call.bytes);
         if let Some(serial) = call.own_serial {
             self.serials.remove(&serial);
@@ -215,6 +235,18 @@ impl<T> Router<T> {
         for (number, part) in it.parts {
             let call = CallId { server: from, session: it.session, number };
             match part {
+                Part::Ask(Ask::ChangeMember(_))
+                    if is_ticket(number)
+                        && !self.taken_tickets.take(
+                            (from, it.session),
+                            number,
+                            replica.led_term(),
+                        ) =>
+                {
+                    if !self.served.works_on(call) {
+                        self.tell(call, Outcome::Unknown);
+                    }
+                }
                 Part::Ask(ask @ Ask::ChangeMember(_)) if self.speaks_for(replica, from) => {
                     self.open(OpenCall::new(now, Work::Sent(ask), Caller::Newcomer(call)));
                 }
@@ -224,7 +256,7 @@ impl<T> Router<T> {
                     }
                 }
                 Part::Outcome(outcome) if it.session == self.session => {
-                    self.conclude(replica, now, number, outcome);
+                    self.conclude_forwarded(replica, now, number, outcome);
                 }
                 Part::Outcome(_) => {}
             }
@@ -265,19 +297,48 @@ impl<T> Router<T> {
         number: u64,
         outcome: Outcome,
     ) {
-        if let (Outcome::Refused, Some(call)) = (&outcome, self.calls.get_mut(&number)) {
-            call.refused += 1;
+        if let Some(call) = self.calls.get_mut(&number) {
+            call.refused += u32::from(outcome.is_refusal());
         }
         self.conclude(replica, now, number, outcome);
     }
 
+    /// Handles what another server says of the attempt, or of a probe, that was sent under this number.
+    fn conclude_forwarded(
+        &mut self,
+        replica: &mut Replica,
+        now: Duration,
+        sent_as: u64,
+        outcome: Outcome,
+    ) {
+        let number = self.tickets.get(&sent_as).copied().unwrap_or(sent_as);
+        let Some(call) = self.calls.get_mut(&number) else { return };
+        let pending = call.pending.filter(|pending| pending.number == sent_as);
+        match &outcome {
+            Outcome::Changed(_) => {
+                self.tickets.remove(&sent_as);
+                call.refused += u32::from(outcome.is_refusal());
+            }
+            // The probe was one for an earlier attempt.
+            Outcome::ReadIndex(_) if !call.is_read() && !pending.is_some_and(|it| it.is_probed) => {
+                return;
+            }
+            _ => {}
+        }
+        call.pending.take_if(|_| pending.is_some());
+        self.conclude(replica, now, number, outcome);
+    }
+
     fn conclude(&mut self, replica: &mut Replica, now: Duration, number: u64, outcome: Outcome) {
+        use MemberChangeError::{Behind, Silent};
         let Some(call) = self.calls.get_mut(&number) else { return };
         match outcome {
             Outcome::Applied(answer) => {
                 let reply = call.reply(answer);
+                self.in_flight.remove(now, number);
                 self.close(number, &reply);
             }
+            Outcome::ReadIndex(_) if !call.is_read() => self.plan(number, now),
             Outcome::ReadIndex(index) => {
                 replica.apply_without_delay(index);
                 self.read_indexes.insert((index, number));
@@ -286,10 +347,12 @@ impl<T> Router<T> {
                 self.close(number, &Ok(Reply::Done));
             }
             Outcome::Changed(Err(error)) if !error.may_pass() => {
-                self.close(number, &Err(CallError::Members(error)));
+                tracing::warn!(%error, "the leader refuses a change of the members");
+                self.refuse(now, number, CallError::Members(error));
             }
             Outcome::Changed(result) => {
-                call.objection = result.err();
+                let of_learner = result.err().filter(|it| matches!(it, Behind(_) | Silent(_)));
+                call.objection = of_learner.map(CallError::Members);
                 self.plan(number, now + PAUSE);
             }
             Outcome::Refused | Outcome::Unknown => {
@@ -305,7 +368,7 @@ impl<T> Router<T> {
         while let Some((&number, oldest)) = self.calls.first_key_value()
             && now >= oldest.began.saturating_add(timeout)
         {
-            self.close(number, &Err(oldest.error_at_the_end()));
+            self.refuse(now, number, oldest.objection.clone().unwrap_or(CallError::Unavailable));
         }
         let node = replica.stepper().node();
         let leader = node.known_leader().map(|leader| (node.current_term, leader));
@@ -316,24 +379,36 @@ impl<T> Router<T> {
                 self.plan(number, now);
             }
         }
+        while let Some(number) = self.in_flight.next() {
+            let end = self.calls.get(&number).map(|call| call.began.saturating_add(timeout));
+            if end < Some(now + self.in_flight.needed_time().min(timeout / 2)) {
+                self.refuse(now, number, CallError::Overloaded);
+            } else {
+                self.attempt(replica, now, number);
+            }
+        }
         while let Some(&(time, number)) = self.due.first()
             && time <= now
         {
             self.due.pop_first();
             self.attempt(replica, now, number);
         }
-        let stored = replica.stored_snapshot();
-        let covered = self.snapshots.extract_if(.., |(index, _)| *index <= stored);
-        self.replies.extend(covered.map(|(_, caller)| (caller, Ok(Reply::Index(stored)))));
-        if !self.snapshots.is_empty() {
-            replica.take_snapshot();
-        }
+        self.snapshots.advance(replica, now, &mut self.replies);
     }
 
     fn attempt(&mut self, replica: &mut Replica, now: Duration, number: u64) {
         let (floor, node) = (self.floor(), replica.stepper().node());
         let Some(call) = self.calls.get_mut(&number) else { return };
-        call.due = None;
+        if let Some(time) = call.due.take() {
+            self.due.remove(&(time, number));
+        }
+        // An attempt that takes long is not sent again, unless a probe shows that it was lost.
+        if let Some(pending) = call.pending.as_mut().filter(|it| Some(it.leader) == self.leader) {
+            pending.is_probed = true;
+            let parts = self.outbox.entry((pending.leader.1, self.session)).or_default();
+            parts.push((pending.number, Part::Ask(Ask::Read)));
+            return self.plan(number, now + replica.timing().election_max);
+        }
         // A server that is no member hears from no leader. It asks the founders in turn.
         let any_founder = || {
             let joins = call.change().is_some() && !node.membership.members().contains(&self.own);
@@ -345,12 +420,21 @@ impl<T> Router<T> {
         };
         if to != self.own && call.change().is_some_and(MemberChange::is_forced) {
             let refusal = MemberChangeError::NotLeader { leader: node.known_leader() };
-            let error =
-                if call.attempts == 0 { CallError::Members(refusal) } else { CallError::Unknown };
-            return self.close(number, &Err(error));
+            return self.refuse(now, number, CallError::Members(refusal));
         }
         if !self.knows_commits && matches!(call.work, Work::Unsent { .. }) {
             return self.plan(number, now + PAUSE);
+        }
+        if call.is_command() && replica.log_is_full_at(now, to) {
+            if replica.snapshots_fail() {
+                return self.refuse(now, number, CallError::LogFull);
+            }
+            call.objection = Some(CallError::LogFull);
+            return self.plan(number, now + PAUSE);
+        }
+        if call.is_command() && to != self.own && !self.in_flight.admit(now, number, call.bytes) {
+            call.objection = Some(CallError::Overloaded);
+            return;
         }
         let ask = call.attempt(floor, node.commit_index);
         if to == self.own {
@@ -359,16 +443,30 @@ impl<T> Router<T> {
                 self.conclude_own(replica, now, number, outcome);
             }
         } else {
-            let pause = call.pause(replica.timing().election_max);
-            self.outbox.entry((to, self.session)).or_default().push((number, Part::Ask(ask)));
-            self.plan(number, now + pause);
+            let due = now + call.pause(replica.timing().election_max);
+            self.forward(to, number, ask);
+            self.plan(number, due);
         }
+    }
+
+    /// Sends an attempt to another server.
+    fn forward(&mut self, to: NodeId, number: u64, ask: Ask) {
+        let mut sent_as = number;
+        if let Ask::ChangeMember(_) = ask {
+            self.last_ticket = self.last_ticket.wrapping_add(1);
+            sent_as = ticket(self.leader.map_or(Term::ZERO, |(term, _)| term), self.last_ticket);
+            self.tickets.insert(sent_as, number);
+        }
+        if let Some(call) = self.calls.get_mut(&number).filter(|call| !call.is_read()) {
+            call.pending =
+                self.leader.map(|leader| Pending { leader, number: sent_as, is_probed: false });
+        }
+        self.outbox.entry((to, self.session)).or_default().push((sent_as, Part::Ask(ask)));
     }
 
     /// Ends the calls that wait for a snapshot, because it was not stored.
     pub fn snapshot_failed(&mut self, reason: &str) {
-        let failed = |(_, caller)| (caller, Err(CallError::Snapshot(reason.to_owned())));
-        self.replies.extend(self.snapshots.drain(..).map(failed));
+        self.snapshots.fail(reason, &mut self.replies);
     }
 
     /// Returns the time at which [`advance`](Router::advance) must be called even if nothing happens.
@@ -380,7 +478,7 @@ impl<T> Router<T> {
 
     /// Returns whether a command waits for its reply.
     pub(crate) fn has_commands(&self) -> bool {
-        self.calls.values().any(|call| !call.is_read() && call.change().is_none())
+        self.calls.values().any(OpenCall::is_command)
     }
 
     /// Returns the messages for other servers. Each fits into a frame.

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use raft_core::{Bytes, Index};
+use raft_core::{Bytes, Index, NodeId, Term};
 
 use super::leader::CallId;
 use crate::call::{CallError, Reply};
-use crate::membership::{MemberChange, MemberChangeError};
+use crate::membership::MemberChange;
 use crate::protocol::forwarded::Ask;
 use crate::sessions::envelope::{Client, Envelope, unwrap_answer};
 
@@ -45,11 +45,23 @@ pub(super) struct OpenCall<T> {
     /// The time of the next attempt, if one is planned.
     pub(super) due: Option<Duration>,
     pub(super) attempts: u32,
-    /// The attempts that this server has refused itself. A refusal of another server proves nothing, because the
-    /// network may have repeated the attempt.
+    /// The attempts that are known to have no effect. Without a [ticket](super::tickets), a refusal of another server
+    /// proves nothing, because the network may have repeated the attempt.
     pub(super) refused: u32,
-    /// Why the leader has put off the latest attempt to change the members.
-    pub(super) objection: Option<MemberChangeError>,
+    /// The latest attempt, while another server owes its outcome.
+    pub(super) pending: Option<Pending>,
+    /// Why it was last put off, if that says more than [`CallError::Unavailable`].
+    pub(super) objection: Option<CallError>,
+}
+
+/// An attempt that was forwarded.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pending {
+    pub(super) leader: (Term, NodeId),
+    /// The number under which it travels.
+    pub(super) number: u64,
+    /// Whether a [probe](Ask::Read) has followed it.
+    pub(super) is_probed: bool,
 }
 
 impl<T> OpenCall<T> {
@@ -63,6 +75,7 @@ impl<T> OpenCall<T> {
             due: None,
             attempts: 0,
             refused: 0,
+            pending: None,
             objection: None,
         }
     }
@@ -70,7 +83,7 @@ impl<T> OpenCall<T> {
     /// Counts an attempt, and returns what it asks for. `floor` is the lowest serial number that this server waits
     /// for, and `committed` its commit index.
     pub(super) fn attempt(&mut self, floor: u64, committed: Index) -> Ask {
-        (self.attempts, self.objection) = (self.attempts + 1, None);
+        (self.attempts, self.pending, self.objection) = (self.attempts + 1, None, None);
         let ask = match &self.work {
             Work::Sent(ask) => return ask.clone(),
             Work::Unsent { client, serial, command } => {
@@ -111,15 +124,13 @@ impl<T> OpenCall<T> {
         }
     }
 
-    /// Returns what is known of it when its time is over.
-    pub(super) fn error_at_the_end(&self) -> CallError {
-        match &self.objection {
-            Some(why @ (MemberChangeError::Behind(_) | MemberChangeError::Silent(_))) => {
-                CallError::Members(why.clone())
-            }
-            _ if self.is_read() || self.attempts == self.refused => CallError::Unavailable,
-            _ => CallError::Unknown,
-        }
+    pub(super) fn is_command(&self) -> bool {
+        matches!(self.work, Work::Unsent { .. } | Work::Sent(Ask::Command(_)))
+    }
+
+    /// Returns an error that promises no effect if that is true of every attempt, and otherwise `Unknown`.
+    pub(super) fn refusal(&self, error: CallError) -> CallError {
+        if self.is_read() || self.attempts == self.refused { error } else { error.after_doubt() }
     }
 }
 

@@ -34,6 +34,8 @@ pub(crate) enum WorkerEvent {
     SnapshotLacksSpace,
     /// The view could not write itself, for this reason.
     SnapshotFailed(String),
+    /// A scrub has ended, and has found these snapshots damaged or missing.
+    Scrubbed(Vec<(SnapshotName, SnapshotError)>),
     /// Whether the right server answers at the new address of a member, or why not.
     AddressChecked(MemberChangeId, Result<(), String>),
     Failed(NodeError),
@@ -418,11 +420,27 @@ pub(crate) fn store_snapshot(
     supervisor.thread("raft-snapshot", work).expect("the system has room for a thread");
 }
 
+/// Reads snapshots on a new thread, which ends early if the node stops.
+pub(crate) fn scrub(
+    names: Vec<SnapshotName>,
+    store: SnapshotStore,
+    supervisor: &Supervisor,
+    events: mpsc::Sender<WorkerEvent>,
+) -> std::io::Result<()> {
+    supervisor.thread("raft-scrub", move || {
+        let damaged = store.scrub(&names, || !events.is_closed());
+        system::report(&events, WorkerEvent::Scrubbed(damaged));
+    })
+}
+
 /// Removes snapshots that are no longer needed, on a new thread. This may take long for large
 /// files.
-pub(crate) fn remove_snapshots(store: SnapshotStore, keep: SnapshotName, supervisor: &Supervisor) {
+pub(crate) fn remove_snapshots(
+    supervisor: &Supervisor,
+    remove: impl FnOnce() -> Result<(), SnapshotError> + Send + 'static,
+) {
     let work = move || {
-        if let Err(error) = store.keep_only(keep) {
+        if let Err(error) = remove() {
             tracing::warn!(%error, "an old snapshot cannot be removed");
         }
     };

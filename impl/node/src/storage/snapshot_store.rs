@@ -6,6 +6,8 @@
 //! knows the length and checksum before it receives a file, and two servers that take the same
 //! snapshot give it the same name.
 
+mod upkeep;
+
 use std::fmt;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::PathBuf;
@@ -129,6 +131,8 @@ impl SnapshotError {
 #[derive(Clone, Debug)]
 pub struct SnapshotStore {
     directory: Arc<dyn Directory>,
+    /// The data directory around it, if that is known.
+    data: Option<Arc<dyn Directory>>,
     /// The rate at which files are written, in bytes per second.
     rate: u64,
     parts: Arc<Mutex<Parts>>,
@@ -140,7 +144,8 @@ impl SnapshotStore {
     /// Creates a store for the snapshots in a directory. Files are written at a rate of `rate`
     /// bytes per second.
     pub fn new(directory: Arc<dyn Directory>, rate: u64) -> SnapshotStore {
-        SnapshotStore { directory, rate, parts: Arc::default(), allowed: Arc::new(u64::MAX.into()) }
+        let allowed = Arc::new(u64::MAX.into());
+        SnapshotStore { directory, data: None, rate, parts: Arc::default(), allowed }
     }
 
     /// Limits what is written until the next call. A snapshot can be given up for lack of space, and a write of the
@@ -182,7 +187,7 @@ impl SnapshotStore {
         view: &dyn SnapshotView,
         term: Term,
     ) -> Result<SnapshotName, SnapshotError> {
-        let file = self.directory.create(TAKING).map_err(self.io(TAKING))?;
+        let file = self.create(TAKING).map_err(self.io(TAKING))?;
         let mut out = BufWriter::with_capacity(256 << 10, self.paced(file));
         view.write_to(&mut out).map_err(|error| match out.get_ref().failure {
             Some(kind) => self.io(TAKING)(io::Error::new(kind, error)),
@@ -321,8 +326,12 @@ impl SnapshotStore {
 
     fn remove_all(&self, unwanted: impl Fn(&str) -> bool) -> Result<(), SnapshotError> {
         for file in self.directory.list().map_err(self.io(""))? {
-            if unwanted(&file) {
-                self.directory.remove(&file).map_err(self.io(&file))?;
+            // Another thread may remove the same file.
+            if unwanted(&file)
+                && let Err(error) = self.directory.remove(&file)
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                return Err(self.io(&file)(error));
             }
         }
         Ok(())
@@ -341,7 +350,7 @@ impl SnapshotStore {
         // It is in use from now on, however long the reading takes.
         self.parts().note(&part, 0, crc32fast::Hasher::new());
         let there = self.directory.contains(&part).map_err(self.io(&part))?;
-        let opened = if there { self.directory.open(&part) } else { self.directory.create(&part) };
+        let opened = if there { self.directory.open(&part) } else { self.create(&part) };
         let mut file = opened.map_err(self.io(&part))?;
         let mut length = file.len().map_err(self.io(&part))?;
         if length > name.length {

@@ -155,7 +155,10 @@ impl<A: Application> Cluster<A> {
                 self.forget_start_of_snapshot(id);
                 Ok(())
             }
-            stored => stored,
+            Err(error) => Err(error),
+            Ok(()) => {
+                Ok(running.snapshots.remove_range(&running.replica.superseded_snapshots())?)
+            }
         }
     }
 
@@ -181,6 +184,9 @@ impl<A: Application> Cluster<A> {
             frontend.advance(&mut running.replica, clock, &mut host.volatile.proposed);
         }
         running.replica.advance(clock, sending);
+        if let Some(names) = running.replica.begin_scrub(clock) {
+            running.replica.end_scrub(clock, running.snapshots.scrub(&names, || true));
+        }
         if let Err(failure) = running.take_orders(clock) {
             return self.stop(id, &failure);
         }

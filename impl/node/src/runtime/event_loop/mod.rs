@@ -338,7 +338,13 @@ impl EventLoop {
             WorkerEvent::SnapshotStored(name) => {
                 self.snapshot_failure = None;
                 self.replica.snapshot_stored(name);
+                let (store, old) =
+                    (self.workers.snapshots.clone(), self.replica.superseded_snapshots());
+                workers::remove_snapshots(&self.workers.supervisor, move || {
+                    store.remove_range(&old)
+                });
             }
+            WorkerEvent::Scrubbed(damaged) => self.replica.end_scrub(self.now(), damaged),
             WorkerEvent::SnapshotFailed(error) => {
                 tracing::error!(error, "the state machine wrote no snapshot; it is tried again");
                 self.router.snapshot_failed(&error);
@@ -366,6 +372,7 @@ impl EventLoop {
         let now = self.now();
         self.router.advance(&mut self.replica, now);
         self.replica.advance(now, sending);
+        self.scrub_if_due(now);
         self.follow_members()?;
         for peer in self.peers.values_mut() {
             peer.snapshot.end_unless(self.replica.led_term());
@@ -392,6 +399,15 @@ impl EventLoop {
         }
     }
 
+    fn scrub_if_due(&mut self, now: Duration) {
+        let Some(names) = self.replica.begin_scrub(now) else { return };
+        let Workers { snapshots, supervisor, events, .. } = &self.workers;
+        if let Err(error) = workers::scrub(names, snapshots.clone(), supervisor, events.clone()) {
+            self.router.snapshot_failed(&error.to_string());
+            self.replica.end_scrub(now, Vec::new());
+        }
+    }
+
     fn execute(&mut self, effect: ReplicaEffect) {
         match effect {
             ReplicaEffect::Send { to, message } => {
@@ -415,8 +431,8 @@ impl EventLoop {
                 workers::store_snapshot(view, term, snapshots, supervisor, events);
             }
             ReplicaEffect::RemoveSnapshots { keep } => {
-                let Workers { snapshots, supervisor, .. } = &self.workers;
-                workers::remove_snapshots(snapshots.clone(), keep, supervisor);
+                let store = self.workers.snapshots.clone();
+                workers::remove_snapshots(&self.workers.supervisor, move || store.keep_only(keep));
             }
             ReplicaEffect::AnswerProposal(id, result) => self.waiting.answer_proposal(id, result),
             ReplicaEffect::AnswerRead(id, result) => self.waiting.answer_read(id, result),

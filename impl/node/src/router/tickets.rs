@@ -1,0 +1,49 @@
+//! Tickets: they make the refusal of a forwarded change of the members final.
+//!
+//! A change has no session, so a late copy of a refused attempt could succeed. Therefore each attempt travels under a
+//! number of its own, its *ticket*, and is taken at most once. A ticket names the leader's term, because a restart
+//! forgets which ones were taken. To earlier releases it is the number of a call like any other.
+
+use std::collections::VecDeque;
+
+use raft_core::{NodeId, Term};
+
+/// The number of processes whose latest ticket is remembered.
+const SENDERS: usize = 1024;
+
+/// This bit, 31 bits of the term, and a count in 32 bits. No number of a call gets so high.
+const IS_TICKET: u64 = 1 << 63;
+
+/// Returns a ticket. A server that is no member knows no term, and names term 0.
+pub(super) fn ticket(term: Term, count: u32) -> u64 {
+    IS_TICKET | term.0 << 32 | u64::from(count)
+}
+
+pub(super) fn is_ticket(number: u64) -> bool {
+    number >= IS_TICKET
+}
+
+/// The latest ticket that was taken from each server and session.
+#[derive(Debug, Default)]
+pub(super) struct TakenTickets(VecDeque<((NodeId, u64), u64)>);
+
+impl TakenTickets {
+    /// Takes a ticket, unless it may have been taken before. `led_term` is the term that this server leads.
+    pub(super) fn take(
+        &mut self,
+        sender: (NodeId, u64),
+        number: u64,
+        led_term: Option<Term>,
+    ) -> bool {
+        let names = |term| ticket(term, 0) >> 32 == number >> 32;
+        let count = number & u64::from(u32::MAX);
+        let is_old = self.0.iter().any(|(known, latest)| *known == sender && count <= *latest);
+        if is_old || !(names(Term::ZERO) || led_term.is_some_and(names)) {
+            return false;
+        }
+        self.0.retain(|(known, _)| *known != sender);
+        self.0.push_front((sender, count));
+        self.0.truncate(SENDERS);
+        true
+    }
+}
