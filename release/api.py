@@ -5,7 +5,7 @@
     release/api.py list SOURCES      prints the list of a release
 
 It builds nothing after `cargo test` with the same profile, and needs no history. The types of parameters and fields
-are not compared.
+are not compared. A list has no `#[doc(hidden)]` item, unless an earlier list has it.
 """
 
 import json
@@ -35,7 +35,8 @@ class Item:
         [(self.kind, self.inner)] = self.json["inner"].items()
 
     def all(self, numbers: list[int | None]) -> list["Item"]:
-        return [Item(self.crates, self.crate, number) for number in numbers if number is not None]
+        items = (Item(self.crates, self.crate, number) for number in numbers if number is not None)
+        return [item for item in items if not item.is_left_out()]
 
     def find(self, number: int | None) -> "Item | None":
         """Returns an item that this one names, if one of the libraries has it."""
@@ -48,6 +49,9 @@ class Item:
             if (found["path"], found["kind"]) == (wanted["path"], wanted["kind"]) and other in home["index"]:
                 return Item(self.crates, home, other)
         return None
+
+    def is_left_out(self) -> bool:
+        return not self.crate["with_hidden"] and {"other": "#[doc(hidden)]"} in self.json["attrs"]
 
     def is_exhaustive(self) -> bool:
         return "non_exhaustive" not in self.json["attrs"]
@@ -94,7 +98,10 @@ def members(module: Item, path: str) -> Iterator[str]:
             continue
         name = path if item.inner["is_glob"] else f"{path}::{item.inner['name']}"
         target = item.find(item.inner["id"])
-        yield from facts(target, name) if target else [name]
+        if not target:
+            yield name
+        elif item.inner["is_glob"] or not target.is_left_out():
+            yield from facts(target, name)
 
 
 def function(item: Item, path: str) -> Iterator[str]:
@@ -189,12 +196,17 @@ def describe(sources: pathlib.Path, profile: str) -> Iterator[tuple[str, Json]]:
         yield target["name"], json.loads(output(command, folder, settings | generated.get(number, {})))
 
 
-def api(sources: pathlib.Path, profile: str = "dev") -> set[str]:
+def api(crates: dict[str, Json], with_hidden: bool = True) -> set[str]:
     """Returns the facts of all libraries of a workspace."""
-    crates = dict(describe(sources, profile))
     for crate in crates.values():
         crate["for_other_crates"] = list(for_other_crates(crate))
+        crate["with_hidden"] = with_hidden
     return {fact for name, crate in crates.items() for fact in facts(Item(crates, crate, crate["root"]), name)}
+
+
+def offered(crates: dict[str, Json], released: set[str]) -> set[str]:
+    """Returns the facts that a release records."""
+    return api(crates) & (api(crates, with_hidden=False) | released)
 
 
 def is_kept(fact: str, today: set[str]) -> bool:
@@ -206,7 +218,7 @@ def is_kept(fact: str, today: set[str]) -> bool:
 
 
 def check(profile: str) -> None:
-    today, lists = api(HERE.parent, profile), sorted(HERE.glob("surface/*.api"))
+    today, lists = api(dict(describe(HERE.parent, profile))), sorted(HERE.glob("surface/*.api"))
     released = [(path.stem, fact) for path in lists for fact in path.read_text().splitlines()]
     assert released, "release/surface has no list"
     problems = [f"gone since {release}: {fact}" for release, fact in released if not is_kept(fact, today)]
@@ -224,6 +236,7 @@ if __name__ == "__main__":
         case ["check", profile]:
             check(profile)
         case ["list", sources]:
-            print(*sorted(api(pathlib.Path(sources).resolve())), sep="\n")
+            earlier = {fact for path in HERE.glob("surface/*.api") for fact in path.read_text().splitlines()}
+            print(*sorted(offered(dict(describe(pathlib.Path(sources).resolve(), "dev")), earlier)), sep="\n")
         case _:
             sys.exit(__doc__)

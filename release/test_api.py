@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import unittest
 
-from api import api, is_kept
+from api import Json, api, describe, is_kept, offered
 
 BREAKING = [
     ("pub fn f() {}", ""),
@@ -47,9 +47,21 @@ HARMLESS = [
     ("pub trait T { fn f(&self); }", "pub trait T { fn f(&self) {} }"),
 ]
 
+HIDDEN = [
+    "#[doc(hidden)] pub fn secret() {}",
+    "#[doc(hidden)] pub mod m { pub fn secret() {} }",
+    "mod m { pub fn secret() {} } #[doc(hidden)] pub use m::*;",
+    "mod m { #[doc(hidden)] pub fn secret() {} } pub use m::secret;",
+    "pub struct S { #[doc(hidden)] pub secret: u8 }",
+    "pub struct S; impl S { #[doc(hidden)] pub fn secret() {} }",
+    "pub struct S; #[doc(hidden)] impl S { pub fn secret() {} }",
+    "pub enum E { A, #[doc(hidden)] secret }",
+    "pub trait T { #[doc(hidden)] fn secret(&self) {} }",
+]
 
-def facts_of(modules: list[str]) -> set[str]:
-    """Returns the facts of a library with these modules, which can use the library `other`."""
+
+def crates_of(modules: list[str]) -> dict[str, Json]:
+    """Describes a library with these modules, which can use the library `other`."""
     manifest = 'package = {{ name = "{}", edition = "2024" }}\n'.format
     files = {
         "Cargo.toml": manifest("library") + 'dependencies.other.path = "other"\n[workspace]\n',
@@ -63,15 +75,25 @@ def facts_of(modules: list[str]) -> set[str]:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text)
         subprocess.run(["cargo", "generate-lockfile", "--quiet", "--offline"], cwd=folder, check=True)
-        return api(pathlib.Path(folder))
+        return dict(describe(pathlib.Path(folder), "dev"))
 
 
 class Changes(unittest.TestCase):
     def test_exactly_the_changes_that_break_programs_lose_a_fact(self) -> None:
         changes = BREAKING + HARMLESS
-        before, after = (facts_of(list(side)) for side in zip(*changes, strict=True))
+        before, after = (api(crates_of(list(side))) for side in zip(*changes, strict=True))
         losers = {fact.split("::")[1] for fact in before if not is_kept(fact, after)}
         self.assertEqual([change for n, change in enumerate(changes) if f"m{n}" in losers], BREAKING)
+
+
+class HiddenItems(unittest.TestCase):
+    def test_a_new_one_is_not_recorded(self) -> None:
+        crates = crates_of(HIDDEN)
+        self.assertEqual(offered(crates, set()), {it for it in api(crates) if "secret" not in it} - {"library::m1::m"})
+
+    def test_a_released_one_stays_recorded(self) -> None:
+        crates = crates_of(HIDDEN)
+        self.assertEqual(offered(crates, api(crates)), api(crates))
 
 
 if __name__ == "__main__":
