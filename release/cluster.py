@@ -12,14 +12,17 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
+from typing import TypeVar
 
 FOUNDERS = (1, 2, 3)
 PATIENCE = 30
 
 Answer = collections.namedtuple("Answer", "status headers body")
+T = TypeVar("T")
 
 
-def wait_for(what, found):
+def wait_for(what: str, found: Callable[[], T | None]) -> T:
     """Calls `found` until it returns something true."""
     deadline = time.monotonic() + PATIENCE
     while not (result := found()):
@@ -29,7 +32,7 @@ def wait_for(what, found):
     return result
 
 
-def free_ports():
+def free_ports() -> int | None:
     """Returns the first of 20 ports, or None if one is taken. They are below those that the system hands out."""
     first = random.randrange(12000, 16000, 20)
     with contextlib.suppress(OSError):

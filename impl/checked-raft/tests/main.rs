@@ -11,6 +11,7 @@ mod members;
 mod mistakes;
 #[path = "../examples/queue/state.rs"]
 mod queue;
+mod released;
 mod right_states;
 mod simulation;
 mod support;

@@ -128,6 +128,11 @@ fn the_data_of_the_fourth_release_opens_whole() {
 }
 
 #[test]
+fn the_data_of_the_fifth_release_opens_whole() {
+    opens_whole("fe3d2209");
+}
+
+#[test]
 fn a_server_names_the_versions_of_the_members_that_run() {
     let mut cluster = Cluster::started("");
     let names = |cluster: &Cluster, members: &str| {
