@@ -20,4 +20,9 @@ impl CompletedTests {
     pub(super) fn add(&self, test: impl Hash) -> bool {
         self.tests.lock().unwrap_or_else(PoisonError::into_inner).insert(stable_hash(test))
     }
+
+    /// Leaves a test to later configurations.
+    pub(super) fn remove(&self, test: impl Hash) {
+        self.tests.lock().unwrap_or_else(PoisonError::into_inner).remove(&stable_hash(test));
+    }
 }

@@ -3,11 +3,12 @@
 use std::fmt;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
-use raft_core::{Message, NodeId};
+use raft_checker::cluster::server::Server;
+use raft_core::{Message, NodeId, Paper};
 use raft_trace::{Action, Settings};
 
 use super::crash_states::{self, Allowed};
-use crate::lockstep::{Divergence, Lockstep};
+use crate::lockstep::{Divergence, Lockstep, one_by_one, timer_runs};
 use crate::refinement_mapping::Refinement;
 use raft_simulation::disk::Fault;
 
@@ -234,6 +235,21 @@ fn needs_store(action: &Action) -> bool {
         Action::Deliver(envelope) => matches!(envelope.message, Message::InstallSnapshot(_)),
         _ => false,
     }
+}
+
+/// Returns whether the model can take actions as one batch, given that it can take them one after the other.
+///
+/// No write ends within a batch. So a server that becomes a candidate in it has no vote of its own yet, and sends no
+/// heartbeats as a leader.
+pub(super) fn is_possible_batch<'a>(
+    settings: &Settings,
+    server: &Server,
+    actions: impl IntoIterator<Item = &'a Action>,
+) -> bool {
+    let (settings, mut server) = (one_by_one(settings), server.clone());
+    actions
+        .into_iter()
+        .all(|it| timer_runs(&server, it) && server.run(&settings, &Paper, it).is_ok())
 }
 
 /// Returns whether production could get both actions from its inboxes at once, in this order:

@@ -27,6 +27,9 @@
 //! same state of the model after both ways, and the next steps are tried after both. So a
 //! difference in state that the comparison does not cover is found as well.
 //!
+//! Transitions that are joined in these ways can form a sequence that no cluster produces. If production differs on
+//! one, the test is repeated after another path to the same state.
+//!
 //! There are four more tests: random runs of the whole cluster from the first start
 //! ([`random_walks`]), snapshot transfers over breaking connections ([`snapshot_transfer`]),
 //! interruptions of the first start ([`first_start`]), and a test of the log store alone
@@ -35,13 +38,14 @@
 //! Random choices are made by a hash of the data that they concern, so each run makes the same
 //! choices.
 
+mod causality;
 mod completed_tests;
 mod crash_states;
-mod denied_acknowledgement;
 mod fault_variant;
 pub mod first_start;
 mod former_paths;
 mod inspected_start;
+mod left_out;
 mod local_transitions;
 pub mod lockstep;
 pub mod log_store;
@@ -56,6 +60,7 @@ pub mod trace;
 mod transition_paths;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raft_checker::any_network::{Exploration, Options};
@@ -75,6 +80,8 @@ pub use completed_tests::CompletedTests;
 pub use fault_variant::FaultVariant;
 #[doc(hidden)]
 pub use former_paths::*;
+#[doc(hidden)]
+pub use left_out::LeftOut;
 use local_transitions::Trial;
 use random_walks::Walks;
 pub use snapshot_transfer::Transfers;
@@ -194,9 +201,12 @@ const SMALL: u64 = 100_000;
 /// it, both networks are explored. With a queued disk, only the bounded network is: the search over any network
 /// forgets later copies of messages that wait for a write, and production does not.
 ///
+/// A sample has time for one search only. Over any network, that is the one which removes messages.
+///
 /// A broken property ends no search here: production has to do what the model does, right or wrong.
 fn explore(
     config: &BoundedConfig,
+    is_sample: bool,
     paths: &mut PathsBuilder,
     threads: usize,
     control: &Control,
@@ -220,6 +230,9 @@ fn explore(
         let outcome = &with_relevant_messages.outcome;
         if !outcome.complete {
             return false;
+        }
+        if is_sample {
+            return add(paths, with_relevant_messages);
         }
         if outcome.kept.states <= SMALL || !outcome.removals_hold {
             drop(with_relevant_messages);
@@ -251,14 +264,29 @@ pub fn conform(
     control: &Control,
     progress: &Progress,
 ) -> Conformed {
+    conform_sample(config, NonZeroU64::MIN, tried, threads, control, progress).0
+}
+
+/// Does what [`conform`] does with one of every `sample` transitions, and counts what it leaves out. The result is
+/// `complete` if the whole sample was tried.
+#[doc(hidden)]
+pub fn conform_sample(
+    config: &BoundedConfig,
+    sample: NonZeroU64,
+    tried: &CompletedTests,
+    threads: usize,
+    control: &Control,
+    progress: &Progress,
+) -> (Conformed, LeftOut) {
     // The properties about recovery concern the whole cluster, not one server.
     let config = &BoundedConfig { recover: false, recover_on_any_graph: false, ..config.clone() };
     let mut paths = PathsBuilder::new(config);
-    let explored = explore(config, &mut paths, threads, control);
+    let explored = explore(config, sample.get() > 1, &mut paths, threads, control);
     let paths = paths.finish(control);
     let mut conformed = Conformed { config: config.name.clone(), ..Conformed::default() };
+    let mut left_out = LeftOut::default();
     if control.is_interrupted() {
-        return conformed;
+        return (conformed, left_out);
     }
     (conformed.states, conformed.unreached) = (paths.states() as u64, paths.unreached as u64);
     for step in paths.steps() {
@@ -267,11 +295,13 @@ pub fn conform(
     }
     progress.known.fetch_add(paths.steps().len() as u64, Ordering::Relaxed);
     let refinement = Refinement::default();
-    let trial = Trial::new(&config.settings, &refinement, &paths, tried);
+    let trial = Trial::new(&config.settings, &refinement, &paths, tried, sample);
     std::thread::scope(|scope| {
         let spawn = |_| scope.spawn(|| trial.run(control, progress));
         for thread in (0..threads.max(1)).map(spawn).collect::<Vec<_>>() {
-            conformed.add(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+            let own = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            conformed.add(own.done);
+            left_out = left_out + own.left_out;
         }
     });
     if conformed.divergence.is_none() {
@@ -283,6 +313,6 @@ pub fn conform(
     conformed.complete = explored
         && control.stopped().is_none()
         && conformed.unreached == 0
-        && conformed.known() == conformed.covered();
-    conformed
+        && conformed.known() == conformed.covered() + left_out.not_sampled;
+    (conformed, left_out)
 }

@@ -1,6 +1,8 @@
 //! Tries all local transitions of one configuration on production servers.
 
 use std::cell::OnceCell;
+use std::num::NonZeroU64;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use raft_checker::cluster::rename::Renaming;
@@ -8,11 +10,12 @@ use raft_checker::control::Control;
 use raft_trace::{Action, ClusterTrace, Settings};
 use raft_view::notation::{action_kind, role_name};
 
+use super::causality::Causality;
 use super::completed_tests::CompletedTests;
-use super::denied_acknowledgement::denies_an_acknowledgement;
 use super::fault_variant::{
-    DivergedIn, FaultVariant, ServerUnderTest, is_batch, plainly, stable_hash,
+    DivergedIn, FaultVariant, ServerUnderTest, is_batch, is_possible_batch, plainly, stable_hash,
 };
+use super::left_out::LeftOut;
 use super::transition_paths::{LocalTransition, Paths};
 use super::{Conformed, Found, Progress};
 use crate::lockstep::{Divergence, Lockstep};
@@ -24,12 +27,22 @@ const BATCHES: u64 = 16;
 /// The most steps that follow the first one in a long batch.
 const LONGEST: u64 = 5;
 
-/// A difference, and the actions after the step that led to it.
-type Later = Box<(DivergedIn, Vec<Action>)>;
+/// A difference, and all actions that led to it.
+type Differs = Box<(DivergedIn, Vec<Action>)>;
 
 /// A copy of both servers in the state in which some transitions begin, made when it is first needed. It is
 /// `None` if the servers cannot be copied in this state.
 type Before<'a> = OnceCell<Result<Option<Lockstep<'a>>, Divergence>>;
+
+/// The actions that lead to a state, and a copy of both servers after them if there is one.
+type Start<'s, 'a> = (&'s [Action], Option<&'s Lockstep<'a>>);
+
+/// The results of one thread.
+#[derive(Default)]
+pub(super) struct Tally {
+    pub(super) done: Conformed,
+    pub(super) left_out: LeftOut,
+}
 
 /// All transitions of a configuration, which several threads try.
 pub(super) struct Trial<'a> {
@@ -37,6 +50,10 @@ pub(super) struct Trial<'a> {
     refinement: &'a Refinement,
     paths: &'a Paths,
     tried: &'a CompletedTests,
+    /// One of this many transitions is tried.
+    sample: NonZeroU64,
+    /// Only a difference needs it.
+    causality: OnceLock<Causality>,
     next: AtomicUsize,
     stop: AtomicBool,
 }
@@ -47,15 +64,16 @@ impl<'a> Trial<'a> {
         refinement: &'a Refinement,
         paths: &'a Paths,
         tried: &'a CompletedTests,
+        sample: NonZeroU64,
     ) -> Trial<'a> {
         let (next, stop) = (AtomicUsize::new(0), AtomicBool::new(false));
-        Trial { settings, refinement, paths, tried, next, stop }
+        Trial { settings, refinement, paths, tried, sample, causality: OnceLock::new(), next, stop }
     }
 
     /// Tries the transitions of one state after the other, until there are no more, a difference is
     /// found, or the check is stopped. Returns the results of this thread.
-    pub(super) fn run(&self, control: &Control, progress: &Progress) -> Conformed {
-        let mut own = Conformed::default();
+    pub(super) fn run(&self, control: &Control, progress: &Progress) -> Tally {
+        let mut own = Tally::default();
         let is_over = || self.stop.load(Ordering::Relaxed) || control.stopped().is_some();
         while !is_over() {
             let state = self.next.fetch_add(1, Ordering::Relaxed);
@@ -73,20 +91,23 @@ impl<'a> Trial<'a> {
     }
 
     /// Tries one transition, and notes the result.
-    fn cover(&self, number: usize, before: &Before<'a>, own: &mut Conformed) {
+    fn cover(&self, number: usize, before: &Before<'a>, own: &mut Tally) {
         let step = &self.paths.steps()[number];
-        let (id, mut actions) = self.paths.path(step);
+        if !(number as u64).is_multiple_of(self.sample.get()) {
+            own.left_out.not_sampled += 1;
+            return;
+        }
+        let (id, actions) = self.paths.path(step);
         let server = ServerUnderTest { settings: self.settings, refinement: self.refinement, id };
         let Err(differs) = self.step(server, number, &actions, before, own) else {
             let key = (action_kind(&step.action), role_name(self.paths.server(step)));
-            *own.covered.entry(key).or_default() += 1;
+            *own.done.covered.entry(key).or_default() += 1;
             return;
         };
-        let ((divergence, variant), later) = *differs;
-        actions.extend(later);
+        let ((divergence, variant), actions) = *differs;
         let about = format!("what happens to {id} until production differs");
         let trace = ClusterTrace { settings: self.settings.clone(), about, actions };
-        own.divergence = Some(Found { divergence, trace, server: id, variant });
+        own.done.divergence = Some(Found { divergence, trace, server: id, variant });
         self.stop.store(true, Ordering::Relaxed);
     }
 
@@ -99,10 +120,10 @@ impl<'a> Trial<'a> {
         self.paths.renamings().iter().map(hash).collect()
     }
 
-    /// Returns whether no earlier configuration has tried a step with the one that follows it.
-    fn is_new_pair(&self, step: &[u64], next: &Action) -> bool {
+    /// Returns a hash of a step and the one that follows it, which no renaming changes.
+    fn pair_hash(&self, step: &[u64], next: &Action) -> Option<u64> {
         let renamed = self.paths.renamings().iter().map(|by| by.action(next));
-        self.tried.add(step.iter().zip(renamed).map(stable_hash).min())
+        step.iter().zip(renamed).map(stable_hash).min()
     }
 
     /// Tries one transition in every way in which no earlier configuration has tried it.
@@ -112,56 +133,82 @@ impl<'a> Trial<'a> {
         number: usize,
         path: &[Action],
         reached: &Before<'a>,
-        own: &mut Conformed,
-    ) -> Result<(), Later> {
+        own: &mut Tally,
+    ) -> Result<(), Differs> {
         let step = &self.paths.steps()[number];
         let Some((action, before)) = path.split_last() else { return Ok(()) };
-        let at_once = |difference| Box::new((difference, Vec::new()));
-        let at_state = || match reached.get_or_init(|| server.after(before, &[])?.copied()) {
-            Ok(copy) => Ok(copy.as_ref()),
-            Err(divergence) => Err(at_once(plainly(divergence.clone()))),
-        };
+        let from = (server, before, reached);
         let hashes = self.hashes(step);
         let is_new = self.tried.add(hashes.iter().min());
         if is_new {
-            self.alone(server, number, action, (before, at_state()?), own).map_err(at_once)?;
+            self.judge(from, &[action], own, |start, own| {
+                self.alone(server, number, action, start, &mut own.done)
+            })?;
         }
         let first_way = self.paths.is_first_way(number);
-        own.second_ways += u64::from(!first_way);
+        own.done.second_ways += u64::from(!first_way);
+        // Any other pair is a transition of the next state, on its shortest path.
+        let is_pair = |next: &Action| !first_way || is_batch(action, next);
+        own.left_out.idle_pairs += self.paths.following(step, false).filter(is_pair).count() as u64;
         let mut has_new_pairs = false;
-        let can_follow =
-            |later: &[Action]| !denies_an_acknowledgement(self.settings, server.id, path, later);
-        for next in self.paths.next(step) {
-            let batch = is_batch(action, &next);
-            if !batch && first_way
-                || !can_follow(std::slice::from_ref(&next))
-                || !self.is_new_pair(&hashes, &next)
-            {
+        for next in self.paths.next(step).filter(is_pair) {
+            let (pair, hash) = ([action, &next], self.pair_hash(&hashes, &next));
+            if !self.tried.add(hash) {
                 continue;
             }
             has_new_pairs = true;
-            let outcome = if batch {
-                together(server, at_state()?, before, &[action, &next], own)
-            } else {
-                own.followed += 1;
-                after(server, at_state()?, before, [action, &next])
-                    .map_err(|divergence| (divergence, FaultVariant::SecondWay))
-            };
-            outcome.map_err(|difference| Box::new((difference, vec![next])))?;
+            let fits = is_batch(action, &next);
+            let batch = fits && is_possible_batch(self.settings, self.paths.server(step), pair);
+            own.left_out.impossible_batches += u64::from(fits && !batch);
+            let test = if batch { together } else { in_turn };
+            if !self.judge(from, &pair, own, |start, own| test(server, start, &pair, own))? {
+                self.tried.remove(hash);
+            }
         }
         if !is_new {
-            own.tried_before += u64::from(!has_new_pairs);
+            own.done.tried_before += u64::from(!has_new_pairs);
             return Ok(());
         }
         let longest = 2 + stable_hash((action, number)) % (LONGEST - 1);
         let run = self.paths.run(self.settings, step, usize::try_from(longest).unwrap_or(2));
-        if run.len() > 1 && can_follow(&run) {
+        if run.len() > 1 {
             let actions: Vec<&Action> = std::iter::once(action).chain(&run).collect();
-            let outcome = together(server, at_state()?, before, &actions, own);
-            own.longer += 1;
-            outcome.map_err(|difference| Box::new((difference, run.clone())))?;
+            self.judge(from, &actions, own, |start, own| together(server, start, &actions, own))?;
         }
         Ok(())
+    }
+
+    /// Runs a test of `actions` after the shortest path to their state. If it finds a difference that no cluster can
+    /// cause, the test after another path decides. Returns false if there is no such path.
+    fn judge(
+        &self,
+        (server, shortest, reached): (ServerUnderTest<'a>, &[Action], &Before<'a>),
+        actions: &[&Action],
+        own: &mut Tally,
+        test: impl Fn(Start<'_, 'a>, &mut Tally) -> Result<(), DivergedIn>,
+    ) -> Result<bool, Differs> {
+        let test_after = |path: &[Action], reached: &Before<'a>, own: &mut Tally| {
+            let outcome = match reached.get_or_init(|| server.after(path, &[])?.copied()) {
+                Ok(copy) => test((path, copy.as_ref()), own),
+                Err(divergence) => Err(plainly(divergence.clone())),
+            };
+            let trace = path.iter().chain(actions.iter().copied()).cloned();
+            outcome.map_err(|difference| Box::new((difference, trace.collect::<Vec<_>>())))
+        };
+        let Err(differs) = test_after(shortest, reached, own) else { return Ok(true) };
+        let causality = self.causality.get_or_init(|| Causality::of(self.settings, self.paths));
+        match causality.path_for(server.id, shortest, actions) {
+            Some(path) if path != shortest => {
+                own.left_out.impossible_paths += 1;
+                test_after(&path, &Before::default(), own).map(|()| true)
+            }
+            // A single transition is never excused: the checker has seen it in a cluster.
+            None if actions.len() > 1 => {
+                own.left_out.impossible_sequences += 1;
+                Ok(false)
+            }
+            _ => Err(differs),
+        }
     }
 
     /// Performs the step alone: with crashes inside it, and with failing disk operations. `at_state` is a copy
@@ -171,7 +218,7 @@ impl<'a> Trial<'a> {
         server: ServerUnderTest<'a>,
         number: usize,
         action: &Action,
-        (before, at_state): (&[Action], Option<&Lockstep<'a>>),
+        (before, at_state): Start<'_, 'a>,
         own: &mut Conformed,
     ) -> Result<(), DivergedIn> {
         // A copy has the files of the key-value store, but not the open store. So it takes the place of the
@@ -196,36 +243,39 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Performs two steps one after the other, and compares.
-fn after<'a>(
+/// Performs steps one after the other, and compares.
+fn in_turn<'a>(
     server: ServerUnderTest<'a>,
-    at_state: Option<&Lockstep<'a>>,
-    before: &[Action],
-    steps: [&Action; 2],
-) -> Result<(), Divergence> {
-    let mut lockstep = server.again(at_state, before, &steps)?;
-    steps.into_iter().try_for_each(|action| lockstep.act(action))?;
-    lockstep.compare()
+    (before, at_state): Start<'_, 'a>,
+    actions: &[&Action],
+    own: &mut Tally,
+) -> Result<(), DivergedIn> {
+    own.done.followed += 1;
+    let differs = |divergence| (divergence, FaultVariant::SecondWay);
+    let mut lockstep = server.again(at_state, before, actions).map_err(differs)?;
+    actions.iter().try_for_each(|action| lockstep.act(action)).map_err(differs)?;
+    lockstep.compare().map_err(differs)
 }
 
 /// Performs several steps as one batch, and compares. Tries crashes inside some batches.
 fn together<'a>(
     server: ServerUnderTest<'a>,
-    at_state: Option<&Lockstep<'a>>,
-    before: &[Action],
+    (before, at_state): Start<'_, 'a>,
     actions: &[&Action],
-    own: &mut Conformed,
+    own: &mut Tally,
 ) -> Result<(), DivergedIn> {
-    own.batches += 1;
+    own.done.batches += 1;
+    own.done.longer += u64::from(actions.len() > 2);
     let batch = FaultVariant::Batch { steps: actions.len() };
     let differs = |divergence| (divergence, batch);
     let mut lockstep = server.again(at_state, before, actions).map_err(differs)?;
     if stable_hash((&lockstep.model, actions)).is_multiple_of(BATCHES) {
         let crashed = server.with_crashes(&mut lockstep, actions)?;
-        own.crash_points += crashed.moments;
-        own.disks += crashed.disks;
+        own.done.crash_points += crashed.moments;
+        own.done.disks += crashed.disks;
         return Ok(());
     }
+    own.left_out.batches_without_crashes += 1;
     lockstep.act_together(actions).map_err(differs)?;
     lockstep.compare().map_err(differs)
 }

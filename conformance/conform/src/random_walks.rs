@@ -64,7 +64,7 @@ pub fn walk(
     (walks, None)
 }
 
-fn random(model: &StaterightModel, seed: u64) -> Vec<Action> {
+pub(crate) fn random(model: &StaterightModel, seed: u64) -> Vec<Action> {
     let mut random = SmallRng::seed_from_u64(seed);
     let mut done = Vec::new();
     let Some(mut state) = model.init_states().pop() else { return done };

@@ -15,7 +15,9 @@ use raft_kv::command::Command;
 use raft_trace::{Action, ClusterTrace, Envelope, Settings};
 use raft_view::snapshot_data::{decode, encode};
 
-use super::fault_variant::{DivergedIn, FaultVariant, ServerUnderTest, is_batch, plainly};
+use super::fault_variant::{
+    DivergedIn, FaultVariant, ServerUnderTest, is_batch, is_possible_batch, plainly,
+};
 use super::server_projection::Projected;
 use super::shrink_trace::shrink;
 use super::{Found, Progress};
@@ -171,6 +173,10 @@ impl<'a> Projected<'a> {
             lockstep.act(action).map_err(plainly)?;
             return lockstep.compare().map_err(plainly);
         }
+        let next = self.actions.get(place + 1).filter(|next| {
+            is_batch(action, next)
+                && is_possible_batch(self.settings, &lockstep.model, [action, *next])
+        });
         let mut copy = None;
         if effort.rest {
             let asked = lockstep.accepts();
@@ -193,9 +199,7 @@ impl<'a> Projected<'a> {
             let lockstep = server.again(alike, before, &[action]).map_err(plainly)?;
             server.with_fault(lockstep, action, operation)?;
         }
-        let next = self.actions.get(place + 1);
-        let next = next.filter(|next| is_batch(action, next) && (sampled || copy.is_some()));
-        if let Some(next) = next {
+        if let Some(next) = next.filter(|_| sampled || copy.is_some()) {
             held.batches += 1;
             let pair = [action, next];
             let in_batch = |divergence| (divergence, FaultVariant::Batch { steps: 2 });

@@ -5,7 +5,7 @@
 //! each node has a shortest path from a server's first start. Production reaches each state by the
 //! actions on this path. The state is never written into the server directly.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use raft_checker::bounded_cluster::script;
 use raft_checker::cluster::Cluster;
@@ -16,8 +16,7 @@ use raft_checker::control::Control;
 use raft_core::{NodeId, Paper};
 use raft_trace::{Action, Settings};
 
-use super::fault_variant::{is_batch, stable_hash};
-use crate::lockstep::{one_by_one, timer_runs};
+use super::fault_variant::{is_batch, is_possible_batch, stable_hash};
 
 /// All local transitions that the checker found in a configuration.
 #[derive(Debug)]
@@ -27,6 +26,8 @@ pub struct Paths {
     /// The number of the checker's transitions that begin in a state to which no path leads.
     pub unreached: usize,
     renamings: Vec<Renaming>,
+    /// The actions of each server before the configuration begins.
+    scripts: BTreeMap<NodeId, Vec<Action>>,
 }
 
 /// A state of one server, as it was first reached.
@@ -35,8 +36,6 @@ struct State {
     server: Server,
     /// The step that first led to this state; `None` at the beginning of the configuration.
     from: Option<usize>,
-    /// The actions of the server before the configuration begins.
-    prefix: Vec<Action>,
     /// The steps that begin here.
     steps: Vec<usize>,
 }
@@ -123,10 +122,16 @@ impl<'a> PathsBuilder<'a> {
     /// Returns the paths to all transitions, or to some of them if interrupted.
     pub(super) fn finish(self, control: &Control) -> Paths {
         let PathsBuilder { config, mut classes, mut samples } = self;
-        let mut paths =
-            Paths { states: Vec::new(), steps: Vec::new(), unreached: 0, renamings: Vec::new() };
+        let mut paths = Paths {
+            states: Vec::new(),
+            steps: Vec::new(),
+            unreached: 0,
+            renamings: Vec::new(),
+            scripts: BTreeMap::new(),
+        };
         for (server, prefix) in beginnings(config) {
-            paths.add_state(&mut classes, server, None, prefix);
+            paths.scripts.insert(server.id, prefix);
+            paths.add_state(&mut classes, server, None);
         }
         // A breadth-first search: each new state is appended to the list.
         let mut state = 0;
@@ -154,7 +159,6 @@ impl Paths {
         classes: &mut Classes,
         server: Server,
         from: Option<usize>,
-        prefix: Vec<Action>,
     ) -> (usize, Renaming) {
         let (canonical, there) = classes.canonical(&server);
         if let Some((state, representative)) = classes.known.get(&canonical) {
@@ -163,7 +167,7 @@ impl Paths {
         }
         let number = self.states.len();
         classes.known.insert(canonical, (number, there));
-        self.states.push(State { server, from, prefix, steps: Vec::new() });
+        self.states.push(State { server, from, steps: Vec::new() });
         (number, classes.renamings[0].clone())
     }
 
@@ -179,7 +183,7 @@ impl Paths {
         let mut server = self.states[state].server.clone();
         let possible = server.run(&config.settings, &Paper, &action).is_ok();
         self.states[state].steps.push(number);
-        let to = possible.then(|| self.add_state(classes, server, Some(number), Vec::new()));
+        let to = possible.then(|| self.add_state(classes, server, Some(number)));
         self.steps.push(LocalTransition { state, action, to });
     }
 
@@ -221,6 +225,10 @@ impl Paths {
         self.states.get(state).map(|state| state.steps.as_slice())
     }
 
+    pub(crate) fn scripts(&self) -> &BTreeMap<NodeId, Vec<Action>> {
+        &self.scripts
+    }
+
     /// Returns all steps.
     pub fn steps(&self) -> &[LocalTransition] {
         &self.steps
@@ -239,7 +247,7 @@ impl Paths {
             actions.push(self.steps[from].action.clone());
             state = self.steps[from].state;
         }
-        actions.extend(self.states[state].prefix.iter().rev().cloned());
+        actions.extend(self.scripts[&self.states[state].server.id].iter().rev().cloned());
         actions.reverse();
         (self.states[step.state].server.id, actions)
     }
@@ -247,32 +255,32 @@ impl Paths {
     /// Returns the actions to try after a step: those that can follow it. Most of them are messages that the
     /// server only answers. Some of these represent all.
     pub fn next(&self, step: &LocalTransition) -> impl Iterator<Item = Action> + '_ {
+        self.following(step, true)
+    }
+
+    /// Returns the actions that can follow a step: those that are `tried`, or the others.
+    pub(crate) fn following(
+        &self,
+        step: &LocalTransition,
+        tried: bool,
+    ) -> impl Iterator<Item = Action> + use<'_> {
         let action = step.action.clone();
-        let is_tried = move |next: &&LocalTransition| {
-            !next.is_idle() || stable_hash((&action, &next.action)).is_multiple_of(IDLE_STEPS)
+        let is_wanted = move |next: &&LocalTransition| {
+            tried
+                == (!next.is_idle()
+                    || stable_hash((&action, &next.action)).is_multiple_of(IDLE_STEPS))
         };
         step.to.clone().into_iter().flat_map(move |(state, renaming)| {
             // From the server that represents the state to the server after the step.
             let renaming = renaming.inverse();
             let steps = self.states[state].steps.iter().map(|number| &self.steps[*number]);
-            steps.filter(is_tried.clone()).map(move |step| renaming.action(&step.action))
+            steps.filter(is_wanted.clone()).map(move |step| renaming.action(&step.action))
         })
     }
 
     /// Returns up to `longest` actions that can follow a step in one batch with it. This is one of
     /// many possible sequences, and each run chooses the same one.
-    ///
-    /// No write ends within a batch. So a server that becomes a candidate in it has no vote of its own yet,
-    /// and sends no heartbeats as a leader.
     pub fn run(&self, settings: &Settings, step: &LocalTransition, longest: usize) -> Vec<Action> {
-        let settings = one_by_one(settings);
-        let mut server = self.server(step).clone();
-        let mut act = |action: &Action| {
-            timer_runs(&server, action) && server.run(&settings, &Paper, action).is_ok()
-        };
-        if !act(&step.action) {
-            return Vec::new();
-        }
         let mut run = Vec::new();
         let Some((mut state, renaming)) = step.to.clone() else { return run };
         // From the server that represents the state to the server after the step.
@@ -284,7 +292,11 @@ impl Paths {
             let fitting = named.filter(|(_, action)| is_batch(&last, action));
             let picked =
                 fitting.min_by_key(|(_, action)| stable_hash((&step.action, &run, action)));
-            let Some((next, action)) = picked.filter(|(_, action)| act(action)) else { break };
+            let Some((next, action)) = picked else { break };
+            let batch = std::iter::once(&step.action).chain(&run).chain([&action]);
+            if !is_possible_batch(settings, self.server(step), batch) {
+                break;
+            }
             last = action.clone();
             run.push(action);
             let Some((to, there)) = &next.to else { break };

@@ -2,6 +2,7 @@
 
 mod report;
 
+use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -18,7 +19,8 @@ use raft_cli::output::Output;
 use raft_cli::progress::{INTERVAL, Share};
 use raft_conform::trace::hold;
 use raft_conform::{
-    CompletedTests, Found, Progress, conform, first_start, log_store, show, snapshot_transfer,
+    CompletedTests, Found, Progress, conform_sample, first_start, log_store, show,
+    snapshot_transfer,
 };
 use raft_support::watchdog::watched;
 use raft_view::exit_code::Exit;
@@ -45,6 +47,9 @@ pub(crate) struct Args {
     /// The folder with the bounded configurations [default: those that the program carries]
     #[arg(long, value_name = "DIR")]
     configs: Option<PathBuf>,
+    /// Try only one in N local transitions; without a difference, this says SAMPLED and ends with 0
+    #[arg(long, value_name = "N", conflicts_with = "trace")]
+    sample: Option<NonZeroU64>,
     /// Hold production to a trace of a cluster instead
     #[arg(long, value_name = "FILE", conflicts_with_all = ["names", "tier", "configs", "threads"])]
     trace: Option<PathBuf>,
@@ -121,6 +126,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     (run.transfers, run.scenario) = watch.run("transfers", |control, _| {
         snapshot_transfer::try_all(&snapshot_transfer::generated(), control)
     });
+    let sample = args.sample.unwrap_or(NonZeroU64::MIN);
     let tried = CompletedTests::default();
     for (place, config) in (1..).zip(&configs) {
         if run.diverged() || watch.control.stopped().is_some() {
@@ -128,11 +134,13 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         }
         let started = Instant::now();
         let name = format!("{} ({place} of {})", config.name, configs.len());
-        let conformed = watch
-            .run(&name, |control, progress| conform(config, &tried, threads, control, progress));
+        let (conformed, left_out) = watch.run(&name, |control, progress| {
+            conform_sample(config, sample, &tried, threads, control, progress)
+        });
+        run.left_out.push(left_out);
         run.configs.push((conformed, started.elapsed()));
     }
-    run.left_out = configs.len() - run.configs.len();
+    run.not_begun = configs.len() - run.configs.len();
     run.stopped = watch.control.stopped();
     run.seconds = watch.began.elapsed().as_secs_f64();
     let exit = run.exit();

@@ -96,8 +96,7 @@ impl Lockstep<'_> {
 
     /// Compares whether a command and a read are accepted, and the input that the timer gives.
     fn would_begin(&self, node: &Node, running: &Running) -> Result<(), Divergence> {
-        let timer = if node.is_leader() { Input::Heartbeat } else { Input::ElectionTimeout };
-        same("what the timer is for", &Some(timer), &self.copy(running).timer_input())?;
+        same("what the timer is for", &timer_input(node), &self.copy(running).timer_input())?;
         if running.replica.is_handing_over() {
             // Commands and reads wait until the outcome of the transfer is known.
             return Ok(());
@@ -113,6 +112,17 @@ impl Lockstep<'_> {
         let accepted = !read.iter().any(|effect| matches!(effect, Effect::ReadRefused { .. }));
         same("whether a read is accepted", &accepted, &self.copy(running).accepts_read())
     }
+}
+
+/// Returns the input that the model's node gets when the time of its next heartbeat or election has come.
+fn timer_input(node: &Node) -> Option<Input> {
+    if !node.is_leader() {
+        return Some(Input::ElectionTimeout);
+    }
+    // Here a transfer ends before the next heartbeat, and a leader that was removed steps down then.
+    let mut later = node.clone();
+    step(&Paper, &mut later, Input::EndTransfer, &mut Vec::new());
+    later.is_leader().then_some(Input::Heartbeat)
 }
 
 /// A copy of a replica, with the observer of its steps.

@@ -11,6 +11,7 @@ mod bad_traces;
 mod configurations;
 mod corpus;
 mod differences;
+mod joined_paths;
 mod log_store;
 mod overtaken;
 mod service;

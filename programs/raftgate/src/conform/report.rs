@@ -11,7 +11,7 @@ use raft_conform::lockstep::Divergence;
 use raft_conform::log_store::LogStores;
 use raft_conform::snapshot_transfer::Scenario;
 use raft_conform::trace::Held;
-use raft_conform::{Conformed, Found, Transfers, show};
+use raft_conform::{Conformed, Found, LeftOut, Transfers, show};
 use raft_support::columns::Columns;
 use raft_support::text_width::wrap;
 use raft_trace::ClusterTrace;
@@ -39,8 +39,10 @@ pub(crate) struct Run {
     pub(crate) transfers: Transfers,
     pub(crate) scenario: Option<Scenario>,
     pub(crate) configs: Vec<(Conformed, Duration)>,
+    /// What each of the configurations has left out.
+    pub(crate) left_out: Vec<LeftOut>,
     /// The number of configurations that were not begun.
-    pub(crate) left_out: usize,
+    pub(crate) not_begun: usize,
     pub(crate) stopped: Option<StopReason>,
     pub(crate) seconds: f64,
 }
@@ -62,7 +64,7 @@ impl Run {
         if self.diverged() {
             Exit::Diverged
         } else if self.stopped.is_some()
-            || self.left_out > 0
+            || self.not_begun > 0
             || self.configs.iter().any(|(config, _)| !config.complete)
         {
             Exit::Incomplete
@@ -75,6 +77,14 @@ impl Run {
         self.configs.iter().map(|(config, _)| of(config)).sum()
     }
 
+    fn all_left_out(&self) -> LeftOut {
+        self.left_out.iter().fold(LeftOut::default(), |sum, it| sum + *it)
+    }
+
+    fn is_sample(&self) -> bool {
+        self.all_left_out().not_sampled > 0
+    }
+
     /// Returns the whole report as text.
     pub(crate) fn show(&self, again: &str) -> String {
         let mut out = String::new();
@@ -82,6 +92,7 @@ impl Run {
             let _ = writeln!(out, "{}\n{}", self.configurations(), self.actions());
         }
         out.push_str(&self.beside());
+        out.push_str(&left_out_text(self.all_left_out()));
         let _ = writeln!(out, "\n{}\n", wrap(OUTSIDE, ""));
         out.push_str(&self.differences(again));
         out.push_str(&self.verdict());
@@ -221,6 +232,12 @@ impl Run {
         let seconds = self.seconds;
         match self.exit() {
             Exit::Diverged => "DIVERGED: see above.\n".to_owned(),
+            Exit::Fine if self.is_sample() => format!(
+                "SAMPLED: no difference in {} of {} local transitions, in {seconds:.1} s.\n\
+                 A sample does not show conformance. Without --sample, more are found, and all are tried.\n",
+                count(covered),
+                count(known)
+            ),
             Exit::Fine => format!(
                 "CONFORMS: all {} local transitions, in {seconds:.1} s. Production does what the model \
                  does.\n{} of them are new; {} had been tried in earlier configurations.\n",
@@ -237,17 +254,17 @@ impl Run {
                 if let Some(reason) = self.stopped {
                     let _ = writeln!(out, "    {}", reason.sentence());
                 }
-                if self.left_out > 0 {
+                if self.not_begun > 0 {
                     let _ =
-                        writeln!(out, "    configurations that were not begun: {}", self.left_out);
+                        writeln!(out, "    configurations that were not begun: {}", self.not_begun);
                 }
-                for (config, _) in &self.configs {
+                for ((config, _), left_out) in self.configs.iter().zip(&self.left_out) {
                     let (name, unreached) = (&config.config, config.unreached);
                     if unreached > 0 {
                         let _ = writeln!(out, "    {name}: no path to {unreached} transitions");
                     } else if self.stopped.is_none()
                         && !config.complete
-                        && config.covered() == config.known()
+                        && config.covered() + left_out.not_sampled == config.known()
                     {
                         // A cluster with a counter that grows is not explored further.
                         let why = format!("see `raftcheck check {name}`");
@@ -261,9 +278,11 @@ impl Run {
 
     /// Returns the whole report as JSON.
     pub(crate) fn to_json(&self, exit: Exit) -> Value {
-        let configs = self.configs.iter().map(|(config, time)| config_json(config, *time));
+        let configs = self.configs.iter().zip(&self.left_out);
+        let configs =
+            configs.map(|((config, time), left_out)| config_json(config, *left_out, *time));
         json!({
-            "verdict": verdict(exit),
+            "verdict": if exit == Exit::Fine && self.is_sample() { "SAMPLED" } else { verdict(exit) },
             "exit_code": exit.code(),
             "seconds": self.seconds,
             "threads": self.threads,
@@ -271,7 +290,8 @@ impl Run {
             "known": self.sum(Conformed::known),
             "hidden_state_collisions": self.sum(Conformed::collisions),
             "stopped": self.stopped,
-            "configs_not_begun": self.left_out,
+            "configs_not_begun": self.not_begun,
+            "left_out": self.all_left_out(),
             "first_start": self.start.as_ref().map(counts_json),
             "log_store": self.log_stores.as_ref().map(counts_json),
             "transfers": transfers_json(&self.transfers, self.scenario.as_ref()),
@@ -288,14 +308,34 @@ fn verdict(exit: Exit) -> &'static str {
     }
 }
 
-fn config_json(config: &Conformed, time: Duration) -> Value {
+fn left_out_text(left_out: LeftOut) -> String {
+    let rows = [
+        (left_out.not_sampled, "transitions outside the sample"),
+        (left_out.idle_pairs, "pairs whose second step leaves the server unchanged"),
+        (left_out.batches_without_crashes, "batches were tried without crashes inside"),
+        (left_out.impossible_batches, "pairs cannot be a batch, and were tried step by step"),
+        (
+            left_out.impossible_paths,
+            "tests differ on inputs that no cluster sends, and were repeated on another path",
+        ),
+        (
+            left_out.impossible_sequences,
+            "pairs or batches differ on such inputs, and no other path was found",
+        ),
+    ];
+    let lines = rows.map(|(number, what)| format!("{:>12} {what}\n", count(number)));
+    format!("\nLeft out:\n{}", lines.concat())
+}
+
+fn config_json(config: &Conformed, left_out: LeftOut, time: Duration) -> Value {
     let actions = config.known.iter().map(|((action, role), known)| {
         let covered = config.covered.get(&(*action, *role)).copied().unwrap_or(0);
         json!({ "action": action, "role": role, "known": known, "covered": covered })
     });
     json!({
         "name": config.config,
-        "complete": config.complete,
+        "complete": config.complete && left_out.not_sampled == 0,
+        "left_out": left_out,
         "states": config.states,
         "known": config.known(),
         "covered": config.covered(),

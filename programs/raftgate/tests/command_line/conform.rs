@@ -43,6 +43,24 @@ fn a_configuration_that_conforms_ends_with_0() {
 }
 
 #[test]
+#[ignore = "sweep: the log store and the transfers, on failing disks"]
+fn a_sample_says_that_it_is_one_and_counts_the_rest() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("result.json");
+    let output = conform(&["any-graph-3", "--sample", "8", "--json", &path.display().to_string()]);
+    let (out, json) = (stdout(&output), json(&path));
+    assert_eq!(output.status.code(), Some(0), "{out}{}", stderr(&output));
+    assert!(out.contains("SAMPLED: ") && !out.contains("CONFORMS"), "{out}");
+    fits(&out);
+    assert_eq!(json["verdict"], "SAMPLED");
+    assert_eq!(json["configs"][0]["complete"], false);
+    let [covered, rest] =
+        [&json["covered"], &json["left_out"]["not_sampled"]].map(|it| it.as_u64().unwrap());
+    assert!(0 < covered && covered < rest);
+    assert_eq!(json["known"], covered + rest);
+}
+
+#[test]
 fn a_run_that_is_cut_short_ends_with_6() {
     let output = conform(&[raft_testing::size("election-3", "commit-3"), "--time-limit", "1ms"]);
     let out = stdout(&output);

@@ -1,0 +1,34 @@
+//! The counts of what the test of a configuration has not done.
+
+/// What was not tried, or not in the usual way.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize)]
+pub struct LeftOut {
+    /// Transitions that are not in the sample.
+    pub not_sampled: u64,
+    /// Pairs of steps whose second leaves the server as it is.
+    pub idle_pairs: u64,
+    /// Batches that were tried, but without crashes inside.
+    pub batches_without_crashes: u64,
+    /// Pairs that the model cannot take as a batch. They were tried one after the other.
+    pub impossible_batches: u64,
+    /// Tests that differ after a path which no cluster can cause. They were repeated after another path.
+    pub impossible_paths: u64,
+    /// Pairs and batches of that kind for which no other path was found.
+    pub impossible_sequences: u64,
+}
+
+impl std::ops::Add for LeftOut {
+    type Output = LeftOut;
+
+    fn add(self, other: LeftOut) -> LeftOut {
+        LeftOut {
+            not_sampled: self.not_sampled + other.not_sampled,
+            idle_pairs: self.idle_pairs + other.idle_pairs,
+            batches_without_crashes: self.batches_without_crashes + other.batches_without_crashes,
+            impossible_batches: self.impossible_batches + other.impossible_batches,
+            impossible_paths: self.impossible_paths + other.impossible_paths,
+            impossible_sequences: self.impossible_sequences + other.impossible_sequences,
+        }
+    }
+}
