@@ -7,16 +7,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, Membership, NodeId, Payload, Term};
-use raft_node::SnapshotView;
+use raft_node::{MAX_CALL, SnapshotView};
 use raft_testbed::failure::Failure;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+use super::diagnosis::Diagnosis;
+use super::excerpt::excerpt;
 use super::instance::{
-    Instance, answer_text, canonical_bytes, command_bytes, reply_text, snapshot_bytes,
+    Instance, apply, canonical_bytes, command_bytes, reply, restore, snapshot_bytes,
 };
-use super::mismatch::{Cause, Mismatch, catching, wrong_result};
-use super::step::{Checkable, Event, Step, StepOf};
+use super::mismatch::{Mismatch, catching};
+use super::race::race;
+use super::results::{delivered, impossible_reply, wrong_answer, wrong_reply};
+use super::shown::Shown;
+use super::step::{CatchUp, Checkable, Event, SHORT, Step, StepOf};
+
+/// The bytes of answers at which a long run ends, because all are kept. A short run cannot exceed them.
+const ANSWER_BYTES: usize = SHORT * MAX_CALL;
 
 /// The real time of [`Event::Pause`]. A clock that counts seconds has moved after it.
 const PAUSE: Duration = Duration::from_millis(1050);
@@ -29,7 +37,7 @@ struct Expected {
     state: Vec<u8>,
     description: Option<String>,
     snapshot: Vec<u8>,
-    reply: String,
+    reply: Shown,
 }
 
 /// A snapshot that the server has begun or stored.
@@ -37,6 +45,7 @@ struct Snapshot {
     index: Index,
     view: Option<Box<dyn SnapshotView>>,
     bytes: Vec<u8>,
+    state: Vec<u8>,
     description: Option<String>,
 }
 
@@ -63,6 +72,8 @@ struct Trial<'s, S: Checkable> {
     server: Instance<S>,
     /// What a difference would be due to, and what was seen since that happened.
     suspicion: Mismatch,
+    /// `applied` and the state right after the last crash, unless a snapshot has replaced them.
+    reopened: Option<(usize, Vec<u8>)>,
 }
 
 /// Takes the steps of all runs, and returns what each shows. The runs share their pause.
@@ -77,33 +88,41 @@ pub(super) fn try_all<S: Checkable>(runs: &[&[StepOf<S>]]) -> Vec<Result<(), Mis
 
 impl<'s, S: Checkable> Trial<'s, S> {
     /// Lets the fresh copy take all steps.
-    fn new(steps: &'s [StepOf<S>]) -> Result<Trial<'s, S>, Failure> {
+    fn new(steps: &'s [StepOf<S>]) -> Result<Trial<'s, S>, Mismatch> {
         let (mut log, mut answers, mut expected) = (Vec::new(), Vec::new(), Vec::new());
-        let mut copy = Instance::<S>::fresh()?;
-        for step in steps.iter().map(Some).chain([None]) {
+        let (mut copy, mut bytes) = (Instance::<S>::fresh()?, 0);
+        for (place, step) in steps.iter().enumerate() {
             let (command, payload) = match step {
-                Some(Step::Command(_, command)) => {
-                    (Some(command), Payload::Command(command_bytes::<S>(command)?))
-                }
-                Some(Step::Alone(Event::Blank { changes_members: false })) => (None, Payload::Noop),
-                Some(Step::Alone(Event::Blank { changes_members: true })) => {
+                _ if bytes > ANSWER_BYTES => break,
+                Step::Command(_, command) => match command_bytes::<S>(command)? {
+                    // A service refuses it, so the state never sees it.
+                    large if large.as_slice().len() > MAX_CALL => (None, Payload::Noop),
+                    encoded => (Some(command), Payload::Command(encoded)),
+                },
+                Step::Alone(Event::Blank { changes_members: false }) => (None, Payload::Noop),
+                Step::Alone(Event::Blank { changes_members: true }) => {
                     (None, Payload::Membership(Arc::new(Membership::of_voters([NodeId(1)].into()))))
                 }
                 _ => {
-                    expected.push(observe(&copy, step, log.len())?);
+                    expected.push(observe(&copy, Some(step), log.len())?);
                     continue;
                 }
             };
-            log.push(Entry { term: Term(1), payload });
-            let answer = copy.apply(&log[log.len() - 1..])?.remove(0);
-            command.map(|_| answer_text::<S>(&answer)).transpose()?;
+            let entry = Entry { term: Term(1), payload };
+            let answer = catching(|| Ok(copy.apply_one(&entry)))
+                .map_err(|panic| panic.due_to(Diagnosis::ApplyPanics).at(place))??;
+            command.map(|_| delivered::<S>(&answer)).transpose().map_err(|it| it.at(place))?;
+            bytes += answer.as_slice().len();
+            log.push(entry);
             answers.push(command.map(|command| (command, answer)));
             expected.push(Expected::default());
         }
+        let steps = &steps[..expected.len()];
+        expected.push(observe(&copy, None, log.len())?);
         drop(copy);
-        let suspicion = Mismatch { cause: Cause::NotDeterministic, lines: Vec::new() };
-        let server = Instance::fresh()?;
-        Ok(Trial { steps, log, answers, expected, taken: 0, snapshot: None, server, suspicion })
+        let suspicion = suspect(Diagnosis::NotDeterministic);
+        let (server, snapshot, reopened) = (Instance::fresh()?, None, None);
+        Ok(Trial { steps, log, answers, expected, taken: 0, snapshot, server, suspicion, reopened })
     }
 
     /// Lets the server take the steps before the first at which it has to halt.
@@ -113,7 +132,7 @@ impl<'s, S: Checkable> Trial<'s, S> {
                 self.catch_up()?;
                 break;
             }
-            self.take(step)?;
+            self.take(step).map_err(|it| it.at(self.taken))?;
             self.taken += 1;
         }
         Ok(self)
@@ -126,12 +145,8 @@ impl<'s, S: Checkable> Trial<'s, S> {
 
     fn take(&mut self, step: &StepOf<S>) -> Result<(), Mismatch> {
         match step {
-            Step::Query(_, query) => {
-                self.catch_up()?;
-                let reply = reply_text::<S>(&self.server.reader, query)?;
-                let wrong = wrong_result(query, &self.expected[self.taken].reply, &reply);
-                wrong.map_or(Ok(()), |line| Err(self.mismatch(line)))
-            }
+            Step::Query(_, query) => self.query(query),
+            Step::QueryDuring(way, query) => self.query_during(*way, query),
             Step::Alone(Event::Apply) => self.catch_up(),
             Step::Alone(Event::Sync) => {
                 self.catch_up()?;
@@ -141,10 +156,11 @@ impl<'s, S: Checkable> Trial<'s, S> {
                 self.catch_up()?;
                 let (view, description) = (self.server.view()?, self.server.describe());
                 let (index, view) = (view.index(), Some(view));
-                self.snapshot = Some(Snapshot { index, view, bytes: Vec::new(), description });
+                let (bytes, state) = (Vec::new(), self.expected[self.taken].state.clone());
+                self.snapshot = Some(Snapshot { index, view, bytes, state, description });
                 Ok(())
             }
-            Step::Alone(Event::Install) => self.install(),
+            Step::Alone(Event::Install) => self.install(None).map(drop),
             Step::Alone(Event::Crash { loses_power, chance }) => self.crash(*loses_power, *chance),
             Step::Command(..)
             | Step::Alone(Event::Blank { .. } | Event::Pause)
@@ -156,34 +172,69 @@ impl<'s, S: Checkable> Trial<'s, S> {
         usize::try_from(self.server.machine.applied().0).unwrap_or(usize::MAX)
     }
 
+    /// Returns the entries up to this step.
+    fn log_so_far(&self) -> &[Entry] {
+        &self.log[..self.expected[self.taken].entries]
+    }
+
     fn mismatch(&self, line: String) -> Mismatch {
-        let mut mismatch = self.suspicion.clone();
+        let mut mismatch = self.evidence_of_start().unwrap_or_else(|| self.suspicion.clone());
         mismatch.lines.push(line);
-        if !self.suspicion.lines.is_empty() && mismatch.cause == Cause::Snapshot {
+        // The differences after a restore are nearer to the cause.
+        if !self.suspicion.lines.is_empty() && self.reopened.is_none() {
             return mismatch;
         }
         let expected = self.expected[self.taken].description.as_deref();
         mismatch.with("At the end", expected, self.server.describe().as_deref())
     }
 
+    /// Says what was wrong right after the last start, if anything was.
+    fn evidence_of_start(&self) -> Option<Mismatch> {
+        let ((applied, state), log) = (self.reopened.as_ref()?, self.log_so_far());
+        // Looking at each state of a long run would take too long.
+        let (from, to) = (applied.saturating_sub(SHORT), log.len().min(applied + SHORT));
+        let states = Instance::<S>::replay(&log[..to], from, Instance::state).ok()?;
+        if states[applied - from] == *state {
+            return None;
+        }
+        let mut evidence = self.suspicion.clone();
+        let Some(place) = states.iter().position(|it| it == state) else {
+            return Some(evidence.due_to(Diagnosis::StartDiffers));
+        };
+        evidence.lines.push(format!("Its state is the one after {} entries.", from + place));
+        Some(evidence.due_to(Diagnosis::WrongApplied))
+    }
+
+    fn query(&mut self, query: &S::Query) -> Result<(), Mismatch> {
+        self.catch_up()?;
+        let found = reply::<S>(&self.server.reader, query)?;
+        let expected = &self.expected[self.taken].reply;
+        let wrong = wrong_reply::<S>(self.log_so_far(), query, expected, &found)?;
+        wrong.map_or(Ok(()), |line| Err(self.mismatch(line)))
+    }
+
+    fn query_during(&mut self, way: CatchUp, query: &S::Query) -> Result<(), Mismatch> {
+        let from = self.applied();
+        // A reply that is wrong without the race has another cause.
+        let before = reply::<S>(&self.server.reader, query)?;
+        let replies = match way {
+            CatchUp::Apply => self.apply(Some(query))?,
+            CatchUp::Install => self.install(Some(query))?,
+        };
+        self.query(query)?;
+        let changed = replies.iter().filter(|it| it.text != before.text);
+        let Some(torn) = impossible_reply::<S>(self.log_so_far(), from, query, changed)? else {
+            return Ok(());
+        };
+        let torn = excerpt(&torn.text);
+        let line = format!("The query gets {torn}, which is wrong before and after each entry.");
+        Err(Mismatch::new(Diagnosis::TornRead, line))
+    }
+
     /// Has the server apply what it lacks, and compares its answers and its state with those of the fresh copy.
     fn catch_up(&mut self) -> Result<(), Mismatch> {
-        let lacking = self.applied()..self.expected[self.taken].entries;
-        if !lacking.is_empty() {
-            let answers = self.server.apply(&self.log[lacking.clone()])?;
-            for (known, answer) in self.answers[lacking].iter().zip(&answers) {
-                if let Some((command, expected)) = known.as_ref().filter(|it| it.1 != *answer)
-                    && let Some(line) = wrong_result(
-                        command,
-                        &answer_text::<S>(expected)?,
-                        &answer_text::<S>(answer)?,
-                    )
-                {
-                    return Err(self.mismatch(line));
-                }
-            }
-        }
-        if canonical_bytes(&*self.server.view()?)? != self.expected[self.taken].state {
+        self.apply(None)?;
+        if self.server.state()? != self.expected[self.taken].state {
             return Err(
                 self.mismatch("The state of the server is not that of a fresh copy.".into())
             );
@@ -191,30 +242,50 @@ impl<'s, S: Checkable> Trial<'s, S> {
         Ok(())
     }
 
-    fn install(&mut self) -> Result<(), Mismatch> {
-        let Expected { entries, snapshot, description, .. } = &self.expected[self.taken];
-        // A leader sends a snapshot only to a server that lacks some of it.
-        if self.applied() == *entries {
-            return Ok(());
+    /// Returns the replies to the `racing` query, as do `install` and `restore`.
+    fn apply(&mut self, racing: Option<&S::Query>) -> Result<Vec<Shown>, Mismatch> {
+        let lacking = self.applied()..self.expected[self.taken].entries;
+        if lacking.is_empty() {
+            return Ok(Vec::new());
         }
-        let (bytes, description) = (snapshot.clone(), description.clone());
-        self.snapshot =
-            Some(Snapshot { index: Index(*entries as u64), view: None, bytes, description });
-        self.restore()?;
-        self.catch_up()
+        let entries = &self.log[lacking.clone()];
+        let (answers, replies) = race(&mut self.server, racing, |it| apply(it, entries))?;
+        for (known, answer) in self.answers[lacking].iter().zip(&answers) {
+            if let Some((command, expected)) = known
+                && let Some(line) = wrong_answer::<S>(command, expected, answer)?
+            {
+                return Err(self.mismatch(line));
+            }
+        }
+        Ok(replies)
     }
 
-    fn restore(&mut self) -> Result<(), Mismatch> {
-        let Some(Snapshot { index, bytes, description, .. }) = &self.snapshot else {
-            return Ok(());
+    fn install(&mut self, racing: Option<&S::Query>) -> Result<Vec<Shown>, Mismatch> {
+        let Expected { entries, snapshot, state, description, .. } = &self.expected[self.taken];
+        // A leader sends a snapshot only to a server that lacks some of it.
+        if self.applied() == *entries {
+            return Ok(Vec::new());
+        }
+        let (bytes, state, description) = (snapshot.clone(), state.clone(), description.clone());
+        let index = Index(*entries as u64);
+        self.snapshot = Some(Snapshot { index, view: None, bytes, state, description });
+        self.restore(racing)
+    }
+
+    fn restore(&mut self, racing: Option<&S::Query>) -> Result<Vec<Shown>, Mismatch> {
+        let Some(Snapshot { index, bytes, state, description, .. }) = &self.snapshot else {
+            return Ok(Vec::new());
         };
-        let restored = self.server.restore(*index, bytes);
-        restored.map_err(|failure| Mismatch { cause: Cause::Snapshot, ..failure.into() })?;
-        let (suspicion, found) =
-            (Mismatch { cause: Cause::Snapshot, lines: Vec::new() }, self.server.describe());
+        let ((), replies) = race(&mut self.server, racing, |it| restore(it, *index, bytes))
+            .map_err(|failure| failure.due_to(Diagnosis::RestoreFails))?;
+        let (suspicion, found) = (suspect(Diagnosis::OutsideSnapshot), self.server.describe());
         self.suspicion =
             suspicion.with("After the restore", description.as_deref(), found.as_deref());
-        Ok(())
+        self.reopened = None;
+        if self.server.state()? != *state {
+            return Err(self.suspicion.clone().due_to(Diagnosis::RestoreDiffers));
+        }
+        Ok(replies)
     }
 
     fn crash(&mut self, loses_power: bool, chance: u64) -> Result<(), Mismatch> {
@@ -242,20 +313,29 @@ impl<'s, S: Checkable> Trial<'s, S> {
         let folder = self.server.folder.after_kill().map_err(Failure::from)?;
         let had = self.applied();
         self.server = Instance::open(left, folder).map_err(|failure| {
-            Mismatch::new(Cause::Disk, format!("It does not start again: {failure}."))
+            Mismatch::new(Diagnosis::StartFails, format!("It does not start again: {failure}."))
         })?;
         let (applied, index) = (self.applied(), self.server.machine.applied());
         let line =
             format!("It had applied {had} entries. After the start, `applied` says {applied}.");
-        self.suspicion = Mismatch::new(Cause::Disk, line);
         if applied > had {
-            return Err(self.suspicion.clone());
+            return Err(Mismatch::new(Diagnosis::WrongApplied, line));
         }
+        (self.suspicion, self.reopened) = if self.server.has_files()? {
+            (Mismatch::new(Diagnosis::OutsideDisk, line), Some((applied, self.server.state()?)))
+        } else {
+            // It is one more fresh copy.
+            (suspect(Diagnosis::NotDeterministic), None)
+        };
         if self.snapshot.as_ref().is_some_and(|snapshot| index < snapshot.index) {
-            self.restore()?;
+            self.restore(None)?;
         }
         self.catch_up()
     }
+}
+
+fn suspect(diagnosis: Diagnosis) -> Mismatch {
+    Mismatch { diagnosis, lines: Vec::new(), step: None }
 }
 
 /// Looks at the fresh copy, at a step or at the end.
@@ -267,10 +347,11 @@ fn observe<S: Checkable>(
     let view = copy.view()?;
     let (state, description) = (canonical_bytes(&*view)?, copy.describe());
     let mut expected = Expected { entries, state, description, ..Expected::default() };
-    match step {
-        Some(Step::Query(_, query)) => expected.reply = reply_text::<S>(&copy.reader, query)?,
-        Some(Step::Alone(Event::Install)) => expected.snapshot = snapshot_bytes(&*view)?,
-        _ => {}
+    if let Some(Step::Alone(Event::Install) | Step::QueryDuring(CatchUp::Install, _)) = step {
+        expected.snapshot = snapshot_bytes(&*view)?;
+    }
+    if let Some(Step::Query(_, query) | Step::QueryDuring(_, query)) = step {
+        expected.reply = reply::<S>(&copy.reader, query)?;
     }
     Ok(expected)
 }

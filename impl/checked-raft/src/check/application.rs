@@ -15,7 +15,8 @@ use raft_testbed::routed::Routed;
 use raft_testbed::server::{Running, startup};
 
 use super::folder::Folder;
-use super::instance::reply_text;
+use super::instance::reply;
+use super::shown::Shown;
 use super::step::Checkable;
 
 /// The entries that state machines were given. Each command has the number of its step.
@@ -44,7 +45,7 @@ impl<S: Checkable> Application for Tested<S> {
     type Reference = ();
     type Frontend = Routed;
     type Query = S::Query;
-    type Reply = (Index, String);
+    type Reply = (Index, Shown);
 
     fn new(_: u64, sessions: u64) -> Result<Self, Failure> {
         let (given, folders) = Default::default();
@@ -69,8 +70,8 @@ impl<S: Checkable> Application for Tested<S> {
         Ok(())
     }
 
-    fn query(machine: &Machine<S>, query: &S::Query) -> Result<(Index, String), Failure> {
-        Ok((machine.inner.locked().applied(), reply_text::<S>(&machine.reader, query)?))
+    fn query(machine: &Machine<S>, query: &S::Query) -> Result<(Index, Shown), Failure> {
+        Ok((machine.inner.locked().applied(), reply::<S>(&machine.reader, query)?))
     }
 
     fn reference(&self, _: &[Entry]) {}

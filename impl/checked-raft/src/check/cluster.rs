@@ -115,7 +115,7 @@ impl<S: Checkable> Trial<'_, S> {
                 Call::ChangeMember(MemberChange::Remove { server: NodeId(*server) }),
             ),
             Step::Cluster(fault) => return self.strike(*fault),
-            Step::Alone(_) => return Ok(()),
+            Step::Alone(_) | Step::QueryDuring(..) => return Ok(()),
         };
         self.history.begin(step);
         self.ask(Open { step, server: NodeId(server.unwrap_or(1)), call, is_in_doubt: false })

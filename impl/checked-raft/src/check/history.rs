@@ -8,19 +8,22 @@ use std::collections::BTreeMap;
 use raft_core::{Bytes, Index, NodeId};
 
 use super::application::Given;
-use super::instance::{Instance, answer_text, canonical_bytes, reply_text};
-use super::mismatch::{Cause, Mismatch, wrong_result};
+use super::diagnosis::Diagnosis;
+use super::instance::{Instance, reply};
+use super::mismatch::Mismatch;
+use super::results::{delivered, wrong_answer, wrong_reply};
+use super::shown::Shown;
 use super::step::{Checkable, Step, StepOf};
 
 /// What the client of a step knows.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(super) enum Seen {
     /// The command has had no effect, and will have none.
     NotDone,
     Unknown,
     /// The command was applied. Its answer may be lost.
     Done(Option<Bytes>),
-    Read(Index, String),
+    Read(Index, Shown),
 }
 
 /// The state of a member at the end.
@@ -41,7 +44,7 @@ pub(super) struct History {
 }
 
 pub(super) fn wrong(line: String) -> Mismatch {
-    Mismatch::new(Cause::Cluster, line)
+    Mismatch::new(Diagnosis::Cluster, line)
 }
 
 impl History {
@@ -77,7 +80,7 @@ impl History {
         finals: &[Final],
     ) -> Result<(), Mismatch> {
         for step in 0..steps.len() {
-            let most = usize::from(self.seen.get(&step) != Some(&Seen::NotDone));
+            let most = usize::from(!matches!(self.seen.get(&step), Some(Seen::NotDone)));
             if let count = indexes(given, step).count()
                 && count > most
             {
@@ -87,29 +90,29 @@ impl History {
                 )));
             }
         }
-        let mut copy = Instance::<S>::fresh()?;
+        let (mut copy, mut log) = (Instance::<S>::fresh()?, Vec::new());
         for (index, (step, entry)) in given {
-            let expected = copy.apply(std::slice::from_ref(entry))?.remove(0);
+            let expected = copy.apply_one(entry)?;
+            log.push(entry.clone());
+            if step.is_some() {
+                delivered::<S>(&expected)?;
+            }
             for (number, seen) in &self.seen {
                 let line = match (&steps[*number], seen) {
                     (Step::Command(_, command), Seen::Done(Some(found)))
                         if *step == Some(*number) =>
                     {
-                        wrong_result(
-                            command,
-                            &answer_text::<S>(&expected)?,
-                            &answer_text::<S>(found)?,
-                        )
+                        wrong_answer::<S>(command, &expected, found)?
                     }
                     (Step::Query(_, query), Seen::Read(at, found)) if at == index => {
-                        wrong_result(query, &reply_text::<S>(&copy.reader, query)?, found)
+                        wrong_reply::<S>(&log, query, &reply::<S>(&copy.reader, query)?, found)?
                     }
                     _ => None,
                 };
                 line.map_or(Ok(()), |line| Err(wrong(line)))?;
             }
         }
-        let expected = canonical_bytes(&*copy.view()?)?;
+        let expected = copy.state()?;
         let Some(Final { server, description, .. }) = finals.iter().find(|it| it.state != expected)
         else {
             return Ok(());

@@ -6,8 +6,9 @@ use raft_testbed::disk::Disk;
 use raft_testbed::failure::Failure;
 
 use super::folder::Folder;
+use super::shown::Shown;
 use super::step::Checkable;
-use crate::encoding::{decode, decode_known_fields, encode};
+use crate::encoding::{decode, encode};
 
 pub(super) struct Instance<S: Checkable> {
     pub(super) machine: Box<dyn StateMachine>,
@@ -20,7 +21,7 @@ impl<S: Checkable> Instance<S> {
     /// Returns a copy that has never run.
     pub(super) fn fresh() -> Result<Instance<S>, Failure> {
         let fresh = Instance::open(Disk::default(), Folder::default())?;
-        fresh.expect_applied(Index::ZERO, "its first start")?;
+        expect_applied(&*fresh.machine, Index::ZERO, "its first start")?;
         Ok(fresh)
     }
 
@@ -29,29 +30,29 @@ impl<S: Checkable> Instance<S> {
         Ok(Instance { machine, reader, disk, folder })
     }
 
-    /// Returns whether a fresh copy makes files. Its runs then take a hundred times as long.
-    pub(super) fn makes_files() -> Result<bool, Failure> {
-        let Instance { disk, folder, .. } = Instance::<S>::fresh()?;
-        Ok(folder.is_made() || !folder.directory(&disk)?.list()?.is_empty())
+    pub(super) fn has_files(&self) -> Result<bool, Failure> {
+        Ok(self.folder.is_made() || !self.folder.directory(&self.disk)?.list()?.is_empty())
     }
 
-    fn expect_applied(&self, index: Index, after: &str) -> Result<(), Failure> {
-        match self.machine.applied() {
-            applied if applied == index => Ok(()),
-            applied => Err(format!("`applied` is {applied} after {after}, and not {index}").into()),
+    /// Has a fresh copy apply a log. Looks at it when it has `from` entries, and after each further one.
+    pub(super) fn replay<T>(
+        log: &[Entry],
+        from: usize,
+        look: impl Fn(&Instance<S>) -> Result<T, Failure>,
+    ) -> Result<Vec<T>, Failure> {
+        let (mut copy, mut seen) = (Instance::fresh()?, Vec::new());
+        for (applied, entry) in log.iter().enumerate() {
+            if applied >= from {
+                seen.push(look(&copy)?);
+            }
+            copy.apply_one(entry)?;
         }
+        seen.push(look(&copy)?);
+        Ok(seen)
     }
 
-    /// Applies the entries that come next.
-    pub(super) fn apply(&mut self, entries: &[Entry]) -> Result<Vec<Bytes>, Failure> {
-        let before = self.machine.applied();
-        let answers = self.machine.apply(before.next(), entries)?;
-        if answers.len() != entries.len() {
-            let (answers, entries) = (answers.len(), entries.len());
-            return Err(format!("`apply` gives {answers} answers to {entries} entries").into());
-        }
-        self.expect_applied(before.plus(entries.len()), "`apply`")?;
-        Ok(answers)
+    pub(super) fn apply_one(&mut self, entry: &Entry) -> Result<Bytes, Failure> {
+        Ok(apply(&mut *self.machine, std::slice::from_ref(entry))?.remove(0))
     }
 
     pub(super) fn view(&self) -> Result<Box<dyn SnapshotView>, Failure> {
@@ -62,14 +63,45 @@ impl<S: Checkable> Instance<S> {
         }
     }
 
-    pub(super) fn restore(&mut self, index: Index, snapshot: &[u8]) -> Result<(), Failure> {
-        self.machine.restore(index, &mut &*snapshot)?;
-        self.expect_applied(index, "`restore`")
+    /// Returns the bytes by which servers compare their states.
+    pub(super) fn state(&self) -> Result<Vec<u8>, Failure> {
+        canonical_bytes(&*self.view()?)
     }
 
     pub(super) fn describe(&self) -> Option<String> {
         S::describe(&self.reader)
     }
+}
+
+fn expect_applied(machine: &dyn StateMachine, index: Index, after: &str) -> Result<(), Failure> {
+    match machine.applied() {
+        applied if applied == index => Ok(()),
+        applied => Err(format!("`applied` is {applied} after {after}, and not {index}").into()),
+    }
+}
+
+/// Applies the entries that come next.
+pub(super) fn apply(
+    machine: &mut dyn StateMachine,
+    entries: &[Entry],
+) -> Result<Vec<Bytes>, Failure> {
+    let before = machine.applied();
+    let answers = machine.apply(before.next(), entries)?;
+    if answers.len() != entries.len() {
+        let (answers, entries) = (answers.len(), entries.len());
+        return Err(format!("`apply` gives {answers} answers to {entries} entries").into());
+    }
+    expect_applied(machine, before.plus(entries.len()), "`apply`")?;
+    Ok(answers)
+}
+
+pub(super) fn restore(
+    machine: &mut dyn StateMachine,
+    index: Index,
+    snapshot: &[u8],
+) -> Result<(), Failure> {
+    machine.restore(index, &mut &*snapshot)?;
+    expect_applied(machine, index, "`restore`")
 }
 
 /// Returns the bytes of a command, if a service would take it.
@@ -79,23 +111,8 @@ pub(super) fn command_bytes<S: Checkable>(command: &S::Command) -> Result<Bytes,
     Ok(bytes)
 }
 
-/// Returns an answer as `{:?}` shows it.
-pub(super) fn answer_text<S: Checkable>(answer: &Bytes) -> Result<String, Failure> {
-    if answer.as_slice().is_empty() {
-        return Err(
-            "an answer has no bytes. Does it contain `Some(None)` or `Some(())`? Use an enum"
-                .into(),
-        );
-    }
-    Ok(format!("{:?}", decode_known_fields::<S::Answer>(answer.as_slice())?))
-}
-
-/// Returns the reply to a query as `{:?}` shows it.
-pub(super) fn reply_text<S: Checkable>(
-    reader: &S::Reader,
-    query: &S::Query,
-) -> Result<String, Failure> {
-    Ok(format!("{:?}", S::read(reader, query.clone())?))
+pub(super) fn reply<S: Checkable>(reader: &S::Reader, query: &S::Query) -> Result<Shown, Failure> {
+    Ok(Shown::of(&S::read(reader, query.clone())?))
 }
 
 pub(super) fn snapshot_bytes(view: &dyn SnapshotView) -> Result<Vec<u8>, Failure> {

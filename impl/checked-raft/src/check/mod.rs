@@ -5,12 +5,18 @@ mod alone;
 mod application;
 mod cluster;
 mod debug_text;
+mod diagnosis;
 mod draw;
+mod excerpt;
+mod experiments;
 mod folder;
 mod history;
 mod instance;
 mod mismatch;
+mod race;
 mod regressions;
+mod results;
+mod shown;
 mod shrink;
 mod step;
 
@@ -23,16 +29,21 @@ use raft_support::printable::printable_line;
 use rand::RngExt;
 
 pub use cluster::Coverage;
+pub use diagnosis::Cause;
 use draw::{Drawn, Source};
+use excerpt::{numbered_steps, window};
 use instance::Instance;
-pub use mismatch::Cause;
 use mismatch::{Mismatch, catching};
 use shrink::Shrinking;
 pub use step::Checkable;
-use step::{RunOf, Step, StepOf};
+use step::{RunOf, SHORT, Step, StepOf};
 
-/// The number of steps of the longest run of one server, and of each run of a cluster.
-const LONGEST: usize = 60;
+/// The number of steps of a run in which queries race with the state machine.
+/// A short batch is over before the other thread has had a turn.
+const RACING_STEPS: usize = 300;
+
+/// The number of characters that are shown of a line of a report, such as the message of a panic.
+const LONGEST_LINE: usize = 800;
 
 /// The number of runs that share the pause of a real second.
 const PAUSED_RUNS: usize = 40;
@@ -64,6 +75,7 @@ pub struct Check<S: Checkable> {
     queries: BoxedStrategy<S::Query>,
     runs_alone: usize,
     cluster_runs: usize,
+    longest_run: usize,
     seed: u64,
     regressions: Option<PathBuf>,
 }
@@ -89,20 +101,22 @@ impl<S: Checkable> Check<S> {
         let words = type_name::<S>().split(|it: char| !it.is_alphanumeric() && it != '_');
         let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         // A state that cannot be opened fails in its first run.
-        let is_slow = catching(|| Ok(Instance::<S>::makes_files()?)).unwrap_or(true);
-        let (runs_alone, cluster_runs) = if is_slow { (100, 5) } else { (3000, 30) };
+        let is_slow = catching(|| Ok(Instance::<S>::fresh()?.has_files()?)).unwrap_or(true);
+        let (runs_alone, cluster_runs, longest_run) =
+            if is_slow { (100, 5, 600) } else { (3000, 30, 3000) };
         Check {
             commands: commands.boxed(),
             queries: queries.boxed(),
             runs_alone,
             cluster_runs,
+            longest_run,
             seed: rand::random(),
             regressions: Some(format!("raft-regressions/{name}.ron").into()),
         }
     }
 
-    /// Sets the number of runs of one server against a fresh copy. Unless that is 0, forty more look for a clock, which
-    /// takes a second.
+    /// Sets the number of short runs of one server against a fresh copy. Unless that is 0, there are also long runs,
+    /// runs in which queries race with commands, and runs that look for a clock, which takes a second.
     pub fn runs_alone(self, runs_alone: usize) -> Check<S> {
         Check { runs_alone, ..self }
     }
@@ -110,6 +124,12 @@ impl<S: Checkable> Check<S> {
     /// Sets the number of runs of a cluster.
     pub fn cluster_runs(self, cluster_runs: usize) -> Check<S> {
         Check { cluster_runs, ..self }
+    }
+
+    /// Sets the number of steps of the longest run: 3,000 by default, and 600 for a state that makes files. Choose a
+    /// few times as many as it takes to fill your largest cache or buffer. With 60 or fewer, all runs are short.
+    pub fn longest_run(self, steps: usize) -> Check<S> {
+        Check { longest_run: steps, ..self }
     }
 
     /// Sets the seed, so that each test tries the same runs.
@@ -169,17 +189,35 @@ impl<S: Checkable> Check<S> {
                 .zip(shown)
                 .try_for_each(|(drawn, it)| it.map_err(|it| (None, drawn, it)))
         };
+        let short = SHORT.min(self.longest_run);
         // Short runs come first: they are cheap, and leave little to shrink.
         for number in 0..self.runs_alone {
-            let longest = LONGEST.min(8 + number);
+            let longest = short.min(8 + number);
             let length = source.random.random_range(longest / 2..=longest);
             alone(vec![source.alone(length)])?;
         }
         if self.runs_alone > 0 {
-            alone((0..PAUSED_RUNS).map(|number| source.with_pause(4 + number)).collect())?;
+            alone(
+                (0..PAUSED_RUNS)
+                    .map(|number| source.with_pause((4 + number).min(short.saturating_sub(1))))
+                    .collect(),
+            )?;
+        }
+        let one_in = |share: usize| (self.runs_alone / share).max(8).min(self.runs_alone);
+        let long_runs = one_in(200);
+        for left in (0..long_runs).rev() {
+            // A third each has a quarter, a half and all of the length.
+            let length = self.longest_run >> (3 * left / long_runs);
+            if length > SHORT {
+                alone(vec![source.long(length)])?;
+            }
+        }
+        // A race shrinks badly, so all other bugs get their chance first.
+        for _ in 0..one_in(100) {
+            alone(vec![source.with_races(RACING_STEPS.min(self.longest_run))])?;
         }
         for _ in 0..self.cluster_runs {
-            let (seed, drawn) = (source.random.random(), source.cluster(LONGEST));
+            let (seed, drawn) = (source.random.random(), source.cluster(short));
             coverage.cluster_runs += 1;
             let tried = cluster::try_run::<S>(seed, &steps(&drawn), &mut coverage);
             tried.map_err(|mismatch| (Some(seed), drawn, mismatch))?;
@@ -197,22 +235,25 @@ type Failed<S> = (
 
 impl Finding {
     fn new<S: Checkable>(run: &RunOf<S>, mismatch: &Mismatch, stored: &str) -> Finding {
-        let (what, advice) = mismatch.cause.words();
-        let steps = run.steps.iter().zip(1..).map(|(step, number)| format!("{number:>3}. {step}"));
+        let diagnosis = experiments::narrow::<S>(&run.steps, mismatch.diagnosis);
+        let (cause, what) = diagnosis.verdict();
+        let steps: Vec<_> = run.steps.iter().map(ToString::to_string).collect();
         let layout = textwrap::Options::new(100).subsequent_indent("        ");
-        let line = |line: &String| textwrap::fill(&printable_line(line), &layout);
+        let line = |line: &String| {
+            textwrap::fill(&printable_line(&window(line, 0, LONGEST_LINE)), &layout)
+        };
         let lines = |lines: Vec<String>| lines.iter().map(line).collect::<Vec<_>>().join("\n");
         let paragraphs = [
             format!("`{}` {what}.", type_name::<S>()),
-            lines(steps.collect()),
+            lines(numbered_steps(&steps)),
             lines(mismatch.lines.clone()),
-            textwrap::fill(advice, 100),
+            textwrap::fill(diagnosis.advice().unwrap_or_default(), 100),
             stored.to_owned(),
         ];
         let report =
             paragraphs.into_iter().filter(|it| !it.is_empty()).collect::<Vec<_>>().join("\n\n");
         let commands = run.steps.iter().filter(|step| matches!(step, Step::Command(..))).count();
-        Finding { cause: mismatch.cause, commands, report }
+        Finding { cause, commands, report }
     }
 }
 

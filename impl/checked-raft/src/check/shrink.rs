@@ -1,10 +1,14 @@
 //! Makes a run that fails short and simple. A state may fail only at times, so what a run has shown once is kept.
 
+use std::collections::HashSet;
+use std::time::{Duration, Instant};
+
 use raft_support::shrink::shrink;
 
+use super::diagnosis::Diagnosis;
 use super::draw::Drawn;
-use super::mismatch::{Cause, Mismatch};
-use super::step::{Checkable, Event, Run, RunOf, Step, StepOf};
+use super::mismatch::Mismatch;
+use super::step::{Checkable, Event, Run, RunOf, SHORT, Step, StepOf};
 use super::{alone, cluster};
 
 /// How often a short run is tried before it counts as one that passes. Two hash maps agree half of the time.
@@ -15,6 +19,10 @@ const SIMPLIFICATIONS: usize = 48;
 
 /// The number of pauses that shrinking may take.
 const PAUSES: usize = 8;
+
+/// The time after which a long run or a race stays as it is. The former takes work by the square of its length, and
+/// the latter may seldom show.
+const PATIENCE: Duration = Duration::from_secs(5);
 
 pub(super) fn try_run<S: Checkable>(
     cluster: Option<u64>,
@@ -32,6 +40,7 @@ pub(super) struct Shrinking<S: Checkable> {
     /// The places of the steps that are left.
     kept: Vec<usize>,
     mismatch: Mismatch,
+    began: Instant,
 }
 
 impl<S: Checkable> Shrinking<S> {
@@ -42,22 +51,36 @@ impl<S: Checkable> Shrinking<S> {
         mismatch: Mismatch,
     ) -> (RunOf<S>, Mismatch) {
         let kept = (0..drawn.len()).collect();
-        let mut it = Shrinking::<S> { cluster, drawn, kept, mismatch };
+        let mut it = Shrinking::<S> { cluster, drawn, kept, mismatch, began: Instant::now() };
+        if it.is_long() {
+            it.leave_out_the_rest();
+            it.leave_out_variants();
+        }
         it.leave_out_steps();
-        if cluster.is_none() && it.mismatch.cause != Cause::Fails {
+        if it.mismatch.diagnosis.is_difference() && !it.is_long() {
             it.leave_out_steps_with_a_pause();
             it.leave_out_steps();
         }
         if !it.has_pause() {
             it.simplify_values();
             it.leave_out_steps();
-            it.tell_batches_from_chance();
+            it.leave_out_faults();
         }
+        it.leave_out_the_rest();
         (Run { cluster, steps: it.steps(&it.kept) }, it.mismatch)
     }
 
     fn steps(&self, places: &[usize]) -> Vec<StepOf<S>> {
         places.iter().map(|place| self.drawn[*place].step.clone()).collect()
+    }
+
+    fn is_long(&self) -> bool {
+        self.kept.len() > SHORT
+    }
+
+    fn gives_up(&self, length: usize) -> bool {
+        (length > SHORT || self.mismatch.diagnosis == Diagnosis::TornRead)
+            && self.began.elapsed() > PATIENCE
     }
 
     fn has_pause(&self) -> bool {
@@ -76,13 +99,55 @@ impl<S: Checkable> Shrinking<S> {
         if self.has_pause() && !self.fails(&self.steps(&kept), ATTEMPTS) {
             return;
         }
-        kept = shrink(kept, |kept| self.fails(&self.steps(kept), 1));
-        if (0..ATTEMPTS).any(|_| try_run::<S>(self.cluster, &self.steps(&kept)).is_ok())
-            || self.mismatch.cause == Cause::NotDeterministic
-        {
-            kept = shrink(kept, |kept| self.fails(&self.steps(kept), ATTEMPTS));
-        }
         self.kept = kept;
+        self.shrink(1);
+        let passes = |_| try_run::<S>(self.cluster, &self.steps(&self.kept)).is_ok();
+        let is_chance =
+            matches!(self.mismatch.diagnosis, Diagnosis::NotDeterministic | Diagnosis::TornRead);
+        if !self.is_long() && (is_chance || (0..ATTEMPTS).any(passes)) {
+            self.shrink(ATTEMPTS);
+        }
+    }
+
+    fn shrink(&mut self, attempts: usize) {
+        self.kept = shrink(self.kept.clone(), |kept| {
+            !self.gives_up(kept.len()) && self.fails(&self.steps(kept), attempts)
+        });
+    }
+
+    /// Ends the run with the step that fails, which the report must show even if shrinking gave up.
+    fn leave_out_the_rest(&mut self) {
+        if let Some(step) = self.mismatch.step {
+            self.kept.truncate(step + 1);
+        }
+    }
+
+    /// Leaves out all steps of a kind at once, if the run fails without them.
+    fn leave_out_all(&mut self, attempts: usize, is_of_kind: impl Fn(&StepOf<S>) -> bool) {
+        let mut kept = self.kept.clone();
+        kept.retain(|place| !is_of_kind(&self.drawn[*place].step));
+        if kept.len() < self.kept.len() && self.fails(&self.steps(&kept), attempts) {
+            self.kept = kept;
+        }
+    }
+
+    /// The commands that do not matter are spread over a long run, so no range has only those.
+    fn leave_out_variants(&mut self) {
+        let mut tried = HashSet::new();
+        for place in self.kept.clone() {
+            let variant = self.drawn[place].step.variant();
+            if tried.insert(variant) {
+                self.leave_out_all(1, |step| step.variant() == variant);
+            }
+        }
+    }
+
+    /// A fault gives a state that fails by chance one more chance, and must not get the blame for that.
+    fn leave_out_faults(&mut self) {
+        let attempts = if self.is_long() { ATTEMPTS } else { ATTEMPTS * ATTEMPTS };
+        self.leave_out_all(attempts, |step| {
+            matches!(step, Step::Alone(Event::Snapshot | Event::Install | Event::Crash { .. }))
+        });
     }
 
     /// Tries many shorter runs during each pause. A short run may end before a clock has moved.
@@ -109,10 +174,11 @@ impl<S: Checkable> Shrinking<S> {
 
     fn simplify_values(&mut self) {
         for place in self.kept.clone() {
-            let Some(mut tree) = self.drawn[place].simpler.take() else { continue };
+            let Some(simpler) = self.drawn[place].simpler.take() else { continue };
+            let mut tree = simpler();
             let mut has_changed = tree.simplify();
             for _ in 0..SIMPLIFICATIONS {
-                if !has_changed {
+                if !has_changed || self.gives_up(self.kept.len()) {
                     break;
                 }
                 let former = std::mem::replace(&mut self.drawn[place].step, tree.current());
@@ -123,18 +189,6 @@ impl<S: Checkable> Shrinking<S> {
                     tree.complicate()
                 };
             }
-        }
-    }
-
-    /// A run without faults that always fails, and never if each entry is applied by itself, depends on the batches.
-    fn tell_batches_from_chance(&mut self) {
-        let steps = self.steps(&self.kept);
-        let singly = steps.iter().flat_map(|step| [step.clone(), Step::Alone(Event::Apply)]);
-        let singly = singly.collect::<Vec<_>>();
-        let differs =
-            |_| try_run::<S>(None, &steps).is_err() && try_run::<S>(None, &singly).is_ok();
-        if self.mismatch.cause == Cause::NotDeterministic && (0..ATTEMPTS).all(differs) {
-            self.mismatch.cause = Cause::Batches;
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The steps of a run. A run is a list of them, so it can be shrunk, stored and read.
 
 use std::fmt::{self, Debug};
+use std::mem::{Discriminant, discriminant};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -28,6 +29,9 @@ impl<S> Checkable for S where
 {
 }
 
+/// The number of steps up to which a run is short.
+pub(super) const SHORT: usize = 60;
+
 /// The number of a server in a cluster. One server alone has none.
 pub(super) type At = Option<u64>;
 
@@ -37,6 +41,14 @@ pub(super) enum Step<C, Q> {
     Query(At, Q),
     Alone(Event),
     Cluster(Fault),
+    /// One server alone catches up, while another thread repeats the query.
+    QueryDuring(CatchUp, Q),
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) enum CatchUp {
+    Apply,
+    Install,
 }
 
 pub(super) type StepOf<S> = Step<<S as Replicated>::Command, <S as Replicated>::Query>;
@@ -94,6 +106,11 @@ pub(super) struct Run<C, Q> {
 pub(super) type RunOf<S> = Run<<S as Replicated>::Command, <S as Replicated>::Query>;
 
 impl<C, Q> Step<C, Q> {
+    /// Returns the variant of a command. Commands that are no enum all have the same.
+    pub(super) fn variant(&self) -> Option<Discriminant<C>> {
+        if let Step::Command(_, command) = self { Some(discriminant(command)) } else { None }
+    }
+
     pub(super) fn is_pause(&self) -> bool {
         matches!(self, Step::Alone(Event::Pause))
     }
@@ -106,6 +123,12 @@ impl<C: Debug, Q: Debug> fmt::Display for Step<C, Q> {
             Step::Command(Some(server), command) => write!(f, "n{server}: command {command:?}"),
             Step::Query(None, query) => write!(f, "query {query:?}"),
             Step::Query(Some(server), query) => write!(f, "n{server}: query {query:?}"),
+            Step::QueryDuring(CatchUp::Apply, query) => {
+                write!(f, "query {query:?}, while the server applies the entries so far")
+            }
+            Step::QueryDuring(CatchUp::Install, query) => {
+                write!(f, "query {query:?}, while the server restores the snapshot of another one")
+            }
             Step::Alone(event) => f.write_str(event.text()),
             Step::Cluster(fault) => fmt::Display::fmt(fault, f),
         }

@@ -18,6 +18,7 @@ pub(super) const MILLISECONDS: u8 = 6;
 pub(super) const TIMEOUT: u8 = 7;
 pub(super) const STATIC: u8 = 8;
 pub(super) const PANICS: u8 = 9;
+pub(super) const QUERY_WRITES: u8 = 10;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Jobs<const MISTAKE: u8> {
@@ -28,12 +29,14 @@ pub(super) struct Jobs<const MISTAKE: u8> {
     forgotten: Counts,
     #[serde(skip)]
     last_taken: Option<Instant>,
+    #[serde(skip)]
+    queries: AtomicU32,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Counts {
     next_id: u32,
-    failures: HashMap<u8, u8>,
+    failures: HashMap<u8, u32>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -108,6 +111,7 @@ impl<const MISTAKE: u8> State for Jobs<MISTAKE> {
                 let id =
                     if MISTAKE == STATIC { NEXT_ID.fetch_add(1, Ordering::Relaxed) } else { *next };
                 *next += 1;
+                let id = id + *self.queries.get_mut();
                 self.waiting.insert(id, priority);
                 Some(id)
             }
@@ -126,6 +130,7 @@ impl<const MISTAKE: u8> State for Jobs<MISTAKE> {
     }
 
     fn query(&self, (): ()) -> Vec<u32> {
+        self.queries.fetch_add((MISTAKE == QUERY_WRITES).into(), Ordering::Relaxed);
         let mut ids: Vec<u32> = self.waiting.keys().copied().collect();
         if MISTAKE != HASH_ORDER_IN_REPLY {
             ids.sort_unstable();

@@ -2,6 +2,8 @@
 
 mod in_memory;
 pub(crate) mod on_disk;
+mod sizes;
+mod styles;
 
 use checked_raft::proptest::prelude::*;
 use checked_raft::{Cause, Check, Checkable, Finding};
@@ -57,7 +59,7 @@ fn a_clock_is_found_whether_it_counts_seconds_or_milliseconds() {
 
 #[test]
 fn a_timeout_on_the_real_clock_is_found() {
-    assert_told(jobs::<{ in_memory::TIMEOUT }>(), Cause::NotDeterministic, "a second later");
+    assert_told(jobs::<{ in_memory::TIMEOUT }>(), Cause::NotDeterministic, "depends on a clock");
 }
 
 #[test]
@@ -84,7 +86,7 @@ fn an_applied_index_that_is_behind_the_disk_is_found() {
 
 #[test]
 fn two_writes_that_a_crash_can_part_are_found() {
-    assert_told(ledger::<{ on_disk::TWO_WRITES }>(), Cause::Disk, "starts again");
+    assert_told(ledger::<{ on_disk::TWO_WRITES }>(), Cause::Disk, "one atomic write");
 }
 
 #[test]
@@ -117,6 +119,45 @@ fn an_applied_index_that_skips_blank_entries_is_found() {
 }
 
 #[test]
+fn a_query_that_affects_a_command_is_blamed_and_the_crash_that_shows_it_is_not() {
+    let finding =
+        assert_told(jobs::<{ in_memory::QUERY_WRITES }>(), Cause::Query, "earlier queries");
+    assert!(!finding.to_string().contains("`applied`"));
+}
+
+#[test]
+fn a_setting_that_a_restart_loses_is_not_blamed_on_the_writes() {
+    assert_told(ledger::<{ on_disk::SET_UP_ONCE }>(), Cause::Disk, "`open` does not set up");
+}
+
+#[test]
+fn a_query_that_sees_half_a_command_or_half_a_restore_is_found() {
+    fn cause<const MISTAKE: u8>() -> Cause {
+        ledger::<MISTAKE>()
+            .regressions(None)
+            .seed(1)
+            .runs_alone(8)
+            .longest_run(60)
+            .run()
+            .unwrap_err()
+            .cause
+    }
+    assert_eq!(cause::<{ on_disk::TORN_APPLY }>(), Cause::Query);
+    assert_eq!(cause::<{ on_disk::TORN_RESTORE }>(), Cause::Query);
+}
+
+#[test]
+fn a_stored_run_in_the_released_format_still_finds_its_bug() {
+    let home = tempfile::tempdir().unwrap();
+    let file = home.path().join("runs.ron");
+    let run = "(cluster:None,steps:[Command(None,Add(priority:0)),Alone(Install),Query(None,()),\
+               Alone(Crash(loses_power:true,chance:7)),Command(None,Add(priority:0))])";
+    std::fs::write(&file, run).unwrap();
+    let check = jobs::<{ in_memory::FORGETS_COUNTER }>().regressions(Some(file));
+    assert_eq!(check.runs_alone(0).cluster_runs(0).run().unwrap_err().cause, Cause::Snapshot);
+}
+
+#[test]
 fn a_run_that_has_failed_is_stored_and_tried_first_until_the_state_is_mended() {
     let home = tempfile::tempdir().unwrap();
     let file = Some(home.path().join("new/runs.ron"));
@@ -145,7 +186,14 @@ fn a_stored_run_that_cannot_be_read_is_not_skipped() {
 #[test]
 fn the_same_states_without_their_mistakes_are_not_accused() {
     fn assert_passes<S: Checkable>(check: Check<S>) {
-        check.regressions(None).seed(1).runs_alone(200).cluster_runs(3).run().unwrap();
+        check
+            .regressions(None)
+            .seed(1)
+            .runs_alone(200)
+            .longest_run(300)
+            .cluster_runs(3)
+            .run()
+            .unwrap();
     }
     assert_passes(jobs::<{ in_memory::RIGHT }>());
     assert_passes(ledger::<{ on_disk::RIGHT }>());

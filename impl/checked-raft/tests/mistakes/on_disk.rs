@@ -21,6 +21,9 @@ pub(crate) const LIVE_VIEW: u8 = 8;
 pub(crate) const RESTORE_ADDS: u8 = 9;
 pub(crate) const STALE_IN_BATCH: u8 = 10;
 pub(crate) const SKIPS_BLANKS: u8 = 11;
+pub(crate) const TORN_APPLY: u8 = 12;
+pub(crate) const TORN_RESTORE: u8 = 13;
+pub(crate) const SET_UP_ONCE: u8 = 14;
 
 pub(crate) struct Ledger<const MISTAKE: u8> {
     directory: Arc<dyn Directory>,
@@ -28,6 +31,7 @@ pub(crate) struct Ledger<const MISTAKE: u8> {
     sum: Arc<AtomicU64>,
     /// The applied index and the sum in the file.
     stored: (u64, u64),
+    fee: u64,
 }
 
 impl<const MISTAKE: u8> Ledger<MISTAKE> {
@@ -41,6 +45,15 @@ impl<const MISTAKE: u8> Ledger<MISTAKE> {
         let file = directory.open("ledger")?;
         let mut bytes = vec![0; file.len()?.try_into().unwrap()];
         file.read(0, &mut bytes).map(|()| bytes)
+    }
+
+    /// Lets queries see a wrong sum for a while.
+    fn tear_if(&self, mistake: u8) {
+        if MISTAKE == mistake {
+            let sum = self.sum.swap(u64::MAX, SeqCst);
+            (0..100).for_each(|_| std::thread::yield_now());
+            self.sum.store(sum, SeqCst);
+        }
     }
 
     fn store(&mut self, stored: (u64, u64)) -> Result<(), StateMachineError> {
@@ -74,7 +87,8 @@ impl<const MISTAKE: u8> Replicated for Ledger<MISTAKE> {
             bytes => decode(&bytes?)?,
         };
         let sum = Arc::new(AtomicU64::new(stored.1));
-        Ok((Box::new(Self { directory, applied: stored.0, sum: sum.clone(), stored }), sum))
+        let fee = u64::from(MISTAKE == SET_UP_ONCE && stored.0 == 0);
+        Ok((Box::new(Self { directory, applied: stored.0, sum: sum.clone(), stored, fee }), sum))
     }
 
     fn read(sum: &Arc<AtomicU64>, (): ()) -> Result<u64, StateMachineError> {
@@ -98,7 +112,8 @@ impl<const MISTAKE: u8> StateMachine for Ledger<MISTAKE> {
                 Payload::Command(command) => decode(command.as_slice())?,
                 _ => 0,
             };
-            let former = self.sum.fetch_add(amount, SeqCst);
+            self.tear_if(TORN_APPLY);
+            let former = self.sum.fetch_add(amount + self.fee, SeqCst);
             answers
                 .push(encode(&(amount + if MISTAKE == STALE_IN_BATCH { before } else { former }))?);
             self.applied += u64::from(amount > 0 || MISTAKE != SKIPS_BLANKS);
@@ -125,6 +140,7 @@ impl<const MISTAKE: u8> StateMachine for Ledger<MISTAKE> {
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
         let mut sum = [0; 8];
         data.read_exact(&mut sum)?;
+        self.tear_if(TORN_RESTORE);
         let kept = if MISTAKE == RESTORE_ADDS { self.sum.load(SeqCst) } else { 0 };
         self.sum.store(kept + u64::from_le_bytes(sum), SeqCst);
         self.applied = index.0;
