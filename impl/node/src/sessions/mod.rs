@@ -106,12 +106,26 @@ impl Sessions {
         Ok(Sessions { inner, table, answers, remembered, directory })
     }
 
-    fn answer(&mut self, index: Index, admission: Option<Admission>, inner: Bytes) -> Bytes {
+    /// Returns the answer to an entry. The answers that its admission has `released` go first, so that they push out
+    /// no other, and what is remembered does not depend on how the log is cut into batches.
+    fn answer(
+        &mut self,
+        index: Index,
+        admission: Option<Admission>,
+        released: &[Index],
+        inner: Bytes,
+    ) -> Bytes {
+        for index in released {
+            self.answers.remove(*index);
+        }
         match admission {
             None => inner,
             Some(Admission::New) => {
                 let answer = wrap_answer(inner);
-                self.answers.insert(index, answer.clone());
+                // A session that outgrows the table ends with its own command.
+                if !released.contains(&index) {
+                    self.answers.insert(index, answer.clone());
+                }
                 answer
             }
             Some(Admission::Repeated(first)) => {
@@ -143,6 +157,7 @@ impl StateMachine for Sessions {
         let mut passed = Vec::with_capacity(entries.len());
         let (mut admissions, mut released) = (Vec::with_capacity(entries.len()), Vec::new());
         for (index, entry) in indexes().zip(entries) {
+            let released_before = released.len();
             let (admission, payload) = match open_entry(index, entry)? {
                 None => (None, entry.payload.clone()),
                 Some((envelope, command)) => {
@@ -152,18 +167,19 @@ impl StateMachine for Sessions {
                     }
                 }
             };
-            admissions.push(admission);
+            admissions.push((admission, released_before..released.len()));
             passed.push(Entry { term: entry.term, payload });
         }
         let answers = self.inner.apply(first, &passed)?;
         // A wrong number of answers stays wrong, for the applier to report.
-        let admissions = admissions.into_iter().chain(std::iter::repeat(None));
-        let answer = |((index, admission), inner)| self.answer(index, admission, inner);
-        let answers = indexes().zip(admissions).zip(answers).map(answer).collect();
-        for index in released {
-            self.answers.remove(index);
-        }
-        Ok(answers)
+        let admissions = admissions.into_iter().chain(std::iter::repeat((None, 0..0)));
+        Ok(indexes()
+            .zip(admissions)
+            .zip(answers)
+            .map(|((index, (admission, own)), inner)| {
+                self.answer(index, admission, &released[own], inner)
+            })
+            .collect())
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
