@@ -141,6 +141,8 @@ mod former_paths;
 mod fuse;
 mod handle;
 mod health;
+#[doc(hidden)]
+pub mod large_stack;
 mod membership;
 pub mod metrics;
 mod net;

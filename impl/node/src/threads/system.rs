@@ -16,6 +16,7 @@ use tokio::time::Sleep;
 
 #[cfg(test)]
 use super::explored;
+use crate::large_stack;
 
 /// Returns from the function with this value if schedules are being explored.
 macro_rules! if_explored {
@@ -63,7 +64,7 @@ pub(crate) fn beside<T: Send>(
 ) -> (T, T) {
     if_explored!(explored::beside(own, other));
     thread::scope(|scope| {
-        let other = thread::Builder::new().name(name.to_owned()).spawn_scoped(scope, other);
+        let other = large_stack::spawn_scoped(scope, name, other);
         let other = other.expect("the system has room for a thread");
         (own(), other.join().unwrap_or_else(|panic| resume_unwind(panic)))
     })
@@ -80,7 +81,7 @@ pub(crate) enum Thread<T> {
 impl<T: Send + 'static> Thread<T> {
     pub(crate) fn start(name: &str, work: impl FnOnce() -> T + Send + 'static) -> io::Result<Self> {
         if_explored!(Ok(Thread::Explored(explored::Thread::start(work))));
-        thread::Builder::new().name(name.to_owned()).spawn(work).map(Thread::Real)
+        large_stack::spawn(name, work).map(Thread::Real)
     }
 
     pub(crate) fn join(self) -> thread::Result<T> {
