@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::Index;
 
-use crate::state_machine::{SnapshotView, StateMachineError};
+use crate::state_machine::{Order, SnapshotView, StateMachineError};
 
 /// The number of bytes that a view writes between two looks at the fuse.
 const PART: usize = 256 << 10;
@@ -90,6 +90,10 @@ impl SnapshotView for GuardedView {
 
     fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         self.write(out, |out| self.view.write_canonical(out))
+    }
+
+    fn order(&self) -> Order {
+        self.fuse.pass(|| self.view.order()).unwrap_or(Order::Unknown)
     }
 }
 

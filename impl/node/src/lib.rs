@@ -176,6 +176,8 @@ pub use overview::{Overview, Role, Watch};
 pub use replica::{Bounds, PASSED_OVER};
 pub use runtime::running_node::RunningNode;
 pub use sessions::REMEMBERED;
+#[doc(hidden)]
+pub use state_machine::Order;
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
 pub use storage::index_gap::Renumber;
 // For raft-kv. It is not part of the interface.

@@ -3,6 +3,7 @@
 use std::io::{Read, Write};
 
 use raft_core::{Bytes, Entry, Index};
+use serde::{Deserialize, Serialize};
 
 /// The reason why a state machine cannot continue. The node stops on such an error.
 pub type StateMachineError = Box<dyn std::error::Error + Send + Sync>;
@@ -89,4 +90,28 @@ pub trait SnapshotView: Send {
     fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         self.write_to(out)
     }
+
+    /// Returns what [`write_canonical`](SnapshotView::write_canonical) leaves out.
+    #[doc(hidden)]
+    fn order(&self) -> Order {
+        Order::InDigest
+    }
+}
+
+/// The order of the lists in a state. Health reports carry it, so variants and fields keep their places.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// The digest of the state covers it, as in all releases that report no order.
+    #[default]
+    InDigest,
+    /// The digest leaves it out, and it is not compared.
+    Unknown,
+    /// The digest leaves it out.
+    Known {
+        /// A hash of what was taken for a list. Orders can be compared only if this is equal.
+        basis: u128,
+        /// A hash of the order.
+        hash: u128,
+    },
 }

@@ -35,4 +35,8 @@ pub enum Alarm {
     /// Its latest snapshot could not be written, for this reason of its state machine. It tries again, and its log
     /// grows meanwhile.
     SnapshotFailed(String),
+    /// Its state at this index has the same values as that of another server, but a list or a tuple has them in another
+    /// order. It stays in service, because only the program knows whether that matters. Look for a `Vec` that is filled
+    /// from a hash map.
+    OrderDiffers(Index),
 }

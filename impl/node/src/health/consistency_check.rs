@@ -1,7 +1,8 @@
 //! The consistency check: a comparison of the servers' states.
 //!
 //! Equal states are written as equal bytes. So the leader names an index, and each server computes a digest of the
-//! snapshot that it would take at that index.
+//! snapshot that it would take at that index. A state may leave the [`Order`] of its lists out of the digest. That is
+//! compared apart, and a difference takes no server out of service.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -10,7 +11,7 @@ use std::time::Duration;
 use raft_core::{Index, Membership, NodeId};
 use serde::{Deserialize, Serialize};
 
-use crate::state_machine::SnapshotView;
+use crate::state_machine::{Order, SnapshotView};
 use crate::storage::rate_limit::RateLimit;
 
 /// The pause between two regular comparisons, as a multiple of the time that reading the state takes, and its limits.
@@ -36,7 +37,8 @@ pub(crate) struct ComparisonId {
 pub enum Digest {
     /// The server is working on it.
     Pending,
-    /// The server is not heard, is of a release without digests, or could not read its state at that index.
+    /// The server is not heard, is of a release whose digests cannot be compared, or
+    /// could not read its state at that index.
     Missing,
     /// The server has read its state.
     Known {
@@ -87,6 +89,26 @@ impl Comparison {
             None => self.is_complete() && known().any(|(_, other)| other != digest),
         };
         known().filter(|(_, digest)| differs(digest)).map(|(id, _)| *id).collect()
+    }
+
+    /// Returns the servers whose state differs from another one in its order alone, unless a majority has that order.
+    pub(crate) fn reordered(
+        &self,
+        order: impl Fn(NodeId) -> Option<Order>,
+        members: &Membership,
+    ) -> BTreeSet<NodeId> {
+        let state = |id| match (*self.digests.get(&id)?, order(id)?) {
+            (digest @ Digest::Known { .. }, Order::Known { basis, hash }) => {
+                Some(((digest, basis), hash))
+            }
+            _ => None,
+        };
+        let servers = || self.digests.keys().copied();
+        let is_reordered = |(values, hash)| {
+            servers().filter_map(state).any(|other| other.0 == values && other.1 != hash)
+                && !members.has_majority(|id| state(id) == Some((values, hash)))
+        };
+        servers().filter(|id| state(*id).is_some_and(is_reordered)).collect()
     }
 }
 

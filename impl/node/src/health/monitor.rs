@@ -15,6 +15,7 @@ use super::server_health::ServerHealth;
 use super::space::{Headroom, Space};
 use super::stored_alarms::StoredAlarms;
 use crate::membership::Address;
+use crate::state_machine::Order;
 use crate::storage::snapshot_store::SnapshotName;
 use crate::threads::lock::Locked as _;
 
@@ -42,6 +43,8 @@ pub(crate) struct Monitor {
     pub(crate) compares_regularly: bool,
     pub(crate) comparison: Option<Comparison>,
     pub(crate) stored_alarms: StoredAlarms,
+    /// The servers whose state has differed in its order alone. They stay in service, so this is not stored.
+    pub(crate) reordered: BTreeMap<NodeId, Alarm>,
     /// The backups in the greetings of members that were refused.
     pub(crate) refused_backups: BTreeMap<NodeId, SnapshotName>,
     /// Addresses of other servers that an operator has named.
@@ -175,8 +178,9 @@ impl Monitor {
     }
 
     /// Notes this server's digest, unless another comparison has begun.
-    pub(crate) fn digested(&mut self, round: ComparisonId, digest: Digest) {
+    pub(crate) fn digested(&mut self, round: ComparisonId, digest: Digest, order: Option<Order>) {
         if self.awaits(round) {
+            self.own.order = order.unwrap_or(self.own.order);
             (self.own.digest, self.is_urgent) = (Some((round, digest)), true);
         }
     }
@@ -185,9 +189,14 @@ impl Monitor {
     pub(crate) fn compare(&mut self, own: NodeId, members: &Membership, age: Duration) {
         let Some((round, own_digest)) = self.own.digest else { return };
         let comparable = |id| self.report(id).filter(|report| report.level() == self.own.level());
-        let digest = |id| match comparable(id).map(|report| report.digest) {
+        let digest = |id| match comparable(id) {
             _ if id == own => own_digest,
-            Some(Some((of, digest))) if of == round => digest,
+            Some(report @ &HealthReport { digest: Some((of, digest)), .. }) if of == round => {
+                match digest {
+                    Digest::Known { .. } if !report.digests_like(&self.own) => Digest::Missing,
+                    _ => digest,
+                }
+            }
             Some(_) if age < DIGEST_TIMEOUT => Digest::Pending,
             _ => Digest::Missing,
         };
@@ -206,7 +215,23 @@ impl Monitor {
                 *alarm = Alarm::Differs(round.index);
             }
         }
+        if comparison.is_complete() {
+            self.compare_orders(own, members, &comparison);
+        }
         self.comparison = Some(comparison);
+    }
+
+    fn compare_orders(&mut self, own: NodeId, members: &Membership, comparison: &Comparison) {
+        let order = |id| Some(if id == own { &self.own } else { self.report(id)? }.order);
+        let (reordered, index) = (comparison.reordered(order, members), comparison.index);
+        self.reordered.retain(|id, _| {
+            reordered.contains(id) || comparison.digests.get(id) == Some(&Digest::Missing)
+        });
+        for server in reordered {
+            if self.reordered.insert(server, Alarm::OrderDiffers(index)).is_none() {
+                tracing::warn!(%server, %index, "its state differs from that of others in the order of a list");
+            }
+        }
     }
 }
 
@@ -243,12 +268,67 @@ mod tests {
         two.asks_for_reports();
         let mut frame = Vec::new();
         HealthReport { takes_calls: true, ..report(1, 0, 0) }.encode(&mut frame);
-        for (end, takes_calls) in [(frame.len() - 1, false), (frame.len(), true)] {
+        for (end, takes_calls) in [(frame.len() - 2, false), (frame.len() - 1, true)] {
             two.receive_report(
                 HealthReport::decode(&frame[crate::protocol::wire::HEADER..end]).unwrap(),
             );
             assert_eq!(monitor.lock().may_take_calls(TWO), takes_calls);
         }
+    }
+
+    const ROUND: ComparisonId = ComparisonId { index: Index(9), id: 1 };
+
+    fn with_digest(checksum: u32, order: Order) -> HealthReport {
+        let digest = Some((ROUND, Digest::Known { length: 1, checksum }));
+        HealthReport { digest, order, ..HealthReport::default() }
+    }
+
+    fn body(report: &HealthReport) -> Vec<u8> {
+        let mut frame = Vec::new();
+        report.encode(&mut frame);
+        frame.split_off(crate::protocol::wire::HEADER)
+    }
+
+    /// Returns the servers that differ and those that are reordered, as the first one sees them.
+    fn accused(states: [(u32, Order); 3]) -> [Vec<u64>; 2] {
+        let [own, others @ ..] = states.map(|(checksum, order)| with_digest(checksum, order));
+        let shared = SharedMonitor::default();
+        let connections = [2, 3].map(|id| shared.connected(NodeId(id)));
+        for (connection, report) in connections.iter().zip(others) {
+            connection.receive_report(HealthReport::decode(&body(&report)).unwrap());
+        }
+        let mut monitor = shared.lock();
+        monitor.own = own;
+        let members = Membership::of_voters((1..=3).map(NodeId).collect());
+        monitor.compare(NodeId(1), &members, Duration::ZERO);
+        [&monitor.stored_alarms.differing, &monitor.reordered]
+            .map(|alarms| alarms.keys().map(|id| id.0).collect())
+    }
+
+    #[test]
+    fn an_earlier_release_sees_only_a_digest_that_it_can_compare() {
+        for (order, is_seen) in [(Order::InDigest, true), (Order::Unknown, false)] {
+            let seen: HealthReport =
+                postcard::from_bytes(&body(&with_digest(1, order))[1..]).unwrap();
+            assert_eq!(seen.digest != Some((ROUND, Digest::Missing)), is_seen);
+        }
+    }
+
+    #[test]
+    fn a_digest_is_compared_only_with_those_of_its_kind() {
+        let (old, new) = (Order::InDigest, Order::Unknown);
+        assert_eq!(accused([(1, new), (2, old), (2, old)]), [[0; 0]; 2]);
+        assert_eq!(accused([(1, new), (1, new), (2, old)]), [[0; 0]; 2]);
+        assert_eq!(accused([(1, new), (2, new), (2, new)]), [vec![1], vec![]]);
+    }
+
+    #[test]
+    fn an_order_is_compared_only_between_equal_values_with_the_same_lists() {
+        let state = |checksum, basis, hash| (checksum, Order::Known { basis, hash });
+        let usual = state(1, 1, 1);
+        assert_eq!(accused([usual, usual, state(1, 1, 2)]), [vec![], vec![3]]);
+        assert_eq!(accused([usual, state(1, 1, 2), state(1, 2, 3)]), [vec![], vec![1, 2]]);
+        assert_eq!(accused([usual, usual, state(2, 1, 2)]), [vec![3], vec![]]);
     }
 
     #[test]

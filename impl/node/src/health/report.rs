@@ -12,6 +12,7 @@ use super::consistency_check::{ComparisonId, Digest};
 use super::release::Release;
 use super::server_health::ServerHealth;
 use crate::protocol::wire::{self, Frame, MAX_ADDRESS, MAX_VOTERS};
+use crate::state_machine::Order;
 
 /// The frame by which a server asks for health reports. Nobody leads term 0.
 pub(crate) const WANTS_REPORTS: Frame = Frame::LeaderAlive(Term::ZERO);
@@ -42,6 +43,9 @@ pub(crate) struct HealthReport {
     /// Whether it takes [forwarded calls](crate::protocol::forwarded). Encoded after `release`, for the same reason.
     #[serde(skip)]
     pub(crate) takes_calls: bool,
+    /// What its digest leaves out. Encoded after `takes_calls`, for the same reason.
+    #[serde(skip)]
+    pub(crate) order: Order,
 }
 
 impl HealthReport {
@@ -50,9 +54,26 @@ impl HealthReport {
         self.release.as_ref().map_or(0, |release| release.commands)
     }
 
+    /// Returns whether its digest and that of another report are equal for equal states.
+    pub(crate) fn digests_like(&self, other: &HealthReport) -> bool {
+        (self.order == Order::InDigest) == (other.order == Order::InDigest)
+    }
+
     /// Appends the health report to `out`, as a frame.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        wire::encode_body(&(TAG, self, self.health, &self.release, self.takes_calls), out);
+        // Earlier releases compare every digest that they see with their own. So one that leaves out the order is
+        // missing for them, and travels at the end.
+        let mut first = self.clone();
+        let unordered = match &mut first.digest {
+            Some((_, digest @ Digest::Known { .. })) if self.order != Order::InDigest => {
+                Some((std::mem::replace(digest, Digest::Missing), self.order))
+            }
+            _ => None,
+        };
+        wire::encode_body(
+            &(TAG, first, self.health, &self.release, self.takes_calls, unordered),
+            out,
+        );
     }
 
     /// Reads the body of a frame. Later releases may add fields at the end.
@@ -62,8 +83,13 @@ impl HealthReport {
         let (release, rest): (Option<Release>, _) =
             postcard::take_from_bytes(rest).unwrap_or_default();
         let release = release.filter(Release::is_sound);
-        let takes_calls = postcard::from_bytes(rest).unwrap_or_default();
-        let report = HealthReport { health, release, takes_calls, ..report };
+        let (takes_calls, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let mut report = HealthReport { health, release, takes_calls, ..report };
+        if let Some((_, digest)) = &mut report.digest
+            && let Ok(Some(unordered)) = postcard::from_bytes(rest)
+        {
+            (*digest, report.order) = unordered;
+        }
         let mut addresses = report.reached.values().chain(&report.client_address);
         let fits = addresses
             .all(|address| address.len() <= MAX_ADDRESS && !address.contains(char::is_control));

@@ -19,7 +19,7 @@ use raft_core::{Bytes, Entry, Index, Log, Payload};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::state_machine::{SnapshotView, StateMachine, StateMachineError};
+use crate::state_machine::{Order, SnapshotView, StateMachine, StateMachineError};
 use crate::storage::directory::{Directory, read_file, replace_file};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use envelope::{Envelope, tag, without_answer, wrap_answer};
@@ -223,6 +223,10 @@ impl SnapshotView for View {
     fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         out.write_all(&self.table)?;
         self.inner.write_canonical(out)
+    }
+
+    fn order(&self) -> Order {
+        self.inner.order()
     }
 }
 

@@ -6,7 +6,7 @@ use std::ops::{Deref, DerefMut};
 use raft_core::Index;
 use tokio::runtime::Handle;
 
-use crate::state_machine::{SnapshotView, StateMachineError};
+use crate::state_machine::{Order, SnapshotView, StateMachineError};
 
 /// A value with open files. If a task drops it, another thread closes them.
 pub(crate) struct BackgroundDrop<T: Send + 'static>(Option<T>);
@@ -54,5 +54,9 @@ impl SnapshotView for BackgroundDrop<Box<dyn SnapshotView>> {
 
     fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         (**self).write_canonical(out)
+    }
+
+    fn order(&self) -> Order {
+        (**self).order()
     }
 }

@@ -120,7 +120,7 @@ impl EventLoop {
         if age >= DIGEST_TIMEOUT
             && let Some(round) = self.workers.machine.give_up_view()
         {
-            monitor.digested(round, Digest::Missing);
+            monitor.digested(round, Digest::Missing, None);
         }
         let node = self.replica.stepper().node();
         monitor.compare(node.id(), &node.membership, age);
@@ -136,11 +136,12 @@ impl EventLoop {
             self.workers.supervisor.thread("raft-digest", move || {
                 let digest =
                     consistency_check::digest(&*view, rate, &|| monitor.lock().awaits(round));
-                monitor.lock().digested(round, digest);
+                let order = (digest != Digest::Missing).then(|| view.order());
+                monitor.lock().digested(round, digest, order);
             })
         });
         if !matches!(thread, Some(Ok(()))) {
-            self.monitor.lock().digested(round, Digest::Missing);
+            self.monitor.lock().digested(round, Digest::Missing, None);
         }
     }
 
@@ -186,6 +187,7 @@ impl EventLoop {
         let mut monitor = self.monitor.lock();
         let due = self.replica.due_index().min(status.commit_index);
         let mut alarms = Vec::from_iter(monitor.stored_alarms.differing.clone());
+        alarms.extend(monitor.reordered.clone());
         alarms
             .extend(monitor.moved.iter().map(|(id, address)| (*id, Alarm::Moved(address.clone()))));
         alarms.extend(self.shortages(&monitor));
