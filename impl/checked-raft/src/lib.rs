@@ -52,14 +52,13 @@
 //! - `check` (feature `check`) is a test for `cargo test`. It runs your state under crashes, partitions and snapshots.
 //! - The features `tls` and `metrics` add TLS between servers, and metrics for the crate `metrics`.
 //!
-//! The guide is the `README.md` of this crate.
+//! The guide is the `README.md` of this crate. `VALUES.md` says which values can be stored.
 
 #[cfg(feature = "check")]
 mod check;
 mod config;
 pub mod disk;
 mod encoding;
-mod fingerprint;
 mod replicated;
 mod service;
 mod state;
@@ -67,7 +66,7 @@ mod state;
 #[cfg(feature = "check")]
 pub use check::{Cause, Check, Checkable, Coverage, Finding, check};
 pub use config::Config;
-pub use encoding::{EncodingError, decode, encode};
+pub use encoding::{EncodingError, decode, encode, encode_answer};
 pub use pollster::block_on;
 #[cfg(feature = "check")]
 pub use proptest;

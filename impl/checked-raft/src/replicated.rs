@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 pub trait Replicated: 'static {
     /// What changes the state. The state machine gets it as bytes, for [`decode`](crate::decode).
     type Command: Serialize + DeserializeOwned;
-    /// The result of a command. The state machine returns it as bytes, from [`encode`](crate::encode).
+    /// The result of a command. The state machine returns it as bytes, from [`encode_answer`](crate::encode_answer).
     type Answer: Serialize + DeserializeOwned;
     /// What reads the state. It never leaves its server.
     type Query;

@@ -12,7 +12,7 @@ use raft_node::{
 };
 
 use crate::config::Config;
-use crate::encoding::{EncodingError, decode, decode_known_fields, encode};
+use crate::encoding::{decode_known_fields, encode_command};
 use crate::replicated::Replicated;
 
 /// A server of a replicated service. Every call works at every server, and ends within 5 s unless it says otherwise.
@@ -63,7 +63,10 @@ impl<S: Replicated> Service<S> {
         let (machine, reader) = S::open(directory).map_err(ApplyError::StateMachine)?;
         let id = options.id;
         let joins_at = (!options.founders.contains_key(&id)).then(|| options.address.clone());
-        let node = RunningNode::start_with_sessions(options, machine)?;
+        // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
+        let node =
+            raft_node::large_stack::run(|| RunningNode::start_with_sessions(options, machine))
+                .map_err(|error| NodeError::File { path: "thread".into(), error })??;
         let (handle, watch) = (node.handle.clone(), node.handle.watch());
         let version = env!("CARGO_PKG_VERSION").to_owned();
         handle.announce_release(Release { version, commands: S::VERSION });
@@ -103,10 +106,7 @@ impl<S: Replicated> Service<S> {
         name: Option<Name>,
         command: S::Command,
     ) -> Result<S::Answer, CallError> {
-        let refused = |error: EncodingError| CallError::State(error.to_string());
-        let bytes = encode(&command).map_err(refused)?;
-        // In the log, a command that cannot be read would stop every server.
-        decode::<S::Command>(bytes.as_slice()).map_err(refused)?;
+        let bytes = encode_command(command)?;
         let answer = self.0.handle.submit(name, bytes).await?;
         decode_known_fields(answer.as_slice()).map_err(|_| CallError::AnswerLost)
     }

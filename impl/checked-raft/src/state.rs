@@ -2,16 +2,15 @@
 
 use std::fmt::Debug;
 use std::io::{Read, Write};
-use std::marker::PhantomData;
 use std::sync::{Arc, RwLock};
 
 use raft_core::{Bytes, Entry, Index, Payload};
 use raft_node::storage::directory::Directory;
-use raft_node::{SnapshotView, StateMachine, StateMachineError};
+use raft_node::{Order, SnapshotView, StateMachine, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::encoding::{decode, decode_known_fields, encode, encode_with_fingerprint};
+use crate::encoding::{EncodedState, EncodingError, decode, decode_state, encode_answer};
 use crate::replicated::Replicated;
 
 /// A state in memory. Every server begins with its `Default`, and applies the same commands in the same order. A
@@ -83,12 +82,12 @@ impl<S: State> StateMachine for InMemory<S> {
         let mut state = self.state.write().map_err(|_| POISONED)?;
         let (mut answers, nothing) = (Vec::with_capacity(entries.len()), Bytes::empty());
         for entry in entries {
-            let answer = match &entry.payload {
-                // The command has taken effect even if its answer has no bytes. Its caller is told so.
-                Payload::Command(command) => encode(&state.apply(decode(command.as_slice())?)).ok(),
-                _ => None,
-            };
-            answers.push(answer.unwrap_or_else(|| nothing.clone()));
+            answers.push(match &entry.payload {
+                Payload::Command(command) => {
+                    encode_answer(&state.apply(decode(command.as_slice())?))
+                }
+                _ => nothing.clone(),
+            });
             self.applied = self.applied.next();
         }
         Ok(answers)
@@ -97,8 +96,7 @@ impl<S: State> StateMachine for InMemory<S> {
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         let state = self.state.read().map_err(|_| POISONED)?;
         // A state without bytes is an alarm, and no reason to stop.
-        let encoded = encode_with_fingerprint(&*state).map_err(|error| error.to_string());
-        Ok(Box::new(View::<S> { index: self.applied, encoded, state: PhantomData }))
+        Ok(Box::new(View { index: self.applied, encoded: EncodedState::of(&*state) }))
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
@@ -112,7 +110,7 @@ impl<S: State> StateMachine for InMemory<S> {
             return Err(why.into());
         }
         data.read_to_end(&mut bytes)?;
-        let restored = decode_known_fields(&bytes)?;
+        let restored = decode_state(&bytes)?;
         *self.state.write().map_err(|_| POISONED)? = restored;
         self.applied = index;
         Ok(())
@@ -126,8 +124,7 @@ impl<S: State> StateMachine for InMemory<S> {
 
 struct View<S> {
     index: Index,
-    encoded: Result<(Vec<u8>, u64), String>,
-    state: PhantomData<S>,
+    encoded: Result<EncodedState<S>, EncodingError>,
 }
 
 impl<S: State> SnapshotView for View<S> {
@@ -136,15 +133,18 @@ impl<S: State> SnapshotView for View<S> {
     }
 
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        let (bytes, _) = self.encoded.as_ref().map_err(String::as_str)?;
-        // The log is removed for this snapshot, so it has to be one that can be restored.
-        decode_known_fields::<S>(bytes)?;
+        // The log is removed for this snapshot, so it has to restore this very state.
+        let bytes = self.encoded.as_ref().map_err(Clone::clone)?.verified()?;
         out.write_all(&<S as State>::VERSION.to_le_bytes())?;
         Ok(out.write_all(bytes)?)
     }
 
     fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        let (_, fingerprint) = self.encoded.as_ref().map_err(String::as_str)?;
+        let fingerprint = self.encoded.as_ref().map_err(Clone::clone)?.fingerprint()?;
         Ok(out.write_all(&fingerprint.to_le_bytes())?)
+    }
+
+    fn order(&self) -> Order {
+        self.encoded.as_ref().map_or(Order::Unknown, EncodedState::order)
     }
 }

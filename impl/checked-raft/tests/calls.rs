@@ -129,13 +129,13 @@ fn a_panic_stops_the_server_with_its_reason_and_nobody_reads_its_state() {
 /// Takes values that have no bytes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Odd {
-    #[expect(clippy::option_option, reason = "that is what has no bytes")]
-    nested: Option<Option<u8>>,
+    #[serde(skip_deserializing)]
+    one_way: bool,
 }
 
 #[derive(Serialize, Deserialize)]
 enum OddCommand {
-    Nest,
+    Set,
     Answer(usize),
     Text(String),
     #[serde(skip_deserializing)]
@@ -150,7 +150,7 @@ impl State for Odd {
 
     fn apply(&mut self, command: OddCommand) -> String {
         match command {
-            OddCommand::Nest => self.nested = Some(None),
+            OddCommand::Set => self.one_way = true,
             OddCommand::Answer(length) => return "x".repeat(length),
             OddCommand::Text(_) | OddCommand::Unreadable => {}
         }
@@ -192,9 +192,9 @@ fn the_longest_command_name_and_answer_pass_through_a_follower_and_longer_ones_d
 fn a_snapshot_that_could_not_be_restored_fails_with_its_reason_and_an_alarm() {
     let site = Site::of(1);
     let server = site.start::<Odd>(1);
-    block_on(server.submit(OddCommand::Nest)).unwrap();
+    block_on(server.submit(OddCommand::Set)).unwrap();
     let Err(CallError::Snapshot(why)) = block_on(server.snapshot()) else { panic!("it is stored") };
-    assert!(why.contains("Some(None)"), "{why}");
+    assert!(why.contains("in `one_way`"), "{why}");
     assert!(block_on(server.alarms()).contains(&(NodeId(1), Alarm::SnapshotFailed(why))));
 }
 

@@ -16,3 +16,4 @@ mod right_states;
 mod simulation;
 mod support;
 mod upgrades;
+mod values;

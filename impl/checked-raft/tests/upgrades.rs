@@ -206,3 +206,64 @@ fn states_are_compared_without_a_request() {
     assert_eq!(server.node().comparison(), None);
     assert_eq!(wait_for("a comparison", || server.node().comparison()).digests.len(), 1);
 }
+
+/// A command adds a guest, or with `None` sorts the line.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Line<const AT_FRONT: bool>(Vec<u32>, HashSet<u32>);
+
+impl<const AT_FRONT: bool> State for Line<AT_FRONT> {
+    type Command = Option<u32>;
+    type Answer = ();
+    type Query = ();
+    type Reply = usize;
+
+    fn apply(&mut self, guest: Option<u32>) {
+        self.1.extend(guest);
+        match guest {
+            Some(guest) => self.0.insert(if AT_FRONT { 0 } else { self.0.len() }, guest),
+            None => self.0.sort_unstable(),
+        }
+    }
+
+    fn query(&self, (): ()) -> usize {
+        self.0.len()
+    }
+}
+
+#[test]
+fn a_difference_of_order_alone_is_an_alarm_while_it_lasts_and_takes_no_server_out() {
+    let site = Site::of(3);
+    let [one, two] = [1, 2].map(|id| site.start::<Line<false>>(id));
+    let three = site.start::<Line<true>>(3);
+    let reordered = || -> Vec<NodeId> {
+        assert_eq!(compare(&one, 1, &[two.node(), three.node()], 3), []);
+        let alarms = block_on(one.alarms()).into_iter();
+        alarms.filter(|it| matches!(it.1, Alarm::OrderDiffers(_))).map(|it| it.0).collect()
+    };
+    (0..9).for_each(|guest| block_on(one.submit(Some(guest))).unwrap());
+    assert_eq!(reordered(), [NodeId(3)]);
+    assert_eq!(block_on(three.query(())), Ok(9));
+    block_on(one.submit(None)).unwrap();
+    assert_eq!(reordered(), []);
+}
+
+#[test]
+fn only_a_variant_with_named_fields_or_several_fields_can_get_another() {
+    #[derive(Serialize, Deserialize)]
+    enum Old {
+        Unit,
+        Newtype(u8),
+        Tuple(u8, u8),
+        Struct {},
+    }
+    #[derive(Serialize, Deserialize)]
+    enum New {
+        Unit { room: Option<u8> },
+        Newtype(u8, #[serde(default)] Option<u8>),
+        Tuple(u8, u8, #[serde(default)] Option<u8>),
+        Struct { room: Option<u8> },
+    }
+    let is_read = |old| decode::<New>(encode(&old).unwrap().as_slice()).is_ok();
+    let variants = [Old::Unit, Old::Newtype(1), Old::Tuple(1, 2), Old::Struct {}];
+    assert_eq!(variants.map(is_read), [false, false, true, true]);
+}

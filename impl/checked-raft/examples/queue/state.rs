@@ -7,7 +7,7 @@ use checked_raft::disk::{
     Bytes, Directory, Entry, Index, Payload, SnapshotView, StateMachine, StateMachineError,
     redb_backend,
 };
-use checked_raft::{Replicated, decode, encode};
+use checked_raft::{Replicated, decode, encode_answer};
 use redb::{
     Database, Durability, ReadOnlyTable, ReadableDatabase, ReadableTable, ReadableTableMetadata,
     TableDefinition, WriteTransaction,
@@ -90,7 +90,7 @@ impl StateMachine for Queue {
                 },
                 _ => None,
             };
-            answers.push(encode(&answer)?);
+            answers.push(encode_answer(&answer));
         }
         drop(jobs);
         self.commit(transaction, first.prev().plus(entries.len()))?;

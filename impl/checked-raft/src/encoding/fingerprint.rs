@@ -1,0 +1,113 @@
+//! A hash of an encoded value in which no order counts: serde writes a `HashSet` as it writes a `Vec`.
+//!
+//! Servers compare their states by it. It is computed from the bytes alone, so Rust's types and the compiler have no
+//! say. Servers of two releases have to agree on it.
+
+use std::collections::HashMap;
+
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+use super::error::{Error, PATH_STEPS, Result};
+use super::stack::Budget;
+use super::token::{Token, Tokens};
+
+/// Keeps apart the hashes of different things with equal bytes.
+#[derive(Clone, Copy)]
+pub(super) enum Domain {
+    Nil,
+    Some,
+    Bool,
+    Integer,
+    Float,
+    Text,
+    Binary,
+    Array,
+    Map,
+    Pair,
+    Set,
+}
+
+impl Domain {
+    fn of_bytes(self, bytes: &[u8]) -> u128 {
+        xxh3_128_with_seed(bytes, self as u64)
+    }
+
+    pub(super) fn of(self, number: u128) -> u128 {
+        self.of_bytes(&number.to_be_bytes())
+    }
+}
+
+pub(super) fn of_pair(first: u128, second: u128) -> u128 {
+    Domain::Pair.of_bytes([first.to_be_bytes(), second.to_be_bytes()].as_flattened())
+}
+
+/// Returns the hash of a value from its token, and from what the hashes of its parts add up to.
+pub(super) fn of_token(token: Token<'_>, parts: u128) -> u128 {
+    match token {
+        Token::Nil => Domain::Nil.of(0),
+        Token::Some => Domain::Some.of(parts),
+        Token::Bool(value) => Domain::Bool.of(value.into()),
+        Token::Unsigned(number) => Domain::Integer.of(number.into()),
+        Token::Signed(number) => Domain::Integer.of(i128::from(number).cast_unsigned()),
+        Token::Binary(bytes) if bytes.len() == size_of::<u128>() => Domain::Integer.of_bytes(bytes),
+        Token::F32(number) => of_float(number.into()),
+        Token::F64(number) => of_float(number),
+        Token::Text(text) => Domain::Text.of_bytes(text),
+        Token::Binary(bytes) => Domain::Binary.of_bytes(bytes),
+        Token::Extension(tag, data) => {
+            of_pair(tag.cast_unsigned().into(), Domain::Binary.of_bytes(data))
+        }
+        Token::Array(_) => Domain::Array.of(parts),
+        Token::Map(_) => Domain::Map.of(parts),
+    }
+}
+
+/// The bits of a NaN depend on the processor and the compiler, and so does the sign of `0.0.max(-0.0)`.
+fn of_float(number: f64) -> u128 {
+    Domain::Float.of(match number {
+        _ if number.is_nan() => u128::MAX,
+        0.0 => 0,
+        _ => number.to_bits().into(),
+    })
+}
+
+pub(super) fn fingerprint(bytes: &[u8]) -> Result<u128> {
+    of_next(&mut Tokens(bytes), Budget::of_thread())
+}
+
+fn of_next(tokens: &mut Tokens<'_>, stack: Budget) -> Result<u128> {
+    stack.check()?;
+    let (token, mut sum) = (tokens.next()?, 0_u128);
+    if let Token::Map(entries) = token {
+        for _ in 0..entries {
+            sum = sum.wrapping_add(of_pair(of_next(tokens, stack)?, of_next(tokens, stack)?));
+        }
+    } else {
+        for _ in 0..token.parts() {
+            sum = sum.wrapping_add(of_next(tokens, stack)?);
+        }
+    }
+    Ok(of_token(token, sum))
+}
+
+/// Adds to an error the keys that lead to a part of `before` which `after` lacks or has changed.
+pub(super) fn locate<'b>(error: Error, mut before: &'b [u8], mut after: &'b [u8]) -> Error {
+    let mut path = Vec::new();
+    while path.len() < PATH_STEPS {
+        let others: HashMap<_, _> = entries(after).collect();
+        let other = |key| others.get(key).copied().unwrap_or_default();
+        let changed = entries(before)
+            .find(|(key, value)| fingerprint(value).ok() != fingerprint(other(*key)).ok());
+        let Some((key, value)) = changed.filter(|_| !after.is_empty()) else { break };
+        path.push(Tokens(key));
+        (before, after) = (value, other(key));
+    }
+    path.iter().rfold(error, |error, key| error.within(key))
+}
+
+/// Returns the keys and values of a map, and nothing for any other value.
+fn entries(bytes: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    let mut tokens = Tokens(bytes);
+    let length = if let Ok(Token::Map(length)) = tokens.next() { length } else { 0 };
+    (0..length).map_while(move |_| tokens.skip().ok().zip(tokens.skip().ok()))
+}

@@ -1,0 +1,170 @@
+//! The bytes of commands, answers and states: MessagePack, with the names of fields and variants. `VALUES.md` has the
+//! format and its limits.
+//!
+//! Logs and snapshots outlive the program that wrote them. With names, a later program may add and reorder variants and
+//! fields, and stored bytes keep their meaning. Writing is strict: what is stored has passed a *trial*, in which it was
+//! read back and compared. Reading takes all that it can, because a server that cannot read its log cannot start.
+
+mod error;
+mod fingerprint;
+mod order;
+mod reader;
+mod stack;
+#[cfg(test)]
+mod tests;
+mod token;
+mod writer;
+
+use std::mem::{self, Discriminant};
+
+use raft_core::Bytes;
+use raft_node::{CallError, MAX_CALL, Order};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+pub use error::EncodingError;
+use error::{Error, Problem, Result};
+use fingerprint::{fingerprint, locate};
+use reader::{check_short_tuple, read};
+use stack::{Budget, on_large_stack, with_enough_stack};
+use writer::{Settings, Written, write};
+
+/// For commands and answers. Their depth leaves room around the 128 levels that `serde_json` parses.
+const CALL: Settings = Settings { max_depth: 256, max_bytes: MAX_CALL, lists_arrays: false };
+
+/// For whatever a state on a disk stores.
+const ANY: Settings = Settings { max_depth: 16_384, max_bytes: usize::MAX, lists_arrays: false };
+
+const STATE: Settings = Settings { lists_arrays: true, ..ANY };
+
+/// The depth beyond which a trial does not rely on the caller's stack.
+const SHALLOW: usize = 32;
+
+/// The stack that dropping a refused command may take.
+const DROP_STACK: usize = 128 << 10;
+
+/// Returns the bytes of a value. For the answer to a command, use [`encode_answer`].
+///
+/// # Errors
+///
+/// Its `Serialize` fails or panics, or it is nested more than 16,384 levels deep, or too deeply for the stack.
+pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, EncodingError> {
+    Ok(write(value, ANY, Budget::of_thread()).map_err(Error::writing::<T>)?.bytes.into())
+}
+
+/// Returns the bytes that a state on a disk gives as the answer to a command.
+///
+/// This cannot fail, because the command has taken effect. If the answer is beyond a limit or would not be read back as
+/// it is, the cause is logged, and the caller gets [`CallError::AnswerLost`].
+pub fn encode_answer<T: Serialize + DeserializeOwned>(answer: &T) -> Bytes {
+    encode_call(answer).unwrap_or_else(|error| {
+        tracing::warn!(error = %error.writing::<T>(), "the answer to a command is lost");
+        Bytes::empty()
+    })
+}
+
+/// Returns the bytes of a command, if every server will read them as this command.
+pub(crate) fn encode_command<T: Serialize + DeserializeOwned>(
+    command: T,
+) -> Result<Bytes, CallError> {
+    encode_call(&command).map_err(|error| {
+        let settings = Settings { max_depth: usize::MAX, ..CALL };
+        // A drop recurses too, and nothing can stop it half way. A leak is better than an abort.
+        if write(&command, settings, Budget::of(DROP_STACK)).is_err_and(|it| it.is_of_depth()) {
+            mem::forget(command);
+        }
+        match error.problem() {
+            Problem::TooLong(_) => CallError::TooLarge,
+            _ => CallError::State(error.writing::<T>().to_string()),
+        }
+    })
+}
+
+fn encode_call<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes> {
+    let written = write(value, CALL, Budget::of_thread())?;
+    trial(&written, mem::discriminant(value))?;
+    Ok(written.bytes.into())
+}
+
+/// Checks that bytes are read back as the value that they were written for, as far as serde shows it.
+///
+/// Serde does not show the variant of an untagged enum. That of the whole value is known from its discriminant.
+fn trial<T: Serialize + DeserializeOwned>(
+    written: &Written,
+    variant: Discriminant<T>,
+) -> Result<()> {
+    let compare = || {
+        let copy = read::<T>(&written.bytes, Budget::of_trial())?;
+        let again = write(&copy.value, ANY, Budget::of_thread())?;
+        let (before, after) = (&written.bytes, &again.bytes);
+        let is_equal = written.types == again.types
+            && (!copy.is_untyped || mem::discriminant(&copy.value) == variant)
+            && before.len() == after.len()
+            // The copy of a hash map has another order.
+            && (before == after || fingerprint(before)? == fingerprint(after)?);
+        if !is_equal {
+            return Err(locate(Problem::Changed.into(), before, after));
+        }
+        drop((copy.value, again));
+        copy.short_tuples.values().try_for_each(|place| check_short_tuple::<T>(before, *place))
+    };
+    if written.depth > SHALLOW { on_large_stack(compare) } else { with_enough_stack(compare) }
+}
+
+/// Reads the bytes that [`encode`] returns.
+///
+/// # Errors
+///
+/// The bytes are not those of this type, or are nested too deeply for the stack. A field that the type does not know is
+/// an error too: a server that applied a command without it would differ from those that know it.
+pub fn decode<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
+    let read = read::<T>(bytes, Budget::of_thread()).map_err(Error::reading::<T>)?;
+    // Serde drops such a field from its buffer without a word, so only the length shows it.
+    if read.may_lack_parts
+        && let Ok(again) = write(&read.value, ANY, Budget::of_thread())
+        && again.bytes.len() < bytes.len()
+    {
+        return Err(locate(Problem::Dropped.into(), bytes, &again.bytes).reading::<T>());
+    }
+    Ok(read.value)
+}
+
+/// Reads an answer. A later version may have added fields, which are skipped.
+pub(crate) fn decode_known_fields<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
+    Ok(read(bytes, Budget::of_thread()).map_err(Error::reading::<T>)?.value)
+}
+
+pub(crate) fn decode_state<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, EncodingError> {
+    with_enough_stack(|| Ok(read(bytes, Budget::of_thread())?.value)).map_err(Error::reading::<T>)
+}
+
+/// The bytes of a state. Commands wait only while it is made: all else follows from the bytes, on another thread.
+pub(crate) struct EncodedState<T> {
+    written: Written,
+    variant: Discriminant<T>,
+}
+
+impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
+    pub(crate) fn of(state: &T) -> Result<EncodedState<T>, EncodingError> {
+        let written = with_enough_stack(|| write(state, STATE, Budget::of_thread()))
+            .map_err(Error::writing::<T>)?;
+        Ok(EncodedState { written, variant: mem::discriminant(state) })
+    }
+
+    /// Returns the bytes, if they restore the state as it is.
+    pub(crate) fn verified(&self) -> Result<&[u8], EncodingError> {
+        trial(&self.written, self.variant).map_err(Error::writing::<T>)?;
+        Ok(&self.written.bytes)
+    }
+
+    pub(crate) fn fingerprint(&self) -> Result<u128, EncodingError> {
+        with_enough_stack(|| fingerprint(&self.written.bytes)).map_err(Error::writing::<T>)
+    }
+
+    pub(crate) fn order(&self) -> Order {
+        with_enough_stack(|| order::order::<T>(&self.written, STATE)).unwrap_or_else(|error| {
+            tracing::debug!(%error, "the order of the state's lists is not compared");
+            Order::Unknown
+        })
+    }
+}
