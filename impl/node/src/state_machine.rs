@@ -115,3 +115,15 @@ pub enum Order {
         hash: u128,
     },
 }
+
+impl Order {
+    /// Returns whether two orders can be compared, and differ.
+    pub fn contradicts(self, other: Order) -> bool {
+        match (self, other) {
+            (Order::Known { basis: own, .. }, Order::Known { basis, .. }) => {
+                own == basis && self != other
+            }
+            _ => false,
+        }
+    }
+}

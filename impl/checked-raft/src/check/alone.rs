@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, Membership, NodeId, Payload, Term};
-use raft_node::{MAX_CALL, SnapshotView};
+use raft_node::{MAX_CALL, Order, SnapshotView};
 use raft_testbed::failure::Failure;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+use super::debug_text::differences;
 use super::diagnosis::Diagnosis;
 use super::excerpt::excerpt;
 use super::instance::{
@@ -38,6 +39,8 @@ struct Expected {
     description: Option<String>,
     snapshot: Vec<u8>,
     reply: Shown,
+    /// It takes a copy of the state, so it is compared only at the end of a run.
+    order: Order,
 }
 
 /// A snapshot that the server has begun or stored.
@@ -96,8 +99,8 @@ impl<'s, S: Checkable> Trial<'s, S> {
                 _ if bytes > ANSWER_BYTES => break,
                 Step::Command(_, command) => match command_bytes::<S>(command)? {
                     // A service refuses it, so the state never sees it.
-                    large if large.as_slice().len() > MAX_CALL => (None, Payload::Noop),
-                    encoded => (Some(command), Payload::Command(encoded)),
+                    None => (None, Payload::Noop),
+                    Some(encoded) => (Some(command), Payload::Command(encoded)),
                 },
                 Step::Alone(Event::Blank { changes_members: false }) => (None, Payload::Noop),
                 Step::Alone(Event::Blank { changes_members: true }) => {
@@ -140,7 +143,23 @@ impl<'s, S: Checkable> Trial<'s, S> {
 
     fn end(mut self) -> Result<(), Mismatch> {
         self.catch_up()?;
+        if self.is_reordered()? {
+            let line = "Only an order differs: the server has the values of a fresh copy, in other places of a \
+                        list or a tuple.";
+            return Err(self.mismatch(line.into()));
+        }
         Ok(self.snapshot.as_mut().map_or(Ok(()), Snapshot::finish)?)
+    }
+
+    /// `Debug` has to show a difference too, because serde cannot tell a hash map with repeated keys from a list.
+    fn is_reordered(&self) -> Result<bool, Failure> {
+        let Expected { order, description, .. } = &self.expected[self.taken];
+        let Some(expected) = description else { return Ok(false) };
+        Ok(order.contradicts(self.server.view()?.order())
+            && self
+                .server
+                .describe()
+                .is_some_and(|found| !differences(expected, &found).is_empty()))
     }
 
     fn take(&mut self, step: &StepOf<S>) -> Result<(), Mismatch> {
@@ -352,6 +371,9 @@ fn observe<S: Checkable>(
     }
     if let Some(Step::Query(_, query) | Step::QueryDuring(_, query)) = step {
         expected.reply = reply::<S>(&copy.reader, query)?;
+    }
+    if step.is_none() {
+        expected.order = view.order();
     }
     Ok(expected)
 }

@@ -100,7 +100,8 @@ impl<S: Checkable> Trial<'_, S> {
             Step::Command(server, command) => {
                 let is_named = self.has_names && step.is_multiple_of(2);
                 let name = is_named.then(|| step.to_string().into());
-                (*server, Call::Command(name, numbered(step, &command_bytes::<S>(command)?)))
+                let Some(bytes) = command_bytes::<S>(command)? else { return Ok(()) };
+                (*server, Call::Command(name, numbered(step, &bytes)))
             }
             Step::Query(server, _) => (*server, Call::Read),
             Step::Cluster(Fault::Join) => {

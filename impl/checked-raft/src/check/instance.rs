@@ -1,14 +1,14 @@
 //! One copy of the state under test, whose calls are held to the contract of [`StateMachine`].
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::{SnapshotView, StateMachine};
+use raft_node::{CallError, SnapshotView, StateMachine};
 use raft_testbed::disk::Disk;
 use raft_testbed::failure::Failure;
 
 use super::folder::Folder;
 use super::shown::Shown;
 use super::step::Checkable;
-use crate::encoding::{decode, encode};
+use crate::encoding::encode_command;
 
 pub(super) struct Instance<S: Checkable> {
     pub(super) machine: Box<dyn StateMachine>,
@@ -104,11 +104,12 @@ pub(super) fn restore(
     expect_applied(machine, index, "`restore`")
 }
 
-/// Returns the bytes of a command, if a service would take it.
-pub(super) fn command_bytes<S: Checkable>(command: &S::Command) -> Result<Bytes, Failure> {
-    let bytes = encode(command)?;
-    decode::<S::Command>(bytes.as_slice())?;
-    Ok(bytes)
+/// Returns the bytes of a command, or none if a service refuses it for its size.
+pub(super) fn command_bytes<S: Checkable>(command: &S::Command) -> Result<Option<Bytes>, Failure> {
+    match encode_command(command.clone()) {
+        Err(CallError::TooLarge) => Ok(None),
+        encoded => Ok(Some(encoded?)),
+    }
 }
 
 pub(super) fn reply<S: Checkable>(reader: &S::Reader, query: &S::Query) -> Result<Shown, Failure> {

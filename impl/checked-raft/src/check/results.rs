@@ -21,7 +21,11 @@ const CONFIRMATIONS: usize = 40;
 /// Returns an answer as the caller of `submit` would get it.
 pub(super) fn delivered<S: Checkable>(answer: &Bytes) -> Result<S::Answer, Mismatch> {
     match answer.as_slice().len() {
-        0 => Err(Mismatch::new(Diagnosis::Fails, "An answer cannot be encoded.".into())),
+        0 => {
+            let line = "An answer cannot be encoded, is beyond a limit, or would be read back as another \
+                        value. Its caller gets `AnswerLost`.";
+            Err(Mismatch::new(Diagnosis::Fails, line.into()))
+        }
         1..=MAX_CALL => Ok(decode_known_fields(answer.as_slice()).map_err(Failure::from)?),
         length => {
             let line = format!("An answer has {length} bytes, and the limit is {MAX_CALL}.");

@@ -29,8 +29,11 @@ use reader::{check_short_tuple, read};
 use stack::{Budget, on_large_stack, with_enough_stack};
 use writer::{Settings, Written, write};
 
-/// For commands and answers. Their depth leaves room around the 128 levels that `serde_json` parses.
-const CALL: Settings = Settings { max_depth: 256, max_bytes: MAX_CALL, lists_arrays: false };
+/// The depth leaves room around the 128 levels that `serde_json` parses.
+const COMMAND: Settings = Settings { max_depth: 256, max_bytes: MAX_CALL, lists_arrays: false };
+
+/// The node applies the limit of a call to the answers of any state. This one only bounds the buffer.
+const ANSWER: Settings = Settings { max_bytes: 32 * MAX_CALL, ..COMMAND };
 
 /// For whatever a state on a disk stores.
 const ANY: Settings = Settings { max_depth: 16_384, max_bytes: usize::MAX, lists_arrays: false };
@@ -55,9 +58,9 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, EncodingError> {
 /// Returns the bytes that a state on a disk gives as the answer to a command.
 ///
 /// This cannot fail, because the command has taken effect. If the answer is beyond a limit or would not be read back as
-/// it is, the cause is logged, and the caller gets [`CallError::AnswerLost`].
+/// it is, the caller gets [`CallError::AnswerLost`].
 pub fn encode_answer<T: Serialize + DeserializeOwned>(answer: &T) -> Bytes {
-    encode_call(answer).unwrap_or_else(|error| {
+    encode_call(answer, ANSWER).unwrap_or_else(|error| {
         tracing::warn!(error = %error.writing::<T>(), "the answer to a command is lost");
         Bytes::empty()
     })
@@ -67,8 +70,8 @@ pub fn encode_answer<T: Serialize + DeserializeOwned>(answer: &T) -> Bytes {
 pub(crate) fn encode_command<T: Serialize + DeserializeOwned>(
     command: T,
 ) -> Result<Bytes, CallError> {
-    encode_call(&command).map_err(|error| {
-        let settings = Settings { max_depth: usize::MAX, ..CALL };
+    encode_call(&command, COMMAND).map_err(|error| {
+        let settings = Settings { max_depth: usize::MAX, ..COMMAND };
         // A drop recurses too, and nothing can stop it half way. A leak is better than an abort.
         if write(&command, settings, Budget::of(DROP_STACK)).is_err_and(|it| it.is_of_depth()) {
             mem::forget(command);
@@ -80,8 +83,8 @@ pub(crate) fn encode_command<T: Serialize + DeserializeOwned>(
     })
 }
 
-fn encode_call<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes> {
-    let written = write(value, CALL, Budget::of_thread())?;
+fn encode_call<T: Serialize + DeserializeOwned>(value: &T, settings: Settings) -> Result<Bytes> {
+    let written = write(value, settings, Budget::of_thread())?;
     trial(&written, mem::discriminant(value))?;
     Ok(written.bytes.into())
 }

@@ -2,6 +2,7 @@
 
 mod in_memory;
 pub(crate) mod on_disk;
+mod order;
 mod sizes;
 mod styles;
 

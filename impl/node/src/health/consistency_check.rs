@@ -97,16 +97,12 @@ impl Comparison {
         order: impl Fn(NodeId) -> Option<Order>,
         members: &Membership,
     ) -> BTreeSet<NodeId> {
-        let state = |id| match (*self.digests.get(&id)?, order(id)?) {
-            (digest @ Digest::Known { .. }, Order::Known { basis, hash }) => {
-                Some(((digest, basis), hash))
-            }
-            _ => None,
-        };
+        let digest = |id| self.digests.get(&id).filter(|it| matches!(it, Digest::Known { .. }));
+        let state = |id| digest(id).zip(order(id));
         let servers = || self.digests.keys().copied();
-        let is_reordered = |(values, hash)| {
-            servers().filter_map(state).any(|other| other.0 == values && other.1 != hash)
-                && !members.has_majority(|id| state(id) == Some((values, hash)))
+        let is_reordered = |own: (&Digest, Order)| {
+            servers().filter_map(state).any(|other| other.0 == own.0 && other.1.contradicts(own.1))
+                && !members.has_majority(|id| state(id) == Some(own))
         };
         servers().filter(|id| state(*id).is_some_and(is_reordered)).collect()
     }
