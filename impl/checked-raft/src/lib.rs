@@ -59,8 +59,10 @@ mod check;
 mod config;
 pub mod disk;
 mod encoding;
+mod read_gate;
 mod replicated;
 mod service;
+mod shared_reader;
 mod state;
 
 #[cfg(feature = "check")]

@@ -25,7 +25,12 @@ pub trait Replicated: 'static {
     /// The version of the state's form: see [`State::VERSION`](crate::State::VERSION).
     const VERSION: u32 = 0;
 
-    /// Opens the state in a directory of its own, which is empty at the first start.
+    /// Whether `apply` waits for the end of each `read` in any case.
+    #[doc(hidden)]
+    const READ_EXCLUDES_APPLY: bool = false;
+
+    /// Opens the state in a directory of its own, which is empty at the first start. The server has locked its data
+    /// before.
     ///
     /// `check` can take the power from files that the [`Directory`] opens. A library that needs a path gets one from
     /// [`Directory::path`]. Then `check` only kills the process, and all that was written stays.
@@ -37,7 +42,8 @@ pub trait Replicated: 'static {
         directory: Arc<dyn Directory>,
     ) -> Result<(Box<dyn StateMachine>, Self::Reader), StateMachineError>;
 
-    /// Answers a query, on the caller's thread.
+    /// Answers a query, on the caller's thread. [`Service::query`](crate::Service::query) does not begin this during `apply`
+    /// or `restore`, so these may share a lock with it. It should wait for nothing else.
     ///
     /// # Errors
     ///

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raft_core::{Index, NodeId};
 use raft_node::applier::ApplyError;
@@ -12,8 +12,9 @@ use raft_node::{
 };
 
 use crate::config::Config;
-use crate::encoding::{decode_known_fields, encode_command};
+use crate::encoding::{decode, decode_known_fields, encode_command};
 use crate::replicated::Replicated;
+use crate::shared_reader::SharedReader;
 
 /// A server of a replicated service. Every call works at every server, and ends within 5 s unless it says otherwise.
 ///
@@ -24,10 +25,13 @@ struct Shared<S: Replicated> {
     id: NodeId,
     /// The address at which a server that is no founder is reached.
     joins_at: Option<String>,
+    request_timeout: Duration,
     handle: NodeHandle,
+    /// The same for the program, which could give it any bytes as a command.
+    validating: NodeHandle,
     watch: Watch,
     node: Mutex<Option<RunningNode>>,
-    reader: S::Reader,
+    reader: Arc<SharedReader<S>>,
 }
 
 impl<S: Replicated> Clone for Service<S> {
@@ -48,7 +52,7 @@ impl<S: Replicated> Service<S> {
     ///
     /// # Errors
     ///
-    /// The configuration is wrong, the port is taken, or the data is damaged or belongs to another server.
+    /// The configuration is wrong, the port is taken, or the data is in use, damaged or that of another server.
     #[expect(clippy::needless_pass_by_value, reason = "a configuration is for one start")]
     pub fn start(config: Config) -> Result<Service<S>, NodeError> {
         let options = config.options()?;
@@ -58,21 +62,28 @@ impl<S: Replicated> Service<S> {
             }
             checked => checked?,
         }
-        let path = config.folder.join("state");
-        let directory = OsDirectory::at(&path).map_err(|error| NodeError::File { path, error })?;
-        let (machine, reader) = S::open(directory).map_err(ApplyError::StateMachine)?;
-        let id = options.id;
+        let (id, request_timeout) = (options.id, options.bounds.request_timeout);
         let joins_at = (!options.founders.contains_key(&id)).then(|| options.address.clone());
-        // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
-        let node =
-            raft_node::large_stack::run(|| RunningNode::start_with_sessions(options, machine))
-                .map_err(|error| NodeError::File { path: "thread".into(), error })??;
+        let (node, reader) = RunningNode::open_with_sessions(options, || {
+            let path = config.folder.join("state");
+            let directory =
+                OsDirectory::at(&path).map_err(|error| NodeError::File { path, error })?;
+            let (machine, reader) = S::open(directory).map_err(ApplyError::StateMachine)?;
+            Ok(SharedReader::tie(machine, reader))
+        })?;
         let (handle, watch) = (node.handle.clone(), node.handle.watch());
         let version = env!("CARGO_PKG_VERSION").to_owned();
         handle.announce_release(Release { version, commands: S::VERSION });
         handle.compare_states_regularly();
         let node = Mutex::new(Some(node));
-        Ok(Service(Arc::new(Shared { id, joins_at, handle, watch, node, reader })))
+        let validating = handle.validating(|bytes| {
+            let command =
+                decode::<S::Command>(bytes).map_err(|it| CallError::State(it.to_string()))?;
+            encode_command(command).map(drop)
+        });
+        let shared =
+            Shared { id, joins_at, request_timeout, handle, validating, watch, node, reader };
+        Ok(Service(Arc::new(shared)))
     }
 
     /// Has a command applied once, and returns its answer when a majority has the command on its disks.
@@ -112,18 +123,20 @@ impl<S: Replicated> Service<S> {
     }
 
     /// Reads the state of this server, when that reflects every command which was answered before the call. The read is
-    /// linearizable, and writes nothing.
+    /// linearizable, and writes nothing. While a command is being applied, the future yields.
     ///
     /// # Errors
     ///
     /// After any error, the query can be tried again at any server.
     pub async fn query(&self, query: S::Query) -> Result<S::Reply, CallError> {
-        self.0.handle.follower_read_barrier().await?;
+        let (Shared { handle, reader, request_timeout, .. }, began) = (&*self.0, Instant::now());
+        handle.follower_read_barrier().await?;
+        let _pass = handle.within(began, *request_timeout, reader.gate.pass()).await?;
         self.query_stale(query)
     }
 
     /// Reads the state of this server as it is, without a word to the others. It can be **stale** by any time, and after
-    /// a restart older than at an earlier read.
+    /// a restart older than at an earlier read. It blocks while a command holds the state.
     ///
     /// # Errors
     ///
@@ -135,7 +148,7 @@ impl<S: Replicated> Service<S> {
         if self.0.watch.now().differs {
             return Err(CallError::Differs);
         }
-        S::read(&self.0.reader, query).map_err(|error| CallError::State(error.to_string()))
+        self.0.reader.read(query)
     }
 
     /// Returns a watch of this server's role, its leader, the members, its applied index, and its own removal.
@@ -143,28 +156,25 @@ impl<S: Replicated> Service<S> {
         self.0.handle.watch()
     }
 
-    /// Makes this server a member, and returns when it votes. One that votes already, such as a founder, returns at
-    /// once. So a program can call this after every start.
+    /// Makes this server a member if it is none, and returns when it can serve: it votes, and has applied all that was
+    /// committed before the call. A program can call this after every start. It needs a majority, also at a founder.
     ///
     /// # Errors
     ///
-    /// The id was used before, or `patience` has passed: no founder is a member any more, no majority runs, or the state
-    /// takes longer to arrive. The call can be repeated.
+    /// The server [was removed](raft_node::MemberChangeError::WasRemoved), or the others [refuse](CallError::Refused) it.
+    /// Or `patience` has passed: no founder is a member any more, no majority runs, or the state takes longer to arrive.
+    /// Then the call can be repeated.
     pub async fn join(&self, patience: Duration) -> Result<(), CallError> {
-        let (id, now) = (self.0.id, self.0.watch.now());
-        match &self.0.joins_at {
-            Some(address) if !now.members.is_voter(id) => {
-                self.add_server(id.0, address.as_str(), patience).await
-            }
-            _ => Ok(()),
-        }
+        let address = self.0.joins_at.clone().map(|peer| Address { peer, client: String::new() });
+        self.0.handle.join(self.0.id, address, patience).await
     }
 
     /// Makes another server a member, and returns when it votes. It has to run, with an empty folder and a new id.
     ///
     /// # Errors
     ///
-    /// As for [`join`](Service::join). The server may stay a learner, until it is added again or removed.
+    /// The id was used before, or `patience` has passed. After [`CallError::Unknown`] the server may be a learner, until
+    /// it is added again or removed.
     pub async fn add_server(
         &self,
         id: u64,
@@ -179,7 +189,8 @@ impl<S: Replicated> Service<S> {
     ///
     /// # Errors
     ///
-    /// It is no member, or no majority of the others would answer.
+    /// It is no member, or no majority of the others would answer. Only after [`CallError::Unknown`] may it still be
+    /// removed.
     pub async fn remove_server(&self, id: u64) -> Result<(), CallError> {
         self.0.handle.remove_member(NodeId(id)).await
     }
@@ -204,10 +215,10 @@ impl<S: Replicated> Service<S> {
 
     /// Returns the node, for its status and for transfers of the leadership.
     pub fn node(&self) -> &NodeHandle {
-        &self.0.handle
+        &self.0.validating
     }
 
-    /// Blocks until the server has stopped and closed its data.
+    /// Blocks until the server has stopped and closed its data, its state and its port.
     ///
     /// # Errors
     ///

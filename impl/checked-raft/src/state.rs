@@ -51,6 +51,7 @@ impl<S: State> Replicated for S {
     type Reader = Arc<RwLock<S>>;
 
     const VERSION: u32 = <S as State>::VERSION;
+    const READ_EXCLUDES_APPLY: bool = true;
 
     fn open(
         _: Arc<dyn Directory>,

@@ -1,10 +1,13 @@
 //! Commands, queries and snapshots at real servers.
 
+use std::pin::pin;
+use std::sync::Barrier;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use checked_raft::node::{MAX_CALL, MAX_NAME, NodeError, Options, ProposeError, RunningNode};
-use checked_raft::{Alarm, CallError, Config, NodeId, Service, State, block_on};
-use raft_testing::wait_for;
+use checked_raft::{Alarm, CallError, Config, NodeId, Service, State, block_on, encode};
+use raft_testing::{PATIENCE, wait_for};
 use serde::{Deserialize, Serialize};
 
 use crate::queue::{Command, Queue};
@@ -165,10 +168,7 @@ fn a_command_that_no_server_could_read_never_reaches_the_log() {
     let site = Site::of(1);
     let server = site.start::<Odd>(1);
     assert!(matches!(block_on(server.submit(OddCommand::Unreadable)), Err(CallError::State(_))));
-    assert_eq!(
-        block_on(server.node().propose("raw".into())),
-        Err(ProposeError::NotLeader { leader: None })
-    );
+    assert!(matches!(block_on(server.node().submit(None, "raw".into())), Err(CallError::State(_))));
     block_on(server.submit(OddCommand::Answer(0))).unwrap();
 }
 
@@ -222,4 +222,59 @@ fn a_service_does_not_open_the_data_of_a_node_without_sessions() {
     let options = Options::new("test", NodeId(1), founders, site.address(1).parse().unwrap(), data);
     RunningNode::create_data(&options).unwrap();
     assert!(matches!(Service::<Sum>::start(site.config(1)), Err(NodeError::OpenLog { .. })));
+}
+
+#[test]
+fn a_proposal_at_the_node_is_applied_by_the_leader_and_redirected_by_a_follower() {
+    let site = Site::of(2);
+    let servers = site.start_all::<Sum>();
+    servers.values().for_each(|server| block_on(server.join(PATIENCE)).unwrap());
+    let (leader, five) = (leader(&servers), encode(&5).unwrap());
+    let propose = |id| block_on(servers[&id].node().propose(five.clone()));
+    assert_eq!(propose(3 - leader), Err(ProposeError::NotLeader { leader: Some(NodeId(leader)) }));
+    assert_eq!(propose(leader), Ok(five.clone()));
+}
+
+/// A command meets the test here when it begins, and again before it ends.
+static MEETING: Barrier = Barrier::new(2);
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Slow;
+
+impl State for Slow {
+    type Command = ();
+    type Answer = ();
+    type Query = ();
+    type Reply = ();
+
+    fn apply(&mut self, (): ()) {
+        MEETING.wait();
+        MEETING.wait();
+    }
+
+    fn query(&self, (): ()) {}
+}
+
+#[test]
+fn a_query_yields_and_ends_in_its_time_while_a_later_command_holds_the_state() {
+    let site = Site::of(1);
+    let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
+    let server = Service::<Slow>::start(config).unwrap();
+    block_on(server.join(PATIENCE)).unwrap();
+    let mut context = Context::from_waker(Waker::noop());
+    let query = wait_for("a query that waits for its read index", || {
+        let mut query = Box::pin(server.query(()));
+        query.as_mut().poll(&mut context).is_pending().then_some(query)
+    });
+    // After this one, the first has its index.
+    block_on(server.query(())).unwrap();
+    assert!(pin!(server.submit(())).poll(&mut context).is_pending());
+    MEETING.wait();
+    let (sender, ended) = std::sync::mpsc::channel();
+    std::thread::scope(|scope| {
+        scope.spawn(move || sender.send(block_on(query)));
+        let result = ended.recv_timeout(PATIENCE);
+        MEETING.wait();
+        assert_eq!(result, Ok(Err(CallError::Overloaded)));
+    });
 }

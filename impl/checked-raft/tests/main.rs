@@ -2,6 +2,7 @@
 
 mod calls;
 mod clusters;
+mod files;
 mod guide;
 mod kills;
 #[path = "../examples/locks.rs"]

@@ -39,6 +39,11 @@ impl Site {
         Site { founders, ports: Ports::reserve(), home: tempfile::tempdir().unwrap() }
     }
 
+    /// Gives every server another port. Returns the former ones, which no other test may get meanwhile.
+    pub(crate) fn relocate(&mut self) -> Ports {
+        std::mem::replace(&mut self.ports, Ports::reserve())
+    }
+
     pub(crate) fn address(&self, id: u64) -> String {
         format!("127.0.0.1:{}", self.ports.at(id.try_into().unwrap()))
     }

@@ -18,7 +18,7 @@
 //! | `handle`, `call`, `overview` | [`NodeHandle`]: what the embedding program asks and watches | |
 //! | `health` | health reports, free space, consistency checks, alarms | affect safety |
 //! | `membership` | members, their addresses, and requests to change them | use an id twice |
-//! | [`protocol`] | the frames between servers, and the transfer of snapshots | trust received bytes |
+//! | [`protocol`] | the frames between servers, their flow control, and the transfer of snapshots | trust received bytes |
 //! | [`storage`] | the write-ahead log and the snapshot files | report a write before it is durable |
 //! | [`node_stepper`] | stepping raft-core, and queueing its effects | send a message before its write is durable |
 //! | `fuse` | the end of all calls after a state machine has failed | let half a command become durable |

@@ -3,13 +3,13 @@
 use std::io;
 use std::sync::Arc;
 
-use raft_core::{Config, Entry, Log, Node, Paper, PersistentState};
+use raft_core::{Config, Entry, Node, Paper, PersistentState};
 
 use crate::applier::{Applier, ApplyError};
 use crate::error::NodeError;
 use crate::membership::AddressBook;
 use crate::sessions::Sessions;
-use crate::state_machine::{StateMachine, StateMachineError};
+use crate::state_machine::StateMachine;
 use crate::storage::directory::Directory;
 use crate::storage::log_store::{self, Files, Identity, LogStore, LogStoreError, Sizes};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
@@ -28,6 +28,16 @@ pub struct Startup {
     pub log_sizes: Sizes,
     /// A fresh random number.
     pub seed: u64,
+}
+
+impl Startup {
+    /// Locks the log, and reads it.
+    pub(crate) fn open_log(
+        &self,
+        directory: &Arc<dyn Directory>,
+    ) -> Result<(LogStore, PersistentState), NodeError> {
+        open_log(directory, &self.identity, self.seed, self.log_sizes)
+    }
 }
 
 /// The parts of a server that has read its disk.
@@ -134,7 +144,7 @@ pub fn start(
     startup: &Startup,
     machine: Box<dyn StateMachine>,
 ) -> Result<Started, NodeError> {
-    start_with(directory, startup, |_, _| Ok(machine))
+    start_from(directory, startup, startup.open_log(directory)?, machine, None)
 }
 
 /// Does what [`start`] does, with sessions around the state machine. All servers have to keep the same number of
@@ -149,21 +159,24 @@ pub fn start_with_sessions(
     machine: Box<dyn StateMachine>,
     remembered: usize,
 ) -> Result<Started, NodeError> {
-    start_with(directory, startup, |snapshots, log| {
-        Ok(Box::new(Sessions::open(machine, remembered, directory.clone(), snapshots, log)?))
-    })
+    start_from(directory, startup, startup.open_log(directory)?, machine, Some(remembered))
 }
 
-fn start_with(
+/// Starts from a log that is open, with sessions if it is told how many commands they remember.
+pub(crate) fn start_from(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
-    machine: impl FnOnce(&SnapshotStore, &Log) -> Result<Box<dyn StateMachine>, StateMachineError>,
+    (log, state): (LogStore, PersistentState),
+    mut machine: Box<dyn StateMachine>,
+    remembered: Option<usize>,
 ) -> Result<Started, NodeError> {
-    let Startup { identity, seed, log_sizes, .. } = startup;
-    let (log, state) = open_log(directory, identity, *seed, *log_sizes)?;
     let snapshots = SnapshotStore::inside(directory, startup.snapshot_rate)
         .map_err(NodeError::file(directory.path(SNAPSHOT_DIRECTORY)))?;
-    let machine = machine(&snapshots, &state.log).map_err(ApplyError::StateMachine)?;
+    if let Some(remembered) = remembered {
+        let sessions =
+            Sessions::open(machine, remembered, directory.clone(), &snapshots, &state.log);
+        machine = Box::new(sessions.map_err(ApplyError::StateMachine)?);
+    }
     let mut applier = Applier::new(machine, snapshots.clone());
     restore(&mut applier, &snapshots, &state)?;
     let config = startup.config.clone();

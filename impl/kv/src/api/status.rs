@@ -79,6 +79,10 @@ pub enum AlarmKind {
     Other,
     /// Its latest snapshot could not be written. It tries again.
     SnapshotFailed,
+    /// One of its snapshots was found damaged or missing. It takes another one.
+    SnapshotDamaged,
+    /// Its log has reached its limit.
+    LogFull,
 }
 
 // `#[serde(other)]` has to be on the last variant, so each new kind would change the released number of `Other`.
@@ -94,6 +98,8 @@ impl<'de> Deserialize<'de> for AlarmKind {
             "low_space" => AlarmKind::LowSpace,
             "slow" => AlarmKind::Slow,
             "snapshot_failed" => AlarmKind::SnapshotFailed,
+            "snapshot_damaged" => AlarmKind::SnapshotDamaged,
+            "log_full" => AlarmKind::LogFull,
             _ => AlarmKind::Other,
         })
     }

@@ -6,29 +6,47 @@ use raft_core::{Bytes, Index, NodeId};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::NodeHandle;
+use super::{NodeHandle, ProposeError};
 use crate::call::{Call, CallError, Name, Reply};
-use crate::membership::{Address, MemberChange};
-use crate::overview::{Overview, Watch};
+use crate::membership::MemberChange;
+use crate::overview::{Overview, Role, Watch};
 
 /// The channel for the reply to a call.
 pub(crate) type Caller = oneshot::Sender<Result<Reply, CallError>>;
 
 pub(crate) type PendingCall = (Call, Caller);
 
+/// The usual time between two ticks of a node.
+pub(crate) const TICK: Duration = Duration::from_millis(200);
+
+/// Why the other servers accept no connection of this one.
+#[derive(Clone, Debug)]
+pub(crate) struct Refusal {
+    pub(crate) reason: String,
+    /// Otherwise some of them are not reached.
+    pub(crate) is_by_all: bool,
+}
+
+/// Says why the state machine could not read a command.
+type Validate = fn(&[u8]) -> Result<(), CallError>;
+
 /// The way of a handle to the router of its node.
 #[derive(Clone, Debug)]
 pub(crate) struct Routing {
     pub(crate) calls: mpsc::Sender<PendingCall>,
     pub(crate) watch: Watch,
+    /// Is sent at each tick. A handle runs on any executor, so it has no other timer.
+    pub(crate) ticked: watch::Receiver<Option<Refusal>>,
     pub(crate) has_sessions: bool,
+    pub(crate) validate: Option<Validate>,
 }
 
 impl Default for Routing {
     /// Returns a way that leads nowhere.
     fn default() -> Routing {
         let watch = Watch(watch::channel(Overview::default()).1);
-        Routing { calls: mpsc::channel(1).0, watch, has_sessions: false }
+        let (calls, ticked) = (mpsc::channel(1).0, watch::channel(None).1);
+        Routing { calls, watch, ticked, has_sessions: false, validate: None }
     }
 }
 
@@ -46,10 +64,68 @@ impl NodeHandle {
         if !self.routing.has_sessions {
             return Err(CallError::NoSessions);
         }
+        self.routing.validate.map_or(Ok(()), |validate| validate(command.as_slice()))?;
         match self.call(Call::Command(name, command), CallError::Unknown).await? {
             Reply::Answer(answer) => Ok(answer),
             _ => Err(CallError::Unknown),
         }
+    }
+
+    /// Returns a handle that refuses the commands at which the state machine would stop.
+    #[doc(hidden)]
+    pub fn validating(&self, validate: Validate) -> NodeHandle {
+        let mut handle = self.clone();
+        handle.routing.validate = Some(validate);
+        handle
+    }
+
+    /// Does what [`propose`](NodeHandle::propose) promises, at a node with sessions.
+    pub(super) async fn propose_in_session(&self, command: Bytes) -> Result<Bytes, ProposeError> {
+        let Overview { role, leader, .. } = self.routing.watch.now();
+        if role != Role::Leader && !self.routing.watch.has_ended() {
+            return Err(ProposeError::NotLeader { leader });
+        }
+        self.submit(None, command).await.map_err(|error| match error {
+            CallError::TooLarge => ProposeError::TooLarge,
+            CallError::Stopped => ProposeError::Stopped,
+            CallError::Overloaded | CallError::LogFull => ProposeError::Overloaded,
+            // No other variant is true of these.
+            error => {
+                tracing::warn!(%error, "a proposal has failed; `submit` returns the reason");
+                ProposeError::Unknown
+            }
+        })
+    }
+
+    /// Waits for a future, on any executor.
+    ///
+    /// # Errors
+    ///
+    /// `limit` is about to have passed since `began`, or the node has stopped.
+    #[doc(hidden)]
+    pub async fn within<T>(
+        &self,
+        began: Instant,
+        limit: Duration,
+        future: impl Future<Output = T>,
+    ) -> Result<T, CallError> {
+        tokio::select! {
+            biased;
+            result = future => Ok(result),
+            tick = self.tick_at_which(|| began.elapsed() + TICK >= limit) => tick.and(Err(CallError::Overloaded)),
+        }
+    }
+
+    /// Waits for a later tick at which a condition holds.
+    pub(super) async fn tick_at_which(&self, holds: impl Fn() -> bool) -> Result<(), CallError> {
+        let mut ticked = self.routing.ticked.clone();
+        ticked.mark_unchanged();
+        while ticked.changed().await.is_ok() {
+            if holds() {
+                return Ok(());
+            }
+        }
+        Err(CallError::Stopped)
     }
 
     /// Does what [`read_barrier`](NodeHandle::read_barrier) does, at any server. A follower asks the leader for its read
@@ -69,34 +145,6 @@ impl NodeHandle {
     /// [`CallError::Snapshot`] has the reason why it was not stored.
     pub async fn snapshot(&self) -> Result<Index, CallError> {
         self.call_for_index(Call::Snapshot).await
-    }
-
-    /// Makes a server a member, and returns when it has caught up and votes. The server has to run. This can be called
-    /// at any member, and at that server itself while a founder is a member. It can be repeated.
-    ///
-    /// # Errors
-    ///
-    /// The leader refuses the change, or `patience` has passed. The server may stay a learner then.
-    pub async fn add_voter(
-        &self,
-        server: NodeId,
-        address: Address,
-        patience: Duration,
-    ) -> Result<(), CallError> {
-        let began = Instant::now();
-        let add = MemberChange::Add { server, address };
-        for change in [add, MemberChange::Promote { server, replaces: None }] {
-            while let Err(error) = self.call_for_change(change.clone()).await {
-                let may_pass = match &error {
-                    CallError::Members(error) => error.may_pass(),
-                    error => matches!(error, CallError::Unavailable | CallError::Unknown),
-                };
-                if !may_pass || began.elapsed() >= patience {
-                    return Err(error);
-                }
-            }
-        }
-        Ok(())
     }
 
     /// Removes a member for good. This can be called at any member, and can be repeated.
@@ -122,7 +170,7 @@ impl NodeHandle {
         }
     }
 
-    async fn call_for_change(&self, change: MemberChange) -> Result<(), CallError> {
+    pub(super) async fn call_for_change(&self, change: MemberChange) -> Result<(), CallError> {
         self.call(Call::ChangeMember(change), CallError::Unknown).await.map(drop)
     }
 

@@ -1,6 +1,7 @@
 //! The interface through which a program uses a running node.
 
 mod calls;
+mod joining;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -15,7 +16,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::health::{Adjustment, Alarm, Comparison, NoSpace, Release, SharedMonitor, Space};
 use crate::membership::{Address, MemberChange, MemberChangeError, Members};
 use crate::protocol::wire::MAX_COMMAND;
-pub(crate) use calls::{Caller, PendingCall, Routing};
+pub(crate) use calls::{Caller, PendingCall, Refusal, Routing, TICK};
 
 /// The reason why a command was not applied, or why its outcome is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -273,7 +274,7 @@ impl NodeHandle {
         }
         // An entry of no session would stop every server.
         if self.routing.has_sessions {
-            return Err(ProposeError::NotLeader { leader: None });
+            return self.propose_in_session(command).await;
         }
         let (answer, answered) = oneshot::channel();
         let request = Request::Propose(command, answer);

@@ -39,4 +39,10 @@ pub enum Alarm {
     /// order. It stays in service, because only the program knows whether that matters. Look for a `Vec` that is filled
     /// from a hash map.
     OrderDiffers(Index),
+    /// One of its snapshots is damaged or missing, as this text says. It takes another one, and cannot restart before
+    /// that. The alarm lasts at least ten minutes, because its disk needs a look.
+    SnapshotDamaged(String),
+    /// Its log has reached [`Bounds::log_bytes`](crate::Bounds::log_bytes). As the leader it refuses commands, until a
+    /// snapshot makes room or it is restarted with a higher limit.
+    LogFull,
 }

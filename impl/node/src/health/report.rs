@@ -70,8 +70,9 @@ impl HealthReport {
             }
             _ => None,
         };
+        let log = self.health.unwrap_or_default().log;
         wire::encode_body(
-            &(TAG, first, self.health, &self.release, self.takes_calls, unordered),
+            &(TAG, first, self.health, &self.release, self.takes_calls, unordered, log),
             out,
         );
     }
@@ -84,9 +85,12 @@ impl HealthReport {
             postcard::take_from_bytes(rest).unwrap_or_default();
         let release = release.filter(Release::is_sound);
         let (takes_calls, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (unordered, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let log = postcard::from_bytes(rest).unwrap_or_default();
+        let health = Option::map(health, |health| ServerHealth { log, ..health });
         let mut report = HealthReport { health, release, takes_calls, ..report };
         if let Some((_, digest)) = &mut report.digest
-            && let Ok(Some(unordered)) = postcard::from_bytes(rest)
+            && let Some(unordered) = unordered
         {
             (*digest, report.order) = unordered;
         }

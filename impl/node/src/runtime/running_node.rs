@@ -15,6 +15,7 @@ use super::workers::{Disk, Machine};
 use crate::error::NodeError;
 use crate::handle::{NodeHandle, Routing};
 use crate::health::{StoredAlarms, stored_alarms};
+use crate::large_stack;
 use crate::membership::Members;
 use crate::net::{DialContext, KnownPeers, Listener, Reception, Refusals};
 use crate::options::Options;
@@ -95,7 +96,7 @@ impl RunningNode {
 
     /// Starts the node as [`start`](RunningNode::start) does, with sessions around the state machine, which
     /// [`NodeHandle::submit`] needs. Entries and snapshots then have another form. So all servers of a cluster have to
-    /// be started in this way from the first time on, and [`NodeHandle::propose`] is refused.
+    /// be started in this way from the first time on, and [`NodeHandle::propose`] submits its command.
     ///
     /// # Errors
     ///
@@ -104,8 +105,32 @@ impl RunningNode {
         options: Options,
         machine: Box<dyn StateMachine>,
     ) -> Result<RunningNode, NodeError> {
+        RunningNode::open_with_sessions(options, || Ok((machine, ()))).map(|(node, ())| node)
+    }
+
+    /// Locks the data, only then has the state machine opened, and starts the node with sessions. Also returns what else
+    /// `open` has made.
+    ///
+    /// # Errors
+    ///
+    /// As for [`start`](RunningNode::start), or that of `open`.
+    #[doc(hidden)]
+    pub fn open_with_sessions<T>(
+        options: Options,
+        open: impl FnOnce() -> Result<(Box<dyn StateMachine>, T), NodeError>,
+    ) -> Result<(RunningNode, T), NodeError> {
         check(&options)?;
-        RunningNode::start_as(&existing_directory(&options)?, options, machine, true)
+        let directory = existing_directory(&options)?;
+        let startup = checked_startup(&directory, &options)?;
+        let log = startup.open_log(&directory)?;
+        let (machine, made) = open()?;
+        // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
+        let start = || {
+            let started =
+                startup::start_from(&directory, &startup, log, machine, Some(REMEMBERED))?;
+            RunningNode::run(&directory, options, started, true)
+        };
+        Ok((large_stack::run(start).map_err(NodeError::file("thread"))??, made))
     }
 
     /// Starts the node as [`start`](RunningNode::start) does, with the data in any implementation
@@ -120,17 +145,17 @@ impl RunningNode {
         machine: Box<dyn StateMachine>,
     ) -> Result<RunningNode, NodeError> {
         check(&options)?;
-        RunningNode::start_as(directory, options, machine, false)
+        let started = startup::start(directory, &checked_startup(directory, &options)?, machine)?;
+        RunningNode::run(directory, options, started, false)
     }
 
-    fn start_as(
+    fn run(
         directory: &Arc<dyn Directory>,
         options: Options,
-        machine: Box<dyn StateMachine>,
+        started: Started,
         has_sessions: bool,
     ) -> Result<RunningNode, NodeError> {
-        let Started { node, log, snapshots, applier, state } =
-            open(directory, &options, machine, has_sessions)?;
+        let Started { node, log, snapshots, applier, state } = started;
         let known_peers = Arc::new(KnownPeers::open(directory.clone())?);
         let trace = options.trace_log.clone().map(|path| {
             let log = index_gap::set_trace_log_aside(&**directory, &path)
@@ -150,7 +175,9 @@ impl RunningNode {
         let (calls, call_queue) = mpsc::channel(REQUESTS);
         let (overview, watch) = watch::channel(Overview::of(&node));
         let mut handle = NodeHandle::new(requests.clone(), known_members.clone());
-        handle.routing = Routing { calls, watch: Watch(watch), has_sessions };
+        let (ticks, ticked) = watch::channel(None);
+        handle.routing =
+            Routing { calls, watch: Watch(watch), ticked, has_sessions, validate: None };
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
         monitor.lock().stored_alarms = StoredAlarms::read(&**directory)
             .map_err(NodeError::file(directory.path(stored_alarms::FILE)))?;
@@ -187,7 +214,15 @@ impl RunningNode {
             let workers = Workers { disk, machine, maintenance, snapshots, supervisor, events };
             let (address, security) = (options.address.clone(), options.security.clone());
             let dial_context = DialContext { identity, address, security, refusals };
-            let others = OtherServers { dial_context, known_peers, members, overview, monitor };
+            let others = OtherServers {
+                dial_context,
+                known_peers,
+                members,
+                overview,
+                ticks,
+                monitor,
+                stores_moves: has_sessions,
+            };
             let event_loop = EventLoop::new(&options, node, others, workers, trace);
             let inboxes = Inboxes {
                 panics,
@@ -215,27 +250,20 @@ impl RunningNode {
     }
 }
 
-/// Reads the data of a server.
-fn open(
+/// Returns the parameters of a start, if the data belong to this server.
+fn checked_startup(
     directory: &Arc<dyn Directory>,
     options: &Options,
-    machine: Box<dyn StateMachine>,
-    has_sessions: bool,
-) -> Result<Started, NodeError> {
+) -> Result<Startup, NodeError> {
     let identity = identity(options);
     startup::check_identity(directory, &identity)?;
-    let startup = Startup {
+    Ok(Startup {
         identity,
         config: config(options),
         snapshot_rate: options.bounds.snapshot_rate,
         log_sizes: Sizes::default(),
         seed: rand::random(),
-    };
-    if has_sessions {
-        startup::start_with_sessions(directory, &startup, machine, REMEMBERED)
-    } else {
-        startup::start(directory, &startup, machine)
-    }
+    })
 }
 
 /// Opens the data directory without creating it.

@@ -134,6 +134,16 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
             AlarmKind::SnapshotFailed,
             format!("{id} could not write a snapshot ({why}). It tries again, and its log grows."),
         ),
+        Alarm::SnapshotDamaged(what) => (
+            AlarmKind::SnapshotDamaged,
+            format!("{id} has lost a snapshot ({what}), and replaces it. Look at its disk."),
+        ),
+        Alarm::LogFull => (
+            AlarmKind::LogFull,
+            format!(
+                "The log of {id} is full. As leader it refuses writes until its next snapshot."
+            ),
+        ),
         _ => return None,
     };
     Some(api::Alarm { server: id.0, kind, message })

@@ -21,7 +21,7 @@ use super::standby::{self, InlineJob};
 use super::trace_log::TraceLog;
 use super::workers::{self, Disk, Machine, MachineJob, WorkerEvent};
 use crate::error::NodeError;
-use crate::handle::{Caller, PendingCall, Request};
+use crate::handle::{Caller, PendingCall, Refusal, Request};
 use crate::health::SharedMonitor;
 use crate::membership::Members;
 use crate::net::{DialContext, Dialler, KnownPeers, Link, SnapshotLink};
@@ -64,7 +64,10 @@ pub(crate) struct OtherServers {
     pub(crate) known_peers: Arc<KnownPeers>,
     pub(crate) members: watch::Sender<Members>,
     pub(crate) overview: watch::Sender<Overview>,
+    pub(crate) ticks: watch::Sender<Option<Refusal>>,
     pub(crate) monitor: SharedMonitor,
+    /// Whether a leader stores the new address of a member by itself. Otherwise that is left to an operator.
+    pub(crate) stores_moves: bool,
 }
 
 /// The parts of the server that the event loop gives work to.
@@ -104,6 +107,9 @@ pub(crate) struct EventLoop {
     overview: watch::Sender<Overview>,
     monitor: SharedMonitor,
     next_report: Duration,
+    ticks: watch::Sender<Option<Refusal>>,
+    /// The earliest time at which it stores the next new address, if it does that.
+    next_move: Option<Duration>,
     /// The time at which the latest comparison began here.
     round_began: Duration,
     /// The time of the next regular comparison.
@@ -131,7 +137,7 @@ impl EventLoop {
         workers: Workers,
         trace: Option<Arc<Mutex<TraceLog>>>,
     ) -> EventLoop {
-        let OtherServers { dial_context, known_peers, members, overview, monitor } = others;
+        let OtherServers { dial_context, known_peers, members, overview, monitor, .. } = others;
         monitor.lock().own.takes_calls = true;
         monitor.lock().own.start = rand::random();
         monitor.lock().own.started_with = node.log.last_index();
@@ -156,6 +162,8 @@ impl EventLoop {
             overview,
             monitor,
             next_report: Duration::ZERO,
+            ticks: others.ticks,
+            next_move: others.stores_moves.then_some(Duration::ZERO),
             round_began: Duration::ZERO,
             next_round: Duration::ZERO,
             snapshot_rate: bounds.snapshot_rate,

@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 use raft_core::NodeId;
 
 use super::EventLoop;
-use crate::handle::{NodeStatus, PeerStatus, Replication};
+use crate::handle::{NodeStatus, PeerStatus, Refusal, Replication, TICK};
 use crate::health::{Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, consistency_check};
-use crate::membership::Address;
+use crate::membership::{Address, MemberChange};
 use crate::net::{By, DialContext};
 use crate::overview::Overview;
 use crate::state_machine::SnapshotView;
 use crate::threads::lock::Locked as _;
 
 /// The time between two health reports.
-const REPORT_INTERVAL: Duration = Duration::from_millis(200);
+const REPORT_INTERVAL: Duration = TICK;
 
 impl EventLoop {
     /// Does what is due. This comes before the effects of the replica: a leader names the index of a comparison
@@ -48,8 +48,10 @@ impl EventLoop {
             monitor.stored_alarms.note_went_back(server);
         }
         self.follow_moves(monitor);
+        self.store_new_address(now, monitor);
         let DialContext { identity, refusals, .. } = &self.dial_context;
         monitor.removed = refusals.is_removed().then_some(identity.node);
+        self.ticks.send_replace(self.refusal());
         monitor.own.restores = self.replica.restores();
         for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.wants_reports(**id)) {
             peer.link.send_report(monitor.own.clone());
@@ -181,6 +183,45 @@ impl EventLoop {
         monitor.own.reached = reached().collect();
     }
 
+    /// Writes the address of one member into the log, if this server leads and that member has moved: it names another
+    /// address than the log, and is reached only there.
+    fn store_new_address(&mut self, now: Duration, monitor: &Monitor) {
+        if !self.replica.leads() || self.next_move.is_none_or(|time| now < time) {
+            return;
+        }
+        let DialContext { identity, address: own, .. } = &self.dial_context;
+        let others = monitor.own.reached.iter();
+        let others = others.filter(|(id, at)| self.known_peers.address(**id).as_ref() == Some(at));
+        let reports = self.peers.keys().filter_map(|id| monitor.report(*id));
+        let itself = reports.filter_map(|report| report.reached.get_key_value(&identity.node));
+        // This server comes last, because it transfers the leadership for that.
+        let change =
+            others.chain(itself.filter(|(_, at)| *at == own)).find_map(|(&server, peer)| {
+                let stored =
+                    self.members.borrow().address(server).filter(|it| it.peer != *peer)?.clone();
+                Some(MemberChange::Add {
+                    server,
+                    address: Address { peer: peer.clone(), ..stored },
+                })
+            });
+        if let Some(change) = change {
+            self.next_move = Some(now + self.replica.timing().election_max);
+            // Nobody waits for the outcome. If it fails, the member still counts as moved.
+            self.replica.change_member(now, change);
+        }
+    }
+
+    /// Returns why another server refuses this one, unless some server accepts it.
+    fn refusal(&self) -> Option<Refusal> {
+        let reason = |id: &NodeId| self.dial_context.refusals.lately(*id, By::Them, Instant::now());
+        let reasons: Vec<String> = self.peers.keys().filter_map(reason).collect();
+        let refusal = Refusal {
+            is_by_all: reasons.len() == self.peers.len(),
+            reason: reasons.into_iter().next()?,
+        };
+        self.peers.values().all(|peer| peer.link.fails()).then_some(refusal)
+    }
+
     /// Returns the status, and leaves its alarms in the monitor.
     pub(super) fn status(&self) -> NodeStatus {
         let mut status = self.replica.status(self.now());
@@ -193,6 +234,8 @@ impl EventLoop {
         alarms.extend(self.shortages(&monitor));
         let own = self.dial_context.identity.node;
         alarms.extend(self.snapshot_failure.clone().map(|why| (own, Alarm::SnapshotFailed(why))));
+        let damage = self.replica.snapshot_damage(self.now());
+        alarms.extend(damage.map(|what| (own, Alarm::SnapshotDamaged(what))));
         for (&id, peer) in &mut status.peers {
             if monitor.stored_alarms.went_back(id) {
                 alarms.push((id, Alarm::WentBack));
@@ -217,14 +260,17 @@ impl EventLoop {
         status
     }
 
-    /// Returns the members that lack space or will soon, and those whose state machines do not keep up.
+    /// Returns the members that lack space or will soon, whose state machines do not keep up, or whose logs are full.
     fn shortages(&self, monitor: &Monitor) -> Vec<(NodeId, Alarm)> {
         let low = monitor.spaces.iter().filter(|(_, space)| space.free / 2 <= space.reserve);
         let is_slow = |id: &&NodeId| {
             self.replica.health_of(self.now(), **id).is_some_and(|it| it.refuses_entries)
         };
         let slow = self.peers.keys().filter(is_slow).map(|id| (*id, Alarm::Slow));
-        low.map(|(id, space)| (*id, Alarm::LowSpace(*space))).chain(slow).collect()
+        let servers = self.peers.keys().copied().chain([self.dial_context.identity.node]);
+        let full = servers.filter(|id| self.replica.log_is_full_at(self.now(), *id));
+        let low = low.map(|(id, space)| (*id, Alarm::LowSpace(*space)));
+        low.chain(slow).chain(full.map(|id| (id, Alarm::LogFull))).collect()
     }
 
     /// Adds the refusals to the status of a member. A server with its id is not that member if the member is

@@ -1,0 +1,71 @@
+//! The reader of a state, which the clones of a service share, and which ends with the state machine.
+
+use std::io::Read;
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+use raft_core::{Bytes, Entry, Index};
+use raft_node::{CallError, SnapshotView, StateMachine, StateMachineError};
+
+use crate::read_gate::ReadGate;
+use crate::replicated::Replicated;
+
+/// The time that a command waits for a query of a state whose queries may run beside its commands.
+const HEAD_START: Duration = Duration::from_millis(1);
+
+pub(crate) struct SharedReader<S: Replicated> {
+    /// None when the server has stopped. A reader may keep the files of the state open and locked.
+    reader: RwLock<Option<S::Reader>>,
+    pub(crate) gate: ReadGate,
+}
+
+impl<S: Replicated> SharedReader<S> {
+    /// Ties a reader to its state machine. Returns the state machine for the node.
+    pub(crate) fn tie(
+        inner: Box<dyn StateMachine>,
+        reader: S::Reader,
+    ) -> (Box<dyn StateMachine>, Arc<SharedReader<S>>) {
+        let gate = ReadGate::new(if S::READ_EXCLUDES_APPLY { Duration::MAX } else { HEAD_START });
+        let shared = Arc::new(SharedReader { reader: RwLock::new(Some(reader)), gate });
+        (Box::new(Tied { inner, shared: shared.clone() }), shared)
+    }
+
+    pub(crate) fn read(&self, query: S::Query) -> Result<S::Reply, CallError> {
+        let reader = self.reader.try_read().map_err(|_| CallError::Stopped)?;
+        let reply = S::read(reader.as_ref().ok_or(CallError::Stopped)?, query);
+        reply.map_err(|error| CallError::State(error.to_string()))
+    }
+}
+
+struct Tied<S: Replicated> {
+    inner: Box<dyn StateMachine>,
+    shared: Arc<SharedReader<S>>,
+}
+
+impl<S: Replicated> StateMachine for Tied<S> {
+    fn applied(&self) -> Index {
+        self.inner.applied()
+    }
+
+    fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
+        self.shared.gate.write(|| self.inner.apply(first, entries))
+    }
+
+    fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
+        self.inner.snapshot()
+    }
+
+    fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
+        self.shared.gate.write(|| self.inner.restore(index, data))
+    }
+
+    fn sync(&mut self) -> Result<(), StateMachineError> {
+        self.inner.sync()
+    }
+}
+
+impl<S: Replicated> Drop for Tied<S> {
+    fn drop(&mut self) {
+        *self.shared.reader.write().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}

@@ -1,0 +1,138 @@
+//! Adding a server, which takes several calls: it becomes a learner, catches up, and is promoted (thesis, section 4.2.1).
+
+use std::time::{Duration, Instant};
+
+use raft_core::NodeId;
+
+use super::NodeHandle;
+use crate::call::CallError;
+use crate::membership::{Address, MemberChange, MemberChangeError};
+
+/// The time that a join waits for the state even without patience: enough for an election.
+const LEAST_PATIENCE: Duration = Duration::from_secs(1);
+
+/// The time that a join waits for the leader to store a new address. It stores none while the former one still works.
+const MOVE: Duration = Duration::from_secs(3);
+
+impl NodeHandle {
+    /// Makes a server a member, and returns when it has caught up and votes. The server has to run. This can be called
+    /// at any member, and at that server itself while a founder is a member. It can be repeated.
+    ///
+    /// # Errors
+    ///
+    /// The leader refuses the change, or `patience` has passed. If the server may have become a learner by then, the error
+    /// is [`CallError::Unknown`].
+    pub async fn add_voter(
+        &self,
+        server: NodeId,
+        address: Address,
+        patience: Duration,
+    ) -> Result<(), CallError> {
+        let began = Instant::now();
+        self.add_and_promote(server, address, || began.elapsed() >= patience).await
+    }
+
+    async fn add_and_promote(
+        &self,
+        server: NodeId,
+        address: Address,
+        gives_up: impl Fn() -> bool,
+    ) -> Result<(), CallError> {
+        let (add, mut may_have_effect) = (MemberChange::Add { server, address }, false);
+        for change in [add, MemberChange::Promote { server, replaces: None }] {
+            while let Err(error) = self.call_for_change(change.clone()).await {
+                if !may_pass(&error) || gives_up() {
+                    tracing::warn!(%server, %error, "it has not become a voter");
+                    return Err(if may_have_effect { error.after_doubt() } else { error });
+                }
+                may_have_effect |= error == CallError::Unknown;
+            }
+            may_have_effect = true;
+        }
+        Ok(())
+    }
+
+    /// Returns when this server, `own`, votes and has applied all that was committed before. With an `address`, it asks
+    /// to become a voter if it is none.
+    ///
+    /// # Errors
+    ///
+    /// It was removed, the others refuse it, or `patience` has passed.
+    #[doc(hidden)]
+    pub async fn join(
+        &self,
+        own: NodeId,
+        address: Option<Address>,
+        patience: Duration,
+    ) -> Result<(), CallError> {
+        let (began, was_member) = (Instant::now(), self.is_member(own));
+        let is_removed = || self.members().have_removed(own);
+        let refusal = || self.routing.ticked.borrow().clone();
+        let gives_up = || {
+            began.elapsed() >= patience.max(LEAST_PATIENCE)
+                || is_removed()
+                || refusal().is_some_and(|it| it.is_by_all)
+        };
+        let joined = async {
+            match address {
+                _ if is_removed() => Ok(()),
+                Some(address) if !self.members().membership.is_voter(own) => {
+                    self.add_and_promote(own, address, gives_up).await?;
+                    self.catch_up(gives_up).await.map_err(CallError::after_doubt)
+                }
+                address => {
+                    self.catch_up(gives_up).await?;
+                    self.await_address(own, address, gives_up).await
+                }
+            }
+        };
+        match (joined.await, refusal()) {
+            _ if is_removed() => Err(CallError::Members(MemberChangeError::WasRemoved(own))),
+            (Err(_), Some(it)) if was_member == self.is_member(own) => {
+                Err(CallError::Refused(it.reason))
+            }
+            (joined, _) => joined,
+        }
+    }
+
+    fn is_member(&self, server: NodeId) -> bool {
+        self.members().membership.members().contains(&server)
+    }
+
+    /// Waits until this server can answer a linearizable read.
+    async fn catch_up(&self, gives_up: impl Fn() -> bool) -> Result<(), CallError> {
+        loop {
+            tokio::select! {
+                biased;
+                read = self.follower_read_barrier() => match read {
+                    Err(error) if may_pass(&error) && !gives_up() => {}
+                    read => return read.map(drop),
+                },
+                tick = self.tick_at_which(&gives_up) => return tick.and(Err(CallError::Unavailable)),
+            }
+        }
+    }
+
+    /// Waits a moment for the log to have the address of a member that has moved.
+    async fn await_address(
+        &self,
+        own: NodeId,
+        address: Option<Address>,
+        gives_up: impl Fn() -> bool,
+    ) -> Result<(), CallError> {
+        let (Some(Address { peer, .. }), began) = (address, Instant::now()) else { return Ok(()) };
+        let is_stored = || self.members().address(own).is_none_or(|stored| stored.peer == peer);
+        if !is_stored() {
+            self.tick_at_which(|| is_stored() || began.elapsed() >= MOVE || gives_up()).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether the same call can succeed a little later.
+fn may_pass(error: &CallError) -> bool {
+    match error {
+        CallError::Members(error) => error.may_pass(),
+        error => matches!(error, CallError::Unavailable | CallError::Unknown),
+    }
+}
