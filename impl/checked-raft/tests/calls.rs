@@ -228,7 +228,9 @@ fn a_service_does_not_open_the_data_of_a_node_without_sessions() {
 fn a_proposal_at_the_node_is_applied_by_the_leader_and_redirected_by_a_follower() {
     let site = Site::of(2);
     let servers = site.start_all::<Sum>();
-    servers.values().for_each(|server| block_on(server.join(PATIENCE)).unwrap());
+    for server in servers.values() {
+        block_on(server.join(PATIENCE)).unwrap();
+    }
     let (leader, five) = (leader(&servers), encode(&5).unwrap());
     let propose = |id| block_on(servers[&id].node().propose(five.clone()));
     assert_eq!(propose(3 - leader), Err(ProposeError::NotLeader { leader: Some(NodeId(leader)) }));

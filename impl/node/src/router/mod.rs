@@ -438,6 +438,7 @@ impl<T> Router<T> {
         }
         let ask = call.attempt(floor, node.commit_index);
         if to == self.own {
+            self.in_flight.remove(now, number);
             let id = CallId { server: to, session: self.session, number };
             if let Some(outcome) = self.served.begin(replica, now, id, ask) {
                 self.conclude_own(replica, now, number, outcome);

@@ -58,7 +58,7 @@ impl<A: Application> Cluster<A> {
         match bytes.get(HEADER..).and_then(Forwarded::decode) {
             Some(calls) => connection.outbox.push_calls(calls),
             None => {
-                frames(bytes).into_iter().flatten().for_each(|it| connection.outbox.push_frame(it))
+                frames(bytes).into_iter().flatten().for_each(|it| connection.outbox.push_frame(it));
             }
         }
         let id = connection.id;
