@@ -116,12 +116,12 @@ impl Lockstep<'_> {
 
 /// Returns the input that the model's node gets when the time of its next heartbeat or election has come.
 fn timer_input(node: &Node) -> Option<Input> {
-    if !node.is_leader() {
-        return Some(Input::ElectionTimeout);
-    }
+    let Role::Leader(leadership) = &node.role else { return Some(Input::ElectionTimeout) };
     // Here a transfer ends before the next heartbeat, and a leader that was removed steps down then.
     let mut later = node.clone();
-    step(&Paper, &mut later, Input::EndTransfer, &mut Vec::new());
+    if leadership.transfer.is_some() {
+        step(&Paper, &mut later, Input::EndTransfer, &mut Vec::new());
+    }
     later.is_leader().then_some(Input::Heartbeat)
 }
 
