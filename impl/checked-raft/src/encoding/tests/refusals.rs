@@ -166,3 +166,16 @@ fn a_command_that_this_program_would_not_read_whole_asks_for_an_upgrade() {
     assert_unreadable::<f32>(encode(&0.1_f64).unwrap().as_slice(), "upgrade this server");
     assert_unreadable::<Open>(encode(&"Unheard").unwrap().as_slice(), "upgrade this server");
 }
+
+#[test]
+fn a_deep_command_is_not_read_back_on_the_callers_stack() {
+    #[derive(Serialize)]
+    struct Heavy;
+    impl<'de> Deserialize<'de> for Heavy {
+        fn deserialize<D: serde::Deserializer<'de>>(input: D) -> Result<Heavy, D::Error> {
+            assert!(raft_node::large_stack::is_current());
+            serde::de::IgnoredAny::deserialize(input).map(|_| Heavy)
+        }
+    }
+    encode_command((Heavy, filter(SHALLOW))).unwrap();
+}
