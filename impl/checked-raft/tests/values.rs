@@ -1,7 +1,9 @@
 //! Values that are hard to store, in a running service.
 
-use checked_raft::{CallError, Service, State, block_on, encode};
-use raft_testing::wait_for;
+use checked_raft::node::storage::directory::OsDirectory;
+use checked_raft::node::{Options, RunningNode};
+use checked_raft::{CallError, NodeId, Replicated as _, Service, State, block_on, encode};
+use raft_testing::{PATIENCE, wait_for};
 use serde::{Deserialize, Serialize};
 
 use crate::support::Site;
@@ -41,9 +43,18 @@ impl State for Chain {
 
 /// Starts a server with a command in its log that only an earlier release would take.
 fn with_depth(site: &Site, depth: usize) -> Service<Chain> {
-    let server = site.start::<Chain>(1);
+    let (founders, data) = ([(NodeId(1), site.address(1))].into(), site.home.path().join("1/raft"));
+    let mut options =
+        Options::new("service test", NodeId(1), founders, site.address(1).parse().unwrap(), data);
+    options.bounds.request_timeout = PATIENCE;
+    RunningNode::create_data(&options).unwrap();
+    let machine = Chain::open(OsDirectory::at(site.home.path()).unwrap()).unwrap().0;
+    let node = RunningNode::start_with_sessions(options, machine).unwrap();
     let bytes = [&b"\x81\xa4Link".repeat(depth), encode(&Chain::End).unwrap().as_slice()].concat();
-    block_on(server.node().submit(None, bytes.into())).unwrap();
+    block_on(node.handle.submit(None, bytes.into())).unwrap();
+    drop(node);
+    let server = site.start(1);
+    block_on(server.join(PATIENCE)).unwrap();
     server
 }
 
@@ -66,8 +77,7 @@ fn an_answer_that_is_too_deep_is_lost_and_its_command_has_its_effect() {
 #[test]
 fn a_server_starts_from_a_log_and_from_a_snapshot_with_a_deep_value() {
     let site = Site::of(1);
-    drop(with_depth(&site, 16_384));
-    let server = site.start::<Chain>(1);
+    let server = with_depth(&site, 16_384);
     assert_eq!(block_on(server.query(())), Ok(16_384));
     let index = block_on(server.snapshot()).unwrap();
     wait_for("the compaction", || {

@@ -5,7 +5,7 @@
 //!
 //! - A large frame travels in *fragments*. Raft's messages and forwarded calls each have a *lane*, and take turns.
 //! - The fragments of an AppendEntries have heartbeats between them, which the follower answers at once.
-//! - Calls have a window. A [`PING`] follows each [`FRAGMENT`] bytes of them, and the receiver answers it with one byte,
+//! - Calls have a window. A [`PING`] follows each 64 KiB of them, and the receiver answers it with one byte,
 //!   a *pong*. So calls wait here, where Raft's messages pass them, and not in the buffers of the network.
 //!
 //! Earlier releases ignore a ping, and know no fragments. So frames stay whole until the first pong.
