@@ -115,11 +115,11 @@ try_tests() {
     while read -r test; do
         [ -n "$test" ] || continue
         # shellcheck disable=SC2086
-        (cd "$source" && ${test/cargo test/cargo test --profile gate --quiet --locked --no-run}) >"$work/log" 2>&1 </dev/null ||
+        (cd "$source" && ${test/cargo test/cargo test --quiet --locked --no-run}) >"$work/log" 2>&1 </dev/null ||
             { tail -20 "$work/log" >&2 && fail "$bug: does not compile"; }
         began=$SECONDS
         # shellcheck disable=SC2086
-        (cd "$source" && bounded ${test/cargo test/cargo test --profile gate --locked --no-fail-fast} -- --include-ignored) \
+        (cd "$source" && bounded ${test/cargo test/cargo test --locked --no-fail-fast} -- --include-ignored) \
             >"$work/$bug.test" 2>&1 </dev/null
         code=$?
         failed=$(sed -n 's/^test \(.*\) \.\.\. FAILED$/\1/p' "$work/$bug.test" | sort | head -1)
@@ -138,7 +138,7 @@ try_tests() {
 }
 
 build() {
-    if ! (cd "$source" && cargo build --profile gate --quiet --locked --package raft-gate) 2>"$work/log"; then
+    if ! (cd "$source" && cargo build --quiet --locked --package raft-gate) 2>"$work/log"; then
         tail -20 "$work/log" >&2
         fail "$1: does not compile"
     fi
@@ -149,7 +149,7 @@ try_conform() {
     local bug=$1 names=$2 code
     rm -f "$work/trace"
     # shellcheck disable=SC2086
-    bounded "$CARGO_TARGET_DIR/gate/raftgate" conform $names --configs "$root/specs/configs" \
+    bounded "$CARGO_TARGET_DIR/debug/raftgate" conform $names --configs "$root/specs/configs" \
         --time-limit 200s --save "$work/trace" >"$work/$bug.conform" 2>&1
     code=$?
     case $code in
@@ -171,7 +171,7 @@ try_simulate() {
     local bug=$1 options=$2 code property steps
     rm -f "$work/trace"
     # shellcheck disable=SC2086
-    bounded "$CARGO_TARGET_DIR/gate/raftgate" simulate $options --save "$work/trace" \
+    bounded "$CARGO_TARGET_DIR/debug/raftgate" simulate $options --save "$work/trace" \
         >"$work/$bug.simulate" 2>&1
     code=$?
     property=$(sed -n 's/^seed [0-9]* breaks \([a-z-]*\).*/\1/p' "$work/$bug.simulate" | head -1)

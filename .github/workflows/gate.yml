@@ -23,7 +23,7 @@ concurrency:
 env:
   TIER: ${{ github.event_name == 'schedule' && 'nightly' || 'merge' }}
   SINCE: ${{ github.event.pull_request.base.sha }}
-  PROGRAMS: target/gate
+  PROGRAMS: target/debug
 
 jobs:
   checks:
@@ -78,7 +78,7 @@ jobs:
         uses: actions/upload-artifact@v7
         with:
           name: gate-program
-          path: target/gate/raftgate
+          path: target/debug/raftgate
 
   report:
     runs-on: ubuntu-latest
@@ -117,7 +117,7 @@ jobs:
         with:
           go-version: "1.26"
           cache: false
-      - run: cargo test --locked --profile gate --test solutions -- --include-ignored
+      - run: cargo test --locked --test solutions -- --include-ignored
 
   # The hunt on published bugs, in shards.
   benchmark:
@@ -222,7 +222,7 @@ jobs:
           key: pages-${{ github.sha }}
           restore-keys: pages-
       - name: Build
-        run: cargo build --locked --profile gate --bin raftcheck --bin raftgate
+        run: cargo build --locked --bin raftcheck --bin raftgate
       # Ubuntu's own Python refuses packages.
       - name: Playwright
         run: |

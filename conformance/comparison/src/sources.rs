@@ -102,6 +102,17 @@ impl Source {
 }
 
 impl Part {
+    /// Returns the part with other random states and clusters; 0 changes nothing. Slices stay as they are.
+    #[doc(hidden)]
+    pub fn with_seed(self, added: u32) -> Part {
+        let added = u64::from(added);
+        Part(match self.0 {
+            Work::Far { first_seed } => Work::Far { first_seed: first_seed + added },
+            Work::Cluster { seed } => Work::Cluster { seed: seed + added },
+            of_slice => of_slice,
+        })
+    }
+
     /// Shows its cases to `visit`, as long as that returns true.
     pub fn each_case(self, visit: Visit<'_>) {
         match self.0 {

@@ -10,18 +10,17 @@ use serde::{Deserialize, Serialize};
 use crate::mistakes::on_disk::{self, Ledger};
 use crate::support::Sum;
 
-fn clusters<S: Checkable<Command = u64, Query = ()>>(runs: usize) -> Result<Coverage, Finding> {
-    let check = Check::<S>::new(1..9_u64, Just(())).regressions(None).seed(1);
-    check.runs_alone(0).cluster_runs(runs).run()
+fn clusters<S: Checkable<Command = u64, Query = ()>>(runs: usize) -> Check<S> {
+    Check::new(1..9_u64, Just(())).regressions(None).seed(1).runs_alone(0).cluster_runs(runs)
 }
 
-fn runs() -> usize {
-    size(40, at_night(300, 5000))
+fn sweep<S: Checkable<Command = u64, Query = ()>>() -> Result<Coverage, Finding> {
+    clusters::<S>(size(40, at_night(300, 5000))).seed(1 + raft_testing::seed()).run()
 }
 
 #[test]
 fn clients_see_a_linearizable_state_in_memory_under_all_that_the_runs_come_across() {
-    let coverage = clusters::<Sum>(runs()).unwrap();
+    let coverage = sweep::<Sum>().unwrap();
     let Coverage {
         forwarded,
         follower_reads,
@@ -37,12 +36,12 @@ fn clients_see_a_linearizable_state_in_memory_under_all_that_the_runs_come_acros
 
 #[test]
 fn clients_see_a_linearizable_state_whose_disk_is_ahead_of_its_sessions() {
-    clusters::<Ledger<{ on_disk::SYNCS_EACH_BATCH }>>(runs()).unwrap();
+    sweep::<Ledger<{ on_disk::SYNCS_EACH_BATCH }>>().unwrap();
 }
 
 #[test]
 fn a_cluster_finds_a_mistake_on_the_disk_without_the_runs_alone() {
-    let finding = clusters::<Ledger<{ on_disk::APPLIED_AHEAD }>>(100).unwrap_err();
+    let finding = clusters::<Ledger<{ on_disk::APPLIED_AHEAD }>>(100).run().unwrap_err();
     assert!(finding.cause == Cause::Cluster && finding.commands <= 3, "{finding}");
 }
 
@@ -67,6 +66,6 @@ impl State for Visited {
 
 #[test]
 fn a_query_that_changes_the_state_is_found_in_a_cluster() {
-    let finding = clusters::<Visited>(20).unwrap_err();
+    let finding = clusters::<Visited>(20).run().unwrap_err();
     assert!(finding.to_string().contains("`visits` is "), "{finding}");
 }

@@ -95,5 +95,11 @@ fn hash_maps_caches_odd_numbers_and_the_attributes_of_serde_are_not_accused() {
         1 => prop_oneof![Just(f64::NAN), Just(-0.0), any::<f64>()].prop_map(|rate| Command::Rate { rate }),
         1 => any::<(u8, Duration)>().prop_map(|(host, now)| Command::Visit { host, now }),
     ];
-    Check::<Shop>::new(commands, Just(())).regressions(None).seed(1).cluster_runs(5).run().unwrap();
+    Check::<Shop>::new(commands, Just(()))
+        .regressions(None)
+        .seed(1)
+        .runs_alone(raft_testing::size(300, 3000))
+        .cluster_runs(5)
+        .run()
+        .unwrap();
 }

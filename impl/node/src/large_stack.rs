@@ -29,9 +29,17 @@ pub fn run<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     if is_current() {
         return Ok(work());
     }
+    let mut result = None;
+    run_on_new_thread(Box::new(|| result = Some(work())))?;
+    result.ok_or_else(|| io::Error::other("a thread has ended without a result"))
+}
+
+/// Not generic, because the start of a thread would be compiled again for each caller and each type of state.
+fn run_on_new_thread(work: Box<dyn FnOnce() + Send + '_>) -> io::Result<()> {
     thread::scope(|scope| {
         let thread = spawn_scoped(scope, "raft-stack", work)?;
-        Ok(thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+        thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+        Ok(())
     })
 }
 

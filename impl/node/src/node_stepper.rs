@@ -213,7 +213,7 @@ impl NodeStepper {
     fn execute(&mut self, effect: Effect, sender: NodeId) {
         match effect {
             Effect::Persist { mark, write } => {
-                debug_assert!(mark == self.issued.next(), "writes are numbered one by one");
+                assert!(mark == self.issued.next(), "writes are numbered one by one");
                 self.issued = mark;
                 match &write.log {
                     Some(LogWrite::Append { first, .. }) => self.answer_truncated(*first),

@@ -62,7 +62,7 @@ impl Contents {
         while !data.is_empty() {
             let (page, start) = (at / PAGE, at % PAGE);
             let (now, later) = data.split_at(data.len().min(PAGE - start));
-            if now.len() == PAGE && now.iter().all(|byte| *byte == 0) {
+            if now == BLANK.as_slice() {
                 pages[page] = BLANK.clone();
             } else {
                 Arc::make_mut(&mut pages[page])[start..start + now.len()].copy_from_slice(now);
@@ -306,11 +306,16 @@ impl Moment {
     /// Returns the disk after a power loss at that moment. All synced data is kept, and of the rest
     /// the parts for which `kept` returns `true`, sector by sector.
     pub fn after_power_loss(&self, mut kept: impl FnMut() -> bool) -> Disk {
+        self.keeping(&mut kept)
+    }
+
+    /// Not generic, so that it is compiled once, and optimised.
+    fn keeping(&self, kept: &mut dyn FnMut() -> bool) -> Disk {
         let mut state = State::default();
         for file in &self.0.files {
             let mut contents = file.durable.clone();
             for change in file.unsynced.iter() {
-                contents.apply(change, &mut kept);
+                contents.apply(change, kept);
             }
             state.files.push(FileState::settled(contents));
         }
@@ -344,7 +349,7 @@ impl Moment {
 
 impl Contents {
     /// Applies the sectors of a change for which `kept` returns `true`.
-    fn apply(&mut self, change: &Change, kept: &mut impl FnMut() -> bool) {
+    fn apply(&mut self, change: &Change, kept: &mut dyn FnMut() -> bool) {
         match change {
             Change::Length(length) => {
                 if kept() {

@@ -39,33 +39,3 @@ pub(crate) fn budgets(bounds: &Bounds) -> [(Budget, u8); 6] {
         (Budget::Changes, bounds.changes),
     ]
 }
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use super::*;
-
-    fn claim_of(bounds: &str) -> String {
-        let text = format!(
-            "tier = \"smoke\"\nabout = \"\"\nleaves-out = \"much\"\nnetwork = \"any\"\nservers = 3\n\
-             batch = 1\nwindow = 1\ndisk = \"atomic\"\napply = \"at-once\"\n[bounds]\nheartbeats = 0\n\
-             in_flight = 2\n{bounds}"
-        );
-        claim(&BoundedConfig::parse(Path::new("test.toml"), &text).expect("it is sound"))
-    }
-
-    #[test]
-    fn a_claim_names_what_has_no_bound_before_what_has_one() {
-        let bounds = "max_term = 2\nproposals = 1\ncrashes = \"any\"\nsnapshots = \"any\"";
-        assert_eq!(
-            claim_of(bounds),
-            "any network, any number of crashes and snapshots; up to 2 terms and 1 client command"
-        );
-    }
-
-    #[test]
-    fn a_claim_leaves_out_what_does_not_happen() {
-        assert_eq!(claim_of("max_term = 3\nproposals = 0"), "any network; up to 3 terms");
-    }
-}

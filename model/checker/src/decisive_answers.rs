@@ -34,9 +34,8 @@ impl RuleAnswers {
 
 /// Makes a transition, and then again for each question of a rule, with its answer changed. Returns the
 /// result, and the answer to each question.
-pub(crate) fn ask<R: PartialEq>(
-    run: impl Fn(&ChangedAnswer) -> R,
-) -> (R, Vec<(Rule, RuleAnswers)>) {
+#[doc(hidden)]
+pub fn ask<R: PartialEq>(run: impl Fn(&ChangedAnswer) -> R) -> (R, Vec<(Rule, RuleAnswers)>) {
     let unchanged = ChangedAnswer::default();
     let result = run(&unchanged);
     let asked = unchanged.asked.into_inner().into_iter().enumerate();
@@ -57,7 +56,8 @@ pub(crate) fn ask<R: PartialEq>(
 
 /// The paper's rules, with the answer to at most one question changed.
 #[derive(Default)]
-pub(crate) struct ChangedAnswer {
+#[doc(hidden)]
+pub struct ChangedAnswer {
     asked: RefCell<Vec<(Rule, Answer)>>,
     questions: Cell<usize>,
     change: Option<(usize, Change)>,
@@ -100,27 +100,5 @@ impl Rules for ChangedAnswer {
             Some(Change::Zero) => 0,
             Some(Change::Not) | None => value,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_answer_is_decisive_if_another_one_changes_the_result() {
-        let run = |rules: &ChangedAnswer| {
-            let vote = rules.holds(Rule::OneVotePerTerm, true);
-            // Its answer matters only if there is no vote.
-            let other = rules.holds(Rule::CandidateUpToDate, false);
-            (vote || other, rules.value(Rule::FollowerCommit, 0).min(1))
-        };
-        let answers = |yes, no, decisive| RuleAnswers { yes, no, decisive };
-        let expected = vec![
-            (Rule::OneVotePerTerm, answers(1, 0, 1)),
-            (Rule::CandidateUpToDate, answers(0, 1, 0)),
-            (Rule::FollowerCommit, answers(1, 0, 1)),
-        ];
-        assert_eq!(ask(run), ((true, 0), expected));
     }
 }

@@ -8,10 +8,13 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 mod any_network;
 mod baseline;
+mod catalog;
+mod claims;
 mod controls;
 mod corpus;
 mod counts;
 mod coverage;
+mod decisive_answers;
 mod features;
 mod graphs;
 mod node_log;

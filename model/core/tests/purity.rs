@@ -2,11 +2,9 @@
 //! stands for I/O, a clock, randomness or a panic.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-fn crate_root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
+use raft_testing::repository;
 
 /// Returns the lines of those tables of the manifest whose name satisfies `is_meant`.
 fn tables(manifest: &str, is_meant: fn(&str) -> bool) -> Vec<String> {
@@ -24,16 +22,17 @@ fn tables(manifest: &str, is_meant: fn(&str) -> bool) -> Vec<String> {
 
 #[test]
 fn serde_is_the_only_dependency() {
-    let manifest = fs::read_to_string(crate_root().join("src/Cargo.toml")).expect("it is there");
+    let manifest =
+        fs::read_to_string(repository("model/core/src/Cargo.toml")).expect("it is there");
     let dependencies =
         tables(&manifest, |name| name.ends_with("dependencies") && name != "dev-dependencies");
     assert_eq!(dependencies, ["serde.workspace = true"]);
-    assert!(!crate_root().join("src/build.rs").exists());
+    assert!(!repository("model/core/src/build.rs").exists());
     assert!(tables(&manifest, |name| name == "features").is_empty());
 }
 
 fn sources() -> Vec<(PathBuf, String)> {
-    let files = fs::read_dir(crate_root().join("src")).expect("it is there");
+    let files = fs::read_dir(repository("model/core/src")).expect("it is there");
     let files = files.map(|file| file.expect("it can be listed").path());
     let read = |path: PathBuf| {
         assert!(path.is_file(), "{} is not looked into", path.display());
@@ -101,7 +100,7 @@ fn nothing_in_the_sources_reaches_outside() {
 
 #[test]
 fn the_crate_forbids_unsafe_code_by_itself() {
-    let lib = fs::read_to_string(crate_root().join("src/lib.rs")).expect("it is there");
+    let lib = fs::read_to_string(repository("model/core/src/lib.rs")).expect("it is there");
     assert!(lib.lines().any(|line| line == "#![forbid(unsafe_code)]"));
 }
 

@@ -44,7 +44,7 @@ impl MessageSets {
     pub(crate) fn new() -> MessageSets {
         let sets = MessageSets { sets: Interner::new(), unions: ConcurrentMap::new() };
         let empty = sets.of(Vec::new(), |_| 0);
-        debug_assert_eq!(empty, SetId::EMPTY, "the first set has the number 0");
+        assert_eq!(empty, SetId::EMPTY, "the first set has the number 0");
         sets
     }
 

@@ -87,23 +87,3 @@ impl<'s> From<&'s Log> for LogView<'s> {
         LogView::new(log.base(), log.entries())
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use quickcheck::quickcheck;
-    use raft_core::{Payload, Snapshot, Term};
-
-    use super::*;
-
-    quickcheck! {
-        fn a_view_answers_as_the_log_of_raft_core_does(base: u8, terms: Vec<u8>) -> bool {
-            let (last_included_index, last_included_term) = (Index(u64::from(base % 4)), Term(7));
-            let snapshot = Snapshot { last_included_index, last_included_term, ..Snapshot::none() };
-            let entry = |term: &u8| Entry { term: Term(u64::from(*term)), payload: Payload::Noop };
-            let log = Log::new(snapshot, terms.iter().take(4).map(entry).collect());
-            let view = LogView::from(&log);
-            let agrees = |at| (view.entry(at), view.term_at(at)) == (log.entry(at), log.term_at(at));
-            view.last() == log.last() && (0..10).map(Index).all(agrees)
-        }
-    }
-}

@@ -50,6 +50,9 @@ pub(crate) struct Args {
     /// Compare all cases, as the night does, and not the gate's sample
     #[arg(long)]
     all: bool,
+    /// The first seed of the sources `far` and `simulated`
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    seed: u32,
     /// Compare a mutant of `raftcheck mutants` in the place of raft-core
     #[arg(long, value_name = "ID")]
     mutant: Option<String>,
@@ -152,11 +155,13 @@ impl Comparison<'_> {
 
     /// Compares the sources up to the first difference, which does not depend on the threads.
     fn sum(&mut self, protocol: &SharedProtocol, name: &str) -> Result<Sum, Failure> {
-        let Args { sources, all, threads, .. } = self.args;
+        let Args { sources, all, seed, threads, .. } = self.args;
         let amount = if *all { Amount::All } else { Amount::Sample };
         let chosen =
             Source::ALL.into_iter().filter(|it| sources.is_empty() || sources.contains(it));
-        let parts = |source: Source| source.parts(amount).into_iter().map(move |it| (source, it));
+        let parts = |source: Source| {
+            source.parts(amount).into_iter().map(move |it| (source, it.with_seed(*seed)))
+        };
         let parts: Vec<_> = chosen.flat_map(parts).collect();
         let (all, proof, protocol) = (parts.len() as u64, self.proof.clone(), protocol.clone());
         let job = move |place| {

@@ -14,10 +14,11 @@ mod plan;
 mod programs;
 mod report;
 mod results;
+mod runner;
 #[cfg(test)]
 mod schema;
+mod seed;
 
-use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -26,19 +27,17 @@ use std::time::{Duration, Instant};
 use raft_cli::cargo::cargo;
 use raft_cli::interrupt::Interrupt;
 use raft_cli::output::Output;
-use raft_cli::progress::{Progress, Share};
 use raft_support::process::output;
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 
-use self::cache::{Cache, file_name};
+use self::cache::Cache;
 use self::content_key::FileKeys;
-use self::job::Ended;
 use self::plan::{Check, Plan, Tier};
 use self::programs::{PROGRAMS, Programs};
-use self::results::{Change, CheckResult, Results, SCHEMA, Shard, Status};
+use self::results::{Change, Results, SCHEMA, Shard, Status};
+use self::runner::{Planned, Runner};
 use crate::failure::Failure;
-use crate::files::create_folder;
 use crate::repository::{CORE, PLAN, root, target};
 pub(crate) use merge::{Args as MergeArgs, run as merge};
 
@@ -55,9 +54,13 @@ pub(crate) struct Args {
     #[arg(long, value_enum, value_name = "TIER", default_value = "smoke")]
     tier: Tier,
     /// Name the rules that have changed since a commit, and try their mutants first. Except in the quick
-    /// tier, also name the changed lines of raft-core in which its tests notice no mistake
+    /// tier, also name the changed lines of raft-core in which its tests notice no mistake. The merge tier adds
+    /// the nightly checks of the folders that have changed
     #[arg(long, value_name = "COMMIT")]
     since: Option<String>,
+    /// The seed of the random checks of the tiers nightly and deep [default: a new one, which is printed]
+    #[arg(long, value_name = "N")]
+    seed: Option<u32>,
     /// Run checks that passed before as well
     #[arg(long)]
     no_cache: bool,
@@ -96,15 +99,6 @@ const CHANGED_LINES: &str = "mistakes in the changed lines";
 /// The time that it may take, with the installation of cargo-mutants.
 const CHANGED_LINES_BUDGET: Duration = Duration::from_mins(15);
 
-/// A check with everything that is known about it before it runs.
-struct Planned {
-    check: Check,
-    key: String,
-    passed: Option<CheckResult>,
-    /// The time that it took last.
-    last: Option<Duration>,
-}
-
 pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let began = Instant::now();
     let root = root()?;
@@ -112,7 +106,8 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let change = args.since.as_ref().map(|since| changed::since(&root, since)).transpose()?;
     let state = target(&root).join("raftgate");
     let cache = Cache::new(state.join("passed"));
-    let (planned, key) = planned(args, &plan, &root, &cache, change.as_ref())?;
+    let seed = args.seed.unwrap_or_else(rand::random);
+    let (planned, key) = planned(args, &plan, &root, &cache, change.as_ref(), seed)?;
     let mut out = Output::stdout();
     if args.list {
         print_list(&mut out, &planned);
@@ -128,12 +123,14 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     if let Some(change) = &change {
         print_change(&mut out, change);
     }
+    if plan.of_tier(args.tier).iter().any(|check| seed::is_in(&check.command)) {
+        writeln!(out, "The seed of this run is {seed}. `--seed {seed}` repeats it.\n");
+    }
     let deadline = plan.budget(args.tier).map(|budget| Instant::now() + budget);
     let interrupt = Interrupt::listen();
     let programs = Programs { folder, were_built: args.built };
-    let mut gate = Gate { root, programs, state, deadline, interrupt, out };
-    let checks = gate.decide_all(planned, &plan, &cache)?;
-    let Gate { root, mut out, .. } = gate;
+    let runner = Runner { root: root.clone(), plan: &plan, programs, state, deadline, interrupt };
+    let checks = runner.decide_all(&planned, &cache, &mut out)?;
     let verdict = Status::worst(checks.iter().map(|check| check.status));
     let results = Results {
         schema: SCHEMA,
@@ -150,6 +147,9 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     };
     report::write(&root.join(&args.report), &results)?;
     writeln!(out, "\n{}", wrap(&results.headline(), ""));
+    if args.tier == Tier::Merge && args.shard.is_none() {
+        print_left_out(&mut out, &plan, &results);
+    }
     writeln!(out, "The report is in {}.", args.report.display());
     out.finish()?;
     Ok(verdict.exit())
@@ -161,16 +161,18 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 fn run_as_built(root: &Path) -> Failure {
     let advice = "the messages of cargo are above; nothing was checked";
     let failed = |what: String| Failure::input(what, advice);
-    // The same selection as in `cargo run --profile gate --bin raftgate`, so that nothing is built twice.
+    let is_of_gate = std::env::current_exe().is_ok_and(|it| it.ends_with("gate/raftgate"));
+    let (profile, folder) = if is_of_gate { ("gate", "gate") } else { ("dev", "debug") };
+    // With an example, cargo chooses the features of libraries as for `cargo test`, and builds nothing twice.
     let mut build = cargo();
-    build.args(["build", "--locked", "--profile=gate"]);
+    build.args(["build", "--locked", "--example=minimal", "--profile", profile]);
     build.args(PROGRAMS.iter().flat_map(|program| ["--bin", program]));
     match build.current_dir(root).stdin(Stdio::null()).status() {
         Ok(status) if status.success() => {}
         Ok(_) => return failed("the programs cannot be built".to_owned()),
         Err(error) => return failed(format!("cargo cannot be started: {error}")),
     }
-    let programs = target(root).join("gate");
+    let programs = target(root).join(folder);
     let arguments = std::env::args_os().skip(1);
     let mut again = Command::new(programs.join("raftgate"));
     let error = again.args(arguments).arg("--built").arg("--programs").arg(&programs).exec();
@@ -184,6 +186,7 @@ fn planned(
     root: &Path,
     cache: &Cache,
     change: Option<&Change>,
+    seed: u32,
 ) -> Result<(Vec<Planned>, String), Failure> {
     let mut keys = FileKeys::below(root);
     let build = keys
@@ -197,7 +200,10 @@ fn planned(
         })?;
         Ok::<_, Failure>(content_key::of_texts(check.command.iter().chain([&reads, &build])))
     };
-    let of_tier = plan.of_tier(args.tier);
+    let mut of_tier = plan.of_tier(args.tier);
+    if let (Tier::Merge, Some(change)) = (args.tier, change) {
+        of_tier.extend(plan.added_to_merge(&change.files));
+    }
     let mut all = vec![args.tier.name().to_owned()];
     for check in &of_tier {
         all.extend([check.name.clone(), key_of(check)?]);
@@ -207,7 +213,9 @@ fn planned(
         checks.extend(change.and_then(of_changed_rules));
         checks.extend(change.filter(|_| args.tier != Tier::Quick).and_then(of_changed_lines));
     }
-    let decided = |check: Check| {
+    let decided = |mut check: Check| {
+        // Only now, because the shards of a run need the same key, and may have different seeds.
+        check.command = check.command.iter().map(|word| seed::put_into(word, seed)).collect();
         let key = key_of(&check)?;
         let may_skip = !args.no_cache && !check.reads.is_empty();
         let passed = cache.get(&check.name, &key).filter(|_| may_skip);
@@ -248,12 +256,11 @@ fn of_changed_rules(change: &Change) -> Option<Check> {
             "The checks notice if one of these rules is missing: {}.",
             change.rules.join(", ")
         ),
-        tiers: Vec::new(),
         budget: CHANGED_RULES_BUDGET,
         command: words.chain(change.mutants.iter().cloned()).collect(),
         reports: true,
-        // It depends on what has changed. A run of it says little about the next one.
-        reads: BTreeSet::new(),
+        // It names nothing that it reads: a run of it says little about the next one.
+        ..Check::default()
     })
 }
 
@@ -262,11 +269,9 @@ fn of_changed_lines(change: &Change) -> Option<Check> {
     change.files.iter().any(|file| file.starts_with(CORE)).then(|| Check {
         name: CHANGED_LINES.to_owned(),
         about: "The tests of raft-core notice a mistake in each changed line of it.".to_owned(),
-        tiers: Vec::new(),
         budget: CHANGED_LINES_BUDGET,
         command: ["raftgate", "mutate", "--since", &change.since].map(str::to_owned).to_vec(),
-        reports: false,
-        reads: BTreeSet::new(),
+        ..Check::default()
     })
 }
 
@@ -289,6 +294,17 @@ fn print_change(out: &mut Output, change: &Change) {
     writeln!(out);
 }
 
+/// Names the checks that a change of other folders would have added to the merge tier.
+fn print_left_out(out: &mut Output, plan: &Plan, results: &Results) {
+    let optional = plan.checks.iter().filter(|check| !check.merge_if_changed.is_empty());
+    let is_left_out = |name: &&str| results.checks.iter().all(|it| it.name != *name);
+    let names: Vec<&str> = optional.map(|check| check.name.as_str()).filter(is_left_out).collect();
+    if !names.is_empty() {
+        let sentence = "Left to the night, unless --since shows a change of their folders";
+        writeln!(out, "{}", wrap(&format!("{sentence}: {}.", names.join(", ")), ""));
+    }
+}
+
 fn print_list(out: &mut Output, planned: &[Planned]) {
     for Planned { check, passed, last, .. } in planned {
         let will = match (passed, last) {
@@ -298,185 +314,4 @@ fn print_list(out: &mut Output, planned: &[Planned]) {
         };
         writeln!(out, "{:40} {will}; budget {} s", check.name, check.budget.as_secs());
     }
-}
-
-/// A run of the gate.
-struct Gate {
-    root: PathBuf,
-    programs: Programs,
-    /// The folder for logs and reports of checks.
-    state: PathBuf,
-    deadline: Option<Instant>,
-    interrupt: Interrupt,
-    out: Output,
-}
-
-impl Gate {
-    /// Decides all checks. Returns the results in the order of the plan.
-    fn decide_all(
-        &mut self,
-        planned: Vec<Planned>,
-        plan: &Plan,
-        cache: &Cache,
-    ) -> Result<Vec<CheckResult>, Failure> {
-        let mut results = Vec::new();
-        let mut progress = Progress::new();
-        let all = planned.len() as u64;
-        for planned in planned {
-            let share = Share { done: results.len() as u64, all };
-            let result = match &planned.passed {
-                Some(passed) => CheckResult { unchanged: true, ..passed.clone() },
-                None => self.run_check(&planned, plan, share, &mut progress)?,
-            };
-            progress.clear();
-            self.print(&result);
-            if !result.unchanged {
-                cache.put(&result);
-            }
-            results.push(result);
-        }
-        let place = |name: &str| plan.checks.iter().position(|check| check.name == name);
-        results.sort_by_key(|result| place(&result.name));
-        Ok(results)
-    }
-
-    /// Returns the time that is left of the tier's budget; none if it has no limit.
-    fn time_left(&self) -> Option<Duration> {
-        self.deadline.map(|end| end.saturating_duration_since(Instant::now()))
-    }
-
-    /// Returns why a check cannot begin.
-    fn obstacle(&self, check: &Check, plan: &Plan) -> Option<(Status, String)> {
-        if self.time_left().is_some_and(|left| left.is_zero()) {
-            let because = "the budget of the tier was used up".to_owned();
-            return Some((Status::Incomplete, because));
-        }
-        if self.interrupt.requested() {
-            return Some((Status::Incomplete, "interrupted".to_owned()));
-        }
-        let source = self.programs.newer_source(&self.root, check, plan)?;
-        let (program, source) = (&check.command[0], source.display());
-        let because = format!(
-            "{program} is older than {source}; build it again with `cargo build --bin {program}`, or leave \
-             out --programs"
-        );
-        Some((Status::Unusable, because))
-    }
-
-    fn run_check(
-        &mut self,
-        planned: &Planned,
-        plan: &Plan,
-        share: Share,
-        progress: &mut Progress,
-    ) -> Result<CheckResult, Failure> {
-        let Planned { check, key, .. } = planned;
-        let mut result = CheckResult {
-            name: check.name.clone(),
-            about: check.about.clone(),
-            command: check.command.join(" ").replace("{out}", "target/raftgate/out"),
-            status: Status::Incomplete,
-            because: None,
-            exit_code: None,
-            unchanged: false,
-            seconds: 0.0,
-            budget_seconds: check.budget.as_secs_f64(),
-            key: key.clone(),
-            output: String::new(),
-            report: None,
-            counterexamples: Vec::new(),
-        };
-        if let Some((status, because)) = self.obstacle(check, plan) {
-            (result.status, result.because) = (status, Some(format!("not begun: {because}")));
-            return Ok(result);
-        }
-        let files = self.files(&check.name)?;
-        let budget = self.time_left().map_or(check.budget, |left| left.min(check.budget));
-        let (program, is_ours) = self.programs.find(&self.root, &check.command[0]);
-        let mut arguments: Vec<String> = check.command[1..]
-            .iter()
-            .map(|word| word.replace("{out}", &files.out.to_string_lossy()))
-            .collect();
-        if check.reports {
-            let report = files.report.to_string_lossy().into_owned();
-            arguments.extend(["--json".to_owned(), report, "--force".to_owned()]);
-        }
-        let mut command = Command::new(&program);
-        command.args(arguments).current_dir(&self.root);
-        let finished = job::run(command, &files.log, budget, |elapsed| {
-            progress.show(format!("{}  {} s", check.name, elapsed.as_secs()), Some(share));
-            self.interrupt.requested()
-        });
-        let finished = match finished {
-            Ok(finished) => finished,
-            Err(error) => {
-                result.status = Status::Unusable;
-                result.because = Some(format!("{}: {error}", program.display()));
-                return Ok(result);
-            }
-        };
-        result.seconds = finished.took.as_secs_f64();
-        result.output = finished.output;
-        match finished.ended {
-            Ended::ByItself(code) => {
-                result.exit_code = code;
-                result.status = Status::of_exit_code(code, is_ours);
-            }
-            Ended::OutOfBudget if budget < check.budget => {
-                result.because = Some("the budget of the tier was used up".to_owned());
-            }
-            Ended::OutOfBudget => result.because = Some("its budget was used up".to_owned()),
-            Ended::Interrupted => result.because = Some("interrupted".to_owned()),
-        }
-        if let Ok(text) = std::fs::read_to_string(&files.report) {
-            result.report = serde_json::from_str(&text).ok();
-            result.counterexamples =
-                result.report.as_ref().map(counterexample::of_report).unwrap_or_default();
-        }
-        Ok(result)
-    }
-
-    /// Makes the places for the files of a check, without those of an earlier run.
-    fn files(&self, name: &str) -> Result<Files, Failure> {
-        let name = file_name(name);
-        let [logs, reports, out] = ["logs", "reports", "out"].map(|part| self.state.join(part));
-        let files = Files {
-            log: logs.join(format!("{name}.log")),
-            report: reports.join(format!("{name}.json")),
-            out: out.join(&name),
-        };
-        let _ = std::fs::remove_file(&files.report);
-        let _ = std::fs::remove_dir_all(&files.out);
-        for folder in [&logs, &reports, &files.out] {
-            create_folder(folder)?;
-        }
-        Ok(files)
-    }
-
-    /// Prints the result of a check, with the end of its output unless it passed.
-    fn print(&mut self, result: &CheckResult) {
-        let CheckResult { name, status, seconds, .. } = result;
-        let status = status.name();
-        if result.unchanged {
-            writeln!(self.out, "{status:10} {:>8}  {name}", "before");
-            return;
-        }
-        writeln!(self.out, "{status:10} {seconds:>6.1} s  {name}");
-        if let Some(because) = &result.because {
-            writeln!(self.out, "{}", wrap(because, "    "));
-        }
-        if result.status != Status::Passed {
-            for line in result.last_lines() {
-                writeln!(self.out, "    | {line}");
-            }
-            writeln!(self.out, "    Again: {}", result.command);
-        }
-    }
-}
-
-/// The places for the files of a check.
-struct Files {
-    log: PathBuf,
-    report: PathBuf,
-    out: PathBuf,
 }

@@ -115,6 +115,33 @@ fn package_in(folder: &Path) -> serde_json::Value {
     packages.find(|it| it["manifest_path"].as_str() == manifest.to_str()).unwrap().clone()
 }
 
+fn workspace() -> serde_json::Value {
+    parse_json(&output_of(cargo(), "metadata --no-deps --format-version 1"))
+}
+
+#[test]
+fn cargo_test_leaves_out_only_the_former_name_of_the_core() {
+    let workspace = workspace();
+    let tested = workspace["workspace_default_members"].as_array().unwrap();
+    let packages = workspace["packages"].as_array().unwrap().iter();
+    let left_out: Vec<_> =
+        packages.filter(|it| !tested.contains(&it["id"])).map(|it| &it["name"]).collect();
+    assert_eq!(left_out, ["raft-core"]);
+}
+
+#[test]
+fn a_library_that_is_not_built_as_a_test_contains_none() {
+    let with_tests = output_of(Command::new("git"), "grep -lF cfg(test) -- */src/*.rs");
+    let workspace = workspace();
+    let packages = workspace["packages"].as_array().unwrap().iter();
+    let targets = packages.flat_map(|it| it["targets"].as_array().unwrap());
+    for library in targets.filter(|it| it["kind"][0] == "lib" && it["test"] == false) {
+        let folder = Path::new(library["src_path"].as_str().unwrap()).parent().unwrap();
+        let never_run = with_tests.lines().find(|file| repository(file).starts_with(folder));
+        assert_eq!(never_run, None, "move its tests to the folder `tests`");
+    }
+}
+
 #[test]
 fn no_dependency_brings_icu() {
     let lock = std::fs::read_to_string(repository("Cargo.lock")).unwrap();

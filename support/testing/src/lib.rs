@@ -21,3 +21,17 @@ pub fn size<T>(small: T, full: T) -> T {
 pub fn at_night<T>(merge: T, night: T) -> T {
     if std::env::var_os("NIGHTLY").is_some() { night } else { merge }
 }
+
+/// Returns the first seed of a sweep: the number in `SEED`, which is new every night, and else 0.
+pub fn seed() -> u64 {
+    let Ok(text) = std::env::var("SEED") else { return 0 };
+    // The harness shows this line if the test fails.
+    println!("SEED={text} repeats this test.");
+    text.parse::<u32>().expect("SEED is a number below 2^32").into()
+}
+
+/// Returns this many seeds, from [`seed`] on.
+pub fn seeds(count: u64) -> std::ops::Range<u64> {
+    let first = seed();
+    first..first + count
+}

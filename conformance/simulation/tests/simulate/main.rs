@@ -4,6 +4,7 @@ mod conditions;
 mod logs;
 mod older_copies;
 mod partial_partitions;
+mod reference_store;
 mod removals;
 mod shrinking;
 mod slow_disks;

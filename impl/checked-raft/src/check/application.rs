@@ -1,22 +1,23 @@
 //! The state under test as an application of the testbed: behind sessions and a router, as in a [`Service`](crate::Service).
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Place;
+use std::convert::Infallible;
 use std::io::Read;
-use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 
 use raft_core::{Bytes, Entry, Index, NodeId, Payload};
 use raft_node::startup::start_with_sessions;
+use raft_node::storage::directory::Directory;
 use raft_node::{Locked as _, SnapshotView, StateMachine};
 use raft_testbed::application::{Application, Start};
+use raft_testbed::cluster::{Cluster, Options};
 use raft_testbed::failure::Failure;
 use raft_testbed::routed::Routed;
 use raft_testbed::server::{Running, startup};
 
 use super::folder::Folder;
-use super::instance::reply;
-use super::shown::Shown;
 use super::step::Checkable;
 
 /// The entries that state machines were given. Each command has the number of its step.
@@ -27,34 +28,58 @@ pub(super) fn numbered(step: usize, command: &Bytes) -> Bytes {
     [&step.to_le_bytes()[..], command.as_slice()].concat().into()
 }
 
-pub(super) struct Tested<S> {
+/// Opens the state in a directory. Returns its state machine and its reader.
+type Opener = fn(Arc<dyn Directory>) -> Result<(Box<dyn StateMachine>, Box<dyn Any>), Failure>;
+
+/// It does not name the type of the state, so a test program compiles the simulation once for all its states.
+pub(super) struct Tested {
     pub(super) given: Arc<Mutex<Given>>,
     folders: BTreeMap<NodeId, Folder>,
     remembered: usize,
-    state: PhantomData<S>,
+    open: Opener,
 }
 
 /// The state machine of a process, without its sessions.
-pub(super) struct Machine<S: Checkable> {
+pub(super) struct Machine {
     pub(super) inner: Arc<Mutex<Box<dyn StateMachine>>>,
-    pub(super) reader: S::Reader,
+    reader: Box<dyn Any>,
 }
 
-impl<S: Checkable> Application for Tested<S> {
-    type Machine = Machine<S>;
+impl Machine {
+    pub(super) fn reader<S: Checkable>(&self) -> Result<&S::Reader, Failure> {
+        Ok(self.reader.downcast_ref().ok_or("the cluster has another type of state")?)
+    }
+}
+
+impl Tested {
+    /// Starts a cluster of servers with the state `S`.
+    pub(super) fn cluster<S: Checkable>(options: Options) -> Result<Cluster<Tested>, Failure> {
+        let open: Opener = |directory| {
+            let (machine, reader) = S::open(directory)?;
+            Ok((machine, Box::new(reader)))
+        };
+        let (given, folders) = Default::default();
+        let remembered = options.sessions.try_into()?;
+        Cluster::with_application(Tested { given, folders, remembered, open }, options)
+    }
+}
+
+impl Application for Tested {
+    type Machine = Machine;
     type Reference = ();
     type Frontend = Routed;
-    type Query = S::Query;
-    type Reply = (Index, Shown);
+    /// The caller knows the type of the state, and asks [`Machine::reader`].
+    type Query = Infallible;
+    type Reply = Infallible;
 
-    fn new(_: u64, sessions: u64) -> Result<Self, Failure> {
-        let (given, folders) = Default::default();
-        Ok(Tested { given, folders, remembered: sessions.try_into()?, state: PhantomData })
+    fn new(_: u64, _: u64) -> Result<Self, Failure> {
+        Err("only `Tested::cluster` knows the type of the state".into())
     }
 
-    fn start(&mut self, start: Start<'_>) -> Result<(Running<Machine<S>>, Routed), Failure> {
+    fn start(&mut self, start: Start<'_>) -> Result<(Running<Machine>, Routed), Failure> {
         let Start { setup, disk, now, seed, observer } = start;
-        let (inner, reader) = S::open(self.folders.entry(setup.id).or_default().directory(disk)?)?;
+        let (inner, reader) =
+            (self.open)(self.folders.entry(setup.id).or_default().directory(disk)?)?;
         let inner = Arc::new(Mutex::new(inner));
         let spy = Box::new(Spy { inner: inner.clone(), given: self.given.clone() });
         let directory = disk.root().directory("node")?;
@@ -70,8 +95,8 @@ impl<S: Checkable> Application for Tested<S> {
         Ok(())
     }
 
-    fn query(machine: &Machine<S>, query: &S::Query) -> Result<(Index, Shown), Failure> {
-        Ok((machine.inner.locked().applied(), reply::<S>(&machine.reader, query)?))
+    fn query(_: &Machine, query: &Infallible) -> Result<Infallible, Failure> {
+        match *query {}
     }
 
     fn reference(&self, _: &[Entry]) {}

@@ -12,7 +12,7 @@ use raft_testbed::routed::Ended;
 
 use super::application::{Tested, numbered};
 use super::history::{Final, History, Seen, wrong};
-use super::instance::{canonical_bytes, command_bytes};
+use super::instance::{canonical_bytes, command_bytes, reply};
 use super::mismatch::{Mismatch, catching};
 use super::step::{Checkable, Fault, Step, StepOf};
 
@@ -59,7 +59,7 @@ struct Open {
 
 struct Trial<'s, S: Checkable> {
     steps: &'s [StepOf<S>],
-    cluster: Cluster<Tested<S>>,
+    cluster: Cluster<Tested>,
     /// Whether commands can be named. With few sessions, names would be forgotten.
     has_names: bool,
     open: BTreeMap<ExchangeId, Open>,
@@ -82,7 +82,8 @@ pub(super) fn try_run<S: Checkable>(
         // A follower that is behind needs the snapshot.
         options.bounds.compaction_patience = 0;
         options.sessions = if has_names { options.sessions } else { 3 };
-        let (cluster, (open, again, history)) = (Cluster::new(options)?, Default::default());
+        let (cluster, (open, again, history)) =
+            (Tested::cluster::<S>(options)?, Default::default());
         let mut trial = Trial::<S> { steps, cluster, has_names, open, again, history, coverage };
         trial.pass(300 * MS)?;
         for step in 0..steps.len() {
@@ -198,8 +199,11 @@ impl<S: Checkable> Trial<'_, S> {
             (Step::Cluster(Fault::Join), result) => return self.go_on_joining(open, result),
             (Step::Query(_, query), Ok(_)) => {
                 self.coverage.follower_reads += follows;
-                let (index, reply) = self.cluster.get(open.server, query)?;
-                Seen::Read(index, reply)
+                let running = self.cluster.running(open.server);
+                let machine =
+                    &running.ok_or_else(|| wrong("A server that is down answers.".into()))?.reader;
+                let index = machine.inner.locked().applied();
+                Seen::Read(index, reply::<S>(machine.reader::<S>()?, query)?)
             }
             (Step::Command(..), Ok(Reply::Answer(answer))) => {
                 self.coverage.forwarded += follows;
@@ -271,7 +275,11 @@ impl<S: Checkable> Trial<'_, S> {
             let Some(running) = self.cluster.running(server) else { continue };
             with_sessions.insert(canonical_bytes(&*running.view()?)?);
             let state = canonical_bytes(&*running.reader.inner.locked().snapshot()?)?;
-            finals.push(Final { server, state, description: S::describe(&running.reader.reader) });
+            finals.push(Final {
+                server,
+                state,
+                description: S::describe(running.reader.reader::<S>()?),
+            });
         }
         let given = self.cluster.application.given.locked();
         self.history.judge::<S>(self.steps, &given, &finals)?;

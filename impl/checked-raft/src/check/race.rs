@@ -23,13 +23,22 @@ pub(super) fn race<S: Checkable, T: Send>(
     query: Option<&S::Query>,
     call: impl FnOnce(&mut dyn StateMachine) -> Result<T, Failure> + Send,
 ) -> Result<(T, Vec<Shown>), Mismatch> {
-    let (machine, reader, mut replies) = (&mut *server.machine, &server.reader, Vec::new());
-    let Some(query) = query else { return Ok((call(machine)?, replies)) };
+    let (machine, reader) = (&mut *server.machine, &server.reader);
+    let Some(query) = query else { return Ok((call(machine)?, Vec::new())) };
+    let ask = || reply::<S>(reader, query).ok();
+    ask_during(Box::new(|| catching(|| Ok(call(machine)?))), &ask)
+}
+
+/// Takes trait objects, because the start of a thread would be compiled again for each type of state.
+fn ask_during<T: Send>(
+    call: Box<dyn FnOnce() -> Result<T, Mismatch> + Send + '_>,
+    ask: &dyn Fn() -> Option<Shown>,
+) -> Result<(T, Vec<Shown>), Mismatch> {
     thread::scope(|scope| {
-        let writer = scope.spawn(|| catching(|| Ok(call(machine)?)));
+        let (writer, mut replies) = (scope.spawn(call), Vec::new());
         while !writer.is_finished() && replies.len() < REPLIES {
             // A reader may refuse while the state is busy.
-            replies.extend((0..BURST).filter_map(|_| reply::<S>(reader, query).ok()));
+            replies.extend((0..BURST).filter_map(|_| ask()));
             replies.dedup_by(|one, other| one.text == other.text);
             thread::sleep(Duration::from_micros(1));
         }

@@ -84,7 +84,7 @@ impl Run {
 #[test]
 fn a_call_that_reported_no_effect_never_has_one() {
     let mut refused_changes = 0;
-    for seed in 0..size(30, at_night(300, 5000)) {
+    for seed in raft_testing::seeds(size(30, at_night(300, 5000))) {
         let options = Options::new(NEW.0, seed);
         let mut run = Run::new(Options { founders: VOTERS, request_timeout: SECOND, ..options });
         if seed % 3 > 0 {

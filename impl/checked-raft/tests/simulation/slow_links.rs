@@ -20,7 +20,7 @@ fn on_links_of(megabits: u64, seed: u64) -> Run {
 
 #[test]
 fn large_commands_and_answers_at_any_server_depose_no_leader() {
-    for seed in 0..size(4, at_night(12, 200)) {
+    for seed in raft_testing::seeds(size(4, at_night(12, 200))) {
         let megabits = [100, 20][usize::from(seed % 2 == 1)];
         let mut run = on_links_of(megabits, seed);
         let servers = run.servers::<3>();

@@ -10,7 +10,7 @@ use rand::RngExt;
 use super::{MS, Run, SECOND, command};
 
 fn seeds() -> std::ops::Range<u64> {
-    0..size(6, at_night(40, 1000))
+    raft_testing::seeds(size(6, at_night(40, 1000)))
 }
 
 impl Run {

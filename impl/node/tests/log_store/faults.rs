@@ -182,7 +182,7 @@ impl Run {
 
 #[test]
 fn failing_disks_kills_and_power_losses_take_nothing_that_anybody_relies_on() {
-    for seed in 0..size(30, 1500) {
+    for seed in raft_testing::seeds(size(30, 1500)) {
         let mut run = Run::new(seed);
         for round in 0..8 {
             run.round(&format!("seed {seed}, round {round}"));

@@ -159,7 +159,12 @@ impl<A: Application> Cluster<A> {
     ///
     /// Fails if the simulation itself fails.
     pub fn new(options: Options) -> Result<Cluster<A>, Failure> {
-        let application = A::new(options.servers, options.sessions)?;
+        Cluster::with_application(A::new(options.servers, options.sessions)?, options)
+    }
+
+    /// As [`new`](Cluster::new), with an application that the caller has set up.
+    #[doc(hidden)]
+    pub fn with_application(application: A, options: Options) -> Result<Cluster<A>, Failure> {
         let mut random = SmallRng::seed_from_u64(options.seed);
         let founders: BTreeSet<NodeId> = (1..=options.founders).map(NodeId).collect();
         let host = |id| {

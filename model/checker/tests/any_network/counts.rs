@@ -6,7 +6,7 @@ use raft_checker::searches::over_any_network;
 use raft_core::Paper;
 use raft_explore::any_network::{Kept, Options, Order};
 use raft_explore::control::Control;
-use raft_testing::size;
+use raft_testing::at_night;
 use raft_view::verdict::Network;
 
 /// Default configurations, each with three counts: tuples up to renaming, kept states up
@@ -61,7 +61,8 @@ fn the_smoke_tier_keeps_as_many_states_as_ever() {
     let mut expected: Vec<&str> = pinned.collect();
     expected.sort_unstable();
     assert_eq!(names, expected);
-    for (name, counts) in PINNED.into_iter().filter(|(_, [tuples, ..])| size(*tuples < 3_000, true))
+    for (name, counts) in
+        PINNED.into_iter().filter(|(_, [tuples, ..])| at_night(*tuples < 3_000, true))
     {
         let (kept, _) = explored(&catalog.find(name).expect("it is there"), 2, Order::Progress);
         assert_eq!([kept.tuples, kept.states, kept.unfolded], counts, "{name}");
@@ -71,7 +72,7 @@ fn the_smoke_tier_keeps_as_many_states_as_ever() {
 #[test]
 fn neither_the_number_of_threads_nor_the_order_changes_anything() {
     let catalog = Catalog::embedded().expect("they are sound");
-    for name in size(vec!["election-2"], vec!["election-3", "persistence-2", "snapshot-2"]) {
+    for name in at_night(vec!["election-2"], vec!["election-3", "persistence-2", "snapshot-2"]) {
         let config = catalog.find(name).expect("it is there");
         let one = explored(&config, 1, Order::Progress);
         assert_eq!(explored(&config, 4, Order::Breadth), one, "{name}");

@@ -10,7 +10,7 @@ use raft_core::Paper;
 use raft_explore::Findings;
 use raft_explore::any_network::Options;
 use raft_explore::control::Control;
-use raft_testing::size;
+use raft_testing::at_night;
 use raft_view::verdict::Network;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 
@@ -34,7 +34,7 @@ fn removing_messages_changes_nothing_but_the_number_of_states() {
     let small = ["any-graph-3", "election-2", "recover-2-snapshot"];
     let large =
         ["election-3", "persistence-2", "pre-vote-3", "remove-voter-2", "snapshot-2", "transfer-2"];
-    for name in small.into_iter().chain(size(vec![], large.to_vec())) {
+    for name in small.into_iter().chain(at_night(vec![], large.to_vec())) {
         let config = catalog.find(name).expect("it is there");
         let (with, findings, fewer) = reached(&config, true);
         let (without, all_findings, more) = reached(&config, false);

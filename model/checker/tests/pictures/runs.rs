@@ -9,7 +9,7 @@ use proptest::test_runner::TestRunner;
 use raft_checker::cluster::Cluster;
 use raft_checker::runs::replay::Replay;
 use raft_core::{Bytes, Index, LeaderStability, Limits, Message, NodeId, Paper};
-use raft_testing::size;
+use raft_testing::at_night;
 use raft_trace::{Action, ApplyMode, ClusterTrace, DiskMode, Envelope, Settings};
 use raft_view::properties::Property;
 
@@ -38,7 +38,7 @@ pub(crate) fn figure_8() -> Replay {
 pub(crate) fn random() -> Vec<Replay> {
     let mut runner = TestRunner::deterministic();
     let mut runs = Vec::new();
-    for _ in 0..size(6, 60) {
+    for _ in 0..at_night(6, 60) {
         let schedule = schedules(100..600).new_tree(&mut runner).expect("nothing is filtered out");
         let schedule = schedule.current();
         let mut cluster = Cluster::boot(&schedule.settings, &Paper);

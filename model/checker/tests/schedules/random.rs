@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, TestRunner};
 use raft_core::Paper;
-use raft_testing::{repository, size};
+use raft_testing::{at_night, repository};
 use raft_view::properties::Witness;
 
 use super::choice::schedules;
@@ -21,7 +21,7 @@ const CHOICES: std::ops::Range<usize> = 100..1200;
 #[test]
 fn figure_3_holds_under_random_schedules() {
     let mut config = Config { failure_persistence: None, ..Config::default() };
-    config.cases *= size(1, 8);
+    config.cases *= at_night(1, 8);
     let Some(found) = Counterexample::search(config, CHOICES, &Paper) else {
         return;
     };

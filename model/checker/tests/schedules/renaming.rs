@@ -6,7 +6,7 @@ use raft_checker::cluster::Cluster;
 use raft_checker::cluster::rename::Renaming;
 use raft_checker::cluster::server::Server;
 use raft_core::{LeaderStability, Limits, Paper};
-use raft_testing::size;
+use raft_testing::at_night;
 use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
 
 use super::choice::{Choice, Schedule};
@@ -67,7 +67,7 @@ fn a_server_acts_alike_under_every_name() {
     }
     QuickCheck::new()
         .rng(Gen::new(400))
-        .tests(size(20, 400))
+        .tests(at_night(20, 400))
         .quickcheck(law as fn(Schedule) -> bool);
 }
 

@@ -12,7 +12,7 @@ use raft_core::{
     Config, Effect, HaltReason, Index, Input, Node, NodeId, Paper, PersistentState, Role,
 };
 use raft_steps::{Case, LoneServer, Scale, Size, Stimulus, Varies, Watch, enumerate, slices};
-use raft_testing::{repository, size};
+use raft_testing::{at_night, repository};
 use raft_view::obligations::Stored;
 use raft_view::protocol::{Memory, Protocol};
 use raft_view::snapshot_data::decode;
@@ -50,9 +50,9 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
         ["election-3", "overwritten-queue-3", "snapshot-2", "recover-members-3", "transfer-2"];
     let baseline = Baseline::read(&repository("specs/baseline.toml")).unwrap();
     // The largest clusters take a minute and a half, which a merge does not have.
-    let most = raft_testing::at_night(1_000_000, u64::MAX);
+    let most = at_night(1_000_000, u64::MAX);
     let many = baseline.entries().iter().filter(|it| it.counts["transitions"] <= most);
-    let names = size(few.to_vec(), many.map(|it| it.name.as_str()).collect());
+    let names = at_night(few.to_vec(), many.map(|it| it.name.as_str()).collect());
     let configs = names.into_iter().map(|name| catalog.find(name).unwrap());
     let strategy = Strategy::Stateright(raft_checker::bounded_network::stateright::Strategy::Dfs);
     let options = Options { strategy, threads: 2, symmetry: true, network: None };
@@ -75,7 +75,9 @@ fn every_local_transition_of_the_clusters_is_one_that_steps_generates() {
 
 #[test]
 fn the_state_after_a_step_is_one_that_steps_generates() {
-    for case in cases(Size::everything(5, 5, 4, 3), 1).take(size(3_000, 50_000)) {
+    for case in
+        cases(Size::everything(5, 5, 4, 3), 1 + raft_testing::seed()).take(at_night(3_000, 50_000))
+    {
         let after = case.judge(&Paper).unwrap();
         let next = Case::new(after, Stimulus::Input(Input::Heartbeat, Vec::new()));
         assert!(next.is_among(&huge()), "{case:#?} leads to {next:#?}");

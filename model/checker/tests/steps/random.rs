@@ -7,11 +7,11 @@ use std::fmt::Write as _;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::{FileFailurePersistence, RngSeed, TestError, TestRunner};
+use proptest::test_runner::{FileFailurePersistence, RngAlgorithm, RngSeed, TestError, TestRunner};
 use raft_checker::mutants;
 use raft_core::{NUMBER_LIMIT, Paper};
 use raft_steps::{Case, Size};
-use raft_testing::size;
+use raft_testing::at_night;
 use raft_view::protocol::Protocol;
 
 const REGRESSIONS: &str =
@@ -35,8 +35,13 @@ fn large_cases() -> impl Strategy<Value = Case> {
 
 /// Returns a shrunk case in which the protocol does something wrong.
 fn search(config: ProptestConfig, protocol: &dyn Protocol) -> Option<Case> {
-    let config =
-        ProptestConfig { max_local_rejects: u32::MAX, max_shrink_iters: 100_000, ..config };
+    // Without optimisation, the default generator takes more time than the steps.
+    let config = ProptestConfig {
+        rng_algorithm: RngAlgorithm::XorShift,
+        max_local_rejects: u32::MAX,
+        max_shrink_iters: 100_000,
+        ..config
+    };
     let keeps =
         |case: Case| case.judge(protocol).map(drop).map_err(|it| TestCaseError::fail(it.wrong()));
     match TestRunner::new(config).run(&large_cases(), keeps) {
@@ -51,7 +56,7 @@ fn search(config: ProptestConfig, protocol: &dyn Protocol) -> Option<Case> {
 fn large_random_steps_keep_the_obligations() {
     let failure_persistence = Some(Box::new(FileFailurePersistence::Direct(REGRESSIONS)) as Box<_>);
     let mut config = ProptestConfig { failure_persistence, ..ProptestConfig::default() };
-    config.cases *= size(8, 80);
+    config.cases *= at_night(8, 80);
     let Some(case) = search(config, &Paper) else { return };
     let mut step = String::new();
     for (heading, lines) in case.describe(&Paper) {

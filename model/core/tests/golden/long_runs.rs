@@ -5,7 +5,6 @@
 //! Each line of `long_runs.txt` is a run, and each letter is a hash of the run up to some more steps.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use itertools::Itertools;
 use raft_core::{Bytes, Input, LeaderStability, Limits, Membership, Node, NodeId, ReadId};
@@ -149,7 +148,7 @@ fn change(now: &Membership, servers: &BTreeSet<NodeId>, dice: &mut Dice) -> Inpu
 
 #[test]
 fn servers_with_all_features_at_once_do_what_was_accepted() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/long_runs.txt");
+    let path = raft_testing::repository("model/core/tests/golden/long_runs.txt");
     if std::env::var("UPDATE_GOLDENFILES").is_ok_and(|value| value == "1") {
         let line =
             |mut run: Run| (0..LETTERS_OF_A_RUN).map(|_| run.next_letter().0).join("") + "\n";

@@ -1,6 +1,6 @@
 //! The list of the scripts, with a test for each.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use itertools::Itertools;
 
@@ -8,7 +8,7 @@ use super::{Outcome, Runner};
 
 /// Returns the directory of the scripts.
 fn scripts() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts")
+    raft_testing::repository("model/core/tests/scripts")
 }
 
 fn run(topic: &str, sentence: &str) -> Outcome {

@@ -70,7 +70,7 @@ impl Network {
     /// Removes one copy of a message that is there.
     pub(crate) fn take(&mut self, message: MessageId) {
         let place = self.messages().partition_point(|other| *other < message);
-        debug_assert_eq!(self.messages().get(place), Some(&message), "only take what is there");
+        assert_eq!(self.messages().get(place), Some(&message), "only take what is there");
         self.ids.copy_within(place + 1..usize::from(self.len), place);
         self.len -= 1;
         self.ids[usize::from(self.len)] = 0;

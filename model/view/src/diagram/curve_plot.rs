@@ -139,27 +139,3 @@ fn round_up(value: f64) -> f64 {
     }
     unit
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn axes_end_at_round_numbers_above_all_values() {
-        for (value, end) in [(0.0, 1.0), (1.2, 2.0), (3.0, 5.0), (7.0, 10.0), (861.6, 1000.0)] {
-            assert!((round_up(value) - end).abs() < 1e-9, "{value}");
-        }
-    }
-
-    #[test]
-    fn every_curve_has_a_line_and_an_escaped_name() {
-        let curve =
-            |name: &str| Curve { name: name.to_owned(), points: vec![(0.0, 0.0), (1.0, 5e3)] };
-        let panel = Panel { title: "a & b".to_owned(), curves: vec![curve("<x>"), curve("y")] };
-        let text = svg(&[panel]);
-        assert_eq!(text.matches("<polyline").count(), 2);
-        assert!(text.contains("a &amp; b") && text.contains("&lt;x&gt;") && !text.contains("<x>"));
-        // The highest value is at the top of the plot, the last moment at its right end.
-        assert!(text.contains("570.0,40.0"), "{text}");
-    }
-}

@@ -84,14 +84,3 @@ clauses! {
     ServesBeforeApplied "it" "serves a read before its index is applied";
     ServesWithoutMajority "it" "serves a read before a majority has acknowledged a round that began after it";
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_name_of_a_server_takes_the_place_of_it_and_of_its() {
-        assert_eq!(Clause::RemovesCommitted.about("S1"), "S1 removes committed entries");
-        assert_eq!(Clause::TermFalls.about("S1"), "S1's term falls");
-    }
-}

@@ -13,7 +13,7 @@ use raft_driver::{
     Recovery, Report, check_with,
 };
 use raft_explore::any_network;
-use raft_testing::size;
+use raft_testing::at_night;
 use raft_trace::{ApplyMode, DiskMode};
 use raft_view::verdict::Network;
 
@@ -31,7 +31,7 @@ const CLUSTERS: [(u64, &str, &str); 7] = [
 
 /// Returns the configurations of [`CLUSTERS`]. Those of three servers are only in the full sweep.
 fn clusters() -> impl Iterator<Item = BoundedConfig> {
-    CLUSTERS.into_iter().filter(|(servers, ..)| *servers <= size(2, 3)).map(config)
+    CLUSTERS.into_iter().filter(|(servers, ..)| *servers <= at_night(2, 3)).map(config)
 }
 
 /// Returns a cluster with the limits of `replication-3`, which the example `raft_core` has.
@@ -103,7 +103,7 @@ fn the_library_reaches_the_states_of_the_checkers_own_cluster() {
 
 #[test]
 fn the_pipe_reaches_the_states_of_the_checkers_own_cluster() {
-    reaches_the_same(&pipe(""), &config(CLUSTERS[size(3, 0)]));
+    reaches_the_same(&pipe(""), &config(CLUSTERS[at_night(3, 0)]));
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn config_of(mutant: &Mutant) -> Option<BoundedConfig> {
 #[ignore = "sweep: some mutants, at night 52"]
 fn mutants_break_the_properties_that_the_registry_names() {
     let mut killed = 0;
-    for mutant in mutants::all().into_iter().step_by(raft_testing::at_night(4, 1)) {
+    for mutant in mutants::all().into_iter().step_by(at_night(4, 1)) {
         let Some((config, mut named)) =
             config_of(&mutant).zip(mutant.breaks.filter(|it| CHECKED.contains(it)))
         else {
@@ -185,7 +185,7 @@ fn mutants_break_the_properties_that_the_registry_names() {
         }
         killed += 1;
     }
-    assert_eq!(killed, raft_testing::at_night(15, 52), "mutants that were tried");
+    assert_eq!(killed, at_night(15, 52), "mutants that were tried");
 }
 
 #[test]

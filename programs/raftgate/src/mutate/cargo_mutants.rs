@@ -88,7 +88,7 @@ impl<'a> CargoMutants<'a> {
         if open.is_empty() {
             return Ok(());
         }
-        // The tests of the core belong to the package with the former name.
+        // The package with the former name has the same tests, and builds no library for benchmarks.
         let of_core = ["--package=raft-core", "--tests"];
         let recording = ["--package=raft-comparison-case", "--test=recording"];
         let (which, target, filter) = match tests {
@@ -136,8 +136,7 @@ impl<'a> CargoMutants<'a> {
             .current_dir(self.root);
         // Jobs must not share a target folder, and each change is built on top of the last one.
         command.env_remove("CARGO_TARGET_DIR").env("CARGO_INCREMENTAL", "1");
-        // Under `.ci/run` a warning is an error, and many a mistake would not build.
-        command.env_remove("UPDATE_GOLDENFILES").env_remove("RUSTC_WORKSPACE_WRAPPER");
+        command.env_remove("UPDATE_GOLDENFILES");
         if let Some(diff) = &self.diff {
             command.arg("--in-diff").arg(diff);
         }

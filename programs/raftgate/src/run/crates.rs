@@ -73,15 +73,19 @@ impl Crates {
         Ok(files)
     }
 
-    /// Returns the files that the tests of a crate are built from, and those that their sources name.
-    pub(crate) fn files_of_tests(&self, name: &str) -> io::Result<BTreeSet<PathBuf>> {
-        let used: Vec<&str> = self.uses(name, true).collect();
+    /// Returns the files that the tests of these crates are built from, and those that their sources name.
+    pub(crate) fn files_of_tests(&self, of: &[&str]) -> io::Result<BTreeSet<PathBuf>> {
+        let used: Vec<&str> = of.iter().flat_map(|name| self.uses(name, true)).collect();
         let mut files = self.files(&used, &[])?;
-        files.extend(files_at(&self.root, self.folder(name))?);
+        for name in of {
+            files.extend(files_at(&self.root, self.folder(name))?);
+        }
         let mut named = Vec::new();
         for source in files.iter().filter(|file| file.extension().is_some_and(|it| it == "rs")) {
             let text = std::fs::read_to_string(self.root.join(source))?;
-            named.extend(paths_in(&text, source, self.folder(name)));
+            let own =
+                self.names().map(|name| self.folder(name)).filter(|it| source.starts_with(it));
+            named.extend(own.flat_map(|folder| paths_in(&text, source, folder)));
         }
         files.extend(named.into_iter().filter(|path| self.root.join(path).exists()));
         Ok(files)
@@ -158,7 +162,7 @@ mod tests {
 
     #[test]
     fn tests_read_the_files_that_they_name() {
-        let files = ours().files_of_tests("raft-checker").unwrap();
+        let files = ours().files_of_tests(&["raft-checker"]).unwrap();
         let has = |file: &str| files.contains(Path::new(file));
         assert!(has("README.md") && has("specs/rules.md") && has("specs/corpus"));
         assert!(has("support/testing/src/lib.rs") && !has("docs/hunt.md"));

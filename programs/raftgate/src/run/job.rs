@@ -35,7 +35,7 @@ pub(crate) struct Finished {
 }
 
 /// Runs a command in a process group of its own. The file `log` gets its whole output. `watch` is called
-/// now and then with the time since the start, and returns whether the user wants the program to end.
+/// now and then, and returns whether the user wants the program to end.
 ///
 /// # Errors
 ///
@@ -44,14 +44,14 @@ pub(crate) fn run(
     mut command: Command,
     log: &Path,
     budget: Duration,
-    mut watch: impl FnMut(Duration) -> bool,
+    watch: impl Fn() -> bool,
 ) -> std::io::Result<Finished> {
     let file = File::create(log)?;
     command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
     let (started, mut is_interrupted) = (Instant::now(), false);
     let mut group = ProcessGroup::spawn(&mut command)?;
     let status = group.wait_while(|elapsed| {
-        is_interrupted = watch(elapsed);
+        is_interrupted = watch();
         !is_interrupted && elapsed < budget
     })?;
     let ended = match status {

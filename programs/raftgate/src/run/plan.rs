@@ -24,7 +24,7 @@ pub(crate) enum Tier {
     Quick,
     /// Minutes: the model and the server; needs only Rust
     Smoke,
-    /// Half an hour: before a merge, by `.ci/run`; with all tests and linters
+    /// Before a merge, by `.ci/run`; with all tests and linters
     Merge,
     /// An hour: every night
     Nightly,
@@ -54,7 +54,7 @@ pub(crate) struct Plan {
 }
 
 /// A command that succeeds or fails.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Check {
     /// Its name, which is unique.
     pub(crate) name: String,
@@ -62,6 +62,10 @@ pub(crate) struct Check {
     pub(crate) about: String,
     /// The tiers to which it belongs.
     pub(crate) tiers: Vec<Tier>,
+    /// The files and folders whose change adds it to the merge tier.
+    pub(crate) merge_if_changed: Vec<PathBuf>,
+    /// Whether it leaves cores idle, so that it runs beside another check.
+    pub(crate) waits: bool,
     /// The time after which it is ended.
     pub(crate) budget: Duration,
     /// A program and its arguments.
@@ -96,6 +100,10 @@ struct CheckInFile {
     name: Spanned<String>,
     about: String,
     tiers: Vec<Tier>,
+    #[serde(default, rename = "merge-if-changed")]
+    merge_if_changed: Vec<PathBuf>,
+    #[serde(default)]
+    waits: bool,
     budget: Spanned<String>,
     command: Spanned<String>,
     #[serde(default)]
@@ -144,6 +152,14 @@ impl Plan {
         self.checks.iter().filter(|check| check.tiers.contains(&tier)).collect()
     }
 
+    /// Returns the checks of other tiers that a merge needs if these files have changed.
+    pub(crate) fn added_to_merge(&self, changed: &[String]) -> Vec<&Check> {
+        let has_changed =
+            |path: &PathBuf| changed.iter().any(|file| Path::new(file).starts_with(path));
+        let others = self.checks.iter().filter(|check| !check.tiers.contains(&Tier::Merge));
+        others.filter(|check| check.merge_if_changed.iter().any(has_changed)).collect()
+    }
+
     /// Returns the time that all checks of a tier may take together; none if it has no limit.
     pub(crate) fn budget(&self, tier: Tier) -> Option<Duration> {
         self.budgets.get(&tier).copied()
@@ -164,18 +180,16 @@ impl CheckInFile {
         }
         let mut command = self.command.get_ref().clone();
         if let Some(tests) = &self.tests {
-            reads.extend(files_of(tests, crates, |crates, names| {
-                names.iter().map(|name| crates.files_of_tests(name)).flatten_ok().collect()
-            })?);
+            reads.extend(files_of(tests, crates, Crates::files_of_tests)?);
             command = command.replace("{tests}", &tests.get_ref().join(" "));
         }
         let command: Vec<String> = command.split_whitespace().map(str::to_owned).collect();
         if command.is_empty() {
             return Err((self.command.span(), "there is no command".to_owned()));
         }
-        let CheckInFile { name, about, tiers, budget, reports, .. } = self;
+        let CheckInFile { name, about, tiers, merge_if_changed, waits, budget, reports, .. } = self;
         let (name, budget) = (name.into_inner(), duration(&budget)?);
-        Ok(Check { name, about, tiers, budget, command, reports, reads })
+        Ok(Check { name, about, tiers, merge_if_changed, waits, budget, command, reports, reads })
     }
 }
 
@@ -256,29 +270,26 @@ reads = ["core"]
         Plan::read(&repository("")).unwrap_or_else(|failure| panic!("{failure}"))
     }
 
-    /// Returns the crates that the checks of these tiers give to one of these steps of `.ci/check`.
-    fn tested(tiers: &[Tier], steps: &[&str]) -> Vec<String> {
-        let plan = ours();
-        let checks = tiers.iter().flat_map(|tier| plan.of_tier(*tier));
-        let crates = checks.filter_map(|check| {
-            let mut words = check.command.iter().skip_while(|word| *word != ".ci/check").skip(1);
-            steps.contains(&words.next()?.as_str()).then_some(words)
-        });
-        crates.flatten().cloned().sorted().dedup().collect()
-    }
-
-    fn all_crates() -> Vec<String> {
-        Crates::of_workspace(&repository("")).unwrap().names().map(ToString::to_string).collect()
-    }
-
     #[test]
     fn the_tests_of_every_crate_run_before_a_merge() {
-        assert_eq!(tested(&[Tier::Merge], &["tests", "sweeps"]), all_crates());
+        let plan = ours();
+        let tests = plan.of_tier(Tier::Merge).into_iter().find(|it| it.name == "tests").unwrap();
+        let crates = Crates::of_workspace(&repository("")).unwrap();
+        let all: Vec<&str> = crates.names().collect();
+        assert!(tests.reads.is_superset(&crates.files_of_tests(&all).unwrap()));
     }
 
     #[test]
     fn the_sweeps_of_every_crate_run_before_a_merge_or_at_night() {
-        assert_eq!(tested(&[Tier::Merge, Tier::Nightly], &["sweeps"]), all_crates());
+        let all = "NIGHTLY=1 SEED={seed} cargo test --locked --no-fail-fast -- --include-ignored";
+        assert!(ours().of_tier(Tier::Nightly).iter().any(|it| it.command.join(" ").ends_with(all)));
+    }
+
+    #[test]
+    fn every_path_that_adds_a_check_to_a_merge_exists() {
+        for path in ours().checks.iter().flat_map(|check| &check.merge_if_changed) {
+            assert!(repository(path).exists(), "{}", path.display());
+        }
     }
 
     #[test]

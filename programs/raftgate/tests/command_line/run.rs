@@ -228,6 +228,60 @@ fn shards_share_the_checks_and_are_merged() {
 }
 
 #[test]
+fn a_check_that_waits_runs_beside_one_that_computes() {
+    let folder = repository(
+        &(check("a", "sh meet.sh a b") + "waits = true" + &check("b", "sh meet.sh b a")),
+    );
+    folder.write("meet.sh", "touch $1; until [ -e $2 ]; do sleep 0.01; done");
+    gate(&folder, "", 0, "");
+}
+
+#[test]
+fn checks_that_compute_run_one_by_one() {
+    let folder = repository(&(check("a", "sh alone.sh") + &check("b", "sh alone.sh")));
+    folder.write("alone.sh", "mkdir taken && sleep 0.2 && rmdir taken");
+    gate(&folder, "", 0, "");
+}
+
+#[test]
+fn every_run_prints_a_new_seed_and_gives_it_to_its_checks() {
+    let folder = repository(&check("one", "sh note.sh {seed}"));
+    let said = gate(&folder, "", 0, "") + &gate(&folder, "", 0, "");
+    let seeds = ran(&folder);
+    assert_eq!(seeds.iter().dedup().count(), 2);
+    assert!(seeds.iter().all(|seed| said.contains(&format!("`--seed {seed}`"))), "{said}");
+}
+
+#[test]
+fn a_random_check_that_fails_names_its_command_with_the_seed() {
+    let folder = repository(&check("one", "false {seed}..{seed+10} {seed+x}"));
+    gate(&folder, "--seed 4294967295", 1, "Again: false 4294967295..4294967305 {seed+x}");
+}
+
+#[test]
+fn shards_with_different_seeds_are_merged() {
+    let folder = repository(&(check("a", "true {seed}") + &check("b", "true {seed}")));
+    for shard in 1..=2 {
+        gate(&folder, &format!("--shard {shard}/2 --seed {shard} --report {shard}"), 0, "");
+    }
+    folder.says("merge 1/results.json 2/results.json", 0, "");
+}
+
+#[test]
+fn a_nightly_check_joins_a_merge_that_changes_its_folder() {
+    let nightly =
+        check("b", "sh note.sh b").replace("smoke", "nightly") + "merge-if-changed = [\"src\"]";
+    let folder = repository(&(check("a", "true").replace("smoke", "merge") + &nightly));
+    folder.shell("git init -q; git add .; git -c user.name=a -c user.email=a@b commit -qm first");
+    folder.write("src.txt", "");
+    gate(&folder, "--tier merge --since HEAD", 0, "a change of their folders: b.");
+    assert!(ran(&folder).is_empty());
+    folder.write("src/new.txt", "");
+    gate(&folder, "--tier merge --since HEAD", 0, "");
+    assert_eq!(ran(&folder), ["b"]);
+}
+
+#[test]
 fn a_list_runs_nothing() {
     let folder = repository(&check("one", "sh note.sh one"));
     assert!(gate(&folder, "--list", 0, "budget 20 s").contains("one"));

@@ -30,6 +30,7 @@ use witness::{Call, Counts, Trouble, Witness};
 /// Runs a scenario under many schedules. One that does not end has a deadlock.
 fn explore(weight: usize, scenario: fn()) {
     let schedules = weight * size(25, at_night(150, 3000));
+    let seed = 1 + raft_testing::seed();
     let mut config = Config::new();
     config.max_steps = MaxSteps::FailAfter(400_000);
     let run = move || {
@@ -37,8 +38,8 @@ fn explore(weight: usize, scenario: fn()) {
         explored::begin(Duration::from_micros(pick(&[20, 100, 400])));
         scenario();
     };
-    Runner::new(RandomScheduler::new_from_seed(1, schedules), config.clone()).run(run);
-    Runner::new(PctScheduler::new_from_seed(1, 4, schedules), config).run(run);
+    Runner::new(RandomScheduler::new_from_seed(seed, schedules), config.clone()).run(run);
+    Runner::new(PctScheduler::new_from_seed(seed, 4, schedules), config).run(run);
 }
 
 fn pick<T: Copy>(values: &[T]) -> T {

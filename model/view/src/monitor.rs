@@ -271,6 +271,3 @@ pub fn first_written(effects: &[Effect]) -> Option<Index> {
 pub fn names(servers: &BTreeSet<NodeId>) -> String {
     if servers.is_empty() { "nobody".to_owned() } else { servers.iter().join(" ") }
 }
-
-#[cfg(test)]
-mod tests;

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use quickcheck::Gen;
 use raft_core::{Entry, Index, LogPosition, NodeId, Payload, Term};
-
-use super::{Broken, Monitor};
-use crate::checks::{broken_by, check_cluster, check_step};
-use crate::history::{Fact, History};
-use crate::properties::{Property, PropertySet, log_matching};
-use crate::{LogView, Role, View};
+use raft_view::checks::{broken_by, check_cluster, check_step};
+use raft_view::history::{Fact, History};
+use raft_view::monitor::{Broken, Monitor};
+use raft_view::properties::{Property, PropertySet, log_matching};
+use raft_view::{LogView, Role, View};
 
 /// Three servers with whole logs, and what each of the two forms remembers.
 #[derive(Default)]
@@ -102,7 +101,9 @@ impl Run {
         let compact = |(server, index): (&View<'static>, Index)| {
             let term = server.log.entry(index).map_or(Term::ZERO, |entry| entry.term);
             let log = LogView::new(LogPosition { term, index }, server.log.after(index).to_vec());
-            View { log, ..server.clone() }
+            let mut compacted = server.clone();
+            compacted.log = log;
+            compacted
         };
         let servers: Vec<View<'_>> = self.servers.iter().zip(self.bases).map(compact).collect();
         self.monitor.check_step(&before.outline(), &servers[place], written)?;

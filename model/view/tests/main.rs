@@ -1,0 +1,7 @@
+//! The tests of the library, as one program.
+
+mod clauses;
+mod curve_plot;
+mod log;
+mod monitor;
+mod snapshot_data;
