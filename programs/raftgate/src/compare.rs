@@ -3,6 +3,7 @@
 mod report;
 
 use std::collections::BTreeMap;
+use std::fs::{File, TryLockError};
 use std::io::{Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -128,6 +129,15 @@ impl Comparison<'_> {
                 "install the Lean of specs/proof/lean-toolchain, or name its `lake` with --lake";
             Failure::input(format!("cannot run {}: {error}", lake.display()), advice)
         };
+        // Two builds in one folder remove each other's files. If the file is missing, Lake says so.
+        let turn = File::open(self.proof.join("lakefile.toml"));
+        while matches!(turn.as_ref().map(File::try_lock), Ok(Err(TryLockError::WouldBlock))) {
+            if self.interrupt.requested() {
+                return Ok(());
+            }
+            self.progress.show("another process builds the model", None);
+            std::thread::sleep(std::time::Duration::from_millis(100));
+        }
         let mut log = tempfile::tempfile().map_err(no_lean)?;
         let mut command = Command::new(lake);
         command.arg("--dir").arg(&self.proof).args(["--quiet", "build", "compare"]);

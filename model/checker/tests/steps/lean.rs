@@ -196,6 +196,9 @@ fn judged_steps() -> Vec<(String, String)> {
 }
 
 fn lake(arguments: &[&str], input: std::fs::File) -> String {
+    // `raftgate compare` takes this lock while it builds in the same folder.
+    let turn = std::fs::File::open(repository("specs/proof/lakefile.toml")).unwrap();
+    turn.lock().unwrap();
     let mut lake = Command::new("lake");
     lake.args(arguments).current_dir(repository("specs/proof")).stdin(input);
     let output = lake.output().expect("Lean is installed: see specs/obligations.md");

@@ -85,11 +85,11 @@ impl Runner<'_> {
                     let thread = scope.spawn(|| self.run_check(planned));
                     running.push(Running { check: &planned.check, began: Instant::now(), thread });
                 }
-                let named = |it: &Running<'_>| {
+                let label = |it: &Running<'_>| {
                     format!("{} {} s", it.check.name, it.began.elapsed().as_secs())
                 };
                 let (done, all, names) =
-                    (results.len(), planned.len(), running.iter().map(named).join(", "));
+                    (results.len(), planned.len(), running.iter().map(label).join(", "));
                 // Checks differ too much in length for an estimate of the time that is left.
                 progress.show(format!("{done} of {all} done; {names}"), None);
                 thread::sleep(PAUSE);
