@@ -1,7 +1,7 @@
 //! Runs one command with a budget.
 
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{self, BufRead, Read, Seek, SeekFrom};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -45,7 +45,7 @@ pub(crate) fn run(
     log: &Path,
     budget: Duration,
     watch: impl Fn() -> bool,
-) -> std::io::Result<Finished> {
+) -> io::Result<Finished> {
     let file = File::create(log)?;
     command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
     let (started, mut is_interrupted) = (Instant::now(), false);
@@ -64,15 +64,39 @@ pub(crate) fn run(
         group.wait_while(|waited| waited < GRACE)?;
     }
     group.kill();
-    Ok(Finished { ended, took: started.elapsed(), output: tail(log)? })
+    Ok(Finished { ended, took: started.elapsed(), output: tail(log)? + &failed_tests(log)? })
+}
+
+/// Lists the first tests that have failed. The end of the output of `cargo test --no-fail-fast` does not name them.
+fn failed_tests(log: &Path) -> io::Result<String> {
+    let lines = io::BufReader::new(File::open(log)?).split(b'\n').map_while(Result::ok);
+    let failed = lines.filter(|line| line.starts_with(b"test ") && line.ends_with(b" ... FAILED"));
+    let failed: Vec<_> = failed.take(20).flat_map(String::from_utf8).collect();
+    if failed.is_empty() {
+        return Ok(String::new());
+    }
+    Ok(format!("{}\nTheir output is in {}\n", failed.join("\n"), log.display()))
 }
 
 /// Returns the end of a file.
-fn tail(path: &Path) -> std::io::Result<String> {
+fn tail(path: &Path) -> io::Result<String> {
     let mut file = File::open(path)?;
     let len = file.seek(SeekFrom::End(0))?;
     file.seek(SeekFrom::Start(len.saturating_sub(MOST_OUTPUT)))?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_test_that_fails_early_in_a_long_log_is_named() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let text = format!("test early ... FAILED\n{}", "test late ... ok\n".repeat(10_000));
+        std::fs::write(&log, text).unwrap();
+        assert!(failed_tests(log.path()).unwrap().starts_with("test early ... FAILED\nTheir"));
+    }
 }
