@@ -49,16 +49,23 @@
 //! - A [`State`] is in memory, and serde makes its snapshots. A state on a disk implements [`disk::StateMachine`] and
 //!   [`Replicated`].
 //! - A [`Service`] is one server. Its futures run on any executor; [`block_on`] waits for one without an executor.
+//! - An existing program brings its handles ([`StateWithContext`], [`OpenWith`]) and its port ([`Transport`]). Servers can
+//!   [find each other](Config::discover) by address, and come back from a [backup](Service::backup).
 //! - `check` (feature `check`) is a test for `cargo test`. It runs your state under crashes, partitions and snapshots.
 //! - The features `tls` and `metrics` add TLS between servers, and metrics for the crate `metrics`.
 //!
-//! The guide is the `README.md` of this crate. `VALUES.md` says which values can be stored.
+//! The guide is the `README.md` of this crate, with `EMBEDDING.md` and `OPERATING.md`. `VALUES.md` says which values can be stored.
 
 #[cfg(feature = "check")]
 mod check;
 mod config;
+mod context;
 pub mod disk;
 mod encoding;
+mod error;
+mod feed;
+mod identity;
+mod memory_machine;
 mod read_gate;
 mod replicated;
 mod service;
@@ -66,16 +73,23 @@ mod shared_reader;
 mod state;
 
 #[cfg(feature = "check")]
-pub use check::{Cause, Check, Checkable, Coverage, Finding, check};
+pub use check::{Cause, Check, Checkable, Coverage, Finding, check, check_with};
 pub use config::Config;
+pub use context::{InMemory, OpenWith, StateWithContext};
 pub use encoding::{EncodingError, decode, encode, encode_answer};
+pub use error::ServiceError;
+pub use feed::{Event, Subscription};
 pub use pollster::block_on;
 #[cfg(feature = "check")]
 pub use proptest;
-pub use raft_core::{Index, NodeId};
+pub use raft_core::{Index, LogPosition, NodeId};
 /// The node below a service, for what the service does not offer itself.
 pub use raft_node as node;
-pub use raft_node::{Alarm, CallError, Name, NodeError, Overview, Role, Watch};
-pub use replicated::Replicated;
+#[cfg(feature = "tls")]
+pub use raft_node::Security;
+pub use raft_node::{
+    Alarm, BackupError, CallError, Name, NodeError, Overview, Peer, Role, Transport, Watch,
+};
+pub use replicated::{Opened, Replicated};
 pub use service::Service;
 pub use state::State;

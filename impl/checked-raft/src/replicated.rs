@@ -7,6 +7,9 @@ use raft_node::{StateMachine, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+/// The result of opening a state: its state machine, and what its queries read.
+pub type Opened<S> = Result<(Box<dyn StateMachine>, <S as Replicated>::Reader), StateMachineError>;
+
 /// The types of a service, and the way to its [`StateMachine`]. Every [`State`](crate::State) has this trait. A state
 /// on a disk implements it itself.
 pub trait Replicated: 'static {
@@ -35,12 +38,17 @@ pub trait Replicated: 'static {
     /// `check` can take the power from files that the [`Directory`] opens. A library that needs a path gets one from
     /// [`Directory::path`]. Then `check` only kills the process, and all that was written stays.
     ///
+    /// A state that needs a context leaves this out, and implements [`OpenWith`](crate::OpenWith).
+    ///
     /// # Errors
     ///
     /// The server does not start.
     fn open(
         directory: Arc<dyn Directory>,
-    ) -> Result<(Box<dyn StateMachine>, Self::Reader), StateMachineError>;
+    ) -> Result<(Box<dyn StateMachine>, Self::Reader), StateMachineError> {
+        drop(directory);
+        Err("this state has no `open`. If it needs a context, use `Service::open_with` and `check_with`".into())
+    }
 
     /// Answers a query, on the caller's thread. [`Service::query`](crate::Service::query) does not begin this during `apply`
     /// or `restore`, so these may share a lock with it. It should wait for nothing else.

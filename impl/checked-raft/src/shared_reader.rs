@@ -1,4 +1,4 @@
-//! The reader of a state, which the clones of a service share, and which ends with the state machine.
+//! The reader and the feed of a state, which the clones of a service share, and which end with the state machine.
 
 use std::io::Read;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -7,6 +7,7 @@ use std::time::Duration;
 use raft_core::{Bytes, Entry, Index};
 use raft_node::{CallError, SnapshotView, StateMachine, StateMachineError};
 
+use crate::feed::Feed;
 use crate::read_gate::ReadGate;
 use crate::replicated::Replicated;
 
@@ -17,6 +18,7 @@ pub(crate) struct SharedReader<S: Replicated> {
     /// None when the server has stopped. A reader may keep the files of the state open and locked.
     reader: RwLock<Option<S::Reader>>,
     pub(crate) gate: ReadGate,
+    pub(crate) feed: Feed,
 }
 
 impl<S: Replicated> SharedReader<S> {
@@ -26,7 +28,9 @@ impl<S: Replicated> SharedReader<S> {
         reader: S::Reader,
     ) -> (Box<dyn StateMachine>, Arc<SharedReader<S>>) {
         let gate = ReadGate::new(if S::READ_EXCLUDES_APPLY { Duration::MAX } else { HEAD_START });
-        let shared = Arc::new(SharedReader { reader: RwLock::new(Some(reader)), gate });
+        let feed = Feed::default();
+        feed.skip_to(inner.applied());
+        let shared = Arc::new(SharedReader { reader: RwLock::new(Some(reader)), gate, feed });
         (Box::new(Tied { inner, shared: shared.clone() }), shared)
     }
 
@@ -48,7 +52,9 @@ impl<S: Replicated> StateMachine for Tied<S> {
     }
 
     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
-        self.shared.gate.write(|| self.inner.apply(first, entries))
+        let answers = self.shared.gate.write(|| self.inner.apply(first, entries))?;
+        self.shared.feed.publish(first, entries, &answers);
+        Ok(answers)
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
@@ -56,7 +62,9 @@ impl<S: Replicated> StateMachine for Tied<S> {
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
-        self.shared.gate.write(|| self.inner.restore(index, data))
+        self.shared.gate.write(|| self.inner.restore(index, data))?;
+        self.shared.feed.skip_to(index);
+        Ok(())
     }
 
     fn sync(&mut self) -> Result<(), StateMachineError> {
@@ -66,6 +74,7 @@ impl<S: Replicated> StateMachine for Tied<S> {
 
 impl<S: Replicated> Drop for Tied<S> {
     fn drop(&mut self) {
+        self.shared.feed.end();
         *self.shared.reader.write().unwrap_or_else(PoisonError::into_inner) = None;
     }
 }

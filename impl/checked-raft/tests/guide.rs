@@ -11,10 +11,19 @@ fn without_space(text: &str) -> String {
 
 #[test]
 fn all_code_of_the_guide_is_code_that_is_built() {
-    let built =
-        without_space(concat!(include_str!("../examples/locks.rs"), include_str!("upgrades.rs")));
-    let blocks: Vec<&str> = include_str!("../README.md").split("```rust\n").skip(1).collect();
-    assert!(blocks.len() >= 4);
+    let built = without_space(concat!(
+        include_str!("../examples/locks.rs"),
+        include_str!("upgrades.rs"),
+        include_str!("embedding/context.rs"),
+        include_str!("embedding/guide.rs")
+    ));
+    let pages = concat!(
+        include_str!("../README.md"),
+        include_str!("../EMBEDDING.md"),
+        include_str!("../OPERATING.md")
+    );
+    let blocks: Vec<&str> = pages.split("```rust\n").skip(1).collect();
+    assert!(blocks.len() >= 12);
     for block in blocks {
         let code = block.split_once("```").unwrap().0;
         assert!(built.contains(&without_space(code)), "{code}");

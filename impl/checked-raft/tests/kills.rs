@@ -44,7 +44,7 @@ fn serve(settings: &str) {
     }
 }
 
-struct Process(Child);
+pub(crate) struct Process(pub(crate) Child);
 
 impl Drop for Process {
     fn drop(&mut self) {

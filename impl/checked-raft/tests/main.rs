@@ -2,6 +2,7 @@
 
 mod calls;
 mod clusters;
+mod embedding;
 mod files;
 mod guide;
 mod kills;

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use raft_core::{Bytes, Index};
+use raft_core::{Bytes, Index, Log};
 
 use crate::fuse::{Blown, Fuse};
 use crate::metrics::SnapshotOperation;
@@ -99,6 +99,15 @@ impl Applier {
                 Ok(Done { index: snapshot.last_included_index, answers: Vec::new() })
             }
         }
+    }
+
+    /// Applies the rest of a log, whether it is committed or not. The state has reached the log's snapshot.
+    pub(crate) fn apply_all(&mut self, log: &Log) -> Result<(), ApplyError> {
+        let done = usize::try_from(self.applied().since(log.base().index)).unwrap_or(usize::MAX);
+        for entries in log.entries().get(done..).unwrap_or_default().chunks(ENTRIES_AT_ONCE) {
+            self.run(Task::Apply { first: self.applied().next(), entries: entries.to_vec() })?;
+        }
+        Ok(())
     }
 
     /// Restores the state machine from a snapshot, without a rate limit. The checksum of the file

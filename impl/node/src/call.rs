@@ -56,6 +56,9 @@ pub enum Call {
     ChangeMember(MemberChange),
     /// Store a snapshot of all that this server has applied. The reply is the [`Index`](Reply::Index) of the snapshot.
     Snapshot,
+    /// As [`Command`](Call::Command). The reply is an [`IndexedAnswer`](Reply::IndexedAnswer), unless the leader runs an
+    /// earlier release.
+    IndexedCommand(Option<Name>, Bytes),
 }
 
 /// The result of a [`Call`].
@@ -68,12 +71,15 @@ pub enum Reply {
     Index(Index),
     /// The call has no other result than its success.
     Done,
+    /// The index at which a command was applied, and the answer of the state machine.
+    IndexedAnswer(Index, Bytes),
 }
 
 /// The reason why a call has no reply.
 ///
 /// A command has taken effect after [`AnswerLost`](CallError::AnswerLost), and may take effect after
-/// [`Unknown`](CallError::Unknown). After any other error, this call has changed nothing and will change nothing.
+/// [`Unknown`](CallError::Unknown). After any other error, this call has changed nothing and will change nothing. Only
+/// a server that [was removed](MemberChangeError::WasRemoved) meanwhile may have been added by the call before that.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {

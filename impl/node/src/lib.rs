@@ -8,9 +8,10 @@
 //! | module | content | must not |
 //! | --- | --- | --- |
 //! | `disaster_recovery` | a new cluster from a backup, or from one surviving server | lose data when it is interrupted |
+//! | `discovery` | an id and a cluster for an empty disk, from addresses alone | found a cluster because nobody answers |
 //! | `runtime` | [`RunningNode`]: the event loop and its worker threads | stop answering while a disk hangs |
 //! | `options`, [`startup`], `error` | [`Options`], opening the data, [`NodeError`] | start with another server's data |
-//! | `net` | TCP and TLS connections between servers | store anything of an unverified peer |
+//! | `net` | connections between servers: TCP, TLS, or the program's [`Transport`] | store anything of an unverified peer |
 //! | [`router`] | calls at any server: forwarding, retries, reads at followers | use a thread, a socket or a clock |
 //! | `sessions` | a state machine around the program's | apply a command twice |
 //! | [`replica`] | all decisions: timers, requests, flow control, compaction | use a thread, a socket or a clock |
@@ -136,6 +137,8 @@
 pub mod applier;
 mod call;
 mod disaster_recovery;
+#[doc(hidden)]
+pub mod discovery;
 mod error;
 mod former_paths;
 mod fuse;
@@ -161,6 +164,9 @@ mod threads;
 
 pub use call::{Call, CallError, MAX_CALL, MAX_NAME, Name, Reply};
 pub use disaster_recovery::Recovery;
+pub use disaster_recovery::backup::BackupError;
+#[doc(hidden)]
+pub use disaster_recovery::{backup, first_index_at, recover_with_gap_at_start};
 pub use error::NodeError;
 #[doc(hidden)]
 pub use former_paths::*;
@@ -170,7 +176,9 @@ pub use handle::{
 };
 pub use health::{Alarm, Comparison, Digest, NoSpace, Release, ServerHealth, Space};
 pub use membership::{Address, AddressBook, MemberChange, MemberChangeError, Members};
-pub use net::{Security, certificate_name};
+pub use net::{Peer, Security, Transport, certificate_name};
+#[doc(hidden)]
+pub use options::Network;
 pub use options::Options;
 pub use overview::{Overview, Role, Watch};
 pub use replica::{Bounds, PASSED_OVER};

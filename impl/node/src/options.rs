@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, NodeId};
 
-use crate::net::Security;
+use crate::net::{Connector, Naming, Security, Transport};
+use crate::protocol::inquiry::Addresses;
 use crate::protocol::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
 use crate::replica::Bounds;
 use crate::replica::timers::Timing;
@@ -45,6 +46,25 @@ pub struct Options {
     pub security: Option<Security>,
     /// Where to append a log of everything that the node was told and asked for.
     pub trace_log: Option<PathBuf>,
+}
+
+/// How a server of a service reaches the others, besides what [`Options`] says.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Network {
+    /// The streams of the program, in the place of [`Options::listen`] and [`Options::security`].
+    pub transport: Option<Transport>,
+    /// The servers that it asks to add it, if it uses discovery. Otherwise it asks the founders.
+    pub contacts: Option<Addresses>,
+}
+
+impl Network {
+    pub(crate) fn connector(&self, options: &Options) -> Connector {
+        let naming = if self.contacts.is_some() { Naming::Host } else { Naming::Id };
+        self.transport
+            .clone()
+            .map_or_else(|| Connector::Tcp(options.security.clone(), naming), Connector::Program)
+    }
 }
 
 impl Options {

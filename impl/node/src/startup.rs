@@ -3,7 +3,9 @@
 use std::io;
 use std::sync::Arc;
 
-use raft_core::{Config, Entry, Node, Paper, PersistentState};
+use raft_core::{
+    Config, Entry, Index, LogWrite, Node, NodeId, Paper, PersistentState, Snapshot, Write,
+};
 
 use crate::applier::{Applier, ApplyError};
 use crate::error::NodeError;
@@ -11,6 +13,7 @@ use crate::membership::AddressBook;
 use crate::sessions::Sessions;
 use crate::state_machine::StateMachine;
 use crate::storage::directory::Directory;
+use crate::storage::index_gap::{self, Renumbered};
 use crate::storage::log_store::{self, Files, Identity, LogStore, LogStoreError, Sizes};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE};
@@ -56,7 +59,7 @@ pub struct Started {
 
 /// Returns whether there is data of a server in a directory. An interrupted [`create`] counts: the next
 /// [`start`] completes it.
-fn has_data(directory: &dyn Directory) -> Result<bool, NodeError> {
+pub(crate) fn has_data(directory: &dyn Directory) -> Result<bool, NodeError> {
     let files =
         [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE, SNAPSHOT_DIRECTORY, UNFINISHED_FILE];
     let mut names = files.into_iter();
@@ -166,7 +169,7 @@ pub fn start_with_sessions(
 pub(crate) fn start_from(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
-    (log, state): (LogStore, PersistentState),
+    (mut log, mut state): (LogStore, PersistentState),
     mut machine: Box<dyn StateMachine>,
     remembered: Option<usize>,
 ) -> Result<Started, NodeError> {
@@ -179,9 +182,44 @@ pub(crate) fn start_from(
     }
     let mut applier = Applier::new(machine, snapshots.clone());
     restore(&mut applier, &snapshots, &state)?;
+    let io = |error| NodeError::File { path: directory.path(""), error };
+    if let Some(first) = index_gap::pending(&**directory).map_err(io)? {
+        if let Some(write) = leave_gap(first, startup.config.id, &state, &mut applier, &snapshots)?
+        {
+            state.write(&write);
+            log.commit(vec![write]).map_err(NodeError::Disk)?;
+            restore(&mut applier, &snapshots, &state)?;
+        }
+        index_gap::clear_pending(&**directory).map_err(io)?;
+    }
     let config = startup.config.clone();
     let node = Node::restart(&Paper, config, state.clone(), applier.applied());
     Ok(Started { node: node.map_err(NodeError::Halt)?, log, snapshots, applier, state })
+}
+
+/// Completes a recovery: stores the state after the whole log as a snapshot at index `first`. Returns the write that puts
+/// it in the place of the log. Returns none if that is done, or if the recovery was interrupted before it had an effect.
+fn leave_gap(
+    first: Index,
+    own: NodeId,
+    PersistentState { log, .. }: &PersistentState,
+    applier: &mut Applier,
+    snapshots: &SnapshotStore,
+) -> Result<Option<Write>, NodeError> {
+    let members = log.entries().last().and_then(Entry::membership);
+    let Some(alone) = members.filter(|it| it.members() == [own].into() && log.last_index() < first)
+    else {
+        return Ok(None);
+    };
+    applier.apply_all(log)?;
+    let name = snapshots.store(&Renumbered(applier.view()?, first), log.last().term)?;
+    let snapshot = Snapshot {
+        last_included_index: first,
+        last_included_term: log.last().term,
+        handle: name.handle(),
+        membership: Some(alone.clone()),
+    };
+    Ok(Some(Write { vote: None, log: Some(LogWrite::Install(snapshot)) }))
 }
 
 /// Opens the log of a server that has run.
@@ -250,6 +288,12 @@ fn restore(
             ApplyError::Snapshot(error) => NodeError::OpenSnapshot(error),
             error => NodeError::Apply(error),
         })?;
+        if applier.applied() != snapshot.last_included_index {
+            let (found, given) = (applier.applied(), snapshot.last_included_index);
+            let why =
+                format!("`restore` was given the index {given}, and `applied` is {found} after it");
+            return Err(ApplyError::StateMachine(why.into()).into());
+        }
     } else {
         snapshots.clean_in_background(Some(name))?;
     }
@@ -258,7 +302,7 @@ fn restore(
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Bytes, Index, LogWrite, Membership, NodeId, Payload, Term, VoteRecord, Write};
+    use raft_core::{Bytes, Membership, Payload, Term, VoteRecord};
 
     use super::*;
     use crate::storage::directory::OsDirectory;

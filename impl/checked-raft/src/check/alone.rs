@@ -23,6 +23,7 @@ use super::race::race;
 use super::results::{delivered, impossible_reply, wrong_answer, wrong_reply};
 use super::shown::Shown;
 use super::step::{CatchUp, Checkable, Event, SHORT, Step, StepOf};
+use super::subject::{ALONE, FRESH_COPY, Subject};
 
 /// The bytes of answers at which a long run ends, because all are kept. A short run cannot exceed them.
 const ANSWER_BYTES: usize = SHORT * MAX_CALL;
@@ -63,6 +64,7 @@ impl Snapshot {
 
 /// A run that is under way.
 struct Trial<'s, S: Checkable> {
+    subject: &'s Subject<S>,
     steps: &'s [StepOf<S>],
     /// The entries, each with its command and the answer of the fresh copy.
     log: Vec<Entry>,
@@ -80,8 +82,11 @@ struct Trial<'s, S: Checkable> {
 }
 
 /// Takes the steps of all runs, and returns what each shows. The runs share their pause.
-pub(super) fn try_all<S: Checkable>(runs: &[&[StepOf<S>]]) -> Vec<Result<(), Mismatch>> {
-    let begin = |steps| catching(|| Trial::<S>::new(steps)?.go_on(StepOf::<S>::is_pause));
+pub(super) fn try_all<S: Checkable>(
+    subject: &Subject<S>,
+    runs: &[&[StepOf<S>]],
+) -> Vec<Result<(), Mismatch>> {
+    let begin = |steps| catching(|| Trial::new(subject, steps)?.go_on(StepOf::<S>::is_pause));
     let trials: Vec<_> = runs.iter().copied().map(begin).collect();
     if trials.iter().flatten().any(|trial| trial.taken < trial.steps.len()) {
         std::thread::sleep(PAUSE);
@@ -91,9 +96,9 @@ pub(super) fn try_all<S: Checkable>(runs: &[&[StepOf<S>]]) -> Vec<Result<(), Mis
 
 impl<'s, S: Checkable> Trial<'s, S> {
     /// Lets the fresh copy take all steps.
-    fn new(steps: &'s [StepOf<S>]) -> Result<Trial<'s, S>, Mismatch> {
+    fn new(subject: &'s Subject<S>, steps: &'s [StepOf<S>]) -> Result<Trial<'s, S>, Mismatch> {
         let (mut log, mut answers, mut expected) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut copy, mut bytes) = (Instance::<S>::fresh()?, 0);
+        let (mut copy, mut bytes) = (Instance::fresh(subject, FRESH_COPY)?, 0);
         for (place, step) in steps.iter().enumerate() {
             let (command, payload) = match step {
                 _ if bytes > ANSWER_BYTES => break,
@@ -124,8 +129,19 @@ impl<'s, S: Checkable> Trial<'s, S> {
         expected.push(observe(&copy, None, log.len())?);
         drop(copy);
         let suspicion = suspect(Diagnosis::NotDeterministic);
-        let (server, snapshot, reopened) = (Instance::fresh()?, None, None);
-        Ok(Trial { steps, log, answers, expected, taken: 0, snapshot, server, suspicion, reopened })
+        let (server, snapshot, reopened) = (Instance::fresh(subject, ALONE)?, None, None);
+        Ok(Trial {
+            subject,
+            steps,
+            log,
+            answers,
+            expected,
+            taken: 0,
+            snapshot,
+            server,
+            suspicion,
+            reopened,
+        })
     }
 
     /// Lets the server take the steps before the first at which it has to halt.
@@ -212,7 +228,7 @@ impl<'s, S: Checkable> Trial<'s, S> {
         let ((applied, state), log) = (self.reopened.as_ref()?, self.log_so_far());
         // Looking at each state of a long run would take too long.
         let (from, to) = (applied.saturating_sub(SHORT), log.len().min(applied + SHORT));
-        let states = Instance::<S>::replay(&log[..to], from, Instance::state).ok()?;
+        let states = Instance::replay(self.subject, &log[..to], from, Instance::state).ok()?;
         if states[applied - from] == *state {
             return None;
         }
@@ -228,7 +244,7 @@ impl<'s, S: Checkable> Trial<'s, S> {
         self.catch_up()?;
         let found = reply::<S>(&self.server.reader, query)?;
         let expected = &self.expected[self.taken].reply;
-        let wrong = wrong_reply::<S>(self.log_so_far(), query, expected, &found)?;
+        let wrong = wrong_reply(self.subject, self.log_so_far(), query, expected, &found)?;
         wrong.map_or(Ok(()), |line| Err(self.mismatch(line)))
     }
 
@@ -242,7 +258,8 @@ impl<'s, S: Checkable> Trial<'s, S> {
         };
         self.query(query)?;
         let changed = replies.iter().filter(|it| it.text != before.text);
-        let Some(torn) = impossible_reply::<S>(self.log_so_far(), from, query, changed)? else {
+        let Some(torn) = impossible_reply(self.subject, self.log_so_far(), from, query, changed)?
+        else {
             return Ok(());
         };
         let torn = excerpt(&torn.text);
@@ -331,7 +348,7 @@ impl<'s, S: Checkable> Trial<'s, S> {
         };
         let folder = self.server.folder.after_kill().map_err(Failure::from)?;
         let had = self.applied();
-        self.server = Instance::open(left, folder).map_err(|failure| {
+        self.server = Instance::open(self.subject, ALONE, left, folder).map_err(|failure| {
             Mismatch::new(Diagnosis::StartFails, format!("It does not start again: {failure}."))
         })?;
         let (applied, index) = (self.applied(), self.server.machine.applied());

@@ -19,6 +19,7 @@ use raft_testbed::server::{Running, startup};
 
 use super::folder::Folder;
 use super::step::Checkable;
+use super::subject::Subject;
 
 /// The entries that state machines were given. Each command has the number of its step.
 pub(super) type Given = BTreeMap<Index, (Option<usize>, Entry)>;
@@ -28,8 +29,10 @@ pub(super) fn numbered(step: usize, command: &Bytes) -> Bytes {
     [&step.to_le_bytes()[..], command.as_slice()].concat().into()
 }
 
-/// Opens the state in a directory. Returns its state machine and its reader.
-type Opener = fn(Arc<dyn Directory>) -> Result<(Box<dyn StateMachine>, Box<dyn Any>), Failure>;
+/// Opens the state of a server in a directory. Returns its state machine and its reader.
+type Opener = Box<
+    dyn Fn(NodeId, Arc<dyn Directory>) -> Result<(Box<dyn StateMachine>, Box<dyn Any>), Failure>,
+>;
 
 /// It does not name the type of the state, so a test program compiles the simulation once for all its states.
 pub(super) struct Tested {
@@ -53,11 +56,15 @@ impl Machine {
 
 impl Tested {
     /// Starts a cluster of servers with the state `S`.
-    pub(super) fn cluster<S: Checkable>(options: Options) -> Result<Cluster<Tested>, Failure> {
-        let open: Opener = |directory| {
-            let (machine, reader) = S::open(directory)?;
+    pub(super) fn cluster<S: Checkable>(
+        subject: &Subject<S>,
+        options: Options,
+    ) -> Result<Cluster<Tested>, Failure> {
+        let typed = subject.open.clone();
+        let open: Opener = Box::new(move |server, directory| {
+            let (machine, reader) = typed(server.0, directory)?;
             Ok((machine, Box::new(reader)))
-        };
+        });
         let (given, folders) = Default::default();
         let remembered = options.sessions.try_into()?;
         Cluster::with_application(Tested { given, folders, remembered, open }, options)
@@ -79,7 +86,7 @@ impl Application for Tested {
     fn start(&mut self, start: Start<'_>) -> Result<(Running<Machine>, Routed), Failure> {
         let Start { setup, disk, now, seed, observer } = start;
         let (inner, reader) =
-            (self.open)(self.folders.entry(setup.id).or_default().directory(disk)?)?;
+            (self.open)(setup.id, self.folders.entry(setup.id).or_default().directory(disk)?)?;
         let inner = Arc::new(Mutex::new(inner));
         let spy = Box::new(Spy { inner: inner.clone(), given: self.given.clone() });
         let directory = disk.root().directory("node")?;

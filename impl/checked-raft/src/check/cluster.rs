@@ -15,6 +15,7 @@ use super::history::{Final, History, Seen, wrong};
 use super::instance::{canonical_bytes, command_bytes, reply};
 use super::mismatch::{Mismatch, catching};
 use super::step::{Checkable, Fault, Step, StepOf};
+use super::subject::Subject;
 
 pub(super) const FOUNDERS: u64 = 3;
 
@@ -71,6 +72,7 @@ struct Trial<'s, S: Checkable> {
 
 /// Takes the steps, ends all faults, and judges what the clients have seen.
 pub(super) fn try_run<S: Checkable>(
+    subject: &Subject<S>,
     seed: u64,
     steps: &[StepOf<S>],
     coverage: &mut Coverage,
@@ -83,7 +85,7 @@ pub(super) fn try_run<S: Checkable>(
         options.bounds.compaction_patience = 0;
         options.sessions = if has_names { options.sessions } else { 3 };
         let (cluster, (open, again, history)) =
-            (Tested::cluster::<S>(options)?, Default::default());
+            (Tested::cluster(subject, options)?, Default::default());
         let mut trial = Trial::<S> { steps, cluster, has_names, open, again, history, coverage };
         trial.pass(300 * MS)?;
         for step in 0..steps.len() {
@@ -91,7 +93,7 @@ pub(super) fn try_run<S: Checkable>(
             trial.pass(MS)?;
         }
         trial.recover()?;
-        trial.judge()
+        trial.judge(subject)
     })
 }
 
@@ -269,7 +271,7 @@ impl<S: Checkable> Trial<'_, S> {
         self.cluster.members().into_iter().all(|id| node(id).map(|it| it.last_applied) == last)
     }
 
-    fn judge(self) -> Result<(), Mismatch> {
+    fn judge(self, subject: &Subject<S>) -> Result<(), Mismatch> {
         let (mut finals, mut with_sessions) = (Vec::new(), BTreeSet::new());
         for server in self.cluster.members() {
             let Some(running) = self.cluster.running(server) else { continue };
@@ -282,7 +284,7 @@ impl<S: Checkable> Trial<'_, S> {
             });
         }
         let given = self.cluster.application.given.locked();
-        self.history.judge::<S>(self.steps, &given, &finals)?;
+        self.history.judge(subject, self.steps, &given, &finals)?;
         if with_sessions.len() > 1 {
             return Err(wrong("The sessions of the servers differ.".into()));
         }

@@ -18,6 +18,8 @@ pub enum Cause {
     Cluster,
     /// A query changes later results, or sees half a command.
     Query,
+    /// A result or the state depends on the context of one server.
+    Context,
 }
 
 /// Each variant is documented with the evidence that it needs.
@@ -31,6 +33,8 @@ pub(super) enum Diagnosis {
     Batches,
     /// The run always fails, and never without its earlier queries.
     QueryWrites,
+    /// The run always fails, and never if all servers have the same context.
+    Context,
     /// A reply during a call is that of no index.
     TornRead,
     /// `restore` fails.
@@ -74,6 +78,7 @@ impl Diagnosis {
             Self::Batches => {
                 (Cause::Batches, "depends on how many entries one call of `apply` gets")
             }
+            Self::Context => (Cause::Context, "depends on the context of one server"),
             Self::QueryWrites => (Cause::Query, "is changed by a query"),
             Self::TornRead => (Cause::Query, "lets a query see an unfinished change"),
             Self::RestoreFails | Self::RestoreDiffers | Self::OutsideSnapshot => {
@@ -105,6 +110,10 @@ impl Diagnosis {
             Self::QueryWrites => {
                 "The run passes without the earlier queries. A query runs at one server and is not in the log, so \
                  nothing that it leaves behind may affect the state or a later result."
+            }
+            Self::Context => {
+                "The run passes if all servers have the same context. A context is not replicated: put what a result \
+                 depends on into the command or the state."
             }
             Self::TornRead => {
                 "Queries run on other threads than the state machine. Give each query a read transaction of its \

@@ -2,17 +2,35 @@
 
 use super::alone::try_all;
 use super::diagnosis::Diagnosis;
-use super::step::{Checkable, Event, Step, StepOf};
+use super::shrink::try_run;
+use super::step::{Checkable, Event, RunOf, Step, StepOf};
+use super::subject::{FRESH_COPY, Subject};
 
 /// How often each side of an experiment is tried. A state may fail by chance.
 const REPEATS: usize = 8;
 
-pub(super) fn narrow<S: Checkable>(steps: &[StepOf<S>], first: Diagnosis) -> Diagnosis {
+/// Returns whether a run always fails, and never if all servers have the same context.
+fn depends_on_context<S: Checkable>(subject: &Subject<S>, run: &RunOf<S>) -> bool {
+    let same = subject.with_context_of(FRESH_COPY);
+    let passes = |subject| try_run(subject, run.cluster, &run.steps).is_ok();
+    subject.has_context && (0..REPEATS).all(|_| passes(&same) && !passes(subject))
+}
+
+pub(super) fn narrow<S: Checkable>(
+    subject: &Subject<S>,
+    run: &RunOf<S>,
+    first: Diagnosis,
+) -> Diagnosis {
+    if depends_on_context(subject, run) {
+        return Diagnosis::Context;
+    }
+    let steps = run.steps.as_slice();
     let Some((last, before)) = steps.split_last().filter(|_| first.is_difference()) else {
         return first;
     };
-    let passes = |steps: &[StepOf<S>]| try_all::<S>(&[steps; REPEATS]).iter().all(Result::is_ok);
-    if try_all::<S>(&[steps; REPEATS]).iter().any(Result::is_ok) {
+    let passes =
+        |steps: &[StepOf<S>]| try_all(subject, &[steps; REPEATS]).iter().all(Result::is_ok);
+    if try_all(subject, &[steps; REPEATS]).iter().any(Result::is_ok) {
         return first;
     }
     let apply = || Step::Alone(Event::Apply);

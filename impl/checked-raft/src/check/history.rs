@@ -14,6 +14,7 @@ use super::mismatch::Mismatch;
 use super::results::{delivered, wrong_answer, wrong_reply};
 use super::shown::Shown;
 use super::step::{Checkable, Step, StepOf};
+use super::subject::{FRESH_COPY, Subject};
 
 /// What the client of a step knows.
 #[derive(Clone, Debug)]
@@ -75,6 +76,7 @@ impl History {
     /// Gives a fresh copy what the servers were given, and compares all results and the final states with its own.
     pub(super) fn judge<S: Checkable>(
         &self,
+        subject: &Subject<S>,
         steps: &[StepOf<S>],
         given: &Given,
         finals: &[Final],
@@ -90,7 +92,7 @@ impl History {
                 )));
             }
         }
-        let (mut copy, mut log) = (Instance::<S>::fresh()?, Vec::new());
+        let (mut copy, mut log) = (Instance::fresh(subject, FRESH_COPY)?, Vec::new());
         for (index, (step, entry)) in given {
             let expected = copy.apply_one(entry)?;
             log.push(entry.clone());
@@ -105,7 +107,7 @@ impl History {
                         wrong_answer::<S>(command, &expected, found)?
                     }
                     (Step::Query(_, query), Seen::Read(at, found)) if at == index => {
-                        wrong_reply::<S>(&log, query, &reply::<S>(&copy.reader, query)?, found)?
+                        wrong_reply(subject, &log, query, &reply::<S>(&copy.reader, query)?, found)?
                     }
                     _ => None,
                 };

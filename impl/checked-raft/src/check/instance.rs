@@ -8,6 +8,7 @@ use raft_testbed::failure::Failure;
 use super::folder::Folder;
 use super::shown::Shown;
 use super::step::Checkable;
+use super::subject::{FRESH_COPY, Subject};
 use crate::encoding::encode_command;
 
 pub(super) struct Instance<S: Checkable> {
@@ -19,14 +20,19 @@ pub(super) struct Instance<S: Checkable> {
 
 impl<S: Checkable> Instance<S> {
     /// Returns a copy that has never run.
-    pub(super) fn fresh() -> Result<Instance<S>, Failure> {
-        let fresh = Instance::open(Disk::default(), Folder::default())?;
+    pub(super) fn fresh(subject: &Subject<S>, server: u64) -> Result<Instance<S>, Failure> {
+        let fresh = Instance::open(subject, server, Disk::default(), Folder::default())?;
         expect_applied(&*fresh.machine, Index::ZERO, "its first start")?;
         Ok(fresh)
     }
 
-    pub(super) fn open(disk: Disk, folder: Folder) -> Result<Instance<S>, Failure> {
-        let (machine, reader) = S::open(folder.directory(&disk)?)?;
+    pub(super) fn open(
+        subject: &Subject<S>,
+        server: u64,
+        disk: Disk,
+        folder: Folder,
+    ) -> Result<Instance<S>, Failure> {
+        let (machine, reader) = (subject.open)(server, folder.directory(&disk)?)?;
         Ok(Instance { machine, reader, disk, folder })
     }
 
@@ -36,11 +42,12 @@ impl<S: Checkable> Instance<S> {
 
     /// Has a fresh copy apply a log. Looks at it when it has `from` entries, and after each further one.
     pub(super) fn replay<T>(
+        subject: &Subject<S>,
         log: &[Entry],
         from: usize,
         look: impl Fn(&Instance<S>) -> Result<T, Failure>,
     ) -> Result<Vec<T>, Failure> {
-        let (mut copy, mut seen) = (Instance::fresh()?, Vec::new());
+        let (mut copy, mut seen) = (Instance::fresh(subject, FRESH_COPY)?, Vec::new());
         for (applied, entry) in log.iter().enumerate() {
             if applied >= from {
                 seen.push(look(&copy)?);

@@ -19,12 +19,16 @@ mod results;
 mod shown;
 mod shrink;
 mod step;
+mod subject;
 
 use std::any::type_name;
 use std::fmt;
 use std::path::PathBuf;
+use std::rc::Rc;
+use std::sync::Arc;
 
 use proptest::strategy::{BoxedStrategy, Strategy};
+use raft_node::storage::directory::Directory;
 use raft_support::printable::printable_line;
 use rand::RngExt;
 
@@ -37,6 +41,9 @@ use mismatch::{Mismatch, catching};
 use shrink::Shrinking;
 pub use step::Checkable;
 use step::{RunOf, SHORT, Step, StepOf};
+use subject::{FRESH_COPY, Subject};
+
+use crate::context::OpenWith;
 
 /// The number of steps of a run in which queries race with the state machine.
 /// A short batch is over before the other thread has had a turn.
@@ -69,8 +76,28 @@ pub fn check<S: Checkable>(
     }
 }
 
+/// Does what [`check`] does, for a state that needs a context. It also finds results that depend on one server's context.
+///
+/// `context` is called for each start of each copy, with the number of a server from 1 to 4. Let all that may differ
+/// between servers depend on that number. Keep files in the directory, which is what a restart finds again.
+///
+/// # Panics
+///
+/// If a run fails.
+#[track_caller]
+pub fn check_with<S: Checkable + OpenWith>(
+    context: impl Fn(u64, &dyn Directory) -> S::Context + 'static,
+    commands: impl Strategy<Value = S::Command> + 'static,
+    queries: impl Strategy<Value = S::Query> + 'static,
+) {
+    if let Err(finding) = Check::<S>::with_context(context, commands, queries).run() {
+        panic!("{finding}");
+    }
+}
+
 /// The test that [`check`] runs, with its settings.
 pub struct Check<S: Checkable> {
+    subject: Subject<S>,
     commands: BoxedStrategy<S::Command>,
     queries: BoxedStrategy<S::Query>,
     runs_alone: usize,
@@ -98,15 +125,42 @@ impl<S: Checkable> Check<S> {
         commands: impl Strategy<Value = S::Command> + 'static,
         queries: impl Strategy<Value = S::Query> + 'static,
     ) -> Check<S> {
+        let subject =
+            Subject { open: Rc::new(|_, directory| S::open(directory)), has_context: false };
+        Check::of(subject, commands.boxed(), queries.boxed())
+    }
+
+    /// Returns the test that [`check_with`] runs, with the same defaults.
+    pub fn with_context(
+        context: impl Fn(u64, &dyn Directory) -> S::Context + 'static,
+        commands: impl Strategy<Value = S::Command> + 'static,
+        queries: impl Strategy<Value = S::Query> + 'static,
+    ) -> Check<S>
+    where
+        S: OpenWith,
+    {
+        let open = Rc::new(move |server, directory: Arc<dyn Directory>| {
+            S::open_with(directory.clone(), context(server, &*directory))
+        });
+        Check::of(Subject { open, has_context: true }, commands.boxed(), queries.boxed())
+    }
+
+    fn of(
+        subject: Subject<S>,
+        commands: BoxedStrategy<S::Command>,
+        queries: BoxedStrategy<S::Query>,
+    ) -> Check<S> {
         let words = type_name::<S>().split(|it: char| !it.is_alphanumeric() && it != '_');
         let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         // A state that cannot be opened fails in its first run.
-        let is_slow = catching(|| Ok(Instance::<S>::fresh()?.has_files()?)).unwrap_or(true);
+        let is_slow =
+            catching(|| Ok(Instance::fresh(&subject, FRESH_COPY)?.has_files()?)).unwrap_or(true);
         let (runs_alone, cluster_runs, longest_run) =
             if is_slow { (100, 5, 600) } else { (3000, 30, 3000) };
         Check {
-            commands: commands.boxed(),
-            queries: queries.boxed(),
+            subject,
+            commands,
+            queries,
             runs_alone,
             cluster_runs,
             longest_run,
@@ -156,15 +210,17 @@ impl<S: Checkable> Check<S> {
             for run in regressions::read::<S>(path).unwrap_or_else(|why| panic!("{why}")) {
                 // A hash map may have the right order by chance.
                 let attempts = if run.steps.iter().any(Step::is_pause) { 1 } else { 8 };
-                let tried =
-                    (0..attempts).try_for_each(|_| shrink::try_run::<S>(run.cluster, &run.steps));
+                let tried = (0..attempts)
+                    .try_for_each(|_| shrink::try_run(&self.subject, run.cluster, &run.steps));
                 let stored = format!("The run is one of those in {}.", path.display());
-                tried.map_err(|mismatch| Finding::new::<S>(&run, &mismatch, &stored))?;
+                tried.map_err(|mismatch| Finding::new(&self.subject, &run, &mismatch, &stored))?;
             }
         }
         let (run, mismatch) = match self.search() {
             Ok(coverage) => return Ok(coverage),
-            Err((cluster, drawn, mismatch)) => Shrinking::<S>::of(cluster, drawn, mismatch),
+            Err((cluster, drawn, mismatch)) => {
+                Shrinking::of(&self.subject, cluster, drawn, mismatch)
+            }
         };
         let stored = self.regressions.map(|path| match regressions::append::<S>(&path, &run) {
             Ok(()) => {
@@ -172,7 +228,7 @@ impl<S: Checkable> Check<S> {
             }
             Err(error) => format!("The run cannot be stored in {}: {error}.", path.display()),
         });
-        Err(Finding::new::<S>(&run, &mismatch, &stored.unwrap_or_default()))
+        Err(Finding::new(&self.subject, &run, &mismatch, &stored.unwrap_or_default()))
     }
 
     fn search(&self) -> Result<Coverage, Failed<S>> {
@@ -184,7 +240,8 @@ impl<S: Checkable> Check<S> {
         let mut alone = |all: Vec<Vec<Drawn<_, _>>>| {
             coverage.runs_alone += all.len() as u64;
             let runs = all.iter().map(|drawn| steps(drawn)).collect::<Vec<_>>();
-            let shown = alone::try_all::<S>(&runs.iter().map(Vec::as_slice).collect::<Vec<_>>());
+            let shown =
+                alone::try_all(&self.subject, &runs.iter().map(Vec::as_slice).collect::<Vec<_>>());
             all.into_iter()
                 .zip(shown)
                 .try_for_each(|(drawn, it)| it.map_err(|it| (None, drawn, it)))
@@ -219,7 +276,7 @@ impl<S: Checkable> Check<S> {
         for _ in 0..self.cluster_runs {
             let (seed, drawn) = (source.random.random(), source.cluster(short));
             coverage.cluster_runs += 1;
-            let tried = cluster::try_run::<S>(seed, &steps(&drawn), &mut coverage);
+            let tried = cluster::try_run(&self.subject, seed, &steps(&drawn), &mut coverage);
             tried.map_err(|mismatch| (Some(seed), drawn, mismatch))?;
         }
         Ok(coverage)
@@ -234,8 +291,13 @@ type Failed<S> = (
 );
 
 impl Finding {
-    fn new<S: Checkable>(run: &RunOf<S>, mismatch: &Mismatch, stored: &str) -> Finding {
-        let diagnosis = experiments::narrow::<S>(&run.steps, mismatch.diagnosis);
+    fn new<S: Checkable>(
+        subject: &Subject<S>,
+        run: &RunOf<S>,
+        mismatch: &Mismatch,
+        stored: &str,
+    ) -> Finding {
+        let diagnosis = experiments::narrow(subject, run, mismatch.diagnosis);
         let (cause, what) = diagnosis.verdict();
         let steps: Vec<_> = run.steps.iter().map(ToString::to_string).collect();
         let layout = textwrap::Options::new(100).subsequent_indent("        ");

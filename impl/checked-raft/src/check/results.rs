@@ -12,6 +12,7 @@ use super::instance::{Instance, reply};
 use super::mismatch::Mismatch;
 use super::shown::{Likeness, Shown, is_permutation};
 use super::step::Checkable;
+use super::subject::Subject;
 use crate::encoding::decode_known_fields;
 
 /// How often equal values have to be shown alike before their text is trusted. Two hash sets agree half of the time,
@@ -58,6 +59,7 @@ pub(super) fn wrong_answer<S: Checkable>(
 
 /// Says how a reply differs from that of the fresh copy, if it does. Both have applied `log`.
 pub(super) fn wrong_reply<S: Checkable>(
+    subject: &Subject<S>,
     log: &[Entry],
     query: &S::Query,
     expected: &Shown,
@@ -65,7 +67,7 @@ pub(super) fn wrong_reply<S: Checkable>(
 ) -> Result<Option<String>, Failure> {
     let is_wrong = match expected.likeness(found) {
         Likeness::Same => false,
-        Likeness::Unsure => impossible_reply::<S>(log, log.len(), query, [found])?.is_some(),
+        Likeness::Unsure => impossible_reply(subject, log, log.len(), query, [found])?.is_some(),
         Likeness::Different => true,
     };
     Ok(is_wrong.then(|| difference(query, expected, found)))
@@ -73,12 +75,13 @@ pub(super) fn wrong_reply<S: Checkable>(
 
 /// Returns one of the replies that a fresh copy never gives while it has applied `from` or more entries of `log`.
 pub(super) fn impossible_reply<'r, S: Checkable>(
+    subject: &Subject<S>,
     log: &[Entry],
     from: usize,
     query: &S::Query,
     replies: impl IntoIterator<Item = &'r Shown>,
 ) -> Result<Option<&'r Shown>, Failure> {
-    let replay = || Instance::<S>::replay(log, from, |copy| reply::<S>(&copy.reader, query));
+    let replay = || Instance::replay(subject, log, from, |copy| reply::<S>(&copy.reader, query));
     let possible = replay()?;
     let is = |likeness, found| possible.iter().any(|it| it.likeness(found) == likeness);
     let Some(found) = replies.into_iter().find(|found| !is(Likeness::Same, found)) else {

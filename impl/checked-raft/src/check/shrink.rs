@@ -9,6 +9,7 @@ use super::diagnosis::Diagnosis;
 use super::draw::Drawn;
 use super::mismatch::Mismatch;
 use super::step::{Checkable, Event, Run, RunOf, SHORT, Step, StepOf};
+use super::subject::Subject;
 use super::{alone, cluster};
 
 /// How often a short run is tried before it counts as one that passes. Two hash maps agree half of the time.
@@ -25,16 +26,18 @@ const PAUSES: usize = 8;
 const PATIENCE: Duration = Duration::from_secs(5);
 
 pub(super) fn try_run<S: Checkable>(
+    subject: &Subject<S>,
     cluster: Option<u64>,
     steps: &[StepOf<S>],
 ) -> Result<(), Mismatch> {
     match cluster {
-        Some(seed) => cluster::try_run::<S>(seed, steps, &mut cluster::Coverage::default()),
-        None => alone::try_all::<S>(&[steps]).remove(0),
+        Some(seed) => cluster::try_run(subject, seed, steps, &mut cluster::Coverage::default()),
+        None => alone::try_all(subject, &[steps]).remove(0),
     }
 }
 
-pub(super) struct Shrinking<S: Checkable> {
+pub(super) struct Shrinking<'s, S: Checkable> {
+    subject: &'s Subject<S>,
     cluster: Option<u64>,
     drawn: Vec<Drawn<S::Command, S::Query>>,
     /// The places of the steps that are left.
@@ -43,15 +46,16 @@ pub(super) struct Shrinking<S: Checkable> {
     began: Instant,
 }
 
-impl<S: Checkable> Shrinking<S> {
+impl<S: Checkable> Shrinking<'_, S> {
     /// Returns the smallest run that was found to fail, and what it has shown.
     pub(super) fn of(
+        subject: &Subject<S>,
         cluster: Option<u64>,
         drawn: Vec<Drawn<S::Command, S::Query>>,
         mismatch: Mismatch,
     ) -> (RunOf<S>, Mismatch) {
         let kept = (0..drawn.len()).collect();
-        let mut it = Shrinking::<S> { cluster, drawn, kept, mismatch, began: Instant::now() };
+        let mut it = Shrinking { subject, cluster, drawn, kept, mismatch, began: Instant::now() };
         if it.is_long() {
             it.leave_out_the_rest();
             it.leave_out_variants();
@@ -88,7 +92,7 @@ impl<S: Checkable> Shrinking<S> {
     }
 
     fn fails(&mut self, steps: &[StepOf<S>], attempts: usize) -> bool {
-        let shown = (0..attempts).find_map(|_| try_run::<S>(self.cluster, steps).err());
+        let shown = (0..attempts).find_map(|_| try_run(self.subject, self.cluster, steps).err());
         shown.map(|mismatch| self.mismatch = mismatch).is_some()
     }
 
@@ -101,7 +105,7 @@ impl<S: Checkable> Shrinking<S> {
         }
         self.kept = kept;
         self.shrink(1);
-        let passes = |_| try_run::<S>(self.cluster, &self.steps(&self.kept)).is_ok();
+        let passes = |_| try_run(self.subject, self.cluster, &self.steps(&self.kept)).is_ok();
         let is_chance =
             matches!(self.mismatch.diagnosis, Diagnosis::NotDeterministic | Diagnosis::TornRead);
         if !self.is_long() && (is_chance || (0..ATTEMPTS).any(passes)) {
@@ -161,7 +165,8 @@ impl<S: Checkable> Shrinking<S> {
             let is_pause = |place: usize| self.drawn[place].step.is_pause();
             let candidates = shorter(&best, is_pause);
             let runs: Vec<_> = candidates.iter().map(|kept| self.steps(kept)).collect();
-            let shown = alone::try_all::<S>(&runs.iter().map(Vec::as_slice).collect::<Vec<_>>());
+            let shown =
+                alone::try_all(self.subject, &runs.iter().map(Vec::as_slice).collect::<Vec<_>>());
             let failed = candidates
                 .into_iter()
                 .zip(shown)

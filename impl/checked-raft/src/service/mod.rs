@@ -1,18 +1,20 @@
-//! One running server of a service.
+//! One running server of a service, and its calls.
 
+mod background;
+mod disaster_recovery;
+mod lifecycle;
+
+use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Index, NodeId};
-use raft_node::applier::ApplyError;
-use raft_node::storage::directory::OsDirectory;
-use raft_node::{
-    Address, Alarm, CallError, Name, NodeError, NodeHandle, Release, RunningNode, Watch,
-};
+use raft_node::discovery::Seat;
+use raft_node::{Address, Alarm, CallError, Name, NodeHandle, Options, Role, RunningNode, Watch};
 
-use crate::config::Config;
-use crate::encoding::{decode, decode_known_fields, encode_command};
+use crate::encoding::{decode_known_fields, encode_command};
+use crate::feed::Subscription;
 use crate::replicated::Replicated;
 use crate::shared_reader::SharedReader;
 
@@ -22,10 +24,9 @@ use crate::shared_reader::SharedReader;
 pub struct Service<S: Replicated>(Arc<Shared<S>>);
 
 struct Shared<S: Replicated> {
-    id: NodeId,
-    /// The address at which a server that is no founder is reached.
-    joins_at: Option<String>,
-    request_timeout: Duration,
+    options: Options,
+    /// The result of discovery, if the server uses that.
+    seat: Option<Seat>,
     handle: NodeHandle,
     /// The same for the program, which could give it any bytes as a command.
     validating: NodeHandle,
@@ -42,50 +43,11 @@ impl<S: Replicated> Clone for Service<S> {
 
 impl<S: Replicated> fmt::Debug for Service<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Service").field("id", &self.0.id).finish_non_exhaustive()
+        f.debug_struct("Service").field("id", &self.0.options.id).finish_non_exhaustive()
     }
 }
 
 impl<S: Replicated> Service<S> {
-    /// Opens the data of a server, or creates it in a folder that has none, and starts its threads. It does not wait for
-    /// the other servers.
-    ///
-    /// # Errors
-    ///
-    /// The configuration is wrong, the port is taken, or the data is in use, damaged or that of another server.
-    #[expect(clippy::needless_pass_by_value, reason = "a configuration is for one start")]
-    pub fn start(config: Config) -> Result<Service<S>, NodeError> {
-        let options = config.options()?;
-        match RunningNode::check_identity(&options) {
-            Err(NodeError::NoData { .. }) if config.creates_data => {
-                RunningNode::create_data(&options)?;
-            }
-            checked => checked?,
-        }
-        let (id, request_timeout) = (options.id, options.bounds.request_timeout);
-        let joins_at = (!options.founders.contains_key(&id)).then(|| options.address.clone());
-        let (node, reader) = RunningNode::open_with_sessions(options, || {
-            let path = config.folder.join("state");
-            let directory =
-                OsDirectory::at(&path).map_err(|error| NodeError::File { path, error })?;
-            let (machine, reader) = S::open(directory).map_err(ApplyError::StateMachine)?;
-            Ok(SharedReader::tie(machine, reader))
-        })?;
-        let (handle, watch) = (node.handle.clone(), node.handle.watch());
-        let version = env!("CARGO_PKG_VERSION").to_owned();
-        handle.announce_release(Release { version, commands: S::VERSION });
-        handle.compare_states_regularly();
-        let node = Mutex::new(Some(node));
-        let validating = handle.validating(|bytes| {
-            let command =
-                decode::<S::Command>(bytes).map_err(|it| CallError::State(it.to_string()))?;
-            encode_command(command).map(drop)
-        });
-        let shared =
-            Shared { id, joins_at, request_timeout, handle, validating, watch, node, reader };
-        Ok(Service(Arc::new(shared)))
-    }
-
     /// Has a command applied once, and returns its answer when a majority has the command on its disks.
     ///
     /// # Errors
@@ -112,6 +74,22 @@ impl<S: Replicated> Service<S> {
         self.submit_with(Some(name.into()), command).await
     }
 
+    /// Does what [`submit`](Service::submit) does, or [`submit_as`](Service::submit_as) with a name, and also returns the
+    /// index at which the command was applied. A retry gets the same index.
+    ///
+    /// # Errors
+    ///
+    /// As for those. While the leader runs a release without this call, the error is [`CallError::AnswerLost`].
+    pub async fn submit_indexed(
+        &self,
+        name: Option<Name>,
+        command: S::Command,
+    ) -> Result<(Index, S::Answer), CallError> {
+        let bytes = encode_command(command)?;
+        let (index, answer) = self.0.handle.submit_indexed(name, bytes).await?;
+        Ok((index, decode_known_fields(answer.as_slice()).map_err(|_| CallError::AnswerLost)?))
+    }
+
     async fn submit_with(
         &self,
         name: Option<Name>,
@@ -129,9 +107,31 @@ impl<S: Replicated> Service<S> {
     ///
     /// After any error, the query can be tried again at any server.
     pub async fn query(&self, query: S::Query) -> Result<S::Reply, CallError> {
-        let (Shared { handle, reader, request_timeout, .. }, began) = (&*self.0, Instant::now());
-        handle.follower_read_barrier().await?;
-        let _pass = handle.within(began, *request_timeout, reader.gate.pass()).await?;
+        let began = Instant::now();
+        self.0.handle.follower_read_barrier().await?;
+        self.read(began, query).await
+    }
+
+    /// Reads the state of this server when that has reached `index`, without a word to the others. With the index of its
+    /// last command, a client reads its own writes at any server. Later commands of others may be missing.
+    ///
+    /// # Errors
+    ///
+    /// [`CallError::Unavailable`] if the index is not reached in time. The query can be tried again at any server.
+    pub async fn query_after(&self, index: Index, query: S::Query) -> Result<S::Reply, CallError> {
+        let (began, mut watch) = (Instant::now(), self.watch());
+        let reached = watch.until(|it| it.applied >= index);
+        match self.0.handle.within(began, self.0.options.bounds.request_timeout, reached).await {
+            Ok(Some(_)) => self.read(began, query).await,
+            Ok(None) | Err(CallError::Stopped) => Err(CallError::Stopped),
+            Err(_) => Err(CallError::Unavailable),
+        }
+    }
+
+    async fn read(&self, began: Instant, query: S::Query) -> Result<S::Reply, CallError> {
+        let Shared { handle, reader, options, .. } = &*self.0;
+        let _pass =
+            handle.within(began, options.bounds.request_timeout, reader.gate.pass()).await?;
         self.query_stale(query)
     }
 
@@ -151,6 +151,67 @@ impl<S: Replicated> Service<S> {
         self.0.reader.read(query)
     }
 
+    /// Subscribes to the commands that this server applies from now on. Right after a start, that includes old ones.
+    ///
+    /// From the first subscription on, the server keeps its latest 65,536 commands, or 64 MiB with their answers. A
+    /// subscriber that falls further behind gets a [gap](crate::Event::Gap).
+    pub fn subscribe(&self) -> Subscription<S> {
+        self.0.reader.feed.subscribe(None)
+    }
+
+    /// Resumes a [subscription](Service::subscribe) after an index that it has reached, at this server or at another. It
+    /// begins with a gap if the commands since then are not kept.
+    pub fn subscribe_after(&self, index: Index) -> Subscription<S> {
+        self.0.reader.feed.subscribe(Some(index))
+    }
+
+    /// Runs a task each time that this server becomes the leader, once it has applied all that earlier leaders committed.
+    /// The task is dropped when the server learns that it no longer leads. Returns when the server has stopped.
+    ///
+    /// This is no lock: a leader that is cut off or paused runs its task beside the next one for a while.
+    pub async fn while_leader<F: Future<Output = ()>>(&self, mut task: impl FnMut() -> F) {
+        let mut watch = self.watch();
+        while let Some(elected) = watch.until(|it| it.role == Role::Leader).await {
+            let lead = async {
+                if self.confirm_leadership().await {
+                    task().await;
+                }
+                std::future::pending::<()>().await;
+            };
+            tokio::select! {
+                biased;
+                deposed = watch.until(|it| it.role != Role::Leader || it.term != elected.term) => {
+                    if deposed.is_none() {
+                        return;
+                    }
+                }
+                () = lead => {}
+            }
+        }
+    }
+
+    /// Waits until a majority has confirmed this server as the leader. Returns false if it stops before.
+    async fn confirm_leadership(&self) -> bool {
+        let handle = &self.0.handle;
+        while handle.read_barrier().await.is_err() {
+            if handle.next_tick().await.is_err() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns the id of this server.
+    pub fn id(&self) -> u64 {
+        self.0.options.id.0
+    }
+
+    /// Returns the id and the address of each member, by this server's log. Learners are included.
+    pub fn members(&self) -> BTreeMap<u64, String> {
+        let addresses = self.0.handle.members().addresses(&self.0.options.founders);
+        addresses.into_iter().map(|(id, address)| (id.0, address)).collect()
+    }
+
     /// Returns a watch of this server's role, its leader, the members, its applied index, and its own removal.
     pub fn watch(&self) -> Watch {
         self.0.handle.watch()
@@ -158,6 +219,7 @@ impl<S: Replicated> Service<S> {
 
     /// Makes this server a member if it is none, and returns when it can serve: it votes, and has applied all that was
     /// committed before the call. A program can call this after every start. It needs a majority, also at a founder.
+    /// With [discovery](crate::Config::discover), it also removes the former self of a server that has lost its disk.
     ///
     /// # Errors
     ///
@@ -165,8 +227,12 @@ impl<S: Replicated> Service<S> {
     /// Or `patience` has passed: no founder is a member any more, no majority runs, or the state takes longer to arrive.
     /// Then the call can be repeated.
     pub async fn join(&self, patience: Duration) -> Result<(), CallError> {
-        let address = self.0.joins_at.clone().map(|peer| Address { peer, client: String::new() });
-        self.0.handle.join(self.0.id, address, patience).await
+        let Shared { handle, seat, options: Options { id, address, founders, .. }, .. } = &*self.0;
+        if let Some(seat) = seat {
+            return handle.take_seat(seat, address, patience).await;
+        }
+        let address = Address { peer: address.clone(), client: String::new() };
+        handle.join(*id, (!founders.contains_key(id)).then_some(address), patience).await
     }
 
     /// Makes another server a member, and returns when it votes. It has to run, with an empty folder and a new id.
@@ -216,28 +282,5 @@ impl<S: Replicated> Service<S> {
     /// Returns the node, for its status and for transfers of the leadership.
     pub fn node(&self) -> &NodeHandle {
         &self.0.validating
-    }
-
-    /// Blocks until the server has stopped and closed its data, its state and its port.
-    ///
-    /// # Errors
-    ///
-    /// The first caller gets the failure that has stopped it, such as a broken disk or a panic of the state.
-    pub fn wait(&self) -> Result<(), NodeError> {
-        let mut node = self.0.node.lock().unwrap_or_else(PoisonError::into_inner);
-        node.take().map_or(Ok(()), RunningNode::join)
-    }
-
-    /// Stops the server, and blocks until it has stopped. A leader hands over first.
-    ///
-    /// # Errors
-    ///
-    /// As for [`wait`](Service::wait).
-    pub fn stop(&self) -> Result<(), NodeError> {
-        // On a thread of its own: within a task, tokio may put the request off until that task yields.
-        std::thread::scope(|scope| {
-            scope.spawn(|| pollster::block_on(self.0.handle.shutdown()));
-        });
-        self.wait()
     }
 }

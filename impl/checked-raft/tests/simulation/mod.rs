@@ -1,11 +1,15 @@
 //! The nodes of a service in the deterministic simulation, under conditions that `check` does not draw because they
 //! say nothing about a user's state.
 
+mod fleet;
+mod founding;
+mod recovery;
+mod replacing;
 mod results;
 mod slow_links;
 mod snapshot_files;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
@@ -18,7 +22,7 @@ use raft_testbed::application::{Application, ExchangeId, Start};
 use raft_testbed::cluster::{Cluster, Options};
 use raft_testbed::failure::Failure;
 use raft_testbed::routed::Routed;
-use raft_testbed::server::{Running, startup};
+use raft_testbed::server::{Running, Setup, startup};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use serde::{Deserialize, Serialize};
@@ -51,7 +55,8 @@ fn command(number: u64, bytes: usize, answer_bytes: usize) -> Call {
     Call::Command(None, encode(&(number, "c".repeat(bytes), answer_bytes)).unwrap())
 }
 
-struct Journals;
+/// Has the contacts of the servers that have used discovery.
+struct Journals(BTreeMap<NodeId, BTreeSet<NodeId>>);
 
 impl Application for Journals {
     type Machine = Arc<RwLock<Journal>>;
@@ -61,7 +66,7 @@ impl Application for Journals {
     type Reply = Vec<u64>;
 
     fn new(_: u64, _: u64) -> Result<Journals, Failure> {
-        Ok(Journals)
+        Ok(Journals([].into()))
     }
 
     fn start(&mut self, start: Start<'_>) -> Result<(Running<Self::Machine>, Routed), Failure> {
@@ -70,7 +75,8 @@ impl Application for Journals {
         let directory = disk.root().directory("node")?;
         let started = start_with_sessions(&directory, &startup(setup, seed), machine, 1000)?;
         let running = Running::new(setup, started, reader, now, seed, Some(observer));
-        Ok((running, Routed::new(setup, seed)))
+        let founders = self.0.get(&setup.id).unwrap_or(&setup.founders).clone();
+        Ok((running, Routed::new(&Setup { founders, ..setup.clone() }, seed)))
     }
 
     fn query(reader: &Self::Machine, (): &()) -> Result<Vec<u64>, Failure> {

@@ -106,6 +106,12 @@ fn a_call_that_reported_no_effect_never_has_one() {
         for (call, effect) in &calls {
             match run.results.get(call) {
                 None | Some(Ok(_) | Err(CallError::Unknown)) => drop(unexplained.remove(effect)),
+                // The removal has undone whatever an earlier attempt did.
+                Some(Err(CallError::Members(MemberChangeError::WasRemoved(server))))
+                    if run.effects().contains(&Effect::Removed(*server)) =>
+                {
+                    unexplained.remove(effect);
+                }
                 Some(Err(CallError::Members(_))) => refused_changes += 1,
                 Some(Err(_)) => {}
             }

@@ -13,13 +13,13 @@
 use std::sync::Arc;
 
 use raft_core::{
-    Config, Entry, Log, LogPosition, LogWrite, Membership, Payload, Snapshot, VoteRecord, Write,
+    Config, Entry, Index, Log, LogPosition, LogWrite, Membership, Payload, Snapshot, VoteRecord,
+    Write,
 };
 
 use crate::applier::Applier;
 use crate::error::NodeError;
 use crate::membership::AddressBook;
-use crate::node_stepper::Task;
 use crate::startup::{self, open_log};
 use crate::state_machine::{SnapshotView, StateMachine};
 use crate::storage::directory::Directory;
@@ -27,9 +27,6 @@ use crate::storage::index_gap::{self, Renumber};
 use crate::storage::log_store::{Identity, Sizes};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::storage::{LOG_FILES, SNAPSHOT_DIRECTORY};
-
-/// The number of entries that are applied at a time.
-const BATCH: usize = 1024;
 
 /// What a recovery does.
 pub(crate) enum Mode {
@@ -39,6 +36,9 @@ pub(crate) enum Mode {
     NextIndex,
     /// The log goes on behind a gap. The state machine is an empty one, in which the state is computed.
     BehindGap(Box<dyn StateMachine>, Renumber),
+    /// The next start leaves the gap, with the server's own state machine. The function gets the last index, and returns
+    /// the first one behind the gap.
+    GapAtStart(fn(Index) -> Index),
 }
 
 /// What a recovery keeps and removes.
@@ -78,7 +78,10 @@ pub(crate) fn recover(
     let io = |error| NodeError::File { path: directory.path(""), error };
     let log = match mode {
         Mode::Look => return Ok(Recovery { last, membership }),
-        Mode::NextIndex => {
+        Mode::NextIndex | Mode::GapAtStart(_) => {
+            if let Mode::GapAtStart(first_index) = mode {
+                index_gap::set_pending(&**directory, first_index(last.index)).map_err(io)?;
+            }
             let entries = vec![Entry { term, payload: Payload::Membership(alone) }];
             LogWrite::Append { first: last.index.next(), entries }
         }
@@ -106,19 +109,16 @@ pub(crate) fn recover(
 
 /// Applies a whole log to an empty state machine.
 fn state_after(log: &Log, applier: &mut Applier) -> Result<Box<dyn SnapshotView>, NodeError> {
-    let mut last = log.base().index;
-    if last.0 > 0 {
+    if log.base().index.0 > 0 {
         applier.restore(SnapshotName::of(log.snapshot())?)?;
     }
-    for entries in log.entries().chunks(BATCH) {
-        last = applier.run(Task::Apply { first: last.next(), entries: entries.to_vec() })?.index;
-    }
+    applier.apply_all(log)?;
     Ok(applier.view()?)
 }
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Index, LeaderStability, Limits, NodeId, Term};
+    use raft_core::{LeaderStability, Limits, NodeId, Term};
 
     use super::*;
     use crate::storage::directory::OsDirectory;

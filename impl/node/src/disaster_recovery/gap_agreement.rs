@@ -14,7 +14,7 @@ use super::restore::{self, Stored};
 use crate::error::NodeError;
 use crate::handle::NodeHandle;
 use crate::health::{Digest, consistency_check};
-use crate::net::DialContext;
+use crate::net::{Connector, DialContext, Naming};
 use crate::options::Options;
 use crate::protocol::wire::Purpose;
 use crate::runtime::running_node::{self, RunningNode};
@@ -205,7 +205,7 @@ impl Founder<'_> {
                 let dial_context = DialContext {
                     identity,
                     address: address.clone(),
-                    security: security.clone(),
+                    connector: Connector::Tcp(security.clone(), Naming::Id),
                     refusals: Arc::default(),
                 };
                 match dial_context.dialler(from, theirs, Purpose::Snapshot).greets().await {

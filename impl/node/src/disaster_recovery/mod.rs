@@ -1,18 +1,25 @@
 //! The ways back from a disaster: a new cluster from a backup, or from the last server of a lost one.
 
+pub mod backup;
 mod force_new_cluster;
 mod gap_agreement;
 mod restore;
 
 use std::path::Path;
+use std::sync::Arc;
+
+use raft_core::Index;
 
 use crate::error::NodeError;
 use crate::options::Options;
 use crate::runtime::running_node::{
     RunningNode, check, config, directory, existing_directory, identity,
 };
+use crate::startup::Startup;
 use crate::state_machine::StateMachine;
+use crate::storage::directory::Directory;
 use crate::storage::index_gap::Renumber;
+pub use crate::storage::index_gap::first_index_at;
 use force_new_cluster::Mode;
 pub use force_new_cluster::Recovery;
 
@@ -69,6 +76,20 @@ impl RunningNode {
     ) -> Result<Recovery, NodeError> {
         recover(options, Mode::BehindGap(empty, renumber))
     }
+}
+
+/// Performs a [recovery](RunningNode::recover), whose gap the next start leaves. So it needs no second state machine.
+/// `first_index` gets the last index of the log, and returns the first one behind the gap.
+///
+/// # Errors
+///
+/// As for [`RunningNode::recover`]. The call can be repeated.
+pub fn recover_with_gap_at_start(
+    directory: &Arc<dyn Directory>,
+    Startup { identity, config, seed, .. }: &Startup,
+    first_index: fn(Index) -> Index,
+) -> Result<Recovery, NodeError> {
+    force_new_cluster::recover(directory, identity, config, *seed, Mode::GapAtStart(first_index))
 }
 
 fn create_from(

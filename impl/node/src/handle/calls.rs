@@ -61,14 +61,37 @@ impl NodeHandle {
     ///
     /// [`CallError`] says whether the command can still take effect.
     pub async fn submit(&self, name: Option<Name>, command: Bytes) -> Result<Bytes, CallError> {
-        if !self.routing.has_sessions {
-            return Err(CallError::NoSessions);
-        }
-        self.routing.validate.map_or(Ok(()), |validate| validate(command.as_slice()))?;
+        self.admit(&command)?;
         match self.call(Call::Command(name, command), CallError::Unknown).await? {
             Reply::Answer(answer) => Ok(answer),
             _ => Err(CallError::Unknown),
         }
+    }
+
+    /// Does what [`submit`](NodeHandle::submit) does, and also returns the index at which the command was applied.
+    ///
+    /// # Errors
+    ///
+    /// As for `submit`. A leader of an earlier release applies the command, and the error is [`CallError::AnswerLost`].
+    #[doc(hidden)]
+    pub async fn submit_indexed(
+        &self,
+        name: Option<Name>,
+        command: Bytes,
+    ) -> Result<(Index, Bytes), CallError> {
+        self.admit(&command)?;
+        match self.call(Call::IndexedCommand(name, command), CallError::Unknown).await? {
+            Reply::IndexedAnswer(index, answer) => Ok((index, answer)),
+            Reply::Answer(_) => Err(CallError::AnswerLost),
+            _ => Err(CallError::Unknown),
+        }
+    }
+
+    fn admit(&self, command: &Bytes) -> Result<(), CallError> {
+        if !self.routing.has_sessions {
+            return Err(CallError::NoSessions);
+        }
+        self.routing.validate.map_or(Ok(()), |validate| validate(command.as_slice()))
     }
 
     /// Returns a handle that refuses the commands at which the state machine would stop.
@@ -114,6 +137,16 @@ impl NodeHandle {
             result = future => Ok(result),
             tick = self.tick_at_which(|| began.elapsed() + TICK >= limit) => tick.and(Err(CallError::Overloaded)),
         }
+    }
+
+    /// Waits for the next tick: a pause of up to 200 ms, on any executor.
+    ///
+    /// # Errors
+    ///
+    /// The node has stopped.
+    #[doc(hidden)]
+    pub async fn next_tick(&self) -> Result<(), CallError> {
+        self.tick_at_which(|| true).await
     }
 
     /// Waits for a later tick at which a condition holds.

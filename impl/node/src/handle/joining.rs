@@ -6,7 +6,7 @@ use raft_core::NodeId;
 
 use super::NodeHandle;
 use crate::call::CallError;
-use crate::membership::{Address, MemberChange, MemberChangeError};
+use crate::membership::{Address, MemberChange, MemberChangeError, Seat};
 
 /// The time that a join waits for the state even without patience: enough for an election.
 const LEAST_PATIENCE: Duration = Duration::from_secs(1);
@@ -65,17 +65,9 @@ impl NodeHandle {
         address: Option<Address>,
         patience: Duration,
     ) -> Result<(), CallError> {
-        let (began, was_member) = (Instant::now(), self.is_member(own));
-        let is_removed = || self.members().have_removed(own);
-        let refusal = || self.routing.ticked.borrow().clone();
-        let gives_up = || {
-            began.elapsed() >= patience.max(LEAST_PATIENCE)
-                || is_removed()
-                || refusal().is_some_and(|it| it.is_by_all)
-        };
-        let joined = async {
+        let gives_up = self.gives_up_joining(own, patience);
+        self.conclude_join(own, async {
             match address {
-                _ if is_removed() => Ok(()),
                 Some(address) if !self.members().membership.is_voter(own) => {
                     self.add_and_promote(own, address, gives_up).await?;
                     self.catch_up(gives_up).await.map_err(CallError::after_doubt)
@@ -85,8 +77,75 @@ impl NodeHandle {
                     self.await_address(own, address, gives_up).await
                 }
             }
+        })
+        .await
+    }
+
+    /// Does what [`join`](NodeHandle::join) does, for a server that has found its cluster by discovery.
+    ///
+    /// # Errors
+    ///
+    /// As for `join`.
+    #[doc(hidden)]
+    pub async fn take_seat(
+        &self,
+        seat: &Seat,
+        address: &str,
+        patience: Duration,
+    ) -> Result<(), CallError> {
+        let gives_up = self.gives_up_joining(seat.id, patience);
+        let (next, mut may_have_effect) = (|| seat.next_change(address, &self.members()), false);
+        let changes = async {
+            loop {
+                let Some(change) = next() else {
+                    // Its log may have been out of date.
+                    self.catch_up(gives_up).await?;
+                    if next().is_none() {
+                        return Ok(());
+                    }
+                    continue;
+                };
+                let result = self.call_for_change(change.clone()).await;
+                may_have_effect |= matches!(result, Ok(()) | Err(CallError::Unknown));
+                // The change may be done, and not yet in this server's log.
+                if next() == Some(change) {
+                    if gives_up() || result == Err(CallError::Members(MemberChangeError::TooMany)) {
+                        return result.and(Err(CallError::Unknown));
+                    }
+                    self.next_tick().await?;
+                }
+            }
         };
-        match (joined.await, refusal()) {
+        let joined = self.conclude_join(seat.id, changes).await;
+        joined.map_err(|error| {
+            if may_have_effect && !matches!(error, CallError::Refused(_)) {
+                error.after_doubt()
+            } else {
+                error
+            }
+        })
+    }
+
+    /// Returns the test of whether a join that begins now has to end.
+    fn gives_up_joining(&self, own: NodeId, patience: Duration) -> impl Fn() -> bool + Copy {
+        let began = Instant::now();
+        move || {
+            began.elapsed() >= patience.max(LEAST_PATIENCE)
+                || self.members().have_removed(own)
+                || self.routing.ticked.borrow().as_ref().is_some_and(|it| it.is_by_all)
+        }
+    }
+
+    /// Runs a join. A removal or a refusal explains its failure better than its own error.
+    async fn conclude_join(
+        &self,
+        own: NodeId,
+        join: impl Future<Output = Result<(), CallError>>,
+    ) -> Result<(), CallError> {
+        let (was_member, is_removed) = (self.is_member(own), || self.members().have_removed(own));
+        let joined = if is_removed() { Ok(()) } else { join.await };
+        let refusal = self.routing.ticked.borrow().clone();
+        match (joined, refusal) {
             _ if is_removed() => Err(CallError::Members(MemberChangeError::WasRemoved(own))),
             (Err(_), Some(it)) if was_member == self.is_member(own) => {
                 Err(CallError::Refused(it.reason))

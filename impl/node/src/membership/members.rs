@@ -5,6 +5,7 @@ use std::sync::Arc;
 use raft_core::{Membership, Node, NodeId};
 
 use super::address_book::{Address, AddressBook};
+use crate::protocol::inquiry::{Addresses, Standing};
 
 /// The latest configuration in the log of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,6 +35,21 @@ impl Members {
     /// Returns the address of a server that joined later or has moved.
     pub fn address(&self, server: NodeId) -> Option<&Address> {
         self.book.addresses.get(&server)
+    }
+
+    /// Returns the addresses of all members.
+    #[doc(hidden)]
+    pub fn addresses(&self, founders: &Addresses) -> Addresses {
+        let address = |id| self.address(id).map(|it| &it.peer).or(founders.get(&id)).cloned();
+        self.membership.members().into_iter().filter_map(|id| Some((id, address(id)?))).collect()
+    }
+
+    /// Returns what server `own` answers to one that looks for the cluster.
+    #[doc(hidden)]
+    pub fn standing(&self, own: NodeId, founders: &Addresses, has_leader: bool) -> Standing {
+        let members =
+            Some(self.addresses(founders)).filter(|it| has_leader && it.contains_key(&own));
+        Standing::InCluster { founders: founders.clone(), members: members.unwrap_or_default() }
     }
 
     /// Returns whether a server was removed for good. While a change is not complete, the cluster may still

@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::MissedTickBehavior;
 use tracing::{info, warn};
 
 use super::fallback_addresses::FallbackAddresses;
-use super::{By, Connection, NetError, Refusals, Security};
+use super::{By, Connection, Connector, GREETING, LARGE, NetError, Refusals};
 use crate::health::{HealthReport, WANTS_REPORTS};
 use crate::metrics::OpenConnection;
 use crate::metrics::recorder::{self, Counter};
@@ -38,13 +39,17 @@ const LONGEST_RETRY: Duration = Duration::from_millis(100);
 /// The wait after a server has refused this server. The other server reports each refusal.
 const REFUSED_RETRY: Duration = Duration::from_millis(500);
 
+/// The time between two keepalives on a stream of the program, and the time without a pong after which it is given up.
+const KEEPALIVE: Duration = Duration::from_millis(500);
+const STALLED: Duration = GREETING;
+
 /// The parameters for dialling a server.
 #[derive(Clone, Debug)]
 pub(crate) struct Dialler {
     pub(crate) address: String,
     pub(crate) fallbacks: Arc<FallbackAddresses>,
     pub(crate) hello: Hello,
-    pub(crate) security: Option<Security>,
+    pub(crate) connector: Connector,
     pub(crate) refusals: Arc<Refusals>,
 }
 
@@ -53,7 +58,7 @@ pub(crate) struct DialContext {
     pub(crate) identity: Identity,
     /// The address at which others reach this server.
     pub(crate) address: String,
-    pub(crate) security: Option<Security>,
+    pub(crate) connector: Connector,
     pub(crate) refusals: Arc<Refusals>,
 }
 
@@ -63,12 +68,12 @@ impl DialContext {
         let Identity { cluster, node: from, founders, backup, disk } = self.identity.clone();
         let own = self.address.clone();
         let hello = Hello { cluster, from, to, address: own, founders, backup, disk, purpose };
-        let (security, refusals) = (self.security.clone(), self.refusals.clone());
+        let (connector, refusals) = (self.connector.clone(), self.refusals.clone());
         Dialler {
             address: address.to_owned(),
             fallbacks: Arc::default(),
             hello,
-            security,
+            connector,
             refusals,
         }
     }
@@ -82,7 +87,7 @@ impl Dialler {
     }
 
     async fn dial_at(&self, address: &str) -> Result<Connection, NetError> {
-        Connection::dial(address, self.hello.clone(), self.security.as_ref()).await
+        Connection::dial(address, self.hello.clone(), &self.connector).await
     }
 
     /// Dials the server wherever it may be. The error is that of its usual address.
@@ -227,7 +232,9 @@ async fn keep_connected(
                 let address = taken.unwrap_or_else(|| dialler.address.clone());
                 info!(%peer, address, "connected");
                 (wait, last_error) = (RETRY, String::new());
-                match pass_on(connection, &mut messages).await {
+                // The kernel notices that a TCP connection is dead. Another stream may stall for ever.
+                let has_keepalive = matches!(dialler.connector, Connector::Program(_));
+                match pass_on(connection, &mut messages, has_keepalive).await {
                     Ok(()) => return,
                     Err(error) => error,
                 }
@@ -254,14 +261,39 @@ fn complain(peer: NodeId, address: &str, error: &NetError, last: &mut String) {
 
 /// Sends messages until the connection breaks or the link is dropped.
 async fn pass_on(
-    mut connection: Connection,
+    connection: Connection,
     messages: &mut mpsc::Receiver<Outgoing>,
+    has_keepalive: bool,
 ) -> Result<(), NetError> {
     let _open = OpenConnection::new("outgoing");
+    if !has_keepalive {
+        return send_all(connection, messages, None).await;
+    }
+    let pongs = Notify::new();
+    let stalls = async { while tokio::time::timeout(STALLED, pongs.notified()).await.is_ok() {} };
+    tokio::select! {
+        biased;
+        end = send_all(connection, messages, Some(&pongs)) => end,
+        () = stalls => Err(NetError::Slow),
+    }
+}
+
+/// If somebody waits for `pongs`, this also sends keepalives.
+async fn send_all(
+    mut connection: Connection,
+    messages: &mut mpsc::Receiver<Outgoing>,
+    pongs: Option<&Notify>,
+) -> Result<(), NetError> {
     connection.send(&WANTS_REPORTS).await?;
     let (began, mut outbox, mut batch) = (Instant::now(), Outbox::default(), Vec::new());
+    let mut keepalives = tokio::time::interval(KEEPALIVE);
+    keepalives.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let has_more = connection.send_from(&mut outbox, began.elapsed()).await?;
+        // On a slow link, a burst can wait in buffers for longer than `STALLED`. So there are keepalives within it.
+        if pongs.is_some() && connection.unprobed >= LARGE {
+            connection.send_keepalive(&mut outbox).await?;
+        }
         tokio::select! {
             biased;
             // This also notices the end of the connection. A learner that is removed sends nothing more, and would
@@ -269,7 +301,9 @@ async fn pass_on(
             pong = connection.receive_pong() => {
                 pong?;
                 outbox.pong(began.elapsed());
+                pongs.inspect(|pongs| pongs.notify_one());
             }
+            _ = keepalives.tick(), if pongs.is_some() => connection.send_keepalive(&mut outbox).await?,
             count = messages.recv_many(&mut batch, BATCH), if outbox.frames() < BATCH => {
                 if count == 0 && !has_more {
                     return Ok(());

@@ -1,33 +1,31 @@
 //! The receiving side: answers greetings, and passes on the messages of the servers of the cluster.
 //!
 //! The sender of a greeting is unknown at first, and all claims in the greeting are unverified.
-//! With TLS, the certificate is compared with the claimed id before any other claim is checked. The
-//! disk in the greeting is stored last, after all other checks have succeeded. Without TLS, the
-//! claimed id cannot be verified.
+//! The certificate, or the peer that the program has named, is compared with the claimed id before any other claim is
+//! checked. The disk in the greeting is stored last, after all other checks have succeeded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use raft_core::NodeId;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
-use tracing::{debug, info, warn};
+use tracing::{info, warn};
 
+use super::incoming::{Credentials, Incoming, Opening};
 use super::refusals::Origin;
-use super::tls::Certificate;
-use super::{
-    By, Connection, GREETING, KnownPeers, MAX_GREETING, NetError, Reception, Refusals, Security,
-    Stream, blocking,
-};
+use super::stream::{Naming, certificate_name, host};
+use super::{By, Connection, KnownPeers, NetError, Peer, Reception, Refusals, blocking};
 use crate::health::{HealthReport, SharedMonitor, WANTS_REPORTS};
 use crate::membership::Members;
 use crate::metrics::{OpenConnection, rejected_frame};
+use crate::overview::Watch;
 use crate::protocol::flow_control::{PING, Reassembly};
 use crate::protocol::forwarded::Forwarded;
+use crate::protocol::inquiry::Addresses;
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
 use crate::protocol::wire::{Frame, Hello, Purpose, WireError};
 use crate::storage::GAP_AGREEMENT;
@@ -36,15 +34,12 @@ use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 
-/// The maximum number of connections that may be in their greeting at once. Further connections are
-/// closed.
-const GREETINGS: usize = 256;
-
 /// The listener for connections of other servers.
 #[derive(Debug)]
 pub(crate) struct Listener {
     pub(crate) identity: Identity,
-    pub(crate) security: Option<Security>,
+    pub(crate) founders: Addresses,
+    pub(crate) watch: Watch,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) reception: Reception,
     pub(crate) inbox: mpsc::Sender<FromPeer>,
@@ -62,6 +57,8 @@ pub(crate) struct Listener {
 pub(crate) enum GreetingError {
     #[error("the certificate does not name {0}")]
     Certificate(NodeId),
+    #[error("the stream is authenticated as {peer:?}, which is not {from}")]
+    OtherPeer { peer: Peer, from: NodeId },
     #[error("this is cluster \"{here}\", not \"{there}\"")]
     OtherCluster { here: String, there: String },
     #[error("this is {here}, not {wanted}; check the addresses")]
@@ -99,7 +96,7 @@ impl GreetingError {
     /// Returns a label for metrics.
     pub(super) fn label(&self) -> &'static str {
         match self {
-            GreetingError::Certificate(_) => "certificate",
+            GreetingError::Certificate(_) | GreetingError::OtherPeer { .. } => "certificate",
             GreetingError::OtherCluster { .. } => "other_cluster",
             GreetingError::WrongAddress { .. } => "wrong_address",
             GreetingError::SameId(_) => "same_id",
@@ -113,83 +110,62 @@ impl GreetingError {
 }
 
 impl Listener {
-    /// Accepts connections forever.
-    pub(crate) async fn run(self: Arc<Self>, socket: TcpListener) {
-        let greetings = Arc::new(Semaphore::new(GREETINGS));
-        loop {
-            let stream = match socket.accept().await {
-                Ok((stream, _)) => stream,
-                Err(error) => {
-                    // Probably there are no file descriptors left. Existing connections continue.
-                    warn!(%error, "cannot accept connections for the moment");
-                    tokio::time::sleep(Duration::from_millis(100)).await;
-                    continue;
-                }
-            };
-            let Ok(permit) = greetings.clone().try_acquire_owned() else {
-                rejected("too_many_connections");
-                continue;
-            };
-            let listener = self.clone();
-            tokio::spawn(async move {
-                let greeting = tokio::time::timeout(GREETING, listener.greet(stream)).await;
-                drop(permit);
-                match greeting.unwrap_or(Err(NetError::Slow)) {
-                    Ok((connection, hello)) => listener.serve(connection, &hello),
-                    Err(error) => {
-                        rejected(error.label());
-                        debug!(%error, "a connection was refused");
-                    }
-                }
-            });
-        }
-    }
-
-    async fn greet(self: &Arc<Self>, stream: TcpStream) -> Result<(Connection, Hello), NetError> {
-        super::prepare(&stream)?;
-        let ip = stream.peer_addr()?.ip().to_canonical();
-        let (stream, certificate): (Box<dyn Stream>, _) = match &self.security {
-            None => (Box::new(stream), None),
-            Some(security) => security.accept_tls(stream).await?,
-        };
-        let mut connection = Connection::new(stream);
-        let hello = match connection.receive(MAX_GREETING).await {
-            Ok(Frame::Hello(hello)) => hello,
-            Ok(_) => return Err(NetError::OutOfTurn),
-            Err(error @ NetError::Wire(WireError::Version(_))) => {
-                // A server of this version reads the reason. A server of another version sees in the
-                // first byte of the answer which version this is.
-                warn!(%error, "a server was refused");
-                connection.refuse(error.to_string(), false).await?;
-                connection.finish().await;
-                return Err(error);
-            }
-            Err(error) => return Err(error),
+    /// Answers the first frame of a connection, and serves it if that is the greeting of a server of this cluster.
+    pub(crate) async fn greet(self: Arc<Self>, incoming: Incoming) -> Result<(), NetError> {
+        let Incoming { opening: Opening::Hello(hello), mut connection, credentials, ip, .. } =
+            incoming
+        else {
+            let has_leader = self.watch.now().leader.is_some();
+            let standing =
+                self.members.borrow().standing(self.identity.node, &self.founders, has_leader);
+            return incoming.answer(&self.identity.cluster, &standing).await;
         };
         // The first greeting of a server is written to the disk.
         let (listener, claimed) = (self.clone(), hello.clone());
-        let examined = blocking(move || listener.examine(ip, &claimed, certificate.as_ref()));
+        let examined = blocking(move || listener.examine(ip, &claimed, &credentials));
         if let Err(objection) = examined.await? {
-            let why = objection.to_string();
-            warn!(from = %hello.from, address = hello.address, %ip, why, "a server was refused");
+            let (why, ip) = (objection.to_string(), ip.map(tracing::field::display));
+            warn!(from = %hello.from, address = hello.address, ip, why, "a server was refused");
             connection.refuse(why, matches!(objection, GreetingError::Removed(_))).await?;
             return Err(objection.into());
         }
         connection.send(&Frame::Welcome).await?;
-        Ok((connection, hello))
+        self.serve(connection, &hello);
+        Ok(())
+    }
+
+    /// Checks that the sender of a greeting is the server that it claims to be.
+    fn authenticate(&self, hello: &Hello, credentials: &Credentials) -> Result<(), GreetingError> {
+        let from = hello.from;
+        let is_at = |address: &String| {
+            let known = self.members.borrow().addresses(&self.founders).remove(&from);
+            *address == hello.address && known.is_none_or(|known| known == *address)
+        };
+        match credentials {
+            Credentials::Tls(certificate, naming) => {
+                let names = |name: &str| certificate.as_ref().is_some_and(|it| it.names(name));
+                let is_named = match naming {
+                    Naming::Id => names(&certificate_name(from)),
+                    Naming::Host => names(host(&hello.address)) && is_at(&hello.address),
+                };
+                is_named.then_some(()).ok_or(GreetingError::Certificate(from))
+            }
+            Credentials::Named(Peer::Trusted) => Ok(()),
+            Credentials::Named(Peer::Id(id)) if *id == from.0 => Ok(()),
+            Credentials::Named(Peer::Address(address)) if is_at(address) => Ok(()),
+            Credentials::Named(peer) => Err(GreetingError::OtherPeer { peer: peer.clone(), from }),
+        }
     }
 
     /// Decides whether to accept a greeting. The identity of the sender is verified first. Before
     /// that, nothing from the greeting is stored, neither for `status` nor for later greetings.
     fn examine(
         &self,
-        ip: IpAddr,
+        ip: Option<IpAddr>,
         hello: &Hello,
-        certificate: Option<&Certificate>,
+        credentials: &Credentials,
     ) -> Result<(), GreetingError> {
-        if self.security.is_some() && !names(certificate, hello.from) {
-            return Err(GreetingError::Certificate(hello.from));
-        }
+        self.authenticate(hello, credentials)?;
         let (here, from) = (self.identity.node, hello.from);
         let examined = self.belongs(hello).and_then(|()| match self.known_peers.store(hello) {
             Ok(true) => Ok(()),
@@ -325,10 +301,6 @@ impl Listener {
 
 fn or_none(backup: Option<SnapshotName>) -> String {
     backup.map_or_else(|| "none".to_owned(), |name| name.to_string())
-}
-
-fn names(certificate: Option<&Certificate>, id: NodeId) -> bool {
-    certificate.is_some_and(|certificate| certificate.names(id))
 }
 
 fn rejected(reason: &'static str) {

@@ -1,12 +1,14 @@
-//! Connections between servers, which carry frames over TCP, with or without TLS.
+//! Connections between servers, which carry frames over TCP, over TLS, or over the streams of the program.
 //!
 //! Each server dials every other server, and sends its messages on the connection that it dialled.
 //! So a pair of servers has two connections, each of which carries frames in one direction after the
 //! *greeting*: the handshake in which the dialling server says who it is ([`Hello`]). A snapshot is
 //! sent on a separate connection, so that it does not delay messages.
 
+mod connector;
 mod dial;
 mod fallback_addresses;
+mod incoming;
 mod known_peers;
 mod listen;
 mod refusals;
@@ -16,32 +18,32 @@ mod stream;
 mod tests;
 #[cfg_attr(not(feature = "tls"), path = "no_tls.rs")]
 mod tls;
+mod transport;
+mod transport_check;
 
 use std::io;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
 
+pub(crate) use connector::Connector;
 pub(crate) use dial::{DialContext, Dialler, Link};
+pub(crate) use incoming::{Incoming, Opening};
 pub(crate) use known_peers::KnownPeers;
 pub(crate) use listen::Listener;
-pub(crate) use refusals::{By, Refusals};
+pub(crate) use refusals::{By, Refusals, printable};
 pub(crate) use snapshot::{Reception, SnapshotLink};
+pub(crate) use stream::Naming;
 use stream::Stream;
-pub use stream::certificate_name;
+pub use stream::{Peer, certificate_name};
 pub use tls::Security;
+pub use transport::Transport;
 
 use crate::protocol::flow_control::{Outbox, Reassembly};
 use crate::protocol::wire::{self, Frame, HEADER, Header, Hello, WireError};
 
 /// The time limit for the whole greeting.
 const GREETING: Duration = Duration::from_secs(3);
-
-/// The time for which sent bytes may stay unacknowledged before the connection counts as broken.
-/// Without this limit, a connection that a partition has cut would be restored only after the
-/// kernel's own long timeouts.
-const UNACKNOWLEDGED: Duration = Duration::from_secs(2);
 
 /// The maximum length of the body of a frame in a greeting, in bytes.
 const MAX_GREETING: usize = 4096;
@@ -94,27 +96,23 @@ pub(crate) struct Connection {
     /// Header and body of a short frame are read with one system call.
     stream: BufReader<Box<dyn Stream>>,
     buffer: Vec<u8>,
+    /// The bytes that were sent since the last keepalive.
+    unprobed: usize,
 }
 
 impl Connection {
     fn new(stream: Box<dyn Stream>) -> Connection {
-        Connection { stream: BufReader::new(stream), buffer: Vec::new() }
+        Connection { stream: BufReader::new(stream), buffer: Vec::new(), unprobed: 0 }
     }
 
     /// Dials a server and greets it.
     async fn dial(
         address: &str,
         hello: Hello,
-        security: Option<&Security>,
+        connector: &Connector,
     ) -> Result<Connection, NetError> {
         let greeting = async {
-            let stream = TcpStream::connect(address).await?;
-            prepare(&stream)?;
-            let stream: Box<dyn Stream> = match security {
-                None => Box::new(stream),
-                Some(security) => security.dial_tls(stream, hello.to).await?,
-            };
-            let mut connection = Connection::new(stream);
+            let mut connection = Connection::new(connector.connect(address, Some(hello.to)).await?);
             connection.send(&Frame::Hello(hello)).await?;
             match connection.receive(MAX_GREETING).await? {
                 Frame::Welcome => Ok(connection),
@@ -153,6 +151,11 @@ impl Connection {
         self.send_other(|out| out.push(PONG)).await
     }
 
+    async fn send_keepalive(&mut self, outbox: &mut Outbox) -> Result<(), NetError> {
+        self.unprobed = 0;
+        self.send_other(|out| outbox.keepalive(out)).await
+    }
+
     /// Sends one frame.
     async fn send(&mut self, frame: &Frame) -> Result<(), NetError> {
         self.send_other(|out| wire::encode(frame, out)).await
@@ -180,6 +183,7 @@ impl Connection {
     async fn send_buffer(&mut self) -> Result<(), NetError> {
         self.stream.write_all(&self.buffer).await?;
         self.stream.flush().await?;
+        self.unprobed = self.unprobed.saturating_add(self.buffer.len());
         // The memory for a large batch must not be kept forever.
         self.buffer.clear();
         self.buffer.shrink_to(2 * LARGE);
@@ -247,12 +251,4 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
         Ok(panic) => std::panic::resume_unwind(panic),
         Err(error) => io::Error::other(error),
     })
-}
-
-/// Configures a connection to send small messages immediately and to detect a broken connection.
-fn prepare(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
-    #[cfg(target_os = "linux")]
-    socket2::SockRef::from(stream).set_tcp_user_timeout(Some(UNACKNOWLEDGED))?;
-    Ok(())
 }

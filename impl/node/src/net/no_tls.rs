@@ -4,7 +4,6 @@
 
 use std::io;
 
-use raft_core::NodeId;
 use tokio::net::TcpStream;
 
 use super::stream::Stream;
@@ -16,7 +15,7 @@ pub struct Security(std::convert::Infallible);
 pub(super) enum Certificate {}
 
 impl Security {
-    pub(super) async fn dial_tls(&self, _: TcpStream, _: NodeId) -> io::Result<Box<dyn Stream>> {
+    pub(super) async fn dial_tls(&self, _: TcpStream, _: String) -> io::Result<Box<dyn Stream>> {
         match self.0 {}
     }
 
@@ -29,7 +28,7 @@ impl Security {
 }
 
 impl Certificate {
-    pub(super) fn names(&self, _: NodeId) -> bool {
+    pub(super) fn names(&self, _: &str) -> bool {
         match *self {}
     }
 }

@@ -31,23 +31,22 @@ pub(crate) enum By {
 pub(crate) struct Origin {
     /// The address at which it says that it is reached.
     pub(crate) address: String,
-    /// The address from which it has connected.
-    pub(crate) ip: IpAddr,
+    /// The address from which it has connected, unless it came through the program.
+    pub(crate) ip: Option<IpAddr>,
     pub(crate) disk: u64,
 }
 
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (address, ip) = (printable(&self.address), self.ip);
-        if address.starts_with(&format!("{ip}:")) {
-            write!(f, "{address}")
-        } else {
-            write!(f, "{address} (from {ip})")
+        let address = printable(&self.address);
+        match self.ip.filter(|ip| !address.starts_with(&format!("{ip}:"))) {
+            None => write!(f, "{address}"),
+            Some(ip) => write!(f, "{address} (from {ip})"),
         }
     }
 }
 
-fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     text.chars().filter(|letter| !letter.is_control()).take(LONGEST).collect()
 }
 

@@ -152,7 +152,7 @@ impl Sender {
         let (name, began) = (attempt.sending.name(), Instant::now());
         let _open = OpenConnection::new("outgoing");
         info!(index = %name.last_included.index, bytes = name.length, "sending a snapshot");
-        connection.send(&Frame::SnapshotOffer(attempt.offer.clone())).await?;
+        silent(connection.send(&Frame::SnapshotOffer(attempt.offer.clone()))).await?;
         let answer = silent(connection.receive(MAX_BODY)).await.inspect_err(|_| attempt.stall());
         match answer? {
             Frame::SnapshotWanted(offset) => attempt.go_on_at(offset),

@@ -15,11 +15,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 
 use super::{
-    By, Connection, Dialler, KnownPeers, Listener, MAX_GREETING, NetError, Refusals, Security,
-    certificate_name,
+    By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_GREETING, Naming, NetError, Peer,
+    Refusals, Security, Transport, certificate_name,
 };
 use crate::health::{SharedMonitor, WANTS_REPORTS};
 use crate::membership::{AddressBook, Members};
+use crate::overview::{Overview, Watch};
 use crate::protocol::flow_control::PING;
 use crate::protocol::peer_message::FromPeer;
 use crate::protocol::wire::{self, Frame, Hello, Purpose, VERSION};
@@ -46,7 +47,11 @@ impl Authority {
 
     /// Returns the TLS configuration of a server, with a certificate for its id.
     fn security(&self, id: NodeId) -> Security {
-        let params = CertificateParams::new([certificate_name(id)]).unwrap();
+        self.security_of(&certificate_name(id))
+    }
+
+    fn security_of(&self, name: &str) -> Security {
+        let params = CertificateParams::new([name.to_owned()]).unwrap();
         let key = KeyPair::generate().unwrap();
         let chain = vec![params.signed_by(&key, &self.0).unwrap().der().clone()];
         let key = || PrivateKeyDer::try_from(key.serialize_der()).unwrap();
@@ -82,11 +87,15 @@ struct One {
 }
 
 impl One {
-    async fn listens(security: Option<Security>) -> One {
-        One::listens_with(tempfile::tempdir().unwrap(), security).await
+    fn listens(security: Option<Security>) -> One {
+        One::listens_with(tempfile::tempdir().unwrap(), security)
     }
 
-    async fn listens_with(directory: tempfile::TempDir, security: Option<Security>) -> One {
+    fn listens_with(directory: tempfile::TempDir, security: Option<Security>) -> One {
+        One::listens_on(directory, &Connector::Tcp(security, Naming::Id))
+    }
+
+    fn listens_on(directory: tempfile::TempDir, connector: &Connector) -> One {
         let (sender, inbox) = mpsc::channel(1);
         let refusals = Arc::new(Refusals::default());
         let founders: BTreeSet<NodeId> = [ONE, TWO, THREE].into();
@@ -103,7 +112,8 @@ impl One {
                 backup: None,
                 disk: 1,
             },
-            security,
+            founders: [(THREE, "host:3".to_owned())].into(),
+            watch: Watch(watch::channel(Overview::default()).1),
             snapshots: SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX),
             inbox: sender,
             refusals: refusals.clone(),
@@ -114,9 +124,9 @@ impl One {
             monitor: SharedMonitor::default(),
             supervisor: Supervisor::new().0,
         };
-        let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = socket.local_addr().unwrap();
-        tokio::spawn(Arc::new(listener).run(socket));
+        let (port, address) = connector.listen("test", "127.0.0.1:0".parse().unwrap()).unwrap();
+        let listener = Arc::new(listener);
+        tokio::spawn(port.serve(move |it| listener.clone().greet(it)).unwrap());
         One { address, refusals, known_peers, members, inbox, directory }
     }
 
@@ -126,7 +136,7 @@ impl One {
             address: self.address.to_string(),
             fallbacks: Arc::default(),
             hello,
-            security,
+            connector: Connector::Tcp(security, Naming::Id),
             refusals,
         }
     }
@@ -154,7 +164,7 @@ fn hello(from: NodeId, disk: u64) -> Hello {
 #[tokio::test]
 async fn who_claims_to_be_a_server_that_its_certificate_does_not_name_does_not_lock_that_one_out() {
     let authority = Authority::new();
-    let one = One::listens(Some(authority.security(ONE))).await;
+    let one = One::listens(Some(authority.security(ONE)));
     for purpose in [Purpose::Messages, Purpose::Snapshot] {
         // Server 2, with its own certificate, claims to be server 3 with a new disk.
         let lie = Hello { purpose, ..hello(THREE, 99) };
@@ -170,8 +180,50 @@ async fn who_claims_to_be_a_server_that_its_certificate_does_not_name_does_not_l
 }
 
 #[tokio::test]
+async fn with_discovery_a_certificate_names_the_host_of_a_server() {
+    let authority = Authority::new();
+    let of = |name| Connector::Tcp(Some(authority.security_of(name)), Naming::Host);
+    let one = One::listens_on(tempfile::tempdir().unwrap(), &of("127.0.0.1"));
+    let inquiry = crate::protocol::inquiry::Inquiry { cluster: "test".to_owned() };
+    assert!(of("host").inquire(&one.address.to_string(), &inquiry).await.is_ok());
+    let elsewhere = Hello { address: "other:3".to_owned(), ..hello(THREE, 99) };
+    for (name, hello) in
+        [("other", hello(THREE, 99)), ("other", elsewhere), ("host", hello(THREE, 3))]
+    {
+        let dialler = Dialler { connector: of(name), ..one.dialler(hello, None) };
+        assert_eq!(dialler.greets().await.is_ok(), name == "host");
+    }
+}
+
+#[tokio::test]
+async fn a_stream_of_the_program_is_refused_unless_its_peer_is_the_server_that_greets() {
+    let accepting = Transport::new(|_| async { Ok(tokio::io::empty()) });
+    let one = One::listens_on(tempfile::tempdir().unwrap(), &Connector::Program(accepting.clone()));
+    let at = |address: &str| Peer::Address(address.to_owned());
+    for (peer, hello, is_accepted) in [
+        (Peer::Id(2), hello(THREE, 99), false),
+        (at("host:2"), hello(THREE, 99), false),
+        (at("host:2"), Hello { address: "host:2".to_owned(), ..hello(THREE, 99) }, false),
+        (at("host:2"), hello(FOUR, 99), false),
+        (Peer::Trusted, Hello { to: TWO, ..hello(THREE, 99) }, false),
+        (Peer::Id(3), hello(THREE, 3), true),
+        (at("host:3"), hello(THREE, 3), true),
+        (at("host:4"), hello(FOUR, 4), true),
+        (Peer::Trusted, hello(THREE, 99), false),
+    ] {
+        let (near, far) = tokio::io::duplex(MAX_GREETING);
+        accepting.accept(far, peer.clone());
+        let mut near = Connection::new(Box::new(near));
+        near.send(&Frame::Hello(hello)).await.unwrap();
+        let answer = near.receive(MAX_GREETING).await.unwrap();
+        assert_eq!(answer == Frame::Welcome, is_accepted, "{peer:?}: {answer:?}");
+    }
+    assert_eq!(one.known_peers.disk(THREE), Some(3));
+}
+
+#[tokio::test]
 async fn a_greeting_with_anything_wrong_in_it_leaves_no_disk_behind() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     let wrong = [
         (Hello { cluster: "other".to_owned(), ..hello(THREE, 99) }, "not \"other\""),
         (Hello { to: TWO, ..hello(THREE, 99) }, "this is n1, not n2"),
@@ -192,7 +244,7 @@ async fn a_greeting_with_anything_wrong_in_it_leaves_no_disk_behind() {
 
 #[tokio::test]
 async fn a_server_that_joins_is_heard_and_one_that_was_removed_is_not() {
-    let mut one = One::listens(None).await;
+    let mut one = One::listens(None);
     // Server 1 does not know yet that server 4 has joined.
     let four = one.dialler(hello(FOUR, 4), None);
     let mut connection = four.dial().await.expect("it is heard");
@@ -215,7 +267,7 @@ async fn a_server_that_joins_is_heard_and_one_that_was_removed_is_not() {
 
 #[tokio::test]
 async fn a_server_of_other_founders_is_refused_and_both_sides_know_why() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     let other = Hello { founders: [THREE, FOUR, FIVE].into(), ..hello(THREE, 3) };
     let dialler = one.dialler(other, None);
     let Err(NetError::Refused(why)) = dialler.dial().await else { panic!("it is listened to") };
@@ -230,7 +282,7 @@ async fn a_server_of_other_founders_is_refused_and_both_sides_know_why() {
 
 #[tokio::test]
 async fn founders_with_different_backups_refuse_each_other_and_a_server_that_joins_has_none() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     let backup = "snapshot-1200-3-53000-0a1b2c3d".parse().ok();
     assert!(backup.is_some());
     let why = one.greet(Hello { backup, ..hello(THREE, 3) }, None).await.unwrap_err();
@@ -244,13 +296,13 @@ async fn founders_with_different_backups_refuse_each_other_and_a_server_that_joi
 
 #[tokio::test]
 async fn a_second_disk_under_a_known_id_is_refused_and_the_first_one_still_accepted() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
     let why = one.greet(hello(THREE, 4), None).await.unwrap_err();
     assert!(why.contains("n3 has been here with another data directory"), "{why}");
     assert_eq!(one.why_refused(THREE), Some(why.clone()));
     assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
-    let restarted = One::listens_with(one.directory, None).await;
+    let restarted = One::listens_with(one.directory, None);
     assert_eq!(restarted.greet(hello(THREE, 4), None).await, Err(why));
     assert_eq!(restarted.greet(hello(THREE, 3), None).await, Ok(()));
 }
@@ -265,7 +317,7 @@ fn a_damaged_list_of_disks_is_refused_with_the_name_of_its_file() {
 
 #[tokio::test]
 async fn a_greeting_of_another_wire_format_is_refused_in_words_that_name_both_formats() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     let mut greeting = Vec::new();
     wire::encode(&Frame::Hello(hello(THREE, 3)), &mut greeting);
     greeting[0] = VERSION - 1;
@@ -298,7 +350,7 @@ async fn a_server_that_answers_in_another_wire_format_counts_as_one_that_refuses
         address,
         fallbacks: Arc::default(),
         hello: hello(THREE, 3),
-        security: None,
+        connector: Connector::Tcp(None, Naming::Id),
         refusals,
     };
     let (connection, _stream) = tokio::join!(dialler.dial(), newer);
@@ -311,7 +363,7 @@ async fn a_server_that_answers_in_another_wire_format_counts_as_one_that_refuses
 
 #[tokio::test]
 async fn a_server_that_comes_back_is_found_while_a_former_address_of_it_is_silent() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     let usual = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = usual.local_addr().unwrap().to_string();
@@ -351,7 +403,7 @@ async fn is_closed(mut connection: Connection) -> bool {
 
 #[tokio::test]
 async fn the_offer_of_the_next_leader_ends_the_transfer_of_the_former_one() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     let offers = async |from: NodeId| {
         let hello = Hello { purpose: Purpose::Snapshot, ..hello(from, from.0) };
         let mut connection = one.dialler(hello, None).dial().await.unwrap();
@@ -367,7 +419,7 @@ async fn the_offer_of_the_next_leader_ends_the_transfer_of_the_former_one() {
 
 #[tokio::test]
 async fn a_leader_that_is_deposed_ends_its_transfer() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     std::fs::write(one.directory.path().join(SNAPSHOT), "four").unwrap();
     let store = SnapshotStore::new(OsDirectory::at(one.directory.path()).unwrap(), u64::MAX);
     let receiver = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -414,7 +466,7 @@ fn a_sender_keeps_its_snapshot_for_a_receiver_that_reads_but_not_for_ever() {
 
 #[tokio::test]
 async fn only_a_repeated_ping_is_answered_because_an_earlier_release_expects_no_byte() {
-    let one = One::listens(None).await;
+    let one = One::listens(None);
     let mut connection = one.dialler(hello(TWO, 2), None).dial().await.unwrap();
     for frame in [WANTS_REPORTS, PING] {
         connection.send(&frame).await.unwrap();

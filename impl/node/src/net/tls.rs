@@ -3,14 +3,14 @@
 use std::io;
 use std::sync::Arc;
 
-use raft_core::NodeId;
 use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::net::TcpStream;
 
-use super::stream::{Stream, certificate_name};
+use super::stream::Stream;
 
 /// Certificates for the connections between servers. Both sides present one, which has to be signed
-/// by an authority that the other side trusts, and has to name the server: `node-1`, `node-2`, ..
+/// by an authority that the other side trusts, and has to name the server: `node-1`, `node-2`, .., or its host if it uses
+/// discovery.
 #[derive(Clone, Debug)]
 pub struct Security {
     /// For connections that this server dials.
@@ -26,9 +26,9 @@ impl Security {
     pub(super) async fn dial_tls(
         &self,
         stream: TcpStream,
-        to: NodeId,
+        name: String,
     ) -> io::Result<Box<dyn Stream>> {
-        let name = ServerName::try_from(certificate_name(to)).map_err(io::Error::other)?;
+        let name = ServerName::try_from(name).map_err(io::Error::other)?;
         let connector = tokio_rustls::TlsConnector::from(self.dial.clone());
         Ok(Box::new(connector.connect(name, stream).await?))
     }
@@ -45,8 +45,8 @@ impl Security {
 }
 
 impl Certificate {
-    pub(super) fn names(&self, id: NodeId) -> bool {
-        let Ok(name) = ServerName::try_from(certificate_name(id)) else { return false };
+    pub(super) fn names(&self, name: &str) -> bool {
+        let Ok(name) = ServerName::try_from(name) else { return false };
         webpki::EndEntityCert::try_from(&self.0)
             .is_ok_and(|certificate| certificate.verify_is_valid_for_subject_name(&name).is_ok())
     }

@@ -63,6 +63,8 @@ struct Window {
     /// The bytes of calls since the last ping.
     bytes: usize,
     unanswered_pings: usize,
+    /// For each ping without a pong, oldest first, whether it counts there. A keepalive does not.
+    counts: VecDeque<bool>,
     /// The times of the latest pongs.
     pongs: VecDeque<Duration>,
 }
@@ -78,6 +80,7 @@ impl Window {
         while self.bytes >= FRAGMENT {
             self.bytes -= FRAGMENT;
             self.unanswered_pings += 1;
+            self.counts.push_back(true);
             wire::encode(&PING, out);
         }
     }
@@ -114,10 +117,18 @@ impl Outbox {
         }
     }
 
+    /// Appends a ping that takes no room in the window. Before the first pong, one is in flight anyway.
+    pub(crate) fn keepalive(&mut self, out: &mut Vec<u8>) {
+        if let Some(window) = &mut self.window {
+            window.counts.push_back(false);
+            wire::encode(&PING, out);
+        }
+    }
+
     /// Notes that the receiver has answered a ping.
     pub fn pong(&mut self, now: Duration) {
         let window = self.window.get_or_insert_default();
-        if window.unanswered_pings > 0 {
+        if window.counts.pop_front() == Some(true) {
             window.unanswered_pings -= 1;
             window.pongs.push_back(now);
         }

@@ -89,7 +89,14 @@ impl Replica {
             let not_leader = MemberChangeError::NotLeader { leader };
             return Err(if may_happen { MemberChangeError::Unknown } else { not_leader });
         }
-        let Some(wanted) = change.applied_to(&node.membership)? else { return Ok(()) };
+        let wanted = change.applied_to(&node.membership).map_err(|error| match error {
+            // This refusal is final, and a removal that is not committed can still be lost.
+            MemberChangeError::WasRemoved(_) if node.is_changing_members() => {
+                MemberChangeError::UnderWay
+            }
+            error => error,
+        });
+        let Some(wanted) = wanted? else { return Ok(()) };
         // The next leader can tell whether this server is reached at its new address.
         let moves = change.new_address(&node.membership).is_some_and(|(id, _)| id == node.id());
         if moves || !wanted.voters.contains(&node.id()) {

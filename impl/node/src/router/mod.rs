@@ -9,6 +9,7 @@
 //! [effects](Router::take_effect) of the replica, and takes its [messages](Router::take_messages) and
 //! [replies](Router::take_replies).
 
+mod contacts;
 mod in_flight;
 mod leader;
 mod open_call;
@@ -27,6 +28,7 @@ use crate::protocol::wire::BATCH_BYTES;
 use crate::replica::Replica;
 use crate::replica::effect::ReplicaEffect;
 use crate::sessions::envelope::Client;
+use contacts::Contacts;
 use in_flight::InFlight;
 use leader::{CallId, Served};
 use open_call::{Caller, OpenCall, Pending, Work};
@@ -49,7 +51,7 @@ const TOGETHER: Duration = Duration::from_millis(1);
 #[derive(Debug)]
 pub struct Router<T> {
     own: NodeId,
-    founders: BTreeSet<NodeId>,
+    contacts: Contacts,
     session: u64,
     /// By their numbers, so the oldest is first.
     calls: BTreeMap<u64, OpenCall<T>>,
@@ -80,11 +82,12 @@ pub struct Router<T> {
 }
 
 impl<T> Router<T> {
-    /// Creates the router of a server that starts. `session` is a fresh random number.
-    pub fn new(own: NodeId, founders: BTreeSet<NodeId>, session: u64) -> Router<T> {
+    /// Creates the router of a server that starts. While it is no member, it asks its `contacts` to add it, such as the
+    /// founders. `session` is a fresh random number.
+    pub fn new(own: NodeId, contacts: BTreeSet<NodeId>, session: u64) -> Router<T> {
         Router {
             own,
-            founders,
+            contacts: Contacts::new(contacts),
             session,
             calls: BTreeMap::new(),
             last_number: 0,
@@ -112,8 +115,11 @@ impl<T> Router<T> {
         if let Some(error) = self.refusal(replica, &call) {
             return self.replies.push((caller, Err(error)));
         }
+        let wants_index = matches!(call, Call::IndexedCommand(..));
         let ask = match call {
-            Call::Command(name, command) => return self.open_command(now, name, command, caller),
+            Call::Command(name, command) | Call::IndexedCommand(name, command) => {
+                return self.open_command(now, name, command, wants_index, caller);
+            }
             Call::Snapshot => return self.snapshots.add(replica, now, caller),
             Call::Read => {
                 // The read index must be one from after the read has arrived, so a read that was sent is closed.
@@ -134,7 +140,7 @@ impl<T> Router<T> {
     fn refusal(&self, replica: &Replica, call: &Call) -> Option<CallError> {
         let is_full = match call {
             _ if replica.is_stopping() => return Some(CallError::Stopped),
-            Call::Command(name, command) => {
+            Call::Command(name, command) | Call::IndexedCommand(name, command) => {
                 let bytes = command.as_slice().len();
                 if bytes > MAX_CALL || name.as_ref().is_some_and(|it| it.client.len() > MAX_NAME) {
                     return Some(CallError::TooLarge);
@@ -155,7 +161,14 @@ impl<T> Router<T> {
         (is_full || self.load.0 >= replica.bounds().unanswered).then_some(CallError::Overloaded)
     }
 
-    fn open_command(&mut self, now: Duration, name: Option<Name>, command: Bytes, caller: T) {
+    fn open_command(
+        &mut self,
+        now: Duration,
+        name: Option<Name>,
+        command: Bytes,
+        wants_index: bool,
+        caller: T,
+    ) {
         let own_serial = name.is_none().then(|| {
             self.last_serial += 1;
             self.serials.insert(self.last_serial);
@@ -165,7 +178,8 @@ impl<T> Router<T> {
             Some(Name { client, serial }) => (Client::Named(client), serial),
             None => (Client::Server(self.session), self.last_serial),
         };
-        let (bytes, work) = (command.as_slice().len(), Work::Unsent { client, serial, command });
+        let (bytes, work) =
+            (command.as_slice().len(), Work::Unsent { client, serial, command, wants_index });
         self.open(OpenCall {
             own_serial,
             bytes,
@@ -409,13 +423,7 @@ impl<T> Router<T> {
             parts.push((pending.number, Part::Ask(Ask::Read)));
             return self.plan(number, now + replica.timing().election_max);
         }
-        // A server that is no member hears from no leader. It asks the founders in turn.
-        let any_founder = || {
-            let joins = call.change().is_some() && !node.membership.members().contains(&self.own);
-            let turn = call.attempts as usize % self.founders.len().max(1);
-            self.founders.iter().nth(turn).copied().filter(|_| joins)
-        };
-        let Some(to) = node.known_leader().or_else(any_founder) else {
+        let Some((term, to)) = self.contacts.addressee(node, call.change()) else {
             return self.plan(number, now + PAUSE);
         };
         if to != self.own && call.change().is_some_and(MemberChange::is_forced) {
@@ -445,22 +453,25 @@ impl<T> Router<T> {
             }
         } else {
             let due = now + call.pause(replica.timing().election_max);
-            self.forward(to, number, ask);
+            self.forward((term, to), number, ask);
             self.plan(number, due);
         }
     }
 
     /// Sends an attempt to another server.
-    fn forward(&mut self, to: NodeId, number: u64, ask: Ask) {
+    fn forward(&mut self, (term, to): (Term, NodeId), number: u64, ask: Ask) {
         let mut sent_as = number;
         if let Ask::ChangeMember(_) = ask {
             self.last_ticket = self.last_ticket.wrapping_add(1);
-            sent_as = ticket(self.leader.map_or(Term::ZERO, |(term, _)| term), self.last_ticket);
+            sent_as = ticket(term, self.last_ticket);
             self.tickets.insert(sent_as, number);
         }
         if let Some(call) = self.calls.get_mut(&number).filter(|call| !call.is_read()) {
-            call.pending =
-                self.leader.map(|leader| Pending { leader, number: sent_as, is_probed: false });
+            call.pending = self.leader.filter(|it| *it == (term, to)).map(|leader| Pending {
+                leader,
+                number: sent_as,
+                is_probed: false,
+            });
         }
         self.outbox.entry((to, self.session)).or_default().push((sent_as, Part::Ask(ask)));
     }

@@ -8,7 +8,7 @@ use super::leader::CallId;
 use crate::call::{CallError, Reply};
 use crate::membership::MemberChange;
 use crate::protocol::forwarded::Ask;
-use crate::sessions::envelope::{Client, Envelope, unwrap_answer};
+use crate::sessions::envelope::{Client, Envelope, asking_for_index, split_index, unwrap_answer};
 
 /// How often the pause between two attempts is doubled.
 const DOUBLINGS: u32 = 2;
@@ -28,6 +28,7 @@ pub(super) enum Work {
         client: Client,
         serial: u64,
         command: Bytes,
+        wants_index: bool,
     },
     Sent(Ask),
 }
@@ -86,11 +87,12 @@ impl<T> OpenCall<T> {
         (self.attempts, self.pending, self.objection) = (self.attempts + 1, None, None);
         let ask = match &self.work {
             Work::Sent(ask) => return ask.clone(),
-            Work::Unsent { client, serial, command } => {
+            Work::Unsent { client, serial, command, wants_index } => {
                 let floor = if self.own_serial.is_some() { floor } else { *serial };
                 let envelope =
                     Envelope { client: client.clone(), serial: *serial, floor, since: committed };
-                Ask::Command(envelope.around(command.as_slice()))
+                let entry = envelope.around(command.as_slice());
+                Ask::Command(if *wants_index { asking_for_index(entry.as_slice()) } else { entry })
             }
         };
         self.work = Work::Sent(ask.clone());
@@ -104,6 +106,9 @@ impl<T> OpenCall<T> {
 
     /// Returns the reply to a command that the state machine has answered.
     pub(super) fn reply(&self, answer: Bytes) -> Result<Reply, CallError> {
+        if let Some((index, answer)) = split_index(&answer) {
+            return Ok(Reply::IndexedAnswer(index, unwrap_answer(answer)?));
+        }
         match unwrap_answer(answer) {
             // An earlier attempt may have been applied before the later command.
             Err(CallError::Overtaken) if self.attempts - self.refused > 1 => {

@@ -18,7 +18,7 @@ use crate::health::{StoredAlarms, stored_alarms};
 use crate::large_stack;
 use crate::membership::Members;
 use crate::net::{DialContext, KnownPeers, Listener, Reception, Refusals};
-use crate::options::Options;
+use crate::options::{Network, Options};
 use crate::overview::{Overview, Watch};
 use crate::sessions::REMEMBERED;
 use crate::startup::{self, Started, Startup};
@@ -105,7 +105,8 @@ impl RunningNode {
         options: Options,
         machine: Box<dyn StateMachine>,
     ) -> Result<RunningNode, NodeError> {
-        RunningNode::open_with_sessions(options, || Ok((machine, ()))).map(|(node, ())| node)
+        RunningNode::open_with_sessions(options, Network::default(), || Ok((machine, ())))
+            .map(|(node, ())| node)
     }
 
     /// Locks the data, only then has the state machine opened, and starts the node with sessions. Also returns what else
@@ -117,6 +118,7 @@ impl RunningNode {
     #[doc(hidden)]
     pub fn open_with_sessions<T>(
         options: Options,
+        network: Network,
         open: impl FnOnce() -> Result<(Box<dyn StateMachine>, T), NodeError>,
     ) -> Result<(RunningNode, T), NodeError> {
         check(&options)?;
@@ -128,7 +130,7 @@ impl RunningNode {
         let start = || {
             let started =
                 startup::start_from(&directory, &startup, log, machine, Some(REMEMBERED))?;
-            RunningNode::run(&directory, options, started, true)
+            RunningNode::run(&directory, options, network, started, true)
         };
         Ok((large_stack::run(start).map_err(NodeError::file("thread"))??, made))
     }
@@ -146,12 +148,13 @@ impl RunningNode {
     ) -> Result<RunningNode, NodeError> {
         check(&options)?;
         let started = startup::start(directory, &checked_startup(directory, &options)?, machine)?;
-        RunningNode::run(directory, options, started, false)
+        RunningNode::run(directory, options, Network::default(), started, false)
     }
 
     fn run(
         directory: &Arc<dyn Directory>,
         options: Options,
+        network: Network,
         started: Started,
         has_sessions: bool,
     ) -> Result<RunningNode, NodeError> {
@@ -164,11 +167,8 @@ impl RunningNode {
         });
         let trace = trace.transpose()?.map(|log| Arc::new(Mutex::new(log)));
 
-        let listen_on = options.listen;
-        let listen = move |error| NodeError::Listen { address: listen_on, error };
-        let socket = std::net::TcpListener::bind(options.listen).map_err(listen)?;
-        socket.set_nonblocking(true).map_err(listen)?;
-        let address = socket.local_addr().map_err(listen)?;
+        let connector = network.connector(&options);
+        let (port, address) = connector.listen(&options.cluster, options.listen)?;
 
         let (requests, request_queue) = mpsc::channel(REQUESTS);
         let (members, known_members) = watch::channel(Members::of(&node));
@@ -194,7 +194,8 @@ impl RunningNode {
             let refusals = Arc::new(Refusals::default());
             let listener = Arc::new(Listener {
                 identity: identity.clone(),
-                security: options.security.clone(),
+                founders: options.founders.clone(),
+                watch: Watch(overview.subscribe()),
                 snapshots: snapshots.clone(),
                 inbox,
                 refusals: refusals.clone(),
@@ -205,15 +206,18 @@ impl RunningNode {
                 monitor: monitor.clone(),
                 supervisor: supervisor.clone(),
             });
-            let socket = tokio::net::TcpListener::from_std(socket).map_err(listen)?;
-            supervisor.task("raft-listener", listener.run(socket));
+            let listening = port.serve(move |incoming| listener.clone().greet(incoming));
+            supervisor.task(
+                "raft-listener",
+                listening.map_err(|error| NodeError::Listen { address, error })?,
+            );
             let disk = Disk::start(log, &supervisor, events.clone());
             let machine = Machine::start(applier, &supervisor, events.clone());
             let maintenance =
                 DiskMaintenance::start(data, snapshots.clone(), monitor.clone(), &supervisor);
             let workers = Workers { disk, machine, maintenance, snapshots, supervisor, events };
-            let (address, security) = (options.address.clone(), options.security.clone());
-            let dial_context = DialContext { identity, address, security, refusals };
+            let dial_context =
+                DialContext { identity, address: options.address.clone(), connector, refusals };
             let others = OtherServers {
                 dial_context,
                 known_peers,
@@ -222,6 +226,7 @@ impl RunningNode {
                 ticks,
                 monitor,
                 stores_moves: has_sessions,
+                contacts: network.contacts,
             };
             let event_loop = EventLoop::new(&options, node, others, workers, trace);
             let inboxes = Inboxes {
@@ -255,15 +260,28 @@ fn checked_startup(
     directory: &Arc<dyn Directory>,
     options: &Options,
 ) -> Result<Startup, NodeError> {
-    let identity = identity(options);
-    startup::check_identity(directory, &identity)?;
-    Ok(Startup {
-        identity,
-        config: config(options),
-        snapshot_rate: options.bounds.snapshot_rate,
-        log_sizes: Sizes::default(),
-        seed: rand::random(),
-    })
+    let startup = options.startup()?;
+    startup::check_identity(directory, &startup.identity)?;
+    Ok(startup)
+}
+
+impl Options {
+    /// Returns the parameters of a start.
+    ///
+    /// # Errors
+    ///
+    /// The options are invalid.
+    #[doc(hidden)]
+    pub fn startup(&self) -> Result<Startup, NodeError> {
+        check(self)?;
+        Ok(Startup {
+            identity: identity(self),
+            config: config(self),
+            snapshot_rate: self.bounds.snapshot_rate,
+            log_sizes: Sizes::default(),
+            seed: rand::random(),
+        })
+    }
 }
 
 /// Opens the data directory without creating it.

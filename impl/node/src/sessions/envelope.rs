@@ -45,6 +45,21 @@ impl Envelope {
     }
 }
 
+/// The bit that continues a number in postcard's encoding.
+const CONTINUED: u8 = 0x80;
+
+/// Returns the same entry, for a caller that also wants the index of its command.
+///
+/// The flag is that the variant of the [`Client`] takes two bytes for one. Postcard reads both forms alike, so a release
+/// that does not know the flag still applies the entry.
+pub(crate) fn asking_for_index(entry: &[u8]) -> Bytes {
+    [&[FORMAT, entry[1] | CONTINUED, 0], &entry[2..]].concat().into()
+}
+
+pub(super) fn asks_for_index(entry: &[u8]) -> bool {
+    entry.get(1).is_some_and(|variant| variant & CONTINUED != 0)
+}
+
 /// An answer travels as it is, unless it begins with this byte, which no value in MessagePack does. Then a tag follows.
 const ESCAPE: u8 = 0xc1;
 
@@ -53,6 +68,8 @@ pub(crate) mod tag {
     pub(crate) const LOST: u8 = 1;
     pub(crate) const OVERTAKEN: u8 = 2;
     pub(crate) const FORGOTTEN: u8 = 3;
+    /// An index in 8 bytes follows, and then the answer as it would travel alone.
+    pub(crate) const INDEXED: u8 = 4;
 }
 
 /// Returns the answer of the state machine as it travels.
@@ -62,6 +79,16 @@ pub(super) fn wrap_answer(answer: Bytes) -> Bytes {
         bytes @ [ESCAPE, ..] => [&[ESCAPE, tag::ANSWER], bytes].concat().into(),
         _ => answer,
     }
+}
+
+pub(super) fn with_index(index: Index, wrapped: &Bytes) -> Bytes {
+    [&[ESCAPE, tag::INDEXED][..], &index.0.to_le_bytes(), wrapped.as_slice()].concat().into()
+}
+
+pub(crate) fn split_index(wrapped: &Bytes) -> Option<(Index, Bytes)> {
+    let (index, rest) =
+        wrapped.as_slice().strip_prefix(&[ESCAPE, tag::INDEXED])?.split_first_chunk()?;
+    Some((Index(u64::from_le_bytes(*index)), rest.into()))
 }
 
 pub(crate) fn without_answer(tag: u8) -> Bytes {
@@ -88,6 +115,16 @@ mod tests {
             [&[][..], &[tag::LOST], &[ESCAPE], &[ESCAPE, tag::LOST], &[ESCAPE, tag::ANSWER, 7]]
         {
             assert_eq!(unwrap_answer(wrap_answer(answer.into())), Ok(answer.into()));
+        }
+    }
+
+    #[test]
+    fn an_entry_that_asks_for_its_index_has_the_same_envelope_and_command() {
+        for client in [Client::Server(u64::MAX), Client::Named("n".to_owned())] {
+            let plain = Envelope { client, serial: 1, floor: 1, since: Index(3) }.around(b"x");
+            let asking = asking_for_index(plain.as_slice());
+            assert_eq!([&plain, &asking].map(|it| asks_for_index(it.as_slice())), [false, true]);
+            assert_eq!(Envelope::open(asking.as_slice()), Envelope::open(plain.as_slice()));
         }
     }
 

@@ -5,8 +5,7 @@
 //! the log, but the answers do not. So they are written into a file before each sync. A crash can lose the answers to
 //! commands that the state made durable by itself, and never the knowledge that they were applied.
 //!
-//! A snapshot is the table, the answers, and the bytes of the inner state. The first two are *parts*: a byte for the
-//! format, a length of 8 bytes, a CRC-32, and a value in postcard's encoding.
+//! A snapshot is the table, the answers, and the bytes of the inner state. The first two are [`checksummed`].
 
 pub(crate) mod envelope;
 mod table;
@@ -16,13 +15,13 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 
 use raft_core::{Bytes, Entry, Index, Log, Payload};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::state_machine::{Order, SnapshotView, StateMachine, StateMachineError};
+use crate::storage::checksummed;
 use crate::storage::directory::{Directory, read_file, replace_file};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
-use envelope::{Envelope, tag, without_answer, wrap_answer};
+use envelope::{Envelope, asks_for_index, tag, with_index, without_answer, wrap_answer};
 use table::{Admission, Table};
 
 /// The number of [names](crate::Name) that a cluster remembers, so that it does not apply their commands again. A client
@@ -34,8 +33,6 @@ const ANSWER_BYTES: usize = 64 << 20;
 
 /// The file of answers in the data directory.
 const ANSWERS_FILE: &str = "answers";
-
-const PART_FORMAT: u8 = 1;
 
 /// The answers to commands in the table, by the index of each.
 #[derive(Debug, Default)]
@@ -147,6 +144,10 @@ fn open_entry(index: Index, entry: &Entry) -> Result<Option<(Envelope, &[u8])>, 
     Ok(Some(Envelope::open(bytes.as_slice()).ok_or_else(unknown)?))
 }
 
+fn wants_index(entry: &Entry) -> bool {
+    matches!(&entry.payload, Payload::Command(bytes) if asks_for_index(bytes.as_slice()))
+}
+
 impl StateMachine for Sessions {
     fn applied(&self) -> Index {
         self.inner.applied()
@@ -176,14 +177,21 @@ impl StateMachine for Sessions {
         Ok(indexes()
             .zip(admissions)
             .zip(answers)
-            .map(|((index, (admission, own)), inner)| {
-                self.answer(index, admission, &released[own], inner)
+            .enumerate()
+            .map(|(place, ((index, (admission, own)), inner))| {
+                let answer = self.answer(index, admission, &released[own], inner);
+                match admission.filter(|_| wants_index(&entries[place])) {
+                    Some(Admission::New) => with_index(index, &answer),
+                    Some(Admission::Repeated(first)) => with_index(first, &answer),
+                    _ => answer,
+                }
             })
             .collect())
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        let (table, answers) = (part(&self.table)?, part(&self.answers.by_index)?);
+        let (table, answers) =
+            (checksummed::encode(&self.table)?, checksummed::encode(&self.answers.by_index)?);
         Ok(Box::new(View { table, answers, inner: self.inner.snapshot()? }))
     }
 
@@ -194,7 +202,7 @@ impl StateMachine for Sessions {
     }
 
     fn sync(&mut self) -> Result<(), StateMachineError> {
-        let answers = part(&self.answers.by_index)?;
+        let answers = checksummed::encode(&self.answers.by_index)?;
         if let Err(error) = replace_file(&*self.directory, ANSWERS_FILE, &answers) {
             tracing::warn!(%error, "the answers to the latest commands may not outlast a restart");
         }
@@ -230,27 +238,9 @@ impl SnapshotView for View {
     }
 }
 
-fn part(value: &impl Serialize) -> postcard::Result<Vec<u8>> {
-    let body = postcard::to_stdvec(value)?;
-    let (length, checksum) = (body.len() as u64, crc32fast::hash(&body));
-    Ok([&[PART_FORMAT][..], &length.to_le_bytes(), &checksum.to_le_bytes(), &body].concat())
-}
-
 fn read_part<T: DeserializeOwned>(data: &mut dyn Read) -> io::Result<T> {
-    let damaged = || {
-        let why = "the sessions in the snapshot are damaged, or are those of another program";
-        io::Error::new(io::ErrorKind::InvalidData, why)
-    };
-    let (mut format, mut length, mut checksum, mut body) = ([0], [0; 8], [0; 4], Vec::new());
-    for field in [&mut format[..], &mut length, &mut checksum] {
-        data.read_exact(field)?;
-    }
-    if format != [PART_FORMAT] {
-        return Err(damaged());
-    }
-    data.take(u64::from_le_bytes(length)).read_to_end(&mut body)?;
-    if crc32fast::hash(&body).to_le_bytes() != checksum {
-        return Err(damaged());
-    }
-    postcard::from_bytes(&body).map_err(|_| damaged())
+    checksummed::read(
+        data,
+        "the sessions in the snapshot are damaged, or are those of another program",
+    )
 }

@@ -7,12 +7,14 @@
 use std::fs;
 use std::io;
 use std::path::Path;
+use std::time::{Duration, SystemTime};
 
 use raft_core::{Index, Log, Message};
 
-use super::directory::Directory;
+use super::checksummed;
+use super::directory::{Directory, read_small_file, replace_file};
 use super::snapshot_store::SnapshotName;
-use crate::state_machine::SnapshotView;
+use crate::state_machine::{SnapshotView, StateMachineError};
 
 /// Returns a view of the same state at a later index, as if blank entries had been applied up to there.
 pub type Renumber = fn(Box<dyn SnapshotView>, Index) -> Box<dyn SnapshotView>;
@@ -29,6 +31,51 @@ const PLACES: u64 = 100_000_000;
 
 /// The name of the file that is in the data directory until the new history has a trace log of its own.
 const MARK_FILE: &str = "new-history";
+
+/// The name of the file with the index at which the next start continues the log, after a recovery.
+const PENDING_FILE: &str = "pending-gap";
+
+/// The time from 1970 to 2026.
+const EPOCH: Duration = Duration::from_hours(20_454 * 24);
+
+/// Returns the index at which a history begins that follows index `last`, if one server chooses it alone. It grows by one
+/// each microsecond, which is faster than a log. So of two histories that follow the same one, the later is higher.
+pub fn first_index_at(last: Index, now: SystemTime) -> Index {
+    let time = now.duration_since(SystemTime::UNIX_EPOCH + EPOCH).unwrap_or_default();
+    let behind_gap = (last.0 / GAP + 2).saturating_mul(GAP);
+    Index(behind_gap.saturating_add(time.as_micros().try_into().unwrap_or(u64::MAX)))
+}
+
+/// The same bytes at another index. This suits a state machine that takes its index from the call of `restore`.
+pub(crate) struct Renumbered(pub(crate) Box<dyn SnapshotView>, pub(crate) Index);
+
+impl SnapshotView for Renumbered {
+    fn index(&self) -> Index {
+        self.1
+    }
+
+    fn write_to(&self, out: &mut dyn io::Write) -> Result<(), StateMachineError> {
+        self.0.write_to(out)
+    }
+}
+
+/// Notes durably that the next start has to continue the log at this index.
+pub(crate) fn set_pending(directory: &dyn Directory, first: Index) -> io::Result<()> {
+    replace_file(directory, PENDING_FILE, checksummed::encode(&first)?)
+}
+
+pub(crate) fn pending(directory: &dyn Directory) -> io::Result<Option<Index>> {
+    if !directory.contains(PENDING_FILE)? {
+        return Ok(None);
+    }
+    let bytes = read_small_file(directory, PENDING_FILE)?;
+    checksummed::read(&mut &*bytes, "the file `pending-gap` is damaged; repeat the recovery")
+        .map(Some)
+}
+
+pub(crate) fn clear_pending(directory: &dyn Directory) -> io::Result<()> {
+    directory.remove(PENDING_FILE).and_then(|()| directory.sync())
+}
 
 /// Returns the index at which a history begins that follows index `last`. `choice` selects one of many.
 pub(crate) fn first_index(last: Index, choice: u64) -> Index {
@@ -90,6 +137,15 @@ mod tests {
         assert!(first_index(Index(1200), 0).since(Index(1200)) >= GAP);
         let last = (0..89).fold(Index(1200), |last, _| first_index(last, PLACES - 1));
         assert!(last.0 < 1 << 53);
+    }
+
+    #[test]
+    fn a_later_restore_begins_above_an_earlier_one_even_from_an_older_backup() {
+        let now = SystemTime::UNIX_EPOCH + EPOCH + Duration::from_hours(9000);
+        let earlier = first_index_at(Index(5_000_000_000), now);
+        let later = first_index_at(Index(1200), now + Duration::from_secs(1));
+        assert_eq!(later.since(earlier), 1_000_000);
+        assert!(first_index_at(later, SystemTime::UNIX_EPOCH).since(later) > GAP);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The data directory of a server: the log, the snapshots, and the names of their files.
 
+pub(crate) mod checksummed;
 pub mod directory;
 pub(crate) mod index_gap;
 pub mod log_store;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use raft_core::{
     Config, Effect, Entry, Index, Input, LogPosition, Mark, Membership, Message, Node, NodeId,
-    PersistentState, RequestVoteReply, Term,
+    Payload, PersistentState, RequestVoteReply, Term,
 };
 use raft_node::node_stepper::Observe;
 use raft_trace::{Action, Envelope, NodeDigest, NodeRecord};
@@ -58,6 +58,15 @@ pub struct Checks {
 }
 
 impl Checks {
+    /// Returns checks for which all that a server has applied is committed, as blank entries.
+    pub(super) fn resumed(node: &Node) -> Checks {
+        let mut monitor = Monitor::resumed();
+        monitor.assume(&View::of_node(node));
+        let blank = |_| Entry { term: node.log.base().term, payload: Payload::Noop };
+        let decided = (0..node.last_applied.0).map(blank).collect();
+        Checks { decided, monitor, durable_checked: node.last_applied, ..Checks::default() }
+    }
+
     /// Returns a hash of all inputs and effects of the servers and of all answers to clients, in
     /// order.
     pub fn hash(&self) -> u64 {

@@ -8,10 +8,11 @@ use rand::RngExt;
 use rand::seq::IndexedRandom as _;
 
 use super::Cluster;
+use super::checks::Checks;
 use super::host::{Host, Survives};
 use super::network::place;
 use crate::application::Application;
-use crate::disk::Moment;
+use crate::disk::{Disk, Moment};
 use crate::failure::Failure;
 use crate::server::open_log;
 
@@ -101,6 +102,25 @@ impl<A: Application> Cluster<A> {
         host.left = open_log(&copy.after_kill(), &host.setup)?.1;
         host.durable = host.left.clone();
         Ok(())
+    }
+
+    /// Starts a server from a disk that an operator has recovered or restored, and judges the run anew from that state on.
+    /// All servers with a part of the former history have to be down, and stay so.
+    ///
+    /// # Errors
+    ///
+    /// The server does not start.
+    #[doc(hidden)]
+    pub fn begin_new_history(&mut self, id: NodeId, disk: Disk) -> Result<(), Failure> {
+        let host = &mut self.hosts[place(id)];
+        host.disk = disk;
+        // The first start may change the log, so the second one is the one that is checked.
+        host.start(&mut self.application, self.now, self.random.random(), self.checks.clone())?;
+        let first = host.running.take().ok_or("the server has not started")?;
+        (host.left, host.durable) = (first.state.clone(), first.state.clone());
+        *self.checks() = Checks::resumed(first.replica.stepper().node());
+        drop(first);
+        self.start(id)
     }
 
     /// Returns whether a client waits for the replica of a server that is up.

@@ -28,6 +28,7 @@ use crate::net::{DialContext, Dialler, KnownPeers, Link, SnapshotLink};
 use crate::node_stepper::Task;
 use crate::options::Options;
 use crate::overview::Overview;
+use crate::protocol::inquiry::Addresses;
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
 use crate::replica::effect::{IdleWorkers, ReplicaEffect};
 use crate::replica::pending_requests::Waiting;
@@ -68,6 +69,8 @@ pub(crate) struct OtherServers {
     pub(crate) monitor: SharedMonitor,
     /// Whether a leader stores the new address of a member by itself. Otherwise that is left to an operator.
     pub(crate) stores_moves: bool,
+    /// As in [`Network`](crate::options::Network).
+    pub(crate) contacts: Option<Addresses>,
 }
 
 /// The parts of the server that the event loop gives work to.
@@ -100,7 +103,8 @@ pub(crate) struct EventLoop {
     polling: BusyPoll,
     dial_context: DialContext,
     /// The addresses of the founders, according to this server's configuration.
-    founders: BTreeMap<NodeId, String>,
+    founders: Addresses,
+    contacts: Option<Addresses>,
     known_peers: Arc<KnownPeers>,
     /// The members, for the listener and for the handles.
     members: watch::Sender<Members>,
@@ -146,7 +150,7 @@ impl EventLoop {
         let mut event_loop = EventLoop {
             router: Router::new(
                 node.id(),
-                options.founders.keys().copied().collect(),
+                others.contacts.as_ref().unwrap_or(&options.founders).keys().copied().collect(),
                 rand::random(),
             ),
             replica: Replica::new(node, timing, bounds, Duration::ZERO, seed, observer),
@@ -157,6 +161,7 @@ impl EventLoop {
             polling: BusyPoll::default(),
             dial_context,
             founders: options.founders.clone(),
+            contacts: others.contacts,
             known_peers,
             members,
             overview,

@@ -156,7 +156,8 @@ impl EventLoop {
         for (id, peer) in &self.peers {
             let mut others = vec![monitor.suggested.get(id).cloned()];
             // An address in the log cannot be changed without a majority. One in the file can, and is obeyed.
-            if members.address(*id).is_some() || !self.founders.contains_key(id) {
+            let is_configured = self.contacts.is_none() && self.founders.contains_key(id);
+            if members.address(*id).is_some() || !is_configured {
                 others.extend([
                     self.known_peers.address(*id),
                     self.founders.get(id).cloned(),

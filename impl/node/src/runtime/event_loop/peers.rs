@@ -22,7 +22,11 @@ impl EventLoop {
             let moved = members.address(*id).is_some_and(|address| address.peer != peer.address);
             !moved && !members.have_removed(*id)
         });
-        let others: Vec<NodeId> = self.replica.stepper().node().peers().collect();
+        let mut others: Vec<NodeId> = self.replica.stepper().node().peers().collect();
+        if members.membership.voters.is_empty() {
+            // With a connection to one contact alone, its refusal would pass for that of all.
+            others.extend(self.contacts.iter().flatten().map(|(id, _)| id));
+        }
         for id in others {
             self.peer(id);
         }
@@ -34,6 +38,7 @@ impl EventLoop {
         if !self.peers.contains_key(&id) {
             let joined = self.members.borrow().address(id).map(|address| address.peer.clone());
             let address = joined
+                .or_else(|| self.contacts.as_ref()?.get(&id).cloned())
                 .or_else(|| self.founders.get(&id).cloned())
                 .or_else(|| self.known_peers.address(id))?;
             let fallbacks = Arc::default();

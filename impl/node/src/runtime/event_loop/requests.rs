@@ -38,7 +38,7 @@ impl EventLoop {
         let now = self.now();
         let leader = self.replica.stepper().node().known_leader();
         match (&call, leader) {
-            (Call::Command(..), _) => self.polling.note_command(now),
+            (Call::Command(..) | Call::IndexedCommand(..), _) => self.polling.note_command(now),
             (Call::Read | Call::ChangeMember(_), Some(leader))
                 if !self.replica.leads() && self.monitor.lock().refuses_calls(leader) =>
             {

@@ -1,0 +1,180 @@
+//! The change feed: the latest applied commands of one server, which all its subscribers share.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::marker::PhantomData;
+
+use raft_core::{Bytes, Entry, Index, Payload};
+use tokio::sync::watch;
+
+use crate::encoding::{decode, decode_known_fields};
+use crate::replicated::Replicated;
+
+/// The number of commands that are kept for subscribers, and the bytes of these and their answers.
+const COMMANDS: usize = 65_536;
+const BYTES: usize = 64 << 20;
+
+/// What a [`Subscription`] yields.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Event<C, A> {
+    /// The next command that this server has applied. A retry of a command is no event.
+    Applied {
+        /// Its index, which is the same on every server. Indexes rise, and are not consecutive.
+        index: Index,
+        /// The command.
+        command: C,
+        /// Its answer, unless that cannot be encoded.
+        answer: Option<A>,
+    },
+    /// Commands may have been skipped: the subscriber was too slow, or a snapshot has replaced the state. Read the state
+    /// again.
+    Gap {
+        /// The index after which the events continue. The state of this server has reached it.
+        through: Index,
+    },
+}
+
+/// The applied commands of one server, in order. It delays no command, and does not keep its server running.
+pub struct Subscription<S: Replicated> {
+    recent: watch::Receiver<Recent>,
+    position: Index,
+    state: PhantomData<fn() -> S>,
+}
+
+impl<S: Replicated> fmt::Debug for Subscription<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Subscription").field("position", &self.position).finish_non_exhaustive()
+    }
+}
+
+impl<S: Replicated> Subscription<S> {
+    /// Returns the index after which the next event comes.
+    pub fn position(&self) -> Index {
+        self.position
+    }
+
+    /// Waits for the next event. Returns none after the last one of a server that has stopped. No event is lost if the
+    /// future is dropped.
+    pub async fn next(&mut self) -> Option<Event<S::Command, S::Answer>> {
+        let position = self.position;
+        let is_ready = |it: &Recent| it.has_ended || it.after(position).is_some();
+        let (index, kept) = self.recent.wait_for(is_ready).await.ok()?.after(position)?;
+        self.position = index;
+        // A command can be nested too deeply for the stack of this thread.
+        let applied = kept.and_then(|Kept { command, answer }| {
+            let answer = decode_known_fields(answer.as_slice()).ok();
+            Some(Event::Applied { index, command: decode(command.as_slice()).ok()?, answer })
+        });
+        Some(applied.unwrap_or(Event::Gap { through: index }))
+    }
+}
+
+#[derive(Clone)]
+struct Kept {
+    command: Bytes,
+    answer: Bytes,
+}
+
+impl Kept {
+    fn bytes(&self) -> usize {
+        self.command.as_slice().len() + self.answer.as_slice().len()
+    }
+}
+
+#[derive(Default)]
+struct Recent {
+    /// Nothing is kept until the first subscription.
+    is_wanted: bool,
+    has_ended: bool,
+    applied: Index,
+    /// `commands` has all commands after this index.
+    skipped: Index,
+    commands: VecDeque<(Index, Kept)>,
+    bytes: usize,
+}
+
+impl Recent {
+    /// Returns the next command after an index, or the end of a gap.
+    fn after(&self, position: Index) -> Option<(Index, Option<Kept>)> {
+        if position < self.skipped {
+            // With the oldest command that is kept, a slow subscriber would meet the next gap at once.
+            return Some((self.applied, None));
+        }
+        let next = self.commands.partition_point(|(index, _)| *index <= position);
+        self.commands.get(next).map(|(index, kept)| (*index, Some(kept.clone())))
+    }
+
+    fn push(&mut self, index: Index, kept: Kept) {
+        self.bytes += kept.bytes();
+        self.commands.push_back((index, kept));
+        while (self.commands.len() > COMMANDS || self.bytes > BYTES)
+            && let Some((index, oldest)) = self.commands.pop_front()
+        {
+            (self.skipped, self.bytes) = (index, self.bytes - oldest.bytes());
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Feed(watch::Sender<Recent>);
+
+impl Feed {
+    /// Subscribes after an index, or after all that is applied.
+    pub(crate) fn subscribe<S: Replicated>(&self, after: Option<Index>) -> Subscription<S> {
+        self.0.send_if_modified(|recent| !std::mem::replace(&mut recent.is_wanted, true));
+        let position = after.unwrap_or_else(|| self.0.borrow().applied);
+        Subscription { recent: self.0.subscribe(), position, state: PhantomData }
+    }
+
+    pub(crate) fn publish(&self, first: Index, entries: &[Entry], answers: &[Bytes]) {
+        self.0.send_if_modified(|recent| {
+            for (index, (entry, answer)) in (first.0..).map(Index).zip(entries.iter().zip(answers))
+            {
+                match &entry.payload {
+                    Payload::Command(command) if recent.is_wanted => {
+                        recent
+                            .push(index, Kept { command: command.clone(), answer: answer.clone() });
+                    }
+                    Payload::Command(_) => recent.skipped = index,
+                    _ => {}
+                }
+                recent.applied = index;
+            }
+            recent.is_wanted
+        });
+    }
+
+    /// Notes that the state has reached an index without its commands.
+    pub(crate) fn skip_to(&self, index: Index) {
+        self.0.send_modify(|recent| {
+            let is_wanted = recent.is_wanted;
+            *recent = Recent { is_wanted, applied: index, skipped: index, ..Recent::default() };
+        });
+    }
+
+    pub(crate) fn end(&self) {
+        self.0.send_modify(|recent| recent.has_ended = true);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subscriber_meets_a_gap_exactly_when_its_next_command_is_beyond_a_limit() {
+        for (size, room) in [(0, COMMANDS as u64), (BYTES / 128, 64)] {
+            let bytes = Bytes::from(vec![0; size]);
+            let mut recent = Recent { applied: Index(room + 1), ..Recent::default() };
+            for index in 1..=room + 1 {
+                recent.push(Index(index), Kept { command: bytes.clone(), answer: bytes.clone() });
+            }
+            let after =
+                |index| recent.after(Index(index)).map(|(next, kept)| (next.0, kept.is_some()));
+            assert_eq!(
+                [0, 1, room + 1].map(after),
+                [Some((room + 1, false)), Some((2, true)), None]
+            );
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The calls of `EMBEDDING.md` and `OPERATING.md`, in the order of those pages.
+
+use std::fs::File;
+use std::time::Duration;
+
+use checked_raft::{Config, Event, Peer, Service, Transport};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::support::{Site, Sum};
+
+fn share(listener: TcpListener) -> Transport {
+    let transport = Transport::new(|address: String| async move {
+        let mut stream = TcpStream::connect(address).await?;
+        stream.set_nodelay(true)?;
+        stream.write_u8(b'R').await?;
+        Ok(stream)
+    });
+    let accepting = transport.clone();
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let transport = accepting.clone();
+            tokio::spawn(async move {
+                stream.set_nodelay(true)?;
+                match stream.read_u8().await? {
+                    b'R' => transport.accept(stream, Peer::Trusted),
+                    _ => stream.write_all(b"your own protocol").await?,
+                }
+                std::io::Result::Ok(())
+            });
+        }
+    });
+    transport
+}
+
+#[tokio::test]
+async fn the_calls_of_the_pages_work_together() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::of(1);
+    let (address, seeds) = (site.address(1), [site.address(1)]);
+    let [directory, path] = ["data", "backup"].map(|name| site.home.path().join(name));
+    let transport = share(TcpListener::bind(&address).await?);
+    transport.check(&address).await?;
+
+    let config = Config::discover("sums", address, &directory, seeds).transport(&transport);
+    let service = Service::<Sum>::open(config.clone()).await?;
+    service.join(Duration::from_mins(5)).await?;
+
+    let mut subscription = service.subscribe();
+    let (index, _answer) = service.submit_indexed(None, 7).await?;
+    match subscription.next().await {
+        Some(Event::Applied { index, command, .. }) => println!("{index}: {command}"),
+        Some(Event::Gap { through }) => println!("read the state again; it has reached {through}"),
+        None => println!("the server has stopped"),
+    }
+    assert_eq!(subscription.position(), index);
+
+    let (_last_index, file) = service.backup(File::create_new(&path)?).await?;
+    file.sync_all()?;
+    service.shutdown().await?;
+    std::fs::remove_dir_all(&directory)?;
+    Service::<Sum>::restore(config.clone(), File::open(&path)?).await?;
+    assert_eq!(Service::<Sum>::open(config).await?.query_stale(())?, 7);
+    Ok(())
+}

@@ -1,0 +1,13 @@
+//! A service within another program: with its context, on its streams, and under its operators.
+
+mod backups;
+mod context;
+mod discovery;
+#[path = "../../examples/sqlite/main.rs"]
+#[expect(dead_code, reason = "the tests call `run`, and not `main`")]
+mod example;
+mod feed;
+mod guide;
+mod pipes;
+mod sqlite;
+mod streams;

@@ -1,0 +1,182 @@
+//! Simulated servers behind fixed addresses, which find their cluster and join it as those of a service do.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use checked_raft::node::discovery::{Newcomer, Seat};
+use checked_raft::node::protocol::inquiry::Addresses;
+use checked_raft::node::{Call, Members};
+use checked_raft::{NodeId, encode};
+use raft_testbed::application::ExchangeId;
+use raft_testbed::cluster::host::Survives;
+use raft_testbed::cluster::{Options, Span};
+use rand::RngExt;
+
+use super::{MS, Run};
+
+/// The number of ids. A server with an empty disk takes the next one.
+const IDS: u64 = 14;
+
+/// The server at one address, which is its place in the fleet.
+pub(super) struct Pod {
+    pub(super) id: NodeId,
+    seat: Option<Seat>,
+    asking: Option<ExchangeId>,
+}
+
+pub(super) struct Fleet {
+    pub(super) run: Run,
+    pub(super) pods: Vec<Pod>,
+    pub(super) spare_ids: Vec<NodeId>,
+    /// The number of each command that a server has taken.
+    commands: BTreeMap<ExchangeId, u64>,
+}
+
+pub(super) fn named(number: u64) -> Call {
+    Call::IndexedCommand(Some(number.to_string().into()), encode(&(number, "", 0)).unwrap())
+}
+
+impl Fleet {
+    pub(super) fn new(founders: u64, size: u64, seed: u64) -> Fleet {
+        let mut options =
+            Options { founders, request_timeout: 800 * MS, ..Options::new(IDS, seed) };
+        options.bounds.compaction_patience = 0;
+        let mut run = Run::new(options);
+        for id in founders + 1..=IDS {
+            run.cluster.crash(NodeId(id), Survives::All).unwrap();
+        }
+        let founders: Addresses =
+            (1..=founders).map(|id| (NodeId(id), (id - 1).to_string())).collect();
+        let pod = |id| {
+            let seat = |first_address| Seat {
+                id,
+                first_address,
+                founders: founders.clone(),
+                contacts: [].into(),
+            };
+            Pod { id, seat: founders.get(&id).cloned().map(seat), asking: None }
+        };
+        let (pods, spare_ids) =
+            ((1..=size).map(NodeId).map(pod).collect(), (size + 1..=IDS).map(NodeId).collect());
+        Fleet { run, pods, spare_ids, commands: [].into() }
+    }
+
+    pub(super) fn wipe(&mut self, place: usize) {
+        self.crash(place);
+        self.pods[place] = Pod { id: self.spare_ids.pop().unwrap(), seat: None, asking: None };
+    }
+
+    pub(super) fn crash(&mut self, place: usize) {
+        self.run.cluster.crash(self.pods[place].id, Survives::Anything).unwrap();
+        self.pods[place].asking = None;
+    }
+
+    /// Lets 50 ms pass, with a command and perhaps a fault.
+    pub(super) fn turn_with_faults(&mut self) {
+        let place = self.run.random.random_range(0..self.pods.len());
+        let (id, cluster) = (self.pods[place].id, &mut self.run.cluster);
+        let number = self.run.random.random();
+        self.commands.extend(cluster.request(id, &named(number)).unwrap().map(|it| (it, number)));
+        (cluster.network.loss, cluster.network.duplication) = (50, 100);
+        cluster.network.holdup = (100, Span(MS, 400 * MS));
+        match self.run.random.random_range(0..40) {
+            0 => self.crash(place),
+            1 => cluster.network.isolate(id, true),
+            2..5 => cluster.take_snapshot(id),
+            5..10 => self.heal(),
+            _ => {}
+        }
+        self.turn();
+    }
+
+    fn heal(&mut self) {
+        let cluster = &mut self.run.cluster;
+        cluster.network.heal();
+        (cluster.network.loss, cluster.network.holdup.0) = (0, 0);
+        for pod in self.pods.iter().filter(|it| it.seat.is_some()) {
+            cluster.start(pod.id).unwrap();
+        }
+    }
+
+    /// Lets 50 ms pass, in which each server takes its next step.
+    pub(super) fn turn(&mut self) {
+        for place in 0..self.pods.len() {
+            let Pod { id, seat, asking } = &self.pods[place];
+            let Some(seat) = seat else {
+                self.discover(place);
+                continue;
+            };
+            if self.run.cluster.is_up(*id)
+                && asking.is_none_or(|it| self.run.results.contains_key(&it))
+            {
+                let change = seat.next_change(&place.to_string(), &Members::of(self.run.node(*id)));
+                self.pods[place].asking =
+                    change.map(|it| self.run.begin(*id, &Call::ChangeMember(it)));
+            }
+        }
+        self.run.pass(50 * MS);
+    }
+
+    fn discover(&mut self, place: usize) {
+        let (id, cluster) = (self.pods[place].id, &mut self.run.cluster);
+        let answer = |pod: &Pod| {
+            let running =
+                cluster.running(pod.id).filter(|_| cluster.network.connects(id, pod.id))?;
+            let node = running.replica.stepper().node();
+            Some(Members::of(node).standing(
+                pod.id,
+                &pod.seat.as_ref()?.founders,
+                node.known_leader().is_some(),
+            ))
+        };
+        let seeds: BTreeSet<_> = (0..self.pods.len()).map(|it| it.to_string()).collect();
+        let answers = seeds
+            .iter()
+            .cloned()
+            .zip(self.pods.iter().map(|it| answer(it).ok_or_else(String::new)))
+            .collect();
+        if let Ok(seat) =
+            (Newcomer { id, address: place.to_string(), seeds }).decide(&[].into(), &answers)
+        {
+            cluster.application.0.insert(id, seat.contacts.keys().copied().collect());
+            cluster.start(id).unwrap();
+            self.pods[place].seat = Some(seat);
+        }
+    }
+
+    /// Returns whether all servers know that exactly they are the voters.
+    pub(super) fn is_whole(&self) -> bool {
+        let ids: BTreeSet<_> = self.pods.iter().map(|it| it.id).collect();
+        let knows =
+            |node: &raft_core::Node| node.membership.voters == ids && !node.is_changing_members();
+        ids.iter().all(|id| self.run.cluster.is_up(*id) && knows(self.run.node(*id)))
+    }
+
+    /// Ends the faults, and returns the journal on which all servers then agree.
+    pub(super) fn settle(&mut self) -> Vec<u64> {
+        self.heal();
+        (0..200).for_each(|_| self.turn());
+        assert!(self.is_whole() && self.run.cluster.members().len() == self.pods.len());
+        let journals: BTreeSet<_> =
+            self.pods.iter().map(|it| self.run.cluster.get(it.id, &()).unwrap()).collect();
+        assert_eq!(journals.len(), 1);
+        journals.into_iter().next().unwrap()
+    }
+
+    /// Returns the commands that were acknowledged since the last call.
+    pub(super) fn take_acknowledged(&mut self) -> Vec<u64> {
+        let commands = std::mem::take(&mut self.commands).into_iter();
+        commands
+            .filter(|(call, _)| self.run.results.get(call).is_some_and(Result::is_ok))
+            .map(|it| it.1)
+            .collect()
+    }
+
+    /// Checks that each acknowledged command is applied, and none twice. Returns the journal.
+    pub(super) fn judge(&mut self) -> Vec<u64> {
+        let journal = self.settle();
+        let applied: BTreeSet<_> = journal.iter().collect();
+        assert_eq!(applied.len(), journal.len());
+        assert!(self.take_acknowledged().iter().all(|it| applied.contains(it)));
+        journal
+    }
+}

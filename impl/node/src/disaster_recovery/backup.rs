@@ -1,0 +1,186 @@
+//! A backup as one stream of bytes, and a new cluster of one server from it.
+//!
+//! A backup is the line `checked-raft backup 1`, a checksummed header, and the file of a snapshot. The header has the name
+//! of the cluster, the version of the state, and the snapshot's position, length and CRC-32.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft_core::Index;
+use serde::{Deserialize, Serialize};
+
+use super::restore::{Stored, begin_log};
+use crate::discovery::{Seat, seat_file};
+use crate::error::NodeError;
+use crate::startup::{self, Startup};
+use crate::storage::directory::Directory;
+use crate::storage::index_gap::{self, Renumbered};
+use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotReader, SnapshotStore};
+use crate::storage::{SNAPSHOT_DIRECTORY, UNFINISHED_FILE, checksummed};
+
+const MAGIC: &[u8] = b"checked-raft backup 1\n";
+
+/// The maximum length of the header, and the number of bytes that are copied at a time.
+const MAX_HEADER: u64 = 4096;
+const CHUNK: usize = 256 << 10;
+
+/// The reason why a backup was not written or not restored.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BackupError {
+    /// The bytes do not begin as a backup of this release does.
+    #[error("this is no backup of checked-raft, or it is compressed, or of a later format")]
+    NoBackup,
+    /// The backup is truncated, too long, or does not match its checksums.
+    #[error("the backup is damaged or incomplete; use another copy")]
+    Damaged,
+    /// The backup is that of another service. Contains the name of its cluster.
+    #[error("the backup is that of {0:?}, and not of this service")]
+    Foreign(String),
+    /// A later program has written the backup. Contains the version of its state.
+    #[error("the state in the backup has version {0}; restore it with a program of that version")]
+    LaterVersion(u32),
+    /// The program's writer or reader has failed.
+    #[error("cannot transfer the backup: {0}")]
+    Io(#[from] io::Error),
+    /// The server's own data is in the way, or its disk has failed.
+    #[error(transparent)]
+    Node(#[from] NodeError),
+}
+
+#[derive(Serialize, Deserialize)]
+struct Header {
+    cluster: String,
+    version: u32,
+    snapshot: SnapshotName,
+}
+
+/// Writes the latest snapshot in a data directory as a backup, and returns its last index. The server may run.
+///
+/// # Errors
+///
+/// There is no snapshot up to `at_least`, it is damaged, or `out` fails. What was written would not be restored.
+pub fn write(
+    directory: &dyn Directory,
+    cluster: &str,
+    version: u32,
+    at_least: Index,
+    out: &mut dyn Write,
+) -> Result<Index, BackupError> {
+    let (snapshot, mut data) = open_latest(directory, at_least)?;
+    out.write_all(MAGIC)?;
+    out.write_all(&checksummed::encode(&Header {
+        cluster: cluster.to_owned(),
+        version,
+        snapshot,
+    })?)?;
+    io::copy(&mut io::BufReader::with_capacity(CHUNK, &mut data), out)?;
+    data.finish().map_err(NodeError::from)?;
+    out.flush()?;
+    Ok(snapshot.last_included.index)
+}
+
+/// An open snapshot stays readable when the server removes it.
+fn open_latest(
+    directory: &dyn Directory,
+    at_least: Index,
+) -> Result<(SnapshotName, SnapshotReader), NodeError> {
+    let io = |error| NodeError::File { path: directory.path(SNAPSHOT_DIRECTORY), error };
+    let inside = directory.make_directory(SNAPSHOT_DIRECTORY).map_err(io)?;
+    let open = || {
+        let names =
+            inside.list().map_err(io)?.into_iter().flat_map(|it| it.parse::<SnapshotName>());
+        let latest = names.max_by_key(|name| name.last_included.index);
+        let name = latest.filter(|it| it.last_included.index >= at_least);
+        let name = name.ok_or_else(|| io(ErrorKind::NotFound.into()))?;
+        Ok((name, SnapshotStore::new(inside.clone(), u64::MAX).read(name)?))
+    };
+    // A newer one may just have replaced it.
+    open().or_else(|_: NodeError| open())
+}
+
+/// Creates the data of the only founder of a new cluster, with its `seat` if it uses discovery. `first_index` gets the
+/// last index of the backup, and returns the first one behind the gap. Returns the former.
+///
+/// # Errors
+///
+/// There is data already, or the backup is refused: then the directory has no more data than before. After a failure of
+/// the disk, the server does not start until the directory is removed.
+pub fn restore(
+    directory: &Arc<dyn Directory>,
+    startup: &Startup,
+    seat: Option<&Seat>,
+    version: u32,
+    backup: &mut dyn Read,
+    first_index: fn(Index) -> Index,
+) -> Result<Index, BackupError> {
+    let _lock = seat_file::lock(&**directory)?;
+    startup::refuse_existing(&**directory)?;
+    let header = read_header(backup)?;
+    if header.cluster != startup.identity.cluster {
+        return Err(BackupError::Foreign(header.cluster));
+    }
+    if header.version > version {
+        return Err(BackupError::LaterVersion(header.version));
+    }
+    // The copy is outside the directory of snapshots, which would count as data.
+    let (staging, name) = (SnapshotStore::new(directory.clone(), u64::MAX), header.snapshot);
+    let clear = || staging.remove_abandoned(Index::ZERO, Duration::ZERO).and(staging.clean(None));
+    clear().map_err(NodeError::from)?;
+    let restored = copy(backup, name, &staging).and_then(|()| {
+        let staged = Stored { snapshots: staging.clone(), name };
+        Ok(create(directory, startup, seat, staged, first_index(name.last_included.index))?)
+    });
+    restored.and(clear().map_err(|error| NodeError::from(error).into()))?;
+    Ok(name.last_included.index)
+}
+
+fn read_header(backup: &mut dyn Read) -> Result<Header, BackupError> {
+    let mut magic = Vec::new();
+    backup.take(MAGIC.len() as u64).read_to_end(&mut magic)?;
+    if magic != MAGIC {
+        return Err(BackupError::NoBackup);
+    }
+    checksummed::read(&mut backup.take(MAX_HEADER), "damaged").map_err(|error| match error.kind() {
+        ErrorKind::InvalidData => BackupError::Damaged,
+        _ => error.into(),
+    })
+}
+
+/// Stores the rest of a backup, if it is the snapshot of this name.
+fn copy(
+    backup: &mut dyn Read,
+    name: SnapshotName,
+    store: &SnapshotStore,
+) -> Result<(), BackupError> {
+    let refusal = |error| match error {
+        SnapshotError::Damaged { .. } => BackupError::Damaged,
+        error => NodeError::from(error).into(),
+    };
+    let (mut file, mut chunk) = (store.receive(name).map_err(refusal)?, Vec::with_capacity(CHUNK));
+    while backup.take(CHUNK as u64).read_to_end(&mut chunk)? > 0 {
+        file.add(file.length(), &chunk).map_err(refusal)?;
+        chunk.clear();
+    }
+    file.finish().map_err(refusal)
+}
+
+fn create(
+    directory: &Arc<dyn Directory>,
+    startup: &Startup,
+    seat: Option<&Seat>,
+    staged: Stored,
+    first: Index,
+) -> Result<(), NodeError> {
+    let io = |error| NodeError::File { path: directory.path(""), error };
+    // A server may have been started during the copy.
+    startup::refuse_existing(&**directory)?;
+    directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
+    seat.map_or(Ok(()), |seat| seat_file::mark_taken(&**directory, seat))?;
+    let (snapshots, term) =
+        (SnapshotStore::inside(directory, u64::MAX).map_err(io)?, staged.name.last_included.term);
+    let name = snapshots.store(&Renumbered(Box::new(staged), first), term)?;
+    index_gap::mark(&**directory).map_err(io)?;
+    begin_log(directory, &startup.identity, name, startup.seed)
+}

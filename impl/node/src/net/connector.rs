@@ -1,0 +1,167 @@
+//! Where connections come from: the node's own TCP port, or the program's transport.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use raft_core::NodeId;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc;
+use tracing::warn;
+
+use super::incoming::{Credentials, Incoming, Places, greeting};
+use super::stream::{Naming, Peer, Stream, certificate_name, host};
+use super::transport::Transport;
+use super::{Connection, GREETING, NetError, Security};
+use crate::error::NodeError;
+use crate::protocol::inquiry::{self, Inquiry, MAX_ANSWER, Standing};
+use crate::protocol::wire::{Frame, WireError};
+
+/// The time for which sent bytes may stay unacknowledged before the connection counts as broken.
+/// Without this limit, a connection that a partition has cut would be restored only after the
+/// kernel's own long timeouts.
+#[cfg(target_os = "linux")]
+const UNACKNOWLEDGED: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Debug)]
+pub(crate) enum Connector {
+    Tcp(Option<Security>, Naming),
+    Program(Transport),
+}
+
+/// The source of the connections that other servers open.
+pub(crate) enum Port {
+    Tcp(std::net::TcpListener, Option<Security>, Naming),
+    Program(mpsc::Receiver<Incoming>),
+}
+
+impl Connector {
+    /// Opens a stream. A host name is resolved each time. The server that it is `to` may be unknown.
+    pub(super) async fn connect(
+        &self,
+        address: &str,
+        to: Option<NodeId>,
+    ) -> io::Result<Box<dyn Stream>> {
+        let (security, naming) = match self {
+            Connector::Program(transport) => return transport.dial(address).await,
+            Connector::Tcp(security, naming) => (security, naming),
+        };
+        let stream = TcpStream::connect(address).await?;
+        prepare(&stream)?;
+        let Some(security) = security else { return Ok(Box::new(stream)) };
+        let name = match (naming, to) {
+            (Naming::Id, Some(id)) => certificate_name(id),
+            _ => host(address).to_owned(),
+        };
+        security.dial_tls(stream, name).await
+    }
+
+    /// Asks the server at an address whether it belongs to a cluster.
+    pub(crate) async fn inquire(
+        &self,
+        address: &str,
+        inquiry: &Inquiry,
+    ) -> Result<Standing, NetError> {
+        let asking = async {
+            let mut connection = Connection::new(self.connect(address, None).await?);
+            connection.send_other(|out| inquiry::encode(inquiry, out)).await?;
+            match connection.receive(MAX_ANSWER).await {
+                Err(error @ NetError::Wire(WireError::Body)) => {
+                    inquiry::decode(&connection.buffer).ok_or(error)
+                }
+                Ok(Frame::Refused(why)) => Err(NetError::Refused(why)),
+                other => Err(other.err().unwrap_or(NetError::OutOfTurn)),
+            }
+        };
+        tokio::time::timeout(GREETING, asking).await.unwrap_or(Err(NetError::Slow))
+    }
+
+    /// Begins to listen. Also returns the address, with the port that the system has chosen.
+    pub(crate) fn listen(
+        &self,
+        cluster: &str,
+        address: SocketAddr,
+    ) -> Result<(Port, SocketAddr), NodeError> {
+        match self {
+            Connector::Tcp(security, naming) => {
+                let failed = |error| NodeError::Listen { address, error };
+                let socket = std::net::TcpListener::bind(address).map_err(failed)?;
+                socket.set_nonblocking(true).map_err(failed)?;
+                let bound = socket.local_addr().map_err(failed)?;
+                Ok((Port::Tcp(socket, security.clone(), *naming), bound))
+            }
+            Connector::Program(transport) => {
+                let taken = || {
+                    NodeError::Config(format!(
+                        "a server of {cluster:?} runs on this transport already"
+                    ))
+                };
+                Ok((Port::Program(transport.listen(cluster).ok_or_else(taken)?), address))
+            }
+        }
+    }
+}
+
+impl Port {
+    /// Returns the task that has `answer` finish the greeting of each connection. Must be called on a Tokio runtime.
+    pub(crate) fn serve<A, F>(self, answer: A) -> io::Result<impl Future<Output = ()> + Send>
+    where
+        A: Fn(Incoming) -> F + Clone + Send + 'static,
+        F: Future<Output = Result<(), NetError>> + Send + 'static,
+    {
+        let task: std::pin::Pin<Box<dyn Future<Output = ()> + Send>> = match self {
+            Port::Tcp(socket, security, naming) => {
+                Box::pin(accept(TcpListener::from_std(socket)?, security, naming, answer))
+            }
+            Port::Program(mut streams) => Box::pin(async move {
+                while let Some(incoming) = streams.recv().await {
+                    tokio::spawn(greeting(answer(incoming)));
+                }
+            }),
+        };
+        Ok(task)
+    }
+}
+
+async fn accept<F: Future<Output = Result<(), NetError>> + Send>(
+    socket: TcpListener,
+    security: Option<Security>,
+    naming: Naming,
+    answer: impl Fn(Incoming) -> F + Clone + Send + 'static,
+) {
+    let places = Places::new();
+    loop {
+        let (stream, from) = match socket.accept().await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                // Probably there are no file descriptors left. Existing connections continue.
+                warn!(%error, "cannot accept connections for the moment");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+                continue;
+            }
+        };
+        let Some(place) = places.take() else { continue };
+        let (security, answer) = (security.clone(), answer.clone());
+        tokio::spawn(greeting(async move {
+            prepare(&stream)?;
+            let (stream, credentials): (Box<dyn Stream>, _) = match security {
+                None => (Box::new(stream), Credentials::Named(Peer::Trusted)),
+                Some(security) => {
+                    let (stream, certificate) = security.accept_tls(stream).await?;
+                    (stream, Credentials::Tls(certificate, naming))
+                }
+            };
+            let incoming =
+                Incoming::read(stream, credentials, Some(from.ip().to_canonical()), place).await?;
+            answer(incoming).await
+        }));
+    }
+}
+
+/// Configures a connection to send small messages immediately and to detect a broken connection.
+fn prepare(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    #[cfg(target_os = "linux")]
+    socket2::SockRef::from(stream).set_tcp_user_timeout(Some(UNACKNOWLEDGED))?;
+    Ok(())
+}

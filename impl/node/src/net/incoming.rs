@@ -1,0 +1,111 @@
+//! A connection that another server has opened, up to its first frame.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tracing::{debug, warn};
+
+use super::stream::{Naming, Peer, Stream};
+use super::tls::Certificate;
+use super::{Connection, GREETING, MAX_GREETING, NetError};
+use crate::metrics::rejected_frame;
+use crate::protocol::inquiry::{self, Inquiry, Standing};
+use crate::protocol::wire::{Frame, Hello, WireError};
+
+/// The maximum number of connections that may be in their greeting at once. Further connections are closed.
+pub(super) const GREETINGS: usize = 256;
+
+/// What is known of the other end, apart from its own claims.
+pub(super) enum Credentials {
+    /// The certificate that it has presented, if any.
+    Tls(Option<Certificate>, Naming),
+    Named(Peer),
+}
+
+/// The first frame of a connection.
+pub(crate) enum Opening {
+    Hello(Hello),
+    Inquiry(Inquiry),
+}
+
+impl Opening {
+    pub(crate) fn cluster(&self) -> &str {
+        let (Opening::Hello(Hello { cluster, .. }) | Opening::Inquiry(Inquiry { cluster })) = self;
+        cluster
+    }
+}
+
+/// A connection whose first frame has no answer yet.
+pub(crate) struct Incoming {
+    pub(crate) opening: Opening,
+    pub(super) connection: Connection,
+    pub(super) credentials: Credentials,
+    pub(super) ip: Option<IpAddr>,
+    _place: OwnedSemaphorePermit,
+}
+
+impl Incoming {
+    pub(super) async fn read(
+        stream: Box<dyn Stream>,
+        credentials: Credentials,
+        ip: Option<IpAddr>,
+        place: OwnedSemaphorePermit,
+    ) -> Result<Incoming, NetError> {
+        let mut connection = Connection::new(stream);
+        let opening = match connection.receive(MAX_GREETING).await {
+            Ok(Frame::Hello(hello)) => Opening::Hello(hello),
+            Ok(_) => return Err(NetError::OutOfTurn),
+            Err(error @ NetError::Wire(WireError::Body)) => {
+                Opening::Inquiry(inquiry::decode(&connection.buffer).ok_or(error)?)
+            }
+            Err(error @ NetError::Wire(WireError::Version(_))) => {
+                // A server of this version reads the reason. A server of another version sees in the
+                // first byte of the answer which version this is.
+                warn!(%error, "a server was refused");
+                connection.refuse(error.to_string(), false).await?;
+                connection.finish().await;
+                return Err(error);
+            }
+            Err(error) => return Err(error),
+        };
+        Ok(Incoming { opening, connection, credentials, ip, _place: place })
+    }
+
+    /// Answers an inquiry, as a server of `cluster`.
+    pub(crate) async fn answer(
+        mut self,
+        cluster: &str,
+        standing: &Standing,
+    ) -> Result<(), NetError> {
+        if self.opening.cluster() == cluster {
+            self.connection.send_other(|out| inquiry::encode(standing, out)).await?;
+        } else {
+            self.connection.refuse(format!("this is {cluster:?}"), false).await?;
+        }
+        self.connection.finish().await;
+        Ok(())
+    }
+}
+
+/// The places for connections that are in their greeting.
+pub(super) struct Places(Arc<Semaphore>);
+
+impl Places {
+    pub(super) fn new() -> Places {
+        Places(Arc::new(Semaphore::new(GREETINGS)))
+    }
+
+    pub(super) fn take(&self) -> Option<OwnedSemaphorePermit> {
+        let place = self.0.clone().try_acquire_owned();
+        place.inspect_err(|_| rejected_frame("too_many_connections").increment(1)).ok()
+    }
+}
+
+/// Runs a part of a greeting within its time limit, and counts a failure.
+pub(super) async fn greeting(part: impl Future<Output = Result<(), NetError>>) {
+    if let Err(error) = tokio::time::timeout(GREETING, part).await.unwrap_or(Err(NetError::Slow)) {
+        rejected_frame(error.label()).increment(1);
+        debug!(%error, "a connection was refused");
+    }
+}

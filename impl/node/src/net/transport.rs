@@ -1,0 +1,117 @@
+//! Byte streams that the embedding program dials and accepts.
+
+use std::collections::BTreeMap;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::{fmt, io};
+
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use super::incoming::{Credentials, GREETINGS, Incoming, Opening, Places, greeting};
+use super::stream::{Peer, Stream};
+use crate::threads::lock::Locked as _;
+
+type Dialling = Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send>>;
+
+/// The program's own connections between servers, such as upgraded HTTP requests or QUIC streams.
+///
+/// A stream has to be reliable and ordered in both directions, like TCP. The greeting, the framing, timeouts and
+/// reconnecting stay with the library. Services with different names can share one transport. Clones are cheap.
+#[derive(Clone)]
+pub struct Transport(Arc<Shared>);
+
+struct Shared {
+    dial: Box<dyn Fn(String) -> Dialling + Send + Sync>,
+    runtime: Handle,
+    places: Places,
+    /// By the name of the cluster.
+    listeners: Mutex<BTreeMap<String, mpsc::Sender<Incoming>>>,
+}
+
+// The program's code runs in tasks of its own, so no panic of it unwinds through a transport.
+impl UnwindSafe for Transport {}
+impl RefUnwindSafe for Transport {}
+
+impl fmt::Debug for Transport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Transport").finish_non_exhaustive()
+    }
+}
+
+impl Transport {
+    /// Creates a transport. `dial` opens a stream to the server at an address, whose program passes its end to
+    /// [`accept`](Transport::accept). It runs on the present tokio runtime, and is cancelled after 3 s.
+    ///
+    /// # Panics
+    ///
+    /// Outside a tokio runtime. The runtime needs its timers, and has to outlive the services.
+    pub fn new<F, S>(dial: impl Fn(String) -> F + Send + Sync + 'static) -> Transport
+    where
+        F: Future<Output = io::Result<S>> + Send + 'static,
+        S: AsyncRead + AsyncWrite + Send + 'static,
+    {
+        let dial = Box::new(move |address| -> Dialling {
+            let dialling = dial(address);
+            Box::pin(async { Ok(boxed(dialling.await?)) })
+        });
+        let (runtime, places) = (Handle::current(), Places::new());
+        Transport(Arc::new(Shared { dial, runtime, places, listeners: Mutex::default() }))
+    }
+
+    /// Takes a stream that another server has dialled, and returns at once.
+    ///
+    /// The stream goes to the service that its greeting names. It is closed if that service does not run, if no greeting
+    /// arrives within 3 s, or if 256 other streams are in their greeting.
+    pub fn accept(&self, stream: impl AsyncRead + AsyncWrite + Send + 'static, peer: Peer) {
+        self.route(boxed(stream), peer);
+    }
+
+    fn route(&self, stream: Box<dyn Stream>, peer: Peer) {
+        let (Some(place), shared) = (self.0.places.take(), self.0.clone()) else { return };
+        self.0.runtime.spawn(greeting(async move {
+            let mut incoming =
+                Incoming::read(stream, Credentials::Named(peer), None, place).await?;
+            let listener = shared.listeners.locked().get(incoming.opening.cluster()).cloned();
+            match (listener.filter(|it| !it.is_closed()), &incoming.opening) {
+                // The queue has room for all places, so this fails only if the service has just stopped.
+                (Some(listener), _) => drop(listener.try_send(incoming)),
+                (None, Opening::Inquiry(_)) => {
+                    incoming
+                        .connection
+                        .refuse("no service of this name runs there".to_owned(), false)
+                        .await?;
+                }
+                // For a member, this server is down. A refusal would end its `join`.
+                (None, Opening::Hello(_)) => {}
+            }
+            Ok(())
+        }));
+    }
+
+    /// Dials on the program's runtime: its code must not hold up the node, and the tasks of its connection pool must not
+    /// end with one service.
+    pub(super) async fn dial(&self, address: &str) -> io::Result<Box<dyn Stream>> {
+        let (shared, address, mut task) = (self.0.clone(), address.to_owned(), JoinSet::new());
+        task.spawn_on(async move { (shared.dial)(address).await }, &self.0.runtime);
+        task.join_next().await.ok_or(io::ErrorKind::Interrupted)??
+    }
+
+    /// Returns the streams for a cluster from now on, unless another server takes them.
+    pub(super) fn listen(&self, cluster: &str) -> Option<mpsc::Receiver<Incoming>> {
+        let mut listeners = self.0.listeners.locked();
+        listeners.retain(|_, listener| !listener.is_closed());
+        (!listeners.contains_key(cluster)).then(|| {
+            let (listener, streams) = mpsc::channel(GREETINGS);
+            listeners.insert(cluster.to_owned(), listener);
+            streams
+        })
+    }
+}
+
+fn boxed(stream: impl AsyncRead + AsyncWrite + Send + 'static) -> Box<dyn Stream> {
+    Box::new(Box::pin(stream))
+}

@@ -1,0 +1,134 @@
+//! The test that users run on their transport.
+
+use std::io;
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use super::Connection;
+use super::incoming::Incoming;
+use super::stream::Stream;
+use super::transport::Transport;
+use crate::protocol::inquiry::{self, Inquiry};
+use crate::protocol::wire::MAX_BODY;
+
+/// The time for each requirement.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// The number of streams that are open at once.
+const STREAMS: u8 = 8;
+
+/// The number of pongs that may wait while the dialler is busy writing.
+const PONGS: u8 = 64;
+
+/// The end that has dialled, and the end that was accepted.
+type Ends = (Box<dyn Stream>, Box<dyn Stream>);
+
+impl Transport {
+    /// Tests that the streams of this transport behave as the servers need. `address` has to lead to this transport's own
+    /// [`accept`](Transport::accept), through the program's listener and any proxy before it. Services may run meanwhile.
+    ///
+    /// It sends about 12 MiB. It does not test who else can open a stream, or how the streams behave in a partition.
+    ///
+    /// # Errors
+    ///
+    /// The first requirement that is not met within 10 s, and what happened instead.
+    pub async fn check(&self, address: &str) -> io::Result<()> {
+        let cluster = format!("check {:x}", rand::random::<u64>());
+        let accepted = self.listen(&cluster).ok_or(io::ErrorKind::AddrInUse)?;
+        let mut it = Loopback { transport: self, address, inquiry: Inquiry { cluster }, accepted };
+        require("a dialled stream reaches `accept` with its first bytes", it.open()).await?;
+        require("flushed bytes arrive unchanged and in order", it.carries_bytes()).await?;
+        require("a few bytes can be written before they are read", it.buffers()).await?;
+        require("streams are separate, and an unread one blocks no other", it.separates()).await?;
+        require("a dropped stream delivers what was flushed, and then ends", it.closes()).await
+    }
+}
+
+async fn require<T>(what: &str, test: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let result =
+        timeout(PATIENCE, test).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+    result.map_err(|it| io::Error::new(it.kind(), format!("the transport fails \"{what}\": {it}")))
+}
+
+struct Loopback<'l> {
+    transport: &'l Transport,
+    address: &'l str,
+    inquiry: Inquiry,
+    accepted: mpsc::Receiver<Incoming>,
+}
+
+impl Loopback<'_> {
+    async fn open(&mut self) -> io::Result<Ends> {
+        let mut near = Connection::new(self.transport.dial(self.address).await?);
+        near.send_other(|out| inquiry::encode(&self.inquiry, out))
+            .await
+            .map_err(io::Error::other)?;
+        let far = self.accepted.recv().await.ok_or(io::ErrorKind::BrokenPipe)?.connection;
+        Ok((Box::new(near.stream), Box::new(far.stream)))
+    }
+
+    async fn carries_bytes(&mut self) -> io::Result<()> {
+        let (mut near, mut far) = self.open().await?;
+        // The period is a prime, so that two chunks which change places differ.
+        let period: Vec<u8> = (0..=u8::MAX).chain([0]).collect();
+        let bytes = period.repeat(MAX_BODY.div_ceil(period.len()));
+        for bytes in [1, period.len(), MAX_BODY, 1].map(|length| &bytes[..length]) {
+            tokio::try_join!(send(&mut near, bytes), expect(&mut far, bytes))?;
+            tokio::try_join!(send(&mut far, bytes), expect(&mut near, bytes))?;
+        }
+        Ok(())
+    }
+
+    async fn buffers(&mut self) -> io::Result<()> {
+        let (mut near, mut far) = self.open().await?;
+        for byte in 0..PONGS {
+            send(&mut far, &[byte]).await?;
+        }
+        expect(&mut near, &(0..PONGS).collect::<Vec<_>>()).await
+    }
+
+    async fn separates(&mut self) -> io::Result<()> {
+        let ((mut near, _unread), mut others) = (self.open().await?, Vec::new());
+        // Whether it all fits into the buffers does not matter.
+        let _ = timeout(Duration::from_millis(300), send(&mut near, &vec![0xff; MAX_BODY])).await;
+        for number in 0..STREAMS {
+            let (mut near, far) = self.open().await?;
+            send(&mut near, &[number]).await?;
+            others.push((number, near, far));
+        }
+        for (number, _, far) in others.iter_mut().rev() {
+            expect(far, &[*number]).await?;
+        }
+        Ok(())
+    }
+
+    async fn closes(&mut self) -> io::Result<()> {
+        let (one, (near, far)) = (self.open().await?, self.open().await?);
+        for (mut dropped, mut other) in [one, (far, near)] {
+            send(&mut dropped, b"last").await?;
+            drop(dropped);
+            expect(&mut other, b"last").await?;
+            if other.read_u8().await.is_ok() {
+                return Err(io::Error::other("more bytes arrive than were sent"));
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn send(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+    stream.write_all(bytes).await?;
+    stream.flush().await
+}
+
+async fn expect(stream: &mut (impl AsyncRead + Unpin), sent: &[u8]) -> io::Result<()> {
+    let mut arrived = vec![0; sent.len()];
+    stream.read_exact(&mut arrived).await?;
+    match sent.iter().zip(&arrived).position(|(sent, arrived)| sent != arrived) {
+        None => Ok(()),
+        Some(place) => Err(io::Error::other(format!("byte {place} of {} differs", sent.len()))),
+    }
+}

@@ -1,0 +1,33 @@
+//! A stored value with its checksum: a byte for the format, a length of 8 bytes, a CRC-32, and the value in postcard's
+//! encoding.
+
+use std::io::{self, Read};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+const FORMAT: u8 = 1;
+
+pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
+    let body = postcard::to_stdvec(value).map_err(io::Error::other)?;
+    let (length, checksum) = (body.len() as u64, crc32fast::hash(&body));
+    Ok([&[FORMAT][..], &length.to_le_bytes(), &checksum.to_le_bytes(), &body].concat())
+}
+
+/// Reads one value. `if_damaged` is the text of the error if the bytes are not those of such a value.
+pub(crate) fn read<T: DeserializeOwned>(data: &mut dyn Read, if_damaged: &str) -> io::Result<T> {
+    let damaged = || io::Error::new(io::ErrorKind::InvalidData, if_damaged);
+    let (mut format, mut length, mut checksum, mut body) = ([0], [0; 8], [0; 4], Vec::new());
+    for field in [&mut format[..], &mut length, &mut checksum] {
+        data.read_exact(field)
+            .map_err(|it| if it.kind() == io::ErrorKind::UnexpectedEof { damaged() } else { it })?;
+    }
+    if format != [FORMAT] {
+        return Err(damaged());
+    }
+    data.take(u64::from_le_bytes(length)).read_to_end(&mut body)?;
+    if crc32fast::hash(&body).to_le_bytes() != checksum {
+        return Err(damaged());
+    }
+    postcard::from_bytes(&body).map_err(|_| damaged())
+}
