@@ -74,7 +74,7 @@ pub(crate) fn fault(
     } else if counts_when_applied(to) {
         (!former_is_committed)
             .then(|| (Breach::new(Check::ChangeAfterApply, String::new()), pending))
-    } else if majorities().all(|set| is_majority(from, set)) && to.is_joint() {
+    } else if majorities().all(|set| is_majority(from, set)) && (from.is_joint() || to.is_joint()) {
         None
     } else if !former_is_committed {
         Some((broken("pending"), pending))

@@ -86,7 +86,11 @@ fn the_hunt_blames_no_step_of_a_mutant_before_the_theorem_does() {
     let mut named_by_both = BTreeSet::<Obligation>::new();
     for mutant in mutants::all().iter().take(at_night(8, usize::MAX)) {
         // Each of these two is alone in showing its obligation soon.
-        let most = if ["AT-03", "R-03"].contains(&mutant.id.as_str()) { 20_000 } else { 2_000 };
+        let most = if ["AT-03", "R-03"].contains(&mutant.id.as_str()) {
+            20_000
+        } else {
+            at_night(2_000, 6_000)
+        };
         for finding in hunt(&of_protocol(mutant.clone()), &steps(most)).findings {
             let Check::Obligation(obligation) = finding.cause.check else { continue };
             if (mutant.id.as_str(), obligation) == VOTE_ONLY_IN_THE_VIEW {
