@@ -1,5 +1,6 @@
 //! Starting and stopping a server, with and without blocking.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use raft_node::applier::ApplyError;
@@ -76,6 +77,7 @@ impl<S: Replicated> Service<S> {
                 decode::<S::Command>(bytes).map_err(|it| CallError::State(it.to_string()))?;
             encode_command(command).map(drop)
         });
+        let options = AssertUnwindSafe(options);
         Ok(Service(Arc::new(Shared { options, seat, handle, validating, watch, node, reader })))
     }
 

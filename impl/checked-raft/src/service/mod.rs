@@ -6,6 +6,7 @@ mod lifecycle;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -24,7 +25,8 @@ use crate::shared_reader::SharedReader;
 pub struct Service<S: Replicated>(Arc<Shared<S>>);
 
 struct Shared<S: Replicated> {
-    options: Options,
+    /// They are only read. Their certificates would keep a service out of `catch_unwind`.
+    options: AssertUnwindSafe<Options>,
     /// The result of discovery, if the server uses that.
     seat: Option<Seat>,
     handle: NodeHandle,
@@ -227,7 +229,8 @@ impl<S: Replicated> Service<S> {
     /// Or `patience` has passed: no founder is a member any more, no majority runs, or the state takes longer to arrive.
     /// Then the call can be repeated.
     pub async fn join(&self, patience: Duration) -> Result<(), CallError> {
-        let Shared { handle, seat, options: Options { id, address, founders, .. }, .. } = &*self.0;
+        let Shared { handle, seat, options, .. } = &*self.0;
+        let Options { id, address, founders, .. } = &options.0;
         if let Some(seat) = seat {
             return handle.take_seat(seat, address, patience).await;
         }
