@@ -98,7 +98,7 @@ impl Search {
                 Err(obstacle @ (Obstacle::Unconfirmed | Obstacle::NotFounded(_)))
                     if began.elapsed() < REMINDER =>
                 {
-                    debug!(%obstacle)
+                    debug!(%obstacle);
                 }
                 Err(obstacle)
                     if logged.1.as_ref() != Some(&obstacle) || logged.0.elapsed() >= REMINDER =>

@@ -265,6 +265,11 @@ fn a_joint_configuration_is_left_only_after_its_commit() {
 }
 
 #[test]
+fn a_joint_configuration_may_be_left_early_for_one_with_the_same_majorities() {
+    assert_breaks(COMMITS, "n1 L1 [-1 {1,2,3>1,2}1] c1; n1 L1 [-1 {1,2,3>1,2}1 {1,2}1] c1", &[]);
+}
+
+#[test]
 fn a_snapshot_stores_the_members_of_its_entries() {
     assert_breaks(COMMITS, "n1 L1 {1@1} [{1,2}1] c1 s1,2,3", &[]);
     assert_breaks(COMMITS, "n1 L1 {1@1} [{1,2}1] c1 s1,2", &["snapshot-has-its-members"]);
