@@ -24,7 +24,7 @@ async fn a_restored_cluster_has_the_sessions_of_the_backup_and_higher_indexes_th
     let mut servers = pipes.start_all().await;
     let kept = servers[0].submit_indexed(Some("kept".into()), 7).await.unwrap();
     let (last, backup) = servers[1].backup(Vec::new()).await.unwrap();
-    let (mut lost, _) = servers[0].submit_indexed(None, 100).await.unwrap();
+    let (mut forgotten, _) = servers[0].submit_indexed(None, 100).await.unwrap();
     for first in ["c", "a"] {
         for (own, server) in ABC.iter().zip(&servers) {
             pipes.wipe(own, server).await;
@@ -32,13 +32,13 @@ async fn a_restored_cluster_has_the_sessions_of_the_backup_and_higher_indexes_th
         assert_eq!(restore(pipes.config(first, &ABC), &backup).await.unwrap(), last);
         servers = pipes.start_all().await;
         assert!(matches!(
-            soon(servers[1].subscribe_after(lost).next()).await,
+            soon(servers[1].subscribe_after(forgotten).next()).await,
             Some(Event::Gap { .. })
         ));
         assert_eq!(servers[1].submit_indexed(Some("kept".into()), 7).await, Ok(kept));
         let (index, sum) = servers[1].submit_indexed(None, 1).await.unwrap();
-        assert!(index > lost && sum == 8, "{index} after {lost}: {sum}");
-        lost = index;
+        assert!(index > forgotten && sum == 8, "{index} after {forgotten}: {sum}");
+        forgotten = index;
     }
 }
 
@@ -50,7 +50,7 @@ async fn a_recovered_server_keeps_its_log_and_its_sessions_and_takes_empty_serve
     c.query(()).await.unwrap();
     assert!(Service::<Sum>::recover(pipes.config("c", &ABC)).await.is_err(), "it still runs");
     c.shutdown().await.unwrap();
-    let (lost, _) = a.submit_indexed(None, 100).await.unwrap();
+    let (forgotten, _) = a.submit_indexed(None, 100).await.unwrap();
     tokio::join!(pipes.wipe("a", &a), pipes.wipe("b", &b));
 
     let last = Service::<Sum>::last_entry(pipes.config("c", &ABC)).await.unwrap();
@@ -58,7 +58,7 @@ async fn a_recovered_server_keeps_its_log_and_its_sessions_and_takes_empty_serve
     let [a, _b, _c] = pipes.start_all().await;
     assert_eq!(a.submit_indexed(Some("kept".into()), 7).await, Ok(kept));
     let (index, sum) = a.submit_indexed(None, 1).await.unwrap();
-    assert!(index.since(lost) > 1_000_000_000_000 && sum == 8, "{index}: {sum}");
+    assert!(index.since(forgotten) > 1_000_000_000_000 && sum == 8, "{index}: {sum}");
 }
 
 #[tokio::test]
