@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
-use tracing::{debug, info, warn};
+use tracing::{info, warn};
 
 use super::decision::{Answers, Newcomer, Obstacle};
 use super::seat_file::{self, Stored};
@@ -25,8 +25,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// members that joined later still dial them, at least twice a second.
 const LISTENING: Duration = Duration::from_secs(1);
 
-/// The time after which the same obstacle is logged again.
-const REMINDER: Duration = Duration::from_secs(10);
+/// The time before each warning. While servers start and elect a leader, obstacles are normal.
+const WARNING: Duration = Duration::from_secs(5);
 
 /// The reason why a server has no seat.
 #[derive(Debug, thiserror::Error)]
@@ -87,7 +87,7 @@ struct Search {
 impl Search {
     async fn run(self: &Arc<Self>, gives_up: &dyn Fn() -> bool) -> Result<Seat, Obstacle> {
         let began = Instant::now();
-        let (mut logged, mut earlier) = ((began, None), Answers::new());
+        let (mut next_warning, mut earlier) = (began + WARNING, Answers::new());
         loop {
             let (has_listened, answers) = (began.elapsed() >= LISTENING, self.ask_all().await);
             let founds =
@@ -95,16 +95,9 @@ impl Search {
             match self.newcomer.decide(&earlier, &answers) {
                 Ok(seat) if has_listened || !founds() => return Ok(seat),
                 Err(obstacle) if gives_up() => return Err(obstacle),
-                Err(obstacle @ (Obstacle::Unconfirmed | Obstacle::NotFounded(_)))
-                    if began.elapsed() < REMINDER =>
-                {
-                    debug!(%obstacle);
-                }
-                Err(obstacle)
-                    if logged.1.as_ref() != Some(&obstacle) || logged.0.elapsed() >= REMINDER =>
-                {
+                Err(obstacle) if Instant::now() >= next_warning => {
                     warn!(%obstacle, "this server has no data, and waits for its cluster");
-                    logged = (Instant::now(), Some(obstacle));
+                    next_warning = Instant::now() + WARNING;
                 }
                 _ => {}
             }
