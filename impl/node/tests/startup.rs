@@ -98,3 +98,16 @@ fn a_state_machine_that_is_not_where_its_task_ends_is_not_reported_as_done() {
     let done = applier.run(Task::Apply { first: Index(2), entries: commands(1) });
     assert!(matches!(done, Err(ApplyError::Contract { applied: Index(1), .. })), "{done:?}");
 }
+
+#[cfg(unix)]
+#[test]
+fn a_file_can_be_locked_again_at_once_while_the_program_starts_child_processes() {
+    let home = tempfile::tempdir().unwrap();
+    let directory = OsDirectory::at(home.path()).unwrap();
+    let run = |_| std::process::Command::new("true").status().unwrap().success();
+    let children = std::thread::spawn(move || (0..100).all(run));
+    while !children.is_finished() {
+        directory.open_alone("log").unwrap();
+    }
+    assert!(children.join().unwrap());
+}

@@ -85,7 +85,7 @@ impl Connector {
         match self {
             Connector::Tcp(security, naming) => {
                 let failed = |error| NodeError::Listen { address, error };
-                let socket = std::net::TcpListener::bind(address).map_err(failed)?;
+                let socket = bind(address).map_err(failed)?;
                 socket.set_nonblocking(true).map_err(failed)?;
                 let bound = socket.local_addr().map_err(failed)?;
                 Ok((Port::Tcp(socket, security.clone(), *naming), bound))
@@ -100,6 +100,20 @@ impl Connector {
             }
         }
     }
+}
+
+/// Waits a second for a port that is taken. After a restart within one process, a child process that is just being started
+/// may still have the former socket.
+fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
+    for _ in 0..50 {
+        match std::net::TcpListener::bind(address) {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+                std::thread::sleep(Duration::from_millis(20))
+            }
+            bound => return bound,
+        }
+    }
+    std::net::TcpListener::bind(address)
 }
 
 impl Port {

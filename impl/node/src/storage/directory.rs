@@ -166,6 +166,47 @@ fn backend(file: fs::File) -> io::Result<File> {
     Ok(Box::new(FileBackend::new(file).map_err(io::Error::other)?))
 }
 
+/// A file that is unlocked when it is dropped. Closing it would not do that while another thread starts a child process,
+/// which has all open files until its `exec`.
+#[derive(Debug)]
+struct LockedFile {
+    file: File,
+    lock: fs::File,
+}
+
+impl Drop for LockedFile {
+    fn drop(&mut self) {
+        // After an error, the lock ends with the last descriptor.
+        let _ = self.lock.unlock();
+    }
+}
+
+impl StorageBackend for LockedFile {
+    fn len(&self) -> io::Result<u64> {
+        self.file.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.file.read(offset, out)
+    }
+
+    fn set_len(&self, length: u64) -> io::Result<()> {
+        self.file.set_len(length)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.file.sync_data()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.file.write(offset, data)
+    }
+
+    fn close(&self) -> io::Result<()> {
+        self.file.close()
+    }
+}
+
 impl Directory for OsDirectory {
     fn open_alone(&self, name: &str) -> io::Result<File> {
         let mut options = for_the_owner_alone();
@@ -175,7 +216,7 @@ impl Directory for OsDirectory {
             TryLockError::WouldBlock => ErrorKind::ResourceBusy.into(),
             TryLockError::Error(error) => error,
         })?;
-        backend(file)
+        Ok(Box::new(LockedFile { file: backend(file.try_clone()?)?, lock: file }))
     }
 
     fn open(&self, name: &str) -> io::Result<File> {
