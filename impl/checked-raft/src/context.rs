@@ -64,6 +64,11 @@ pub trait StateWithContext: Debug + Serialize + DeserializeOwned + Send + Sync +
     /// Answers a query, on the caller's thread. Commands wait meanwhile.
     fn query(&self, context: &Self::Context, query: Self::Query) -> Self::Reply;
 
+    /// Returns a cheap copy for snapshots: see [`State::frozen_view`](crate::State::frozen_view).
+    fn frozen_view(&self) -> Option<Self> {
+        None
+    }
+
     /// Is called when a snapshot has replaced the state, to bring the context and skipped fields up to date.
     fn restored(&mut self, _context: &Self::Context) {}
 }
@@ -104,6 +109,7 @@ impl<S: StateWithContext> OpenWith for InMemory<S> {
             apply: Box::new(move |state, index, command| {
                 Ok(encode_answer(&state.apply(&for_commands, index, decode(command)?)))
             }),
+            frozen_view: S::frozen_view,
             restored: Box::new(move |state| state.restored(&for_snapshots)),
         };
         let (machine, state) = rules.begin_with(S::new(&context));

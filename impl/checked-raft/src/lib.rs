@@ -66,6 +66,7 @@ mod error;
 mod feed;
 mod identity;
 mod memory_machine;
+mod memory_view;
 mod read_gate;
 mod replicated;
 mod service;
@@ -88,7 +89,8 @@ pub use raft_node as node;
 #[cfg(feature = "tls")]
 pub use raft_node::Security;
 pub use raft_node::{
-    Alarm, BackupError, CallError, Name, NodeError, Overview, Peer, Role, Transport, Watch,
+    Alarm, BackupError, CallError, Name, NodeError, Overview, Peer, RestoreProgress, Role,
+    Transport, Watch,
 };
 pub use replicated::{Opened, Replicated};
 pub use service::Service;

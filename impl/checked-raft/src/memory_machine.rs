@@ -1,21 +1,16 @@
-//! The state machine around a state in memory. Its snapshot is the version in 4 bytes, and the encoded state.
+//! The state machine around a state in memory.
 
-use std::io::{Read, Write};
+use std::io::Read;
 use std::sync::{Arc, RwLock};
 
 use raft_core::{Bytes, Entry, Index, Payload};
-use raft_node::{Order, SnapshotView, StateMachine, StateMachineError};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use raft_node::{Reopen, SnapshotView, StateMachine, StateMachineError};
 
-use crate::encoding::{EncodedState, EncodingError, decode_state};
+use crate::encoding::{EncodingError, decode_state, decode_stored};
+use crate::memory_view::{Content, Value, View, after_version};
 
 /// A panic has poisoned the lock, and the state may show half a command.
 pub(crate) const POISONED: &str = "a command has panicked, and the server stops";
-
-pub(crate) trait Value: Serialize + DeserializeOwned + Send + Sync + 'static {}
-
-impl<S: Serialize + DeserializeOwned + Send + Sync + 'static> Value for S {}
 
 /// Applies the bytes of a command at an index, and returns those of the answer.
 type Apply<S> = dyn Fn(&mut S, Index, &[u8]) -> Result<Bytes, EncodingError> + Send;
@@ -24,6 +19,7 @@ type Apply<S> = dyn Fn(&mut S, Index, &[u8]) -> Result<Bytes, EncodingError> + S
 pub(crate) struct Rules<S> {
     pub(crate) version: u32,
     pub(crate) apply: Box<Apply<S>>,
+    pub(crate) frozen_view: fn(&S) -> Option<S>,
     pub(crate) restored: Box<dyn Fn(&mut S) + Send>,
 }
 
@@ -39,6 +35,27 @@ struct Machine<S> {
     state: Arc<RwLock<S>>,
     applied: Index,
     rules: Rules<S>,
+}
+
+impl<S: Value> Machine<S> {
+    /// Returns a view. Commands wait for `capture`, unless the state has a frozen view.
+    fn view(
+        &self,
+        capture: fn(&S) -> Content<S>,
+    ) -> Result<Box<dyn SnapshotView>, StateMachineError> {
+        let state = self.state.read().map_err(|_| POISONED)?;
+        let content =
+            (self.rules.frozen_view)(&state).map_or_else(|| capture(&state), Content::frozen);
+        Ok(Box::new(View::new(self.applied, self.rules.version, content)))
+    }
+
+    fn replace(&mut self, index: Index, restored: S) -> Result<(), StateMachineError> {
+        let mut state = self.state.write().map_err(|_| POISONED)?;
+        *state = restored;
+        (self.rules.restored)(&mut state);
+        self.applied = index;
+        Ok(())
+    }
 }
 
 impl<S: Value> StateMachine for Machine<S> {
@@ -62,64 +79,26 @@ impl<S: Value> StateMachine for Machine<S> {
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        let state = self.state.read().map_err(|_| POISONED)?;
-        // A state without bytes is an alarm, and no reason to stop.
-        Ok(Box::new(View {
-            index: self.applied,
-            version: self.rules.version,
-            encoded: EncodedState::of(&*state),
-        }))
+        self.view(Content::encoded)
+    }
+
+    fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
+        self.view(Content::digested)
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
-        let (mut version, mut bytes) = ([0; 4], Vec::new());
-        data.read_exact(&mut version)?;
-        let (version, own) = (u32::from_le_bytes(version), self.rules.version);
-        if version > own {
-            let why = format!(
-                "the snapshot has version {version}, and this program {own}; upgrade this server"
-            );
-            return Err(why.into());
-        }
-        data.read_to_end(&mut bytes)?;
-        let restored = decode_state(&bytes)?;
-        let mut state = self.state.write().map_err(|_| POISONED)?;
-        *state = restored;
-        (self.rules.restored)(&mut state);
-        self.applied = index;
-        Ok(())
+        let mut bytes = Vec::new();
+        after_version(data, self.rules.version)?.read_to_end(&mut bytes)?;
+        self.replace(index, decode_state(&bytes)?)
+    }
+
+    fn restore_stored(&mut self, index: Index, open: Reopen<'_>) -> Result<(), StateMachineError> {
+        let restored = decode_stored(&|| after_version(open()?, self.rules.version))?;
+        self.replace(index, restored)
     }
 
     /// Does nothing: a start restores the state from the snapshot and the log.
     fn sync(&mut self) -> Result<(), StateMachineError> {
         Ok(())
-    }
-}
-
-struct View<S> {
-    index: Index,
-    version: u32,
-    encoded: Result<EncodedState<S>, EncodingError>,
-}
-
-impl<S: Value> SnapshotView for View<S> {
-    fn index(&self) -> Index {
-        self.index
-    }
-
-    fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        // The log is removed for this snapshot, so it has to restore this very state.
-        let bytes = self.encoded.as_ref().map_err(Clone::clone)?.verified()?;
-        out.write_all(&self.version.to_le_bytes())?;
-        Ok(out.write_all(bytes)?)
-    }
-
-    fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        let fingerprint = self.encoded.as_ref().map_err(Clone::clone)?.fingerprint()?;
-        Ok(out.write_all(&fingerprint.to_le_bytes())?)
-    }
-
-    fn order(&self) -> Order {
-        self.encoded.as_ref().map_or(Order::Unknown, EncodedState::order)
     }
 }

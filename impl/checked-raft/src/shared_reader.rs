@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::{CallError, SnapshotView, StateMachine, StateMachineError};
+use raft_node::{CallError, Reopen, SnapshotView, StateMachine, StateMachineError};
 
 use crate::feed::Feed;
 use crate::read_gate::ReadGate;
@@ -39,6 +39,16 @@ impl<S: Replicated> SharedReader<S> {
         let reply = S::read(reader.as_ref().ok_or(CallError::Stopped)?, query);
         reply.map_err(|error| CallError::State(error.to_string()))
     }
+
+    fn restore(
+        &self,
+        index: Index,
+        restore: impl FnOnce() -> Result<(), StateMachineError>,
+    ) -> Result<(), StateMachineError> {
+        self.gate.write(restore)?;
+        self.feed.skip_to(index);
+        Ok(())
+    }
 }
 
 struct Tied<S: Replicated> {
@@ -61,10 +71,16 @@ impl<S: Replicated> StateMachine for Tied<S> {
         self.inner.snapshot()
     }
 
+    fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
+        self.inner.view_for_digest()
+    }
+
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
-        self.shared.gate.write(|| self.inner.restore(index, data))?;
-        self.shared.feed.skip_to(index);
-        Ok(())
+        self.shared.restore(index, || self.inner.restore(index, data))
+    }
+
+    fn restore_stored(&mut self, index: Index, open: Reopen<'_>) -> Result<(), StateMachineError> {
+        self.shared.restore(index, || self.inner.restore_stored(index, open))
     }
 
     fn sync(&mut self) -> Result<(), StateMachineError> {

@@ -38,6 +38,13 @@ pub trait State: Debug + Default + Serialize + DeserializeOwned + Send + Sync + 
 
     /// Answers a query, on the caller's thread. Commands wait meanwhile.
     fn query(&self, query: Self::Query) -> Self::Reply;
+
+    /// Returns a copy that later commands do not change, if that is cheap: `Some(self.clone())` for a persistent map, or
+    /// for parts behind `Arc::make_mut`. Snapshots and consistency checks then read the copy, on another thread. Without
+    /// one, commands wait while the state is encoded or hashed.
+    fn frozen_view(&self) -> Option<Self> {
+        None
+    }
 }
 
 impl<S: State> Replicated for S {
@@ -56,6 +63,7 @@ impl<S: State> Replicated for S {
         let rules = Rules::<S> {
             version: <S as State>::VERSION,
             apply: Box::new(|state, _, command| Ok(encode_answer(&state.apply(decode(command)?)))),
+            frozen_view: S::frozen_view,
             restored: Box::new(|_| ()),
         };
         Ok(rules.begin_with(S::default()))

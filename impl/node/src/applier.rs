@@ -1,5 +1,6 @@
 //! Runs the state machine's tasks in order, one call at a time.
 
+use std::io;
 use std::time::Instant;
 
 use raft_core::{Bytes, Index, Log};
@@ -7,7 +8,7 @@ use raft_core::{Bytes, Index, Log};
 use crate::fuse::{Blown, Fuse};
 use crate::metrics::SnapshotOperation;
 use crate::node_stepper::Task;
-use crate::state_machine::{SnapshotView, StateMachine, StateMachineError};
+use crate::state_machine::{Reopen, SnapshotView, StateMachine, StateMachineError};
 use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 
 /// The maximum number of entries in one task that was joined from several.
@@ -123,10 +124,11 @@ impl Applier {
     fn verify_and_restore(&mut self, name: SnapshotName, paced: bool) -> Result<(), ApplyError> {
         let began = Instant::now();
         self.snapshots.verify(name)?;
-        let data = self.snapshots.read(name)?;
-        let mut data = if paced { data.paced(&self.snapshots) } else { data };
-        let index = name.last_included.index;
-        call(&self.fuse, || self.machine.restore(index, &mut data))?;
+        let open: Reopen<'_> = &|| {
+            let data = self.snapshots.read_for_restore(name, paced).map_err(io::Error::other)?;
+            Ok(Box::new(data))
+        };
+        call(&self.fuse, || self.machine.restore_stored(name.last_included.index, open))?;
         SnapshotOperation::RESTORE.done(began, name.length);
         Ok(())
     }
@@ -138,6 +140,10 @@ impl Applier {
     /// The state machine fails.
     pub fn view(&self) -> Result<Box<dyn SnapshotView>, ApplyError> {
         call(&self.fuse, || Ok(self.fuse.guard(self.machine.snapshot()?)))
+    }
+
+    pub(crate) fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, ApplyError> {
+        call(&self.fuse, || Ok(self.fuse.guard(self.machine.view_for_digest()?)))
     }
 
     /// Makes the state durable.

@@ -4,13 +4,13 @@
 //! durable, and the server would differ from the others for ever. So every call passes a [`Fuse`], which the state
 //! machine shares with its views.
 
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use raft_core::Index;
 
-use crate::state_machine::{Order, SnapshotView, StateMachineError};
+use crate::state_machine::{Order, Reopen, SnapshotView, StateMachineError};
 
 /// The number of bytes that a view writes between two looks at the fuse.
 const PART: usize = 256 << 10;
@@ -94,6 +94,27 @@ impl SnapshotView for GuardedView {
 
     fn order(&self) -> Order {
         self.fuse.pass(|| self.view.order()).unwrap_or(Order::Unknown)
+    }
+
+    fn write_unverified(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        self.write(out, |out| self.view.write_unverified(out))
+    }
+
+    fn verify_stored(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
+        let open: Reopen<'_> = &|| Ok(Box::new(GuardedInput(open()?, self.fuse.clone())));
+        let verified = self.fuse.pass(|| self.view.verify_stored(open))?;
+        self.fuse.check()?;
+        verified
+    }
+}
+
+/// The counterpart of a [`GuardedOutput`].
+struct GuardedInput(Box<dyn Read>, Fuse);
+
+impl Read for GuardedInput {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.1.check().map_err(io::Error::other)?;
+        self.0.read(buffer)
     }
 }
 

@@ -185,9 +185,10 @@ pub use replica::{Bounds, PASSED_OVER};
 pub use runtime::running_node::RunningNode;
 pub use sessions::REMEMBERED;
 #[doc(hidden)]
-pub use state_machine::Order;
+pub use state_machine::{Order, Reopen};
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
 pub use storage::index_gap::Renumber;
+pub use storage::restore_progress::RestoreProgress;
 // For raft-kv. It is not part of the interface.
 #[doc(hidden)]
 pub use threads::lock::Locked;

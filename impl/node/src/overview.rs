@@ -5,6 +5,8 @@ use std::sync::Arc;
 use raft_core::{Index, Membership, Node, NodeId, Term};
 use tokio::sync::watch;
 
+use crate::storage::restore_progress::RestoreProgress;
+
 /// The role of a server (paper, section 5.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -36,6 +38,8 @@ pub struct Overview {
     pub is_removed: bool,
     /// Whether its state is not that of the majority: see [`Alarm::Differs`](crate::Alarm::Differs).
     pub differs: bool,
+    /// How far it has come, while it receives or restores a snapshot of its leader.
+    pub restore: Option<RestoreProgress>,
 }
 
 impl Overview {
@@ -55,6 +59,7 @@ impl Overview {
             applied: node.last_applied,
             is_removed: false,
             differs: false,
+            restore: None,
         }
     }
 }

@@ -1,12 +1,16 @@
 //! The state machine that a user of this library replicates.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 
 use raft_core::{Bytes, Entry, Index};
 use serde::{Deserialize, Serialize};
 
 /// The reason why a state machine cannot continue. The node stops on such an error.
 pub type StateMachineError = Box<dyn std::error::Error + Send + Sync>;
+
+/// Opens the stored bytes of a snapshot at their beginning, as often as it is called.
+#[doc(hidden)]
+pub type Reopen<'a> = &'a dyn Fn() -> io::Result<Box<dyn Read>>;
 
 /// A deterministic state machine that reflects a prefix of the log.
 ///
@@ -41,7 +45,7 @@ pub trait StateMachine: Send + 'static {
     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError>;
 
     /// Returns a view of the current state. The view does not change while later entries are
-    /// applied.
+    /// applied. Commands wait for this call, and not for the view, which another thread writes.
     ///
     /// # Errors
     ///
@@ -64,6 +68,18 @@ pub trait StateMachine: Send + 'static {
     ///
     /// As for [`apply`](StateMachine::apply).
     fn sync(&mut self) -> Result<(), StateMachineError>;
+
+    /// Returns a view for a consistency check. Nobody calls its [`write_to`](SnapshotView::write_to).
+    #[doc(hidden)]
+    fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
+        self.snapshot()
+    }
+
+    /// Does what [`restore`](StateMachine::restore) does, with data that can be read more than once.
+    #[doc(hidden)]
+    fn restore_stored(&mut self, index: Index, open: Reopen<'_>) -> Result<(), StateMachineError> {
+        self.restore(index, &mut open()?)
+    }
 }
 
 /// A view of a state, which no longer changes.
@@ -95,6 +111,19 @@ pub trait SnapshotView: Send {
     #[doc(hidden)]
     fn order(&self) -> Order {
         Order::InDigest
+    }
+
+    /// Does what [`write_to`](SnapshotView::write_to) does, once, for a caller that then calls
+    /// [`verify_stored`](SnapshotView::verify_stored). A wrapper passes on both calls or neither.
+    #[doc(hidden)]
+    fn write_unverified(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        self.write_to(out)
+    }
+
+    /// Checks that the stored bytes restore this state. So they need not be in memory beside the copy that they become.
+    #[doc(hidden)]
+    fn verify_stored(&self, _open: Reopen<'_>) -> Result<(), StateMachineError> {
+        Ok(())
     }
 }
 

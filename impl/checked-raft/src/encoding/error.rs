@@ -66,6 +66,8 @@ pub(super) enum Problem {
     OutOfStack,
     #[error("it is longer than {0} bytes")]
     TooLong(usize),
+    #[error("its `Serialize` announces another number of items than it writes")]
+    WrongLength,
     #[error("the bytes end within a value")]
     Truncated,
     #[error("its `Serialize` or `Deserialize` has panicked: {0:.MESSAGE_LENGTH$}")]

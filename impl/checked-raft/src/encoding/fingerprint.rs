@@ -7,8 +7,8 @@ use std::collections::HashMap;
 
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-use super::error::{Error, PATH_STEPS, Result};
-use super::stack::Budget;
+use super::error::{Error, PATH_STEPS, Problem, Result};
+use super::input::Input as _;
 use super::token::{Token, Tokens};
 
 /// Keeps apart the hashes of different things with equal bytes.
@@ -42,7 +42,7 @@ pub(super) fn of_pair(first: u128, second: u128) -> u128 {
 }
 
 /// Returns the hash of a value from its token, and from what the hashes of its parts add up to.
-pub(super) fn of_token(token: Token<'_>, parts: u128) -> u128 {
+pub(super) fn of_token(token: Token<&[u8]>, parts: u128) -> u128 {
     match token {
         Token::Nil => Domain::Nil.of(0),
         Token::Some => Domain::Some.of(parts),
@@ -72,22 +72,62 @@ fn of_float(number: f64) -> u128 {
 }
 
 pub(super) fn fingerprint(bytes: &[u8]) -> Result<u128> {
-    of_next(&mut Tokens(bytes), Budget::of_thread())
+    let mut hasher = Hasher::default();
+    hasher.update(bytes)?;
+    hasher.finish()
 }
 
-fn of_next(tokens: &mut Tokens<'_>, stack: Budget) -> Result<u128> {
-    stack.check()?;
-    let (token, mut sum) = (tokens.next()?, 0_u128);
-    if let Token::Map(entries) = token {
-        for _ in 0..entries {
-            sum = sum.wrapping_add(of_pair(of_next(tokens, stack)?, of_next(tokens, stack)?));
+/// Computes the fingerprint of a value that arrives in chunks of whole tokens.
+#[derive(Default)]
+pub(super) struct Hasher {
+    /// The values that lack parts, from the outermost on.
+    open: Vec<Open>,
+    whole: Option<u128>,
+}
+
+struct Open {
+    token: Token<&'static [u8]>,
+    missing: u64,
+    sum: u128,
+    /// In a map, the hash of the latest key.
+    key: u128,
+}
+
+impl Hasher {
+    pub(super) fn update(&mut self, chunk: &[u8]) -> Result<()> {
+        let mut tokens = Tokens(chunk);
+        while !tokens.0.is_empty() {
+            let token = tokens.token().ok_or(Problem::Truncated)?;
+            match token.parts() {
+                0 => self.add(of_token(token, 0)),
+                missing => {
+                    self.open.push(Open { token: token.map(|_| &[][..]), missing, sum: 0, key: 0 })
+                }
+            }
         }
-    } else {
-        for _ in 0..token.parts() {
-            sum = sum.wrapping_add(of_next(tokens, stack)?);
-        }
+        Ok(())
     }
-    Ok(of_token(token, sum))
+
+    fn add(&mut self, mut hash: u128) {
+        while let Some(open) = self.open.last_mut() {
+            open.missing -= 1;
+            match open.token {
+                Token::Map(_) if open.missing % 2 == 1 => open.key = hash,
+                Token::Map(_) => open.sum = open.sum.wrapping_add(of_pair(open.key, hash)),
+                _ => open.sum = open.sum.wrapping_add(hash),
+            }
+            if open.missing > 0 {
+                return;
+            }
+            hash = of_token(open.token, open.sum);
+            self.open.pop();
+        }
+        self.whole = Some(hash);
+    }
+
+    pub(super) fn finish(self) -> Result<u128> {
+        Ok(self.whole.ok_or(Problem::Truncated)?)
+    }
 }
 
 /// Adds to an error the keys that lead to a part of `before` which `after` lacks or has changed.

@@ -7,41 +7,38 @@
 
 mod error;
 mod fingerprint;
+mod input;
 mod order;
 mod reader;
 mod stack;
+mod state;
 #[cfg(test)]
 mod tests;
 mod token;
+mod trial;
 mod writer;
 
-use std::mem::{self, Discriminant};
+use std::mem;
 
 use raft_core::Bytes;
-use raft_node::{CallError, MAX_CALL, Order};
+use raft_node::{CallError, MAX_CALL};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use error::EncodingError;
 use error::{Error, Problem, Result};
-use fingerprint::{fingerprint, locate};
-use reader::{check_short_tuple, read};
-use stack::{Budget, on_large_stack, with_enough_stack};
-use writer::{Settings, Written, write};
+use fingerprint::locate;
+use reader::read;
+use stack::Budget;
+pub(crate) use state::{EncodedState, StateDigest, Summary, decode_state, decode_stored};
+use trial::trial;
+use writer::{ANY, Settings, write};
 
 /// The depth leaves room around the 128 levels that `serde_json` parses.
 const COMMAND: Settings = Settings { max_depth: 256, max_bytes: MAX_CALL, lists_arrays: false };
 
 /// The node applies the limit of a call to the answers of any state. This one only bounds the buffer.
 const ANSWER: Settings = Settings { max_bytes: 32 * MAX_CALL, ..COMMAND };
-
-/// For whatever a state on a disk stores.
-const ANY: Settings = Settings { max_depth: 16_384, max_bytes: usize::MAX, lists_arrays: false };
-
-const STATE: Settings = Settings { lists_arrays: true, ..ANY };
-
-/// The depth beyond which a trial does not rely on the caller's stack.
-const SHALLOW: usize = 32;
 
 /// The stack that dropping a refused command may take.
 const DROP_STACK: usize = 128 << 10;
@@ -89,31 +86,6 @@ fn encode_call<T: Serialize + DeserializeOwned>(value: &T, settings: Settings) -
     Ok(written.bytes.into())
 }
 
-/// Checks that bytes are read back as the value that they were written for, as far as serde shows it.
-///
-/// Serde does not show the variant of an untagged enum. That of the whole value is known from its discriminant.
-fn trial<T: Serialize + DeserializeOwned>(
-    written: &Written,
-    variant: Discriminant<T>,
-) -> Result<()> {
-    let compare = || {
-        let copy = read::<T>(&written.bytes, Budget::of_trial())?;
-        let again = write(&copy.value, ANY, Budget::of_thread())?;
-        let (before, after) = (&written.bytes, &again.bytes);
-        let is_equal = written.types == again.types
-            && (!copy.is_untyped || mem::discriminant(&copy.value) == variant)
-            && before.len() == after.len()
-            // The copy of a hash map has another order.
-            && (before == after || fingerprint(before)? == fingerprint(after)?);
-        if !is_equal {
-            return Err(locate(Problem::Changed.into(), before, after));
-        }
-        drop((copy.value, again));
-        copy.short_tuples.values().try_for_each(|place| check_short_tuple::<T>(before, *place))
-    };
-    if written.depth > SHALLOW { on_large_stack(compare) } else { with_enough_stack(compare) }
-}
-
 /// Reads the bytes that [`encode`] returns.
 ///
 /// # Errors
@@ -135,39 +107,4 @@ pub fn decode<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, Encodi
 /// Reads an answer. A later version may have added fields, which are skipped.
 pub(crate) fn decode_known_fields<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
     Ok(read(bytes, Budget::of_thread()).map_err(Error::reading::<T>)?.value)
-}
-
-pub(crate) fn decode_state<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, EncodingError> {
-    with_enough_stack(|| Ok(read(bytes, Budget::of_thread())?.value)).map_err(Error::reading::<T>)
-}
-
-/// The bytes of a state. Commands wait only while it is made: all else follows from the bytes, on another thread.
-pub(crate) struct EncodedState<T> {
-    written: Written,
-    variant: Discriminant<T>,
-}
-
-impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
-    pub(crate) fn of(state: &T) -> Result<EncodedState<T>, EncodingError> {
-        let written = with_enough_stack(|| write(state, STATE, Budget::of_thread()))
-            .map_err(Error::writing::<T>)?;
-        Ok(EncodedState { written, variant: mem::discriminant(state) })
-    }
-
-    /// Returns the bytes, if they restore the state as it is.
-    pub(crate) fn verified(&self) -> Result<&[u8], EncodingError> {
-        trial(&self.written, self.variant).map_err(Error::writing::<T>)?;
-        Ok(&self.written.bytes)
-    }
-
-    pub(crate) fn fingerprint(&self) -> Result<u128, EncodingError> {
-        with_enough_stack(|| fingerprint(&self.written.bytes)).map_err(Error::writing::<T>)
-    }
-
-    pub(crate) fn order(&self) -> Order {
-        with_enough_stack(|| order::order::<T>(&self.written, STATE)).unwrap_or_else(|error| {
-            tracing::debug!(%error, "the order of the state's lists is not compared");
-            Order::Unknown
-        })
-    }
 }

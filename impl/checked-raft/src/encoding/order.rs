@@ -85,7 +85,7 @@ impl<'w> Walk<'w> {
     }
 
     /// Returns the next token, and whether it begins a sequence that could have another order.
-    fn next(&mut self) -> Result<(Token<'w>, bool)> {
+    fn next(&mut self) -> Result<(Token<&'w [u8]>, bool)> {
         self.stack.check()?;
         let token = self.tokens.next()?;
         let is_sequence =

@@ -1,16 +1,20 @@
 //! The deserializer. It reads stored bytes as rmp-serde does, knows [`SOME`], and bounds every recursion.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
 use raft_node::large_stack;
-use serde::de::value::{BorrowedBytesDeserializer, SeqAccessDeserializer, SeqDeserializer};
+use serde::de::value::{
+    BorrowedBytesDeserializer, BytesDeserializer, SeqAccessDeserializer, SeqDeserializer,
+};
 use serde::de::{
     self, Deserialize, DeserializeOwned, DeserializeSeed, Deserializer, Error as _,
     IntoDeserializer, Unexpected, Visitor,
 };
 
 use super::error::{Error, Problem, Result, catching, message};
+use super::input::{Input, Place};
 use super::stack::Budget;
 use super::token::{EXTENSION, NIL, SOME, Token, Tokens, VARIANT};
 
@@ -30,16 +34,20 @@ pub(super) struct Read<T> {
 /// The tuples with fewer fields than their type has: the place of one for each name, full length and stored length.
 type ShortTuples = BTreeMap<(&'static str, usize, u32), Place>;
 
-/// A position, as the number of bytes before the end.
-type Place = usize;
-
 pub(super) fn read<T: DeserializeOwned>(bytes: &[u8], stack: Budget) -> Result<Read<T>> {
-    let mut reader = Reader::new(bytes, stack);
+    read_from(Tokens(bytes), stack)
+}
+
+pub(super) fn read_from<'de, T: DeserializeOwned>(
+    input: impl Input<'de>,
+    stack: Budget,
+) -> Result<Read<T>> {
+    let (start, mut reader) = (input.place(), Reader::new(input, stack));
     let value = catching(|| reader.part(PhantomData))?;
     Ok(Read {
         value,
-        may_lack_parts: reader.may_lack_parts || !reader.tokens.0.is_empty(),
-        is_untyped: reader.last_untyped == bytes.len(),
+        may_lack_parts: reader.may_lack_parts || !reader.input.rest().0.is_empty(),
+        is_untyped: reader.last_untyped == start,
         short_tuples: reader.short_tuples,
     })
 }
@@ -47,15 +55,16 @@ pub(super) fn read<T: DeserializeOwned>(bytes: &[u8], stack: Budget) -> Result<R
 /// Checks that a short tuple cannot do without its last stored field. If it can, that field may have been skipped, and
 /// a later one has taken its place. Serde does not tell a serializer which field of a tuple it skips.
 pub(super) fn check_short_tuple<T: DeserializeOwned>(bytes: &[u8], tuple: Place) -> Result<()> {
-    let mut reader = Reader { cuts_tuple: Some(tuple), ..Reader::new(bytes, Budget::of_thread()) };
+    let mut reader =
+        Reader { cuts_tuple: Some(tuple), ..Reader::new(Tokens(bytes), Budget::of_thread()) };
     match catching(|| T::deserialize(&mut reader)) {
         Err(error) if *error.problem() == Problem::Ambiguous => Err(error),
         _ => Ok(()),
     }
 }
 
-struct Reader<'de> {
-    tokens: Tokens<'de>,
+struct Reader<I> {
+    input: I,
     stack: Budget,
     untyped_depth: usize,
     /// Where the last part that was read without a type has begun.
@@ -65,11 +74,11 @@ struct Reader<'de> {
     cuts_tuple: Option<Place>,
 }
 
-impl<'de> Reader<'de> {
+impl<'de, I: Input<'de>> Reader<I> {
     #[inline]
-    fn new(bytes: &'de [u8], stack: Budget) -> Reader<'de> {
+    fn new(input: I, stack: Budget) -> Reader<I> {
         Reader {
-            tokens: Tokens(bytes),
+            input,
             stack,
             untyped_depth: 0,
             last_untyped: Place::MAX,
@@ -81,7 +90,7 @@ impl<'de> Reader<'de> {
 
     #[inline]
     fn part<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value> {
-        let start = self.tokens.0.len();
+        let start = self.input.place();
         seed.deserialize(&mut *self).map_err(|error| {
             if self.last_untyped <= start { error.after_buffering() } else { error }
         })
@@ -89,12 +98,12 @@ impl<'de> Reader<'de> {
 
     #[inline]
     fn value<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value> {
-        let token = self.tokens.next()?;
+        let token = self.input.next()?;
         self.visit(token, visitor)
     }
 
     #[inline]
-    fn visit<V: Visitor<'de>>(&mut self, token: Token<'de>, visitor: V) -> Result<V::Value> {
+    fn visit<V: Visitor<'de>>(&mut self, token: Token<I::Data>, visitor: V) -> Result<V::Value> {
         match token {
             Token::Some => self.stack.check().and_then(|()| visitor.visit_some(self)),
             Token::Array(length) => self.items(length, |items| visitor.visit_seq(items)),
@@ -109,28 +118,33 @@ impl<'de> Reader<'de> {
         fields: usize,
         visitor: V,
     ) -> Result<V::Value> {
-        let (place, mut ahead) = (self.tokens.0.len(), self.tokens);
-        if let Token::Array(stored @ 1..) = ahead.next()?
+        let (place, token) = (self.input.place(), self.input.next()?);
+        if let Token::Array(stored @ 1..) = token
             && (stored as usize) < fields
         {
             if self.cuts_tuple == Some(place) {
-                self.tokens = ahead;
                 return self
                     .visit(Token::Array(stored - 1), visitor)
                     .and(Err(Problem::Ambiguous.into()));
             }
             self.short_tuples.insert((name(), fields, stored), place);
         }
-        self.deserialize_seq(visitor)
+        self.sequence(token, visitor)
+    }
+
+    fn sequence<V: Visitor<'de>>(&mut self, token: Token<I::Data>, visitor: V) -> Result<V::Value> {
+        let Token::Binary(bytes) = token else { return self.visit(token, visitor) };
+        self.may_lack_parts = true;
+        visitor.visit_seq(SeqDeserializer::new(bytes.as_ref().iter().copied()))
     }
 
     fn items<T>(
         &mut self,
         length: u32,
-        visit: impl FnOnce(&mut Items<'_, 'de>) -> Result<T>,
+        visit: impl FnOnce(&mut Items<'_, 'de, I>) -> Result<T>,
     ) -> Result<T> {
         self.stack.check()?;
-        let mut items = Items { key: self.tokens, reader: self, length, taken: 0 };
+        let mut items = Items { key: self.input.rest(), reader: self, length, taken: 0 };
         let result = visit(&mut items);
         if result.is_ok() && items.taken < length {
             return Err(Error::from(Problem::Dropped).within(&items.taken));
@@ -141,7 +155,10 @@ impl<'de> Reader<'de> {
 
 /// An integer is passed in the narrowest type that holds it, as it is stored.
 #[inline]
-fn visit_scalar<'de, V: Visitor<'de>>(token: Token<'de>, visitor: V) -> Result<V::Value> {
+fn visit_scalar<'de, V: Visitor<'de>>(
+    token: Token<impl Into<Cow<'de, [u8]>>>,
+    visitor: V,
+) -> Result<V::Value> {
     match token {
         Token::Nil => visitor.visit_unit(),
         Token::Bool(value) => visitor.visit_bool(value),
@@ -155,10 +172,19 @@ fn visit_scalar<'de, V: Visitor<'de>>(token: Token<'de>, visitor: V) -> Result<V
         Token::Signed(number) => visitor.visit_i64(number),
         Token::F32(number) => visitor.visit_f32(number),
         Token::F64(number) => visitor.visit_f64(number),
-        Token::Text(text) => visitor.visit_borrowed_str(str::from_utf8(text).map_err(message)?),
-        Token::Binary(bytes) => visitor.visit_borrowed_bytes(bytes),
-        Token::Extension(tag, data) => visitor
-            .visit_newtype_struct(SeqAccessDeserializer::new(Extension(Some(tag), Some(data)))),
+        Token::Text(text) => match text.into() {
+            Cow::Borrowed(text) => {
+                visitor.visit_borrowed_str(str::from_utf8(text).map_err(message)?)
+            }
+            Cow::Owned(text) => visitor.visit_string(String::from_utf8(text).map_err(message)?),
+        },
+        Token::Binary(bytes) => match bytes.into() {
+            Cow::Borrowed(bytes) => visitor.visit_borrowed_bytes(bytes),
+            Cow::Owned(bytes) => visitor.visit_byte_buf(bytes),
+        },
+        Token::Extension(tag, data) => visitor.visit_newtype_struct(SeqAccessDeserializer::new(
+            Extension(Some(tag), Some(data.into())),
+        )),
         Token::Some => Err(Error::invalid_type(Unexpected::Option, &visitor)),
         Token::Array(_) => Err(Error::invalid_type(Unexpected::Seq, &visitor)),
         Token::Map(_) => Err(Error::invalid_type(Unexpected::Map, &visitor)),
@@ -174,7 +200,7 @@ macro_rules! forward {
     )*};
 }
 
-impl<'de> Deserializer<'de> for &mut Reader<'de> {
+impl<'de, I: Input<'de>> Deserializer<'de> for &mut Reader<I> {
     type Error = Error;
 
     forward!(value: deserialize_i8(), deserialize_i16(), deserialize_i32(), deserialize_i64());
@@ -189,7 +215,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         if self.untyped_depth > large || self.untyped_depth > usual && !large_stack::is_current() {
             return Err(Problem::TooDeep(self.untyped_depth - 1).into());
         }
-        let start = self.tokens.0.len();
+        let start = self.input.place();
         self.untyped_depth += 1;
         let result = self.value(visitor);
         self.untyped_depth -= 1;
@@ -199,28 +225,28 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         self.may_lack_parts = true;
-        self.tokens.skip()?;
+        self.input.skip()?;
         visitor.visit_unit()
     }
 
     #[inline]
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.tokens.short_text() {
+        match self.input.short_text() {
             Some(text) => visitor.visit_borrowed_str(text),
             None => self.value(visitor),
         }
     }
 
     fn deserialize_f32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        let token = self.tokens.next()?;
+        let token = self.input.next()?;
         // Serde rounds any other number.
         self.may_lack_parts |= !matches!(token, Token::F32(_));
         visit_scalar(token, visitor)
     }
 
     fn deserialize_i128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.tokens.next()? {
-            Token::Binary(bytes) if let Ok(it) = bytes.try_into() => {
+        match self.input.next()? {
+            Token::Binary(bytes) if let Ok(it) = bytes.as_ref().try_into() => {
                 visitor.visit_i128(i128::from_be_bytes(it))
             }
             Token::Unsigned(number) => visitor.visit_i128(number.into()),
@@ -230,8 +256,8 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_u128<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.tokens.next()? {
-            Token::Binary(bytes) if let Ok(it) = bytes.try_into() => {
+        match self.input.next()? {
+            Token::Binary(bytes) if let Ok(it) = bytes.as_ref().try_into() => {
                 visitor.visit_u128(u128::from_be_bytes(it))
             }
             Token::Unsigned(number) => visitor.visit_u128(number.into()),
@@ -241,15 +267,15 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         self.stack.check()?;
-        if self.tokens.eat(NIL) {
+        if self.input.eat(NIL)? {
             return visitor.visit_none();
         }
-        self.tokens.eat(SOME);
+        self.input.eat(SOME)?;
         visitor.visit_some(self)
     }
 
     fn deserialize_unit_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value> {
-        match self.tokens.next()? {
+        match self.input.next()? {
             Token::Array(0) => visitor.visit_unit(),
             token => self.visit(token, visitor),
         }
@@ -262,19 +288,14 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     ) -> Result<V::Value> {
         self.stack.check()?;
         if name == EXTENSION {
-            return visit_scalar(self.tokens.next()?, visitor);
+            return visit_scalar(self.input.next()?, visitor);
         }
         visitor.visit_newtype_struct(self)
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.tokens.next()? {
-            Token::Binary(bytes) => {
-                self.may_lack_parts = true;
-                visitor.visit_seq(SeqDeserializer::new(bytes.iter().copied()))
-            }
-            token => self.visit(token, visitor),
-        }
+        let token = self.input.next()?;
+        self.sequence(token, visitor)
     }
 
     fn deserialize_tuple_struct<V: Visitor<'de>>(
@@ -301,14 +322,14 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
 }
 
 /// The items of an array, or the entries of a map.
-struct Items<'r, 'de> {
-    reader: &'r mut Reader<'de>,
+struct Items<'r, 'de, I> {
+    reader: &'r mut Reader<I>,
     length: u32,
     taken: u32,
     key: Tokens<'de>,
 }
 
-impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
+impl<'de, I: Input<'de>> de::SeqAccess<'de> for Items<'_, 'de, I> {
     type Error = Error;
 
     #[inline]
@@ -325,7 +346,7 @@ impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
     }
 }
 
-impl<'de> de::MapAccess<'de> for Items<'_, 'de> {
+impl<'de, I: Input<'de>> de::MapAccess<'de> for Items<'_, 'de, I> {
     type Error = Error;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>> {
@@ -333,7 +354,7 @@ impl<'de> de::MapAccess<'de> for Items<'_, 'de> {
             return Ok(None);
         }
         self.taken += 1;
-        self.key = self.reader.tokens;
+        self.key = self.reader.input.rest();
         self.reader.part(seed).map(Some)
     }
 
@@ -347,22 +368,22 @@ impl<'de> de::MapAccess<'de> for Items<'_, 'de> {
 }
 
 /// A variant: its name alone, or a map from its name to its content.
-struct Variant<'r, 'de> {
-    reader: &'r mut Reader<'de>,
+struct Variant<'r, 'de, I> {
+    reader: &'r mut Reader<I>,
     name: Tokens<'de>,
     has_content: bool,
     known: &'static [&'static str],
 }
 
-impl<'r, 'de> Variant<'r, 'de> {
+impl<'r, 'de, I: Input<'de>> Variant<'r, 'de, I> {
     #[inline]
-    fn begin(reader: &'r mut Reader<'de>, known: &'static [&'static str]) -> Result<Self> {
+    fn begin(reader: &'r mut Reader<I>, known: &'static [&'static str]) -> Result<Self> {
         reader.stack.check()?;
-        let has_content = reader.tokens.eat(VARIANT);
-        Ok(Variant { name: reader.tokens, reader, has_content, known })
+        let has_content = reader.input.eat(VARIANT)?;
+        Ok(Variant { name: reader.input.rest(), reader, has_content, known })
     }
 
-    fn content<T>(self, read: impl FnOnce(&mut Reader<'de>) -> Result<T>) -> Result<T> {
+    fn content<T>(self, read: impl FnOnce(&mut Reader<I>) -> Result<T>) -> Result<T> {
         let result = if self.has_content {
             read(self.reader)
         } else {
@@ -377,7 +398,7 @@ fn known_name(mut name: Tokens<'_>, known: &[&'static str]) -> Option<&'static s
     known.iter().copied().find(|it| it.as_bytes() == name)
 }
 
-impl<'de> de::EnumAccess<'de> for Variant<'_, 'de> {
+impl<'de, I: Input<'de>> de::EnumAccess<'de> for Variant<'_, 'de, I> {
     type Error = Error;
     type Variant = Self;
 
@@ -386,7 +407,7 @@ impl<'de> de::EnumAccess<'de> for Variant<'_, 'de> {
     }
 }
 
-impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
+impl<'de, I: Input<'de>> de::VariantAccess<'de> for Variant<'_, 'de, I> {
     type Error = Error;
 
     fn unit_variant(self) -> Result<()> {
@@ -415,7 +436,7 @@ impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
 }
 
 /// The tag and the data of an extension type, as a pair.
-struct Extension<'de>(Option<i8>, Option<&'de [u8]>);
+struct Extension<'de>(Option<i8>, Option<Cow<'de, [u8]>>);
 
 impl<'de> de::SeqAccess<'de> for Extension<'de> {
     type Error = Error;
@@ -424,6 +445,12 @@ impl<'de> de::SeqAccess<'de> for Extension<'de> {
         if let Some(tag) = self.0.take() {
             return seed.deserialize(tag.into_deserializer()).map(Some);
         }
-        self.1.take().map(|data| seed.deserialize(BorrowedBytesDeserializer::new(data))).transpose()
+        match self.1.take() {
+            Some(Cow::Borrowed(data)) => {
+                seed.deserialize(BorrowedBytesDeserializer::new(data)).map(Some)
+            }
+            Some(Cow::Owned(data)) => seed.deserialize(BytesDeserializer::new(&data)).map(Some),
+            None => Ok(None),
+        }
     }
 }

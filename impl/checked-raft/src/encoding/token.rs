@@ -20,8 +20,9 @@ pub(super) const VARIANT: u8 = 0x81;
 /// The name of the newtype by which crates such as rmpv pass an extension type through serde.
 pub(super) const EXTENSION: &str = "_ExtStruct";
 
+/// `D` holds the bytes of a text or of binary data.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Token<'b> {
+pub(super) enum Token<D> {
     Nil,
     /// One value follows.
     Some,
@@ -30,10 +31,10 @@ pub(super) enum Token<'b> {
     Signed(i64),
     F32(f32),
     F64(f64),
-    Text(&'b [u8]),
+    Text(D),
     /// Bytes, or a 128-bit integer.
-    Binary(&'b [u8]),
-    Extension(i8, &'b [u8]),
+    Binary(D),
+    Extension(i8, D),
     /// This many values follow.
     Array(u32),
     /// This many keys follow, each with its value.
@@ -45,41 +46,20 @@ pub(super) enum Token<'b> {
 pub(super) struct Tokens<'b>(pub(super) &'b [u8]);
 
 impl<'b> Tokens<'b> {
+    /// Reads a token. Every item takes a byte, so a length that the rest cannot hold is refused before anyone allocates.
     #[inline]
-    pub(super) fn next(&mut self) -> Result<Token<'b>> {
-        self.token().ok_or_else(|| Problem::Truncated.into())
-    }
-
-    /// Passes over the next byte if it is this one, and returns whether it is.
-    #[inline]
-    pub(super) fn eat(&mut self, byte: u8) -> bool {
-        self.0.first() == Some(&byte) && self.0.split_off_first().is_some()
-    }
-
-    /// Reads a text of up to 31 bytes, if one is next. Most tokens are such names, and this is faster than `next`.
-    #[inline]
-    pub(super) fn short_text(&mut self) -> Option<&'b str> {
-        let (marker, rest) = self.0.split_first()?;
-        let Marker::FixStr(length) = Marker::from_u8(*marker) else { return None };
-        let (text, rest) = rest.split_at_checked(length.into())?;
-        str::from_utf8(text).ok().inspect(|_| self.0 = rest)
-    }
-
-    /// Passes over a value of any depth, and returns its bytes.
-    pub(super) fn skip(&mut self) -> Result<&'b [u8]> {
-        let (start, mut missing) = (*self, 1_u64);
-        while missing > 0 {
-            missing = (missing - 1).saturating_add(self.next()?.parts());
-        }
-        Ok(self.since(start))
+    pub(super) fn next(&mut self) -> Result<Token<&'b [u8]>> {
+        let token = self.token().filter(|token| token.parts() <= self.0.len() as u64);
+        token.ok_or_else(|| Problem::Truncated.into())
     }
 
     pub(super) fn since(self, earlier: Tokens<'b>) -> &'b [u8] {
         &earlier.0[..earlier.0.len() - self.0.len()]
     }
 
+    /// Reads a token whose parts may follow elsewhere.
     #[inline]
-    fn token(&mut self) -> Option<Token<'b>> {
+    pub(super) fn token(&mut self) -> Option<Token<&'b [u8]>> {
         Some(match Marker::from_u8(*self.0.split_off_first()?) {
             Marker::Null => Token::Nil,
             Marker::Reserved => Token::Some,
@@ -130,25 +110,41 @@ impl<'b> Tokens<'b> {
         self.0.split_off(..N)?.try_into().ok()
     }
 
-    /// Reads a length. Every item takes a byte, so one that the rest cannot hold is refused before anyone allocates.
     fn length<const N: usize>(&mut self) -> Option<u32> {
-        let length = self.fixed::<N>()?.iter().fold(0, |high, low| high << 8 | u32::from(*low));
-        (length as usize <= self.0.len()).then_some(length)
+        Some(self.fixed::<N>()?.iter().fold(0, |high, low| high << 8 | u32::from(*low)))
     }
 
     fn prefixed<const N: usize>(&mut self) -> Option<&'b [u8]> {
         self.length::<N>().and_then(|length| self.take(length))
     }
 
-    fn extension(&mut self, length: u32) -> Option<Token<'b>> {
+    fn extension(&mut self, length: u32) -> Option<Token<&'b [u8]>> {
         Some(Token::Extension(i8::from_be_bytes(self.fixed()?), self.take(length)?))
     }
 }
 
-impl Token<'_> {
-    /// Returns the number of values that follow and belong to it.
-    pub(super) fn parts(self) -> u64 {
+impl<D> Token<D> {
+    pub(super) fn map<E>(self, convert: impl FnOnce(D) -> E) -> Token<E> {
         match self {
+            Token::Nil => Token::Nil,
+            Token::Some => Token::Some,
+            Token::Bool(value) => Token::Bool(value),
+            Token::Unsigned(number) => Token::Unsigned(number),
+            Token::Signed(number) => Token::Signed(number),
+            Token::F32(number) => Token::F32(number),
+            Token::F64(number) => Token::F64(number),
+            Token::Text(data) => Token::Text(convert(data)),
+            Token::Binary(data) => Token::Binary(convert(data)),
+            Token::Extension(tag, data) => Token::Extension(tag, convert(data)),
+            Token::Array(items) => Token::Array(items),
+            Token::Map(entries) => Token::Map(entries),
+        }
+    }
+
+    /// Returns the number of values that follow and belong to it.
+    #[inline]
+    pub(super) fn parts(&self) -> u64 {
+        match *self {
             Token::Some => 1,
             Token::Array(items) => items.into(),
             Token::Map(entries) => 2 * u64::from(entries),

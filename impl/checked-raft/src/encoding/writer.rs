@@ -16,10 +16,16 @@ pub(super) struct Settings {
     pub(super) lists_arrays: bool,
 }
 
+/// For states, and for whatever a state on a disk stores.
+pub(super) const ANY: Settings =
+    Settings { max_depth: 16_384, max_bytes: usize::MAX, lists_arrays: false };
+
 /// The bytes of a value, and what serde has said of it that they do not show.
 #[derive(Default)]
 pub(super) struct Written {
     pub(super) bytes: Vec<u8>,
+    /// The number of bytes before these, which a sink has taken.
+    pub(super) streamed: usize,
     pub(super) depth: usize,
     /// A checksum of the types of its parts, which tells apart variants of an untagged enum that have equal bytes. It
     /// never leaves the process.
@@ -36,19 +42,43 @@ pub(super) enum Kind {
     None, Some, Unit, Sequence, Tuple, Map, Struct,
 }
 
+/// The number of bytes from which on a [`Sink`] gets its next chunk. It fits into a processor's cache.
+const CHUNK: usize = 64 << 10;
+
+/// Takes the beginning of a value in chunks of whole tokens.
+pub(super) type Sink<'s> = &'s mut dyn FnMut(&[u8]) -> Result<()>;
+
 pub(super) fn write<T: Serialize>(value: &T, settings: Settings, stack: Budget) -> Result<Written> {
+    stream(value, settings, stack, usize::MAX, &mut |_| Ok(()))
+}
+
+/// Gives the bytes of a value to a sink, if there are more than `buffered` of them. Returns those that are left.
+///
+/// A collection that announces no length stays in memory until its end. One that announces a wrong length is
+/// [`Problem::WrongLength`] if the sink has its header already.
+pub(super) fn stream<T: Serialize>(
+    value: &T,
+    settings: Settings,
+    stack: Budget,
+    buffered: usize,
+    sink: Sink<'_>,
+) -> Result<Written> {
     let out = Written { bytes: Vec::with_capacity(256), ..Written::default() };
-    let mut writer = Writer { out, settings, stack, depth: 0 };
+    let mut writer = Writer { out, settings, stack, depth: 0, sink, buffered, held: 0 };
     catching(|| value.serialize(&mut writer))?;
     writer.check_room(0)?;
     Ok(writer.out)
 }
 
-struct Writer {
+struct Writer<'s> {
     out: Written,
     settings: Settings,
     stack: Budget,
     depth: usize,
+    sink: Sink<'s>,
+    buffered: usize,
+    /// The number of open values whose first bytes will be changed.
+    held: usize,
 }
 
 /// The last step of the generator `SplitMix64`.
@@ -74,18 +104,32 @@ fn write_header(out: &mut Vec<u8>, kind: Kind, length: u32) -> Result<()> {
     Ok(())
 }
 
-impl Writer {
+impl<'s> Writer<'s> {
     /// Notes a type. The checksum is a sum, because the order of a hash map must not count.
     #[inline]
-    fn of_kind(&mut self, kind: Kind) -> &mut Writer {
+    fn of_kind(&mut self, kind: Kind) -> &mut Self {
         self.out.types = self.out.types.wrapping_add(scramble(kind as u64));
         self
     }
 
     #[inline]
-    fn named(&mut self, name: &str) -> &mut Writer {
+    fn named(&mut self, name: &str) -> &mut Self {
         self.out.types = self.out.types.wrapping_add(xxh3_64(name.as_bytes()));
         self
+    }
+
+    #[inline]
+    fn position(&self) -> usize {
+        self.out.streamed + self.out.bytes.len()
+    }
+
+    #[cold]
+    fn flush(&mut self) -> Result<()> {
+        (self.sink)(&self.out.bytes)?;
+        (self.out.streamed, self.buffered) = (self.position(), self.buffered.min(CHUNK));
+        self.out.bytes.clear();
+        self.out.arrays.clear();
+        Ok(())
     }
 
     #[inline]
@@ -114,7 +158,7 @@ impl Writer {
 
     /// Begins a variant with content, which is a map of one entry.
     #[inline]
-    fn variant(&mut self, name: &str, variant: &str) -> Result<&mut Writer> {
+    fn variant(&mut self, name: &str, variant: &str) -> Result<&mut Self> {
         self.out.bytes.push(VARIANT);
         self.text(variant)?;
         Ok(self.named(name))
@@ -138,12 +182,13 @@ impl Writer {
     }
 
     #[inline]
-    fn begin(&mut self, kind: Kind, length: usize) -> Result<Compound<'_>> {
+    fn begin(&mut self, kind: Kind, length: usize) -> Result<Compound<'_, 's>> {
         self.descend()?;
         if self.settings.lists_arrays && matches!(kind, Kind::Sequence | Kind::Tuple) {
             self.out.arrays.push(kind);
         }
-        let (start, announced) = (self.out.bytes.len(), u32::try_from(length).unwrap_or(0));
+        let (start, announced) = (self.position(), u32::try_from(length).unwrap_or(0));
+        self.held += usize::from(announced == 0);
         write_header(&mut self.out.bytes, kind, announced)?;
         let outer_types = std::mem::replace(&mut self.out.types, kind as u64);
         Ok(Compound { writer: self, kind, start, announced, parts: 0, outer_types })
@@ -175,16 +220,16 @@ macro_rules! numbers {
     )*};
 }
 
-impl<'w> Serializer for &'w mut Writer {
+impl<'w, 's> Serializer for &'w mut Writer<'s> {
     type Ok = ();
     type Error = Error;
-    type SerializeSeq = Compound<'w>;
-    type SerializeTuple = Compound<'w>;
-    type SerializeTupleStruct = Compound<'w>;
-    type SerializeTupleVariant = Compound<'w>;
-    type SerializeMap = Compound<'w>;
-    type SerializeStruct = Compound<'w>;
-    type SerializeStructVariant = Compound<'w>;
+    type SerializeSeq = Compound<'w, 's>;
+    type SerializeTuple = Compound<'w, 's>;
+    type SerializeTupleStruct = Compound<'w, 's>;
+    type SerializeTupleVariant = Compound<'w, 's>;
+    type SerializeMap = Compound<'w, 's>;
+    type SerializeStruct = Compound<'w, 's>;
+    type SerializeStructVariant = Compound<'w, 's>;
 
     numbers!(write_sint: serialize_i8(i8) as I8, serialize_i16(i16) as I16);
     numbers!(write_sint: serialize_i32(i32) as I32, serialize_i64(i64) as I64);
@@ -223,9 +268,12 @@ impl<'w> Serializer for &'w mut Writer {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
-        let start = self.out.bytes.len();
+        let start = self.position();
         self.of_kind(Kind::Some).nested(value)?;
-        if let Some(&(NIL | SOME)) = self.out.bytes.get(start) {
+        // Only an array or a map can have gone to the sink.
+        if let Some(start) = start.checked_sub(self.out.streamed)
+            && let Some(&(NIL | SOME)) = self.out.bytes.get(start)
+        {
             self.out.bytes.insert(start, SOME);
         }
         Ok(())
@@ -245,9 +293,11 @@ impl<'w> Serializer for &'w mut Writer {
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: &str, value: &T) -> Result<()> {
-        let start = self.out.bytes.len();
+        let (start, is_extension) = (self.out.bytes.len(), name == EXTENSION);
+        self.held += usize::from(is_extension);
         self.named(name).nested(value)?;
-        if name == EXTENSION { self.make_extension(start) } else { Ok(()) }
+        self.held -= usize::from(is_extension);
+        if is_extension { self.make_extension(start) } else { Ok(()) }
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -261,17 +311,17 @@ impl<'w> Serializer for &'w mut Writer {
     }
 
     #[inline]
-    fn serialize_seq(self, length: Option<usize>) -> Result<Compound<'w>> {
+    fn serialize_seq(self, length: Option<usize>) -> Result<Compound<'w, 's>> {
         self.begin(Kind::Sequence, length.unwrap_or(0))
     }
 
     #[inline]
-    fn serialize_tuple(self, length: usize) -> Result<Compound<'w>> {
+    fn serialize_tuple(self, length: usize) -> Result<Compound<'w, 's>> {
         self.begin(Kind::Tuple, length)
     }
 
     #[inline]
-    fn serialize_tuple_struct(self, name: &str, length: usize) -> Result<Compound<'w>> {
+    fn serialize_tuple_struct(self, name: &str, length: usize) -> Result<Compound<'w, 's>> {
         self.named(name).begin(Kind::Tuple, length)
     }
 
@@ -282,17 +332,17 @@ impl<'w> Serializer for &'w mut Writer {
         _: u32,
         variant: &str,
         length: usize,
-    ) -> Result<Compound<'w>> {
+    ) -> Result<Compound<'w, 's>> {
         self.variant(name, variant)?.begin(Kind::Tuple, length)
     }
 
     #[inline]
-    fn serialize_map(self, length: Option<usize>) -> Result<Compound<'w>> {
+    fn serialize_map(self, length: Option<usize>) -> Result<Compound<'w, 's>> {
         self.begin(Kind::Map, length.unwrap_or(0))
     }
 
     #[inline]
-    fn serialize_struct(self, name: &str, length: usize) -> Result<Compound<'w>> {
+    fn serialize_struct(self, name: &str, length: usize) -> Result<Compound<'w, 's>> {
         self.named(name).begin(Kind::Struct, length)
     }
 
@@ -303,7 +353,7 @@ impl<'w> Serializer for &'w mut Writer {
         _: u32,
         variant: &str,
         length: usize,
-    ) -> Result<Compound<'w>> {
+    ) -> Result<Compound<'w, 's>> {
         self.variant(name, variant)?.begin(Kind::Struct, length)
     }
 
@@ -313,8 +363,8 @@ impl<'w> Serializer for &'w mut Writer {
 }
 
 /// An array or a map that is being written.
-struct Compound<'w> {
-    writer: &'w mut Writer,
+struct Compound<'w, 's> {
+    writer: &'w mut Writer<'s>,
     kind: Kind,
     /// The offset of its header, and the length in that.
     start: usize,
@@ -324,10 +374,13 @@ struct Compound<'w> {
     outer_types: u64,
 }
 
-impl Compound<'_> {
+impl Compound<'_, '_> {
     fn item<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
         self.parts += 1;
         self.writer.check_room(0)?;
+        if self.writer.out.bytes.len() > self.writer.buffered && self.writer.held == 0 {
+            self.writer.flush()?;
+        }
         value.serialize(&mut *self.writer)
     }
 
@@ -345,6 +398,7 @@ impl Compound<'_> {
     #[inline]
     fn finish(self) -> Result<()> {
         self.writer.depth -= 1;
+        self.writer.held -= usize::from(self.announced == 0);
         self.writer.out.types = self.outer_types.wrapping_add(scramble(self.writer.out.types));
         let length = length_field(match self.kind {
             Kind::Map if self.parts % 2 == 1 => return Err(message("a key of a map has no value")),
@@ -356,18 +410,19 @@ impl Compound<'_> {
 
     /// A `Serialize` may announce no length, or a wrong one.
     fn correct_header(self, length: u32) -> Result<()> {
+        let start = self.start.checked_sub(self.writer.out.streamed).ok_or(Problem::WrongLength)?;
         let mut headers = Vec::new();
         write_header(&mut headers, self.kind, self.announced)?;
         let wrong = headers.len();
         write_header(&mut headers, self.kind, length)?;
-        self.writer.out.bytes.splice(self.start..self.start + wrong, headers.drain(wrong..));
+        self.writer.out.bytes.splice(start..start + wrong, headers.drain(wrong..));
         Ok(())
     }
 }
 
 macro_rules! compound {
     ($kind:ident: $($method:ident($($name:ident)?) => $own:ident),*) => {
-        impl ser::$kind for Compound<'_> {
+        impl ser::$kind for Compound<'_, '_> {
             type Ok = ();
             type Error = Error;
 

@@ -268,7 +268,7 @@ mod tests {
         two.asks_for_reports();
         let mut frame = Vec::new();
         HealthReport { takes_calls: true, ..report(1, 0, 0) }.encode(&mut frame);
-        for (end, takes_calls) in [(frame.len() - 4, false), (frame.len() - 3, true)] {
+        for (end, takes_calls) in [(frame.len() - 7, false), (frame.len() - 6, true)] {
             two.receive_report(
                 HealthReport::decode(&frame[crate::protocol::wire::HEADER..end]).unwrap(),
             );

@@ -70,9 +70,9 @@ impl HealthReport {
             }
             _ => None,
         };
-        let log = self.health.unwrap_or_default().log;
+        let ServerHealth { log, pace, .. } = self.health.unwrap_or_default();
         wire::encode_body(
-            &(TAG, first, self.health, &self.release, self.takes_calls, unordered, log),
+            &(TAG, first, self.health, &self.release, self.takes_calls, unordered, log, pace),
             out,
         );
     }
@@ -86,8 +86,9 @@ impl HealthReport {
         let release = release.filter(Release::is_sound);
         let (takes_calls, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (unordered, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let log = postcard::from_bytes(rest).unwrap_or_default();
-        let health = Option::map(health, |health| ServerHealth { log, ..health });
+        let (log, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let pace = postcard::from_bytes(rest).unwrap_or_default();
+        let health = Option::map(health, |health| ServerHealth { log, pace, ..health });
         let mut report = HealthReport { health, release, takes_calls, ..report };
         if let Some((_, digest)) = &mut report.digest
             && let Some(unordered) = unordered

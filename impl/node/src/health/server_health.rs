@@ -35,6 +35,20 @@ pub struct ServerHealth {
     /// A health report has it at its end, because earlier releases do not send it.
     #[serde(skip)]
     pub(crate) log: LogHealth,
+    /// It follows `log`, for the same reason.
+    #[serde(skip)]
+    pub(crate) pace: PaceHealth,
+}
+
+/// How a server's log and its snapshots keep up with each other.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct PaceHealth {
+    /// The rate of snapshots that its log needs, in bytes per second.
+    pub(crate) needed_rate: u64,
+    /// How full its log is, in thousandths. It is 0 while snapshots fail, because no delay would make room.
+    pub(crate) pressure: u32,
+    /// The part of a snapshot that its state machine has read.
+    pub(crate) restored_bytes: u64,
 }
 
 /// What keeps a server's log from growing, or from being compacted.

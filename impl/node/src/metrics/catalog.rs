@@ -181,6 +181,30 @@ pub const METRICS: &[Metric] = &[
         &["operation"],
         "The sizes of the snapshots that were taken, sent, received or restored.",
     ),
+    gauge(
+        "raft_restore_size_bytes",
+        Unit::Bytes,
+        &[],
+        "The size of the leader's snapshot by which this server catches up, or 0.",
+    ),
+    gauge(
+        "raft_restore_received_bytes",
+        Unit::Bytes,
+        &[],
+        "The part of that snapshot that has arrived.",
+    ),
+    gauge(
+        "raft_restore_restored_bytes",
+        Unit::Bytes,
+        &[],
+        "The part of that snapshot that the state machine has read.",
+    ),
+    gauge(
+        "raft_backpressure_seconds",
+        Unit::Seconds,
+        &[],
+        "How long this leader holds commands, because a log is more than half full.",
+    ),
     counter(
         "raft_snapshot_failures_total",
         &["operation"],

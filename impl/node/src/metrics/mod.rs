@@ -17,15 +17,16 @@ pub(crate) mod recorder;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 #[cfg(feature = "metrics")]
 pub(crate) use ::metrics as recorder;
-use raft_core::{Entry, Node, NodeId, Payload, Rejection, Role, Term};
+use raft_core::{Entry, Index, Node, NodeId, Payload, Rejection, Role, Term};
 use tracing::info;
 
 use crate::handle::TransferError;
 use crate::node_stepper::NodeStepper;
+use crate::storage::restore_progress::RestoreProgress;
 #[cfg(feature = "metrics")]
 pub use catalog::*;
 use recorder::{Counter, Gauge};
@@ -212,6 +213,9 @@ struct Handles {
     snapshot_index: Gauge,
     log_bytes: Gauge,
     unanswered: Gauge,
+    backpressure: Gauge,
+    /// The size of a snapshot from the leader, and the parts that are received and restored.
+    restore: [Gauge; 3],
     /// The lag of each peer, in entries and in bytes.
     lag: BTreeMap<NodeId, (Gauge, Gauge)>,
 }
@@ -257,6 +261,12 @@ impl NodeMetrics {
             snapshot_index: recorder::gauge!("raft_snapshot_index"),
             log_bytes: recorder::gauge!("raft_log_bytes"),
             unanswered: recorder::gauge!("raft_unanswered_proposals"),
+            backpressure: recorder::gauge!("raft_backpressure_seconds"),
+            restore: [
+                recorder::gauge!("raft_restore_size_bytes"),
+                recorder::gauge!("raft_restore_received_bytes"),
+                recorder::gauge!("raft_restore_restored_bytes"),
+            ],
             lag: node.peers().map(lag).collect(),
         };
         NodeMetrics { handles: Arc::new(handles), leader: None, snapshot_bytes: 0 }
@@ -316,9 +326,18 @@ impl NodeMetrics {
         }
     }
 
-    /// Sets the gauges. `log_bytes` is the size of the whole log.
     #[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]
-    pub(crate) fn publish(&self, stepper: &NodeStepper, log_bytes: u64) {
+    pub(crate) fn publish_pace(&self, delay: Duration, restore: RestoreProgress) {
+        self.handles.backpressure.set(delay.as_secs_f64());
+        let bytes = [restore.total_bytes, restore.received_bytes, restore.restored_bytes];
+        for (gauge, bytes) in self.handles.restore.iter().zip(bytes) {
+            gauge.set(bytes as f64);
+        }
+    }
+
+    /// Sets the gauges. `bytes_behind` returns the size of the log behind an index.
+    #[expect(clippy::cast_precision_loss, reason = "gauges are floating point")]
+    pub(crate) fn publish(&self, stepper: &NodeStepper, bytes_behind: impl Fn(Index) -> u64) {
         let (node, handles) = (stepper.node(), &self.handles);
         handles.term.set(node.current_term.0 as f64);
         handles.is_leader.set(if node.is_leader() { 1.0 } else { 0.0 });
@@ -326,10 +345,10 @@ impl NodeMetrics {
         handles.commit_index.set(node.commit_index.0 as f64);
         handles.applied_index.set(node.last_applied.0 as f64);
         handles.snapshot_index.set(node.log.base().index.0 as f64);
-        handles.log_bytes.set(log_bytes as f64);
+        handles.log_bytes.set(bytes_behind(Index::ZERO) as f64);
         handles.unanswered.set(stepper.unanswered() as f64);
         for (peer, (entries, bytes)) in &handles.lag {
-            let lag = lag(node, *peer, log_bytes).unwrap_or_default();
+            let lag = lag(node, *peer, &bytes_behind).unwrap_or_default();
             entries.set(lag.entries as f64);
             bytes.set(lag.bytes as f64);
         }
@@ -346,14 +365,10 @@ struct Lag {
 }
 
 /// Returns the lag of a peer, or none if this server does not lead.
-fn lag(node: &Node, peer: NodeId, log_bytes_in_all: u64) -> Option<Lag> {
+fn lag(node: &Node, peer: NodeId, bytes_behind: impl Fn(Index) -> u64) -> Option<Lag> {
     let Role::Leader(leadership) = &node.role else { return None };
     let matched = leadership.followers.get(&peer)?.match_index;
-    let bytes = if matched <= node.log.base().index {
-        log_bytes_in_all
-    } else {
-        log_bytes(node.log.entries_from(matched.next(), usize::MAX))
-    };
+    let bytes = bytes_behind(matched);
     Some(Lag { entries: node.log.last_index().since(matched), bytes })
 }
 
@@ -362,8 +377,8 @@ mod tests {
     use std::collections::BTreeSet;
 
     use raft_core::{
-        AppendEntriesReply, AppendOutcome, Bytes, Config, Index, Input, LeaderStability, Limits,
-        Message, Paper, ReadRound, RequestVoteReply,
+        AppendEntriesReply, AppendOutcome, Bytes, Config, Input, LeaderStability, Limits, Message,
+        Paper, ReadRound, RequestVoteReply,
     };
 
     use super::*;
@@ -395,7 +410,7 @@ mod tests {
     #[test]
     fn the_lag_of_a_follower_is_what_lies_behind_its_match() {
         let mut stepper = candidate();
-        assert_eq!(lag(stepper.node(), OTHERS[0], 0), None, "it does not lead");
+        assert_eq!(lag(stepper.node(), OTHERS[0], |_| 0), None, "it does not lead");
         let reply = RequestVoteReply { term: Term(1), granted: true };
         receive(&mut stepper, Message::RequestVoteReply(reply));
         let outcome = AppendOutcome::Matched { match_index: Index(1) };
@@ -407,8 +422,9 @@ mod tests {
         let node = stepper.node();
         let all = log_bytes(node.log.entries());
         assert_eq!(all, 3 * 64 + 4 + 7);
+        let behind = |index: Index| log_bytes(node.log.entries_from(index.next(), usize::MAX));
         let ahead = Lag { entries: 2, bytes: 2 * 64 + 4 + 7 };
-        assert_eq!(lag(node, OTHERS[0], all), Some(ahead));
-        assert_eq!(lag(node, OTHERS[1], all), Some(Lag { entries: 3, bytes: all }));
+        assert_eq!(lag(node, OTHERS[0], behind), Some(ahead));
+        assert_eq!(lag(node, OTHERS[1], behind), Some(Lag { entries: 3, bytes: all }));
     }
 }

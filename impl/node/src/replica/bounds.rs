@@ -9,12 +9,15 @@ pub struct Bounds {
     /// that snapshot if that is more, but at most a quarter of `log_bytes`. Servers take turns, so it
     /// may be a quarter less, or half as much more. A value above half of `log_bytes` counts as that half.
     pub snapshot_log_bytes: u64,
-    /// A leader that has stored a snapshot compacts its log when no follower needs the entries any
-    /// more, and in any case when the log takes this many bytes, or half of `log_bytes`.
+    /// A leader that has stored a snapshot compacts its log when no follower needs the entries any more, or when the log
+    /// takes this many bytes. With a larger snapshot it waits for that size: at most 8 times this, and half of `log_bytes`.
+    ///
+    /// For a follower that was sent a snapshot and advances, it waits until seven eighths of `log_bytes`.
     pub compaction_patience: u64,
-    /// How many bytes per second of a snapshot are written, so that the log's writes get through.
+    /// How many bytes per second of a snapshot are written, so that the log's writes get through. The first 128 MiB, and a
+    /// snapshot from the leader, pass at 4 times that. Under load, the rate rises to 16 times the growth of the log.
     pub snapshot_rate: u64,
-    /// Commands are refused when the log takes this many bytes.
+    /// Commands are delayed when the log takes half of this many bytes, and refused when it takes all.
     pub log_bytes: u64,
     /// Commands are refused when this many are under way.
     pub unanswered: usize,

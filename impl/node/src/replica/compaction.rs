@@ -3,14 +3,16 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use raft_core::{Index, Input, NodeId, Progress, Role};
+use raft_core::{Index, Input, NodeId, Progress, Role, TermAt};
+use tracing::info;
 
+use super::effect::ReplicaEffect;
 use super::{Bounds, PASSED_OVER, Replica, Snapshotting};
-use crate::metrics::log_bytes;
+use crate::state_machine::SnapshotView;
 use crate::storage::snapshot_store::SnapshotName;
 
-/// The factor by which the log may be longer while a follower fetches the entries after its snapshot.
-const LOG_FACTOR_AFTER_SNAPSHOT: u64 = 8;
+/// The factor by which the patience with a follower grows with the snapshot that it would need otherwise.
+const PATIENCE_FACTOR: u64 = 8;
 
 /// The pause between two snapshots on a disk that is short of space.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
@@ -33,14 +35,16 @@ impl Replica {
                     || self.may_compact(name.last_included.index, sending)
                 {
                     self.snapshotting = Snapshotting::Idle;
-                    self.catching_up.clear();
+                    if !self.leads() {
+                        self.catching_up.clear();
+                    }
                     self.failed_snapshots = 0;
                     if self.is_short_of_space() {
                         self.next_snapshot = now + PAUSE;
                     }
                     let (index, handle) = (name.last_included.index, name.handle());
                     self.input(now, Input::SnapshotTaken { index, handle });
-                    self.log_bytes = log_bytes(self.stepper.node().log.entries());
+                    self.log_bytes = self.log_size.behind(self.stepper.node(), index);
                 }
             }
         }
@@ -61,6 +65,27 @@ impl Replica {
         // What was deleted takes space until the next snapshot.
         now >= self.next_snapshot
             && (self.log_bytes >= due || self.is_short_of_space() || self.failed_snapshots > 0)
+    }
+
+    /// Takes a view from the state machine. Returns the effect to store it, or none if the view is
+    /// obsolete.
+    pub fn view(&mut self, view: Box<dyn SnapshotView>) -> Option<ReplicaEffect> {
+        if let TermAt::Present(term) = self.stepper.node().log.term_at(view.index()) {
+            return Some(ReplicaEffect::StoreSnapshot { view, term });
+        }
+        // A snapshot from the leader has replaced the log beyond the view.
+        self.snapshotting = Snapshotting::Idle;
+        None
+    }
+
+    /// Reports that a snapshot is stored durably. A follower then makes its state machine durable
+    /// as well, so that it need not load the snapshot after a crash. A leader defers that, because
+    /// its state machine applies nothing during the sync, and clients would have to wait.
+    pub fn snapshot_stored(&mut self, name: SnapshotName) {
+        info!(index = %name.last_included.index, bytes = name.length, "snapshot taken");
+        self.snapshotting = Snapshotting::Stored(name);
+        self.metrics.snapshot_bytes = name.length;
+        self.wants_sync = !self.leads();
     }
 
     /// Reports that the disk had no space for a snapshot. Another one is taken later.
@@ -127,7 +152,7 @@ impl Replica {
         let needs_it = |id: &NodeId| {
             self.health_of(self.last_housekeeping, *id).is_some_and(|it| it.applied < index)
         };
-        self.catching_up.iter().any(needs_it)
+        self.catching_up.keys().any(needs_it)
             && self.log_bytes < self.bounds.log_bytes / 2
             && !self.is_short_of_space()
     }
@@ -167,14 +192,18 @@ impl Replica {
         } else {
             leadership.followers.values().any(lacks)
         };
-        let catches_up = self.catching_up.iter().any(fetches);
-        let Bounds { log_bytes, compaction_patience, .. } = self.bounds;
-        let limit = match (sending || self.may_resume_transfer(index), catches_up) {
-            (true, _) => log_bytes / 2,
-            (false, true) => {
-                compaction_patience.saturating_mul(LOG_FACTOR_AFTER_SNAPSHOT).min(log_bytes / 2)
-            }
-            (false, false) => compaction_patience.min(log_bytes / 2),
+        let Bounds { log_bytes, compaction_patience: patience, .. } = self.bounds;
+        let catches_up = patience > 0
+            && self
+                .catching_up
+                .iter()
+                .any(|(id, it)| fetches(id) && it.advances(self.last_housekeeping));
+        let most = patience.saturating_mul(PATIENCE_FACTOR);
+        let limit = match (sending, catches_up) {
+            (true, _) | (_, true) if !self.is_short_of_space() => self.longest_kept_log(),
+            _ if sending || self.may_resume_transfer(index) => log_bytes / 2,
+            (_, true) => most.min(log_bytes / 2),
+            (_, false) => self.metrics.snapshot_bytes.clamp(patience, most).min(log_bytes / 2),
         };
         !(needed || sending) || self.log_bytes >= limit
     }

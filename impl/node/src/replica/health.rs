@@ -58,6 +58,7 @@ impl Replica {
                 is_full: self.log_bytes >= self.bounds.log_bytes,
                 awaits_entry: self.awaits_entry(),
             },
+            pace: self.pace(),
         }
     }
 

@@ -14,8 +14,10 @@ mod followers;
 mod full_disk;
 mod health;
 mod leadership_transfer;
+mod log_size;
 mod lost_entries;
 mod member_changes;
+mod pacing;
 pub mod pending_requests;
 mod requests;
 mod scrub;
@@ -27,11 +29,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use raft_core::{
-    Bytes, HaltReason, Index, Input, LogPosition, Mark, Message, Node, NodeId, ReadId, Term, TermAt,
+    Bytes, HaltReason, Index, Input, LogPosition, Mark, Message, Node, NodeId, ReadId, Term,
 };
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use tracing::{info, warn};
+use tracing::warn;
 
 use crate::applier::{self, Done};
 use crate::handle::TransferError;
@@ -40,15 +42,17 @@ use crate::membership::{MemberChange, MemberChangeError, QueuedChange};
 use crate::metrics::{NodeMetrics, RoleSummary, log_bytes, rejected_message};
 use crate::node_stepper::{NodeStepper, Observe, ProposalId, Task};
 use crate::protocol::peer_message::PeerMessage;
-use crate::state_machine::SnapshotView;
 use crate::storage::log_store::Durable;
+use crate::storage::restore_progress::RestoreProgress;
 use crate::storage::snapshot_store::SnapshotName;
 use crate::threads::lock::Locked as _;
 use backlog::Backlog;
 pub use bounds::Bounds;
 use effect::{IdleWorkers, MemberChangeId, ReaderId, ReplicaEffect, TransferId};
 use leadership_transfer::LeadershipTransfer;
+use log_size::LogSize;
 use lost_entries::LostEntries;
+use pacing::CatchUp;
 use scrub::Scrub;
 use timers::{Timer, Timers, Timing};
 
@@ -106,6 +110,9 @@ pub struct Replica {
     open: BTreeMap<u64, (Duration, Request)>,
     /// Commands that clients proposed since the last call of [`advance`](Replica::advance).
     commands: Vec<(ProposalId, Bytes)>,
+    /// The time at which commands were last proposed, and the backpressure: the least time until the next ones.
+    commands_began: Duration,
+    delay: Duration,
     waiting_reads: BTreeSet<ReaderId>,
     readers: BTreeMap<ReadId, BTreeSet<ReaderId>>,
     /// The transfer of the leadership whose outcome is not known yet.
@@ -146,8 +153,8 @@ pub struct Replica {
     log_ends: VecDeque<(Duration, Index)>,
     /// The time at which the write that the disk is working on was begun.
     writing_since: Option<Duration>,
-    /// The followers that were sent a snapshot since the log was last compacted, and then need the entries after it.
-    catching_up: BTreeSet<NodeId>,
+    catching_up: BTreeMap<NodeId, CatchUp>,
+    restore: Option<RestoreProgress>,
     /// The time at which the state machine was last given a task.
     applied_at: Duration,
     /// The last index of that task, while the state machine works on it.
@@ -174,6 +181,7 @@ pub struct Replica {
     durable_base: Option<SnapshotName>,
     base: Index,
     log_bytes: u64,
+    log_size: LogSize,
     last_housekeeping: Duration,
     metrics: NodeMetrics,
 }
@@ -203,6 +211,8 @@ impl Replica {
             next_id: 0,
             open: BTreeMap::new(),
             commands: Vec::new(),
+            commands_began: now,
+            delay: Duration::ZERO,
             waiting_reads: BTreeSet::new(),
             readers: BTreeMap::new(),
             pending_transfer: None,
@@ -225,7 +235,8 @@ impl Replica {
             differs: false,
             log_ends: VecDeque::new(),
             writing_since: None,
-            catching_up: BTreeSet::new(),
+            catching_up: BTreeMap::new(),
+            restore: None,
             applied_at: now,
             applies: None,
             applied_elsewhere_in: None,
@@ -241,6 +252,7 @@ impl Replica {
             durable_base: None,
             base: node.log.base().index,
             log_bytes: log_bytes(node.log.entries()),
+            log_size: LogSize::default(),
             last_housekeeping: now,
             metrics,
             stepper: NodeStepper::new(node),
@@ -286,7 +298,8 @@ impl Replica {
         let answer = self.open.first_key_value().map_or(house, |(_, (until, _))| *until);
         let pending_transfer =
             self.pending_transfer.as_ref().map_or(house, LeadershipTransfer::deadline);
-        timer.min(house).min(apply).min(answer).min(pending_transfer)
+        let held = self.commands_held_until().unwrap_or(house);
+        timer.min(house).min(held).min(apply).min(answer).min(pending_transfer)
     }
 
     /// Returns the time at which the heartbeat timer of a leader, or the election timer of another
@@ -394,27 +407,6 @@ impl Replica {
         self.input(now, Input::Applied { index: done.index });
     }
 
-    /// Takes a view from the state machine. Returns the effect to store it, or none if the view is
-    /// obsolete.
-    pub fn view(&mut self, view: Box<dyn SnapshotView>) -> Option<ReplicaEffect> {
-        if let TermAt::Present(term) = self.stepper.node().log.term_at(view.index()) {
-            return Some(ReplicaEffect::StoreSnapshot { view, term });
-        }
-        // A snapshot from the leader has replaced the log beyond the view.
-        self.snapshotting = Snapshotting::Idle;
-        None
-    }
-
-    /// Reports that a snapshot is stored durably. A follower then makes its state machine durable
-    /// as well, so that it need not load the snapshot after a crash. A leader defers that, because
-    /// its state machine applies nothing during the sync, and clients would have to wait.
-    pub fn snapshot_stored(&mut self, name: SnapshotName) {
-        info!(index = %name.last_included.index, bytes = name.length, "snapshot taken");
-        self.snapshotting = Snapshotting::Stored(name);
-        self.metrics.snapshot_bytes = name.length;
-        self.wants_sync = !self.leads();
-    }
-
     /// Handles a message from another server.
     pub fn receive(&mut self, now: Duration, from: NodeId, message: PeerMessage) {
         self.heard.insert(from, now);
@@ -464,7 +456,9 @@ impl Replica {
     /// server.
     pub fn advance(&mut self, now: Duration, sending: bool) {
         self.end_transfer(now);
-        self.begin_commands(now);
+        if self.commands_held_until().is_none_or(|time| time <= now) {
+            self.begin_commands(now);
+        }
         self.begin_reads(now);
         let random = self.random.random();
         while let Some(timer) = self.timers.expire(now, self.stepper.node(), random) {
@@ -517,7 +511,7 @@ impl Replica {
                     // The file is sent on another connection. Meanwhile this message shows that a
                     // leader is alive.
                     let message = PeerMessage::LeaderAlive(offer.term);
-                    self.catching_up.insert(to);
+                    self.catching_up.entry(to).or_insert(CatchUp::new(now));
                     self.scrub_for(now, to);
                     effects.push(ReplicaEffect::SendSnapshot { to, offer });
                     effects.push(ReplicaEffect::Send { to, message });
@@ -585,10 +579,15 @@ impl Replica {
 
     /// Measures the log, publishes metrics, and begins transfers, snapshots and compactions that are due.
     fn housekeeping(&mut self, now: Duration, sending: bool) {
-        self.last_housekeeping = now;
+        let passed = now.saturating_sub(std::mem::replace(&mut self.last_housekeeping, now));
         self.note_log_end(now);
-        self.log_bytes = log_bytes(self.stepper.node().log.entries());
-        self.metrics.publish(&self.stepper, self.log_bytes);
+        let node = self.stepper.node();
+        self.log_size.update(node, passed);
+        self.log_bytes = self.log_size.behind(node, Index::ZERO);
+        self.delay = self.backpressure(now);
+        self.metrics.publish(&self.stepper, |index| self.log_size.behind(node, index));
+        self.metrics.publish_pace(self.delay, self.restore.unwrap_or_default());
+        self.follow_catch_ups(now, sending);
         self.hand_over_if_due(now);
         self.append_if_awaited(now);
         self.compact_if_due(now, sending);

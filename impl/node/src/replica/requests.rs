@@ -190,6 +190,7 @@ impl Replica {
             return;
         }
         let commands = std::mem::take(&mut self.commands);
+        self.commands_began = now;
         self.metrics.proposed(commands.len());
         match &self.observer {
             None => self.stepper.propose(commands, None),

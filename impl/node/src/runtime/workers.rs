@@ -311,7 +311,7 @@ fn report_due_view(
     let reached = applier.applied();
     let due = due.locked().round.take_if(|round| round.index <= reached);
     if let Some(round) = due {
-        let view = (round.index == reached).then(|| applier.view()).transpose()?;
+        let view = (round.index == reached).then(|| applier.view_for_digest()).transpose()?;
         // The report fails only if the node has stopped.
         system::report(events, WorkerEvent::ViewFor(round, view));
     }

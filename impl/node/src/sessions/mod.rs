@@ -17,7 +17,7 @@ use std::sync::Arc;
 use raft_core::{Bytes, Entry, Index, Log, Payload};
 use serde::de::DeserializeOwned;
 
-use crate::state_machine::{Order, SnapshotView, StateMachine, StateMachineError};
+use crate::state_machine::{Order, Reopen, SnapshotView, StateMachine, StateMachineError};
 use crate::storage::checksummed;
 use crate::storage::directory::{Directory, read_file, replace_file};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
@@ -101,6 +101,12 @@ impl Sessions {
         known.extend(read_part::<BTreeMap<Index, Bytes>>(&mut &*file).unwrap_or_default());
         let answers = Answers::of(&table, known);
         Ok(Sessions { inner, table, answers, remembered, directory })
+    }
+
+    fn restore_sessions(&mut self, data: &mut dyn Read) -> io::Result<()> {
+        self.table = read_part(data)?;
+        self.answers = Answers::of(&self.table, read_part(data)?);
+        Ok(())
     }
 
     /// Returns the answer to an entry. The answers that its admission has `released` go first, so that they push out
@@ -190,15 +196,23 @@ impl StateMachine for Sessions {
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        let (table, answers) =
-            (checksummed::encode(&self.table)?, checksummed::encode(&self.answers.by_index)?);
+        let (table, answers) = (checksummed::encode(&self.table)?, self.answers.by_index.clone());
         Ok(Box::new(View { table, answers, inner: self.inner.snapshot()? }))
     }
 
-    fn restore(&mut self, index: Index, mut data: &mut dyn Read) -> Result<(), StateMachineError> {
-        self.table = read_part(&mut data)?;
-        self.answers = Answers::of(&self.table, read_part(&mut data)?);
+    fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
+        let (table, answers) = (checksummed::encode(&self.table)?, BTreeMap::new());
+        Ok(Box::new(View { table, answers, inner: self.inner.view_for_digest()? }))
+    }
+
+    fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
+        self.restore_sessions(data)?;
         self.inner.restore(index, data)
+    }
+
+    fn restore_stored(&mut self, index: Index, open: Reopen<'_>) -> Result<(), StateMachineError> {
+        self.restore_sessions(&mut open()?)?;
+        self.inner.restore_stored(index, &|| open_inner(open))
     }
 
     fn sync(&mut self) -> Result<(), StateMachineError> {
@@ -212,8 +226,15 @@ impl StateMachine for Sessions {
 
 struct View {
     table: Vec<u8>,
-    answers: Vec<u8>,
+    answers: BTreeMap<Index, Bytes>,
     inner: Box<dyn SnapshotView>,
+}
+
+impl View {
+    fn write_sessions(&self, out: &mut dyn Write) -> io::Result<()> {
+        out.write_all(&self.table)?;
+        out.write_all(&checksummed::encode(&self.answers)?)
+    }
 }
 
 impl SnapshotView for View {
@@ -222,9 +243,17 @@ impl SnapshotView for View {
     }
 
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
-        out.write_all(&self.table)?;
-        out.write_all(&self.answers)?;
+        self.write_sessions(out)?;
         self.inner.write_to(out)
+    }
+
+    fn write_unverified(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        self.write_sessions(out)?;
+        self.inner.write_unverified(out)
+    }
+
+    fn verify_stored(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
+        self.inner.verify_stored(&|| open_inner(open))
     }
 
     /// Leaves out the answers, which a server may have lost.
@@ -236,6 +265,13 @@ impl SnapshotView for View {
     fn order(&self) -> Order {
         self.inner.order()
     }
+}
+
+/// Opens a snapshot at the bytes of the inner state.
+fn open_inner(open: Reopen<'_>) -> io::Result<Box<dyn Read>> {
+    let mut data = open()?;
+    let (_table, _answers): ((), ()) = (read_part(&mut data)?, read_part(&mut data)?);
+    Ok(data)
 }
 
 fn read_part<T: DeserializeOwned>(data: &mut dyn Read) -> io::Result<T> {

@@ -6,6 +6,7 @@ pub(crate) mod index_gap;
 pub mod log_store;
 mod partial_snapshots;
 pub(crate) mod rate_limit;
+pub(crate) mod restore_progress;
 pub mod snapshot_store;
 
 /// The names of the two files in the data directory that hold term, vote and log. The store

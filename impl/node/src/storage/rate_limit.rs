@@ -15,27 +15,52 @@ const SYNC_EVERY: u64 = 256 << 10;
 /// finished soon, and the log can be compacted soon.
 const BURST: u64 = 128 << 20;
 
+/// The time by which a reader or writer may be ahead of its rate without sleeping, and behind it without losing the credit.
+const SLACK: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(100));
+
 /// A limit on the rate of bytes. The first [`BURST`] bytes may pass at four times the rate.
 #[derive(Debug)]
 pub(crate) struct RateLimit {
     /// The rate, in bytes per second.
     rate: u64,
-    began: Instant,
+    /// The rate that the log needs at the moment. It counts if it is higher.
+    needed: Arc<AtomicU64>,
+    burst: u64,
     pub(crate) passed: u64,
+    /// A number of bytes that have passed, and the time at which the rate permits them.
+    due: (u64, Instant),
 }
 
 impl RateLimit {
     pub(crate) fn new(rate: u64) -> RateLimit {
-        RateLimit { rate: rate.max(1), began: Instant::now(), passed: 0 }
+        RateLimit::at_least(rate, Arc::default())
+    }
+
+    pub(crate) fn at_least(rate: u64, needed: Arc<AtomicU64>) -> RateLimit {
+        RateLimit { rate: rate.max(1), needed, burst: BURST, passed: 0, due: (0, Instant::now()) }
+    }
+
+    /// Keeps the rate of the first bytes to the end. No client waits for the log of a server that catches up.
+    pub(crate) fn for_catching_up(self) -> RateLimit {
+        RateLimit { burst: u64::MAX, ..self }
     }
 
     /// Waits until the rate permits the bytes that have passed.
-    pub(crate) fn wait(&self) {
-        let burst = self.passed.min(BURST);
-        let quarters = 4 * u128::from(self.passed - burst) + u128::from(burst);
-        let nanoseconds = quarters * 250_000_000 / u128::from(self.rate);
-        let due = Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX));
-        std::thread::sleep(due.saturating_sub(self.began.elapsed()));
+    pub(crate) fn wait(&mut self) {
+        let pause = self.pause(Instant::now());
+        if pause > SLACK.0 {
+            std::thread::sleep(pause);
+        }
+    }
+
+    fn pause(&mut self, now: Instant) -> Duration {
+        let (counted, time) = self.due;
+        let least = self.rate.saturating_mul(if counted < self.burst { 4 } else { 1 });
+        let rate = least.max(self.needed.load(Relaxed));
+        let nanoseconds = u128::from(self.passed - counted) * 1_000_000_000 / u128::from(rate);
+        let time = now.checked_sub(SLACK.1).map_or(time, |earliest| time.max(earliest));
+        self.due = (self.passed, time + Duration::from_nanos_u128(nanoseconds));
+        self.due.1.saturating_duration_since(now)
     }
 }
 
@@ -54,17 +79,9 @@ pub(crate) struct RateLimitedFile {
 }
 
 impl RateLimitedFile {
-    pub(crate) fn new(file: File, rate: u64, allowed: Arc<AtomicU64>) -> RateLimitedFile {
+    pub(crate) fn new(file: File, limit: RateLimit, allowed: Arc<AtomicU64>) -> RateLimitedFile {
         let checksum = crc32fast::Hasher::new();
-        RateLimitedFile {
-            file,
-            checksum,
-            length: 0,
-            failure: None,
-            unsynced: 0,
-            limit: RateLimit::new(rate),
-            allowed,
-        }
+        RateLimitedFile { file, checksum, length: 0, failure: None, unsynced: 0, limit, allowed }
     }
 
     fn append(&mut self, data: &[u8]) -> io::Result<usize> {
@@ -93,5 +110,32 @@ impl Write for RateLimitedFile {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the seconds that 1 GiB takes, of which the second half at a rate that the log needs.
+    fn seconds(mut limit: RateLimit, needed: u64) -> u64 {
+        let (began, mut now) = (limit.due.1, limit.due.1);
+        for mebibytes in 1..=1024 {
+            limit.needed.store(if mebibytes > 512 { needed } else { 0 }, Relaxed);
+            limit.passed = mebibytes << 20;
+            now += limit.pause(now);
+        }
+        (now - began).as_secs()
+    }
+
+    #[test]
+    fn a_snapshot_that_is_under_way_speeds_up_when_the_log_needs_that() {
+        assert_eq!(seconds(RateLimit::new(16 << 20), 0), 2 + 24 + 32);
+        assert_eq!(seconds(RateLimit::new(16 << 20), 512 << 20), 2 + 24 + 1);
+    }
+
+    #[test]
+    fn the_time_to_catch_up_is_in_proportion_to_the_size() {
+        assert_eq!(seconds(RateLimit::new(16 << 20).for_catching_up(), 0), 16);
     }
 }

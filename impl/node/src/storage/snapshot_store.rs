@@ -6,10 +6,11 @@
 //! knows the length and checksum before it receives a file, and two servers that take the same
 //! snapshot give it the same name.
 
+mod reader;
 mod upkeep;
 
 use std::fmt;
-use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufWriter, Read, Write};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,9 +23,12 @@ use serde::{Deserialize, Serialize};
 use super::directory::{Directory, File};
 use super::partial_snapshots::{PARTS, Parts};
 use super::rate_limit::{RateLimit, RateLimitedFile};
-use crate::state_machine::{SnapshotView, StateMachineError};
+use super::restore_progress::SharedProgress;
+use crate::state_machine::{Reopen, SnapshotView, StateMachineError};
 use crate::threads::background_drop::BackgroundDrop;
 use crate::threads::lock::Locked as _;
+use reader::Contents;
+pub use reader::SnapshotReader;
 
 /// The number of bytes that are read at a time.
 const CHUNK: usize = 256 << 10;
@@ -133,8 +137,10 @@ pub struct SnapshotStore {
     directory: Arc<dyn Directory>,
     /// The data directory around it, if that is known.
     data: Option<Arc<dyn Directory>>,
-    /// The rate at which files are written, in bytes per second.
+    /// The rate at which files are written, in bytes per second, unless the log needs a higher one.
     rate: u64,
+    needed_rate: Arc<AtomicU64>,
+    pub(crate) progress: SharedProgress,
     parts: Arc<Mutex<Parts>>,
     /// The number of bytes that may still be written.
     allowed: Arc<AtomicU64>,
@@ -145,7 +151,17 @@ impl SnapshotStore {
     /// bytes per second.
     pub fn new(directory: Arc<dyn Directory>, rate: u64) -> SnapshotStore {
         let allowed = Arc::new(u64::MAX.into());
-        SnapshotStore { directory, data: None, rate, parts: Arc::default(), allowed }
+        let (needed_rate, progress, parts) = Default::default();
+        SnapshotStore { directory, data: None, rate, needed_rate, progress, parts, allowed }
+    }
+
+    /// Lets snapshots be written, received and restored at this rate at least, also those that are under way.
+    pub(crate) fn set_needed_rate(&self, rate: u64) {
+        self.needed_rate.store(rate, Ordering::Relaxed);
+    }
+
+    fn limit(&self) -> RateLimit {
+        RateLimit::at_least(self.rate, self.needed_rate.clone())
     }
 
     /// Limits what is written until the next call. A snapshot can be given up for lack of space, and a write of the
@@ -188,8 +204,8 @@ impl SnapshotStore {
         term: Term,
     ) -> Result<SnapshotName, SnapshotError> {
         let file = self.create(TAKING).map_err(self.io(TAKING))?;
-        let mut out = BufWriter::with_capacity(256 << 10, self.paced(file));
-        view.write_to(&mut out).map_err(|error| match out.get_ref().failure {
+        let mut out = BufWriter::with_capacity(256 << 10, self.paced(file, self.limit()));
+        view.write_unverified(&mut out).map_err(|error| match out.get_ref().failure {
             Some(kind) => self.io(TAKING)(io::Error::new(kind, error)),
             None => SnapshotError::StateMachine(error),
         })?;
@@ -200,12 +216,20 @@ impl SnapshotStore {
             length: paced.length,
             checksum: paced.checksum.finalize(),
         };
+        let open: Reopen<'_> = &|| {
+            Ok(Box::new(Contents {
+                file: self.directory.open(TAKING)?,
+                offset: 0,
+                length: name.length,
+            }))
+        };
+        view.verify_stored(open).map_err(SnapshotError::StateMachine)?;
         self.publish(TAKING, name)?;
         Ok(name)
     }
 
-    fn paced(&self, file: File) -> RateLimitedFile {
-        RateLimitedFile::new(file, self.rate, self.allowed.clone())
+    fn paced(&self, file: File, limit: RateLimit) -> RateLimitedFile {
+        RateLimitedFile::new(file, limit, self.allowed.clone())
     }
 
     fn publish(&self, part: &str, name: SnapshotName) -> Result<(), SnapshotError> {
@@ -263,22 +287,6 @@ impl SnapshotStore {
         }
         self.directory.sync().map_err(self.io(&name.to_string()))?;
         Ok(true)
-    }
-
-    /// Opens a snapshot for reading.
-    ///
-    /// # Errors
-    ///
-    /// As for [`open`](SnapshotStore::open).
-    pub fn read(&self, name: SnapshotName) -> Result<SnapshotReader, SnapshotError> {
-        let contents = Contents { file: self.open(name)?, offset: 0, length: name.length };
-        Ok(SnapshotReader {
-            inner: BufReader::with_capacity(256 << 10, contents),
-            path: self.directory.path(&name.to_string()),
-            name,
-            checksum: crc32fast::Hasher::new(),
-            limit: None,
-        })
     }
 
     /// Removes all snapshots except this one and those with a higher index. A file that is open can
@@ -369,7 +377,7 @@ impl SnapshotStore {
             written.map_err(|error| self.give_up(&part, error))?;
         }
         self.parts().note(&part, length, checksum.clone());
-        let mut paced = self.paced(contents.file);
+        let mut paced = self.paced(contents.file, self.limit().for_catching_up());
         (paced.checksum, paced.length) = (checksum, length);
         Ok(Incoming { store: self.clone(), name, part, paced })
     }
@@ -424,69 +432,6 @@ impl SnapshotStore {
     }
 }
 
-/// The contents of a file from an offset on.
-#[derive(Debug)]
-struct Contents {
-    file: File,
-    offset: u64,
-    length: u64,
-}
-
-impl Read for Contents {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let left = usize::try_from(self.length - self.offset).unwrap_or(usize::MAX);
-        let wanted = buffer.len().min(left);
-        self.file.read(self.offset, &mut buffer[..wanted])?;
-        self.offset += wanted as u64;
-        Ok(wanted)
-    }
-}
-
-/// A reader of a snapshot, which compares the data with the name of the snapshot at the end.
-#[derive(Debug)]
-pub struct SnapshotReader {
-    inner: BufReader<Contents>,
-    path: PathBuf,
-    name: SnapshotName,
-    checksum: crc32fast::Hasher,
-    limit: Option<RateLimit>,
-}
-
-impl Read for SnapshotReader {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.inner.read(buffer)?;
-        self.checksum.update(&buffer[..read]);
-        if let Some(limit) = &mut self.limit {
-            limit.passed += read as u64;
-            limit.wait();
-        }
-        Ok(read)
-    }
-}
-
-impl SnapshotReader {
-    /// Limits the speed to the rate at which the store writes, because the state machine writes the
-    /// data to the disk again.
-    #[must_use]
-    pub fn paced(self, store: &SnapshotStore) -> SnapshotReader {
-        SnapshotReader { limit: Some(RateLimit::new(store.rate)), ..self }
-    }
-
-    /// Compares the checksum of the data with the name. The snapshot must have been read
-    /// completely.
-    ///
-    /// # Errors
-    ///
-    /// The checksum does not match.
-    pub fn finish(self) -> Result<(), SnapshotError> {
-        if self.checksum.finalize() == self.name.checksum {
-            return Ok(());
-        }
-        let reason = "its checksum is another one".to_owned();
-        Err(SnapshotError::Damaged { path: self.path, reason })
-    }
-}
-
 /// A snapshot that is being received.
 #[derive(Debug)]
 pub struct Incoming {
@@ -521,6 +466,7 @@ impl Incoming {
         let added = self.paced.write_all(data);
         added.map_err(|error| self.store.give_up(&self.part, error))?;
         self.store.parts().note(&self.part, end, self.paced.checksum.clone());
+        self.store.progress.note(self.name.last_included.index, self.name.length, end, 0);
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use std::ops::{Deref, DerefMut};
 use raft_core::Index;
 use tokio::runtime::Handle;
 
-use crate::state_machine::{Order, SnapshotView, StateMachineError};
+use crate::state_machine::{Order, Reopen, SnapshotView, StateMachineError};
 
 /// A value with open files. If a task drops it, another thread closes them.
 pub(crate) struct BackgroundDrop<T: Send + 'static>(Option<T>);
@@ -58,5 +58,13 @@ impl SnapshotView for BackgroundDrop<Box<dyn SnapshotView>> {
 
     fn order(&self) -> Order {
         (**self).order()
+    }
+
+    fn write_unverified(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
+        (**self).write_unverified(out)
+    }
+
+    fn verify_stored(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
+        (**self).verify_stored(open)
     }
 }

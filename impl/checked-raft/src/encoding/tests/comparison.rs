@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap, HashSet, VecDeque};
 use std::hash::{BuildHasherDefault, DefaultHasher};
 
+use raft_node::Order;
+
 use super::*;
 
 fn hashes<T: Serialize + DeserializeOwned + Sync>(state: &T) -> (u128, u128, u128) {

@@ -67,6 +67,8 @@ impl EventLoop {
         if let Some((space, applied)) = measured {
             self.replica.space_measured(space, applied);
         }
+        let applied = self.replica.stepper().node().last_applied;
+        self.replica.note_restore(self.workers.snapshots.progress.beyond(applied));
         let health = self.replica.health(now);
         monitor.own.applied = health.applied;
         let former = monitor.own.health.replace(health);
@@ -75,13 +77,16 @@ impl EventLoop {
             || monitor.headroom.is_some() != self.replica.leads();
         if measured.is_some() || monitor.is_urgent || now >= self.next_report {
             self.replica.publish(now, monitor);
+            self.workers.snapshots.set_needed_rate(self.replica.needed_snapshot_rate(now));
         }
     }
 
     fn show_overview(&self, monitor: &Monitor) {
         let node = self.replica.stepper().node();
         let is_removed = monitor.removed.is_some() || self.members.borrow().have_removed(node.id());
-        let new = Overview { is_removed, differs: self.replica.differs(), ..Overview::of(node) };
+        let restore = self.replica.restore_progress();
+        let new =
+            Overview { is_removed, restore, differs: self.replica.differs(), ..Overview::of(node) };
         self.overview.send_if_modified(|shown| {
             let is_news = *shown != new;
             *shown = new;

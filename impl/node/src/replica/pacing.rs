@@ -1,0 +1,126 @@
+//! Keeps snapshots ahead of the log, so that the log stays within its limit and a follower catches up.
+//!
+//! 1. Snapshots are written, received and restored many times as fast as the log grows.
+//! 2. The leader keeps its log for a follower that was sent a snapshot, as long as that follower advances.
+//! 3. If the log passes half of its limit nevertheless, the leader delays commands: backpressure.
+//! 4. At seven eighths it gives the follower up, which begins again with the next snapshot. No command is refused for it.
+
+use std::time::Duration;
+
+use raft_core::{Index, NodeId, Role};
+
+use super::Replica;
+use crate::health::PaceHealth;
+use crate::storage::restore_progress::RestoreProgress;
+
+/// The rate of snapshots, as a multiple of the growth of the log. One is due when the log has a quarter of its size, and three
+/// servers take turns.
+const SPEED_UP: u64 = 16;
+
+/// How full the log is, in thousandths, when the delay of commands begins, and when it is longest.
+const DELAYED: (u32, u32) = (500, 875);
+
+/// The longest delay, unless a quarter of the request timeout is less.
+const LONGEST_DELAY: Duration = Duration::from_secs(1);
+
+/// The time without progress after which the log is no longer kept for a follower.
+const STALLED: Duration = Duration::from_secs(30);
+
+/// A follower that was sent a snapshot, and has not caught up since.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CatchUp {
+    /// What it has in its log, has applied, and has restored.
+    reached: (Index, Index, u64),
+    advanced_at: Duration,
+}
+
+impl CatchUp {
+    pub(super) fn new(now: Duration) -> CatchUp {
+        CatchUp { reached: Default::default(), advanced_at: now }
+    }
+
+    pub(super) fn advances(&self, now: Duration) -> bool {
+        now < self.advanced_at + STALLED
+    }
+}
+
+impl Replica {
+    /// Returns the bytes per second at which this server has to write, receive and restore snapshots.
+    #[doc(hidden)]
+    pub fn needed_snapshot_rate(&self, now: Duration) -> u64 {
+        // The log of a server that receives a snapshot grows at its leader.
+        let leader = self.stepper.node().known_leader().and_then(|id| self.health_of(now, id));
+        self.pace().needed_rate.max(leader.map_or(0, |it| it.pace.needed_rate))
+    }
+
+    pub(super) fn pace(&self) -> PaceHealth {
+        let fullness = self.log_bytes.saturating_mul(1000) / self.bounds.log_bytes.max(1);
+        let pressure = if self.snapshots_fail() { 0 } else { fullness.min(1000) as u32 };
+        let needed_rate = if pressure > DELAYED.0 {
+            u64::MAX
+        } else {
+            self.log_size.growth.saturating_mul(SPEED_UP)
+        };
+        PaceHealth {
+            needed_rate,
+            pressure,
+            restored_bytes: self.restore.map_or(0, |it| it.restored_bytes),
+        }
+    }
+
+    pub(crate) fn note_restore(&mut self, progress: Option<RestoreProgress>) {
+        self.restore = progress;
+    }
+
+    pub(crate) fn restore_progress(&self) -> Option<RestoreProgress> {
+        self.restore
+    }
+
+    /// Returns the size up to which the log is kept for a follower that catches up.
+    pub(super) fn longest_kept_log(&self) -> u64 {
+        self.bounds.log_bytes - self.bounds.log_bytes / 8
+    }
+
+    /// Notes which followers have advanced, and forgets those that have caught up or are no members any more.
+    pub(super) fn follow_catch_ups(&mut self, now: Duration, sending: bool) {
+        let node = self.stepper.node();
+        let Role::Leader(leadership) = &node.role else { return };
+        let due = self.due_index().max(self.base);
+        let mut catching_up = std::mem::take(&mut self.catching_up);
+        catching_up.retain(|id, catch_up| {
+            let Some(follower) = leadership.followers.get(id) else { return false };
+            let (applied, restored) = self
+                .health_of(now, *id)
+                .map_or((follower.match_index, 0), |it| (it.applied, it.pace.restored_bytes));
+            let reached = (follower.match_index, applied, restored);
+            if sending || reached != catch_up.reached {
+                *catch_up = CatchUp { reached, advanced_at: now };
+            }
+            applied < due
+        });
+        self.catching_up = catching_up;
+    }
+
+    /// Returns the time for which a leader should hold commands. It rises with the cube of the pressure, so it settles
+    /// where any number of clients is slow enough.
+    pub(super) fn backpressure(&self, now: Duration) -> Duration {
+        let node = self.stepper.node();
+        let of = |id: NodeId| self.health_of(now, id).map_or(0, |it| it.pace.pressure);
+        // A follower with a full log takes no entries. That stops clients only if no majority is left.
+        let of_majority = node
+            .peers()
+            .map(of)
+            .filter(|level| !node.membership.has_majority(|id| of(id) < *level));
+        let pressure = if node.is_leader() { of_majority.fold(of(node.id()), u32::max) } else { 0 };
+        let (from, to) = DELAYED;
+        let share = f64::from(pressure.clamp(from, to) - from) / f64::from(to - from);
+        (self.bounds.request_timeout / 4).min(LONGEST_DELAY).mul_f64(share * share * share)
+    }
+
+    /// Returns the time at which the commands that are held may begin.
+    pub(super) fn commands_held_until(&self) -> Option<Duration> {
+        let are_held =
+            !self.commands.is_empty() && !self.delay.is_zero() && self.pending_transfer.is_none();
+        are_held.then(|| self.commands_began + self.delay)
+    }
+}

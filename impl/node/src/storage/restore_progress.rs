@@ -1,0 +1,42 @@
+//! How far a server has come with a snapshot from its leader.
+
+use std::sync::{Arc, Mutex};
+
+use raft_core::Index;
+
+use crate::threads::lock::Locked as _;
+
+/// The progress of a server that catches up by a snapshot. It first receives all of it, and then restores its state.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RestoreProgress {
+    /// The last index that the snapshot covers.
+    pub index: Index,
+    /// The length of the snapshot.
+    pub total_bytes: u64,
+    /// The part that has arrived.
+    pub received_bytes: u64,
+    /// The part that the state machine has read.
+    pub restored_bytes: u64,
+}
+
+/// The latest progress, for the threads that make it and the one that shows it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SharedProgress(Arc<Mutex<RestoreProgress>>);
+
+impl SharedProgress {
+    pub(crate) fn note(
+        &self,
+        index: Index,
+        total_bytes: u64,
+        received_bytes: u64,
+        restored_bytes: u64,
+    ) {
+        *self.0.locked() = RestoreProgress { index, total_bytes, received_bytes, restored_bytes };
+    }
+
+    /// Returns the progress, unless the state has reached the snapshot.
+    pub(crate) fn beyond(&self, applied: Index) -> Option<RestoreProgress> {
+        Some(*self.0.locked()).filter(|progress| progress.index > applied)
+    }
+}
