@@ -1,6 +1,7 @@
 //! The nodes of a service in the deterministic simulation, under conditions that `check` does not draw because they
 //! say nothing about a user's state.
 
+mod catching_up;
 mod fleet;
 mod founding;
 mod recovery;
@@ -30,9 +31,12 @@ use serde::{Deserialize, Serialize};
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The numbers of the commands that were applied.
+/// The number of a command whose padding stays in the state.
+const BALLAST: u64 = u64::MAX;
+
+/// The numbers of the commands that were applied, and ballast.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Journal(Vec<u64>);
+struct Journal(Vec<u64>, String);
 
 impl State for Journal {
     /// A number, padding, and the length of the answer.
@@ -41,8 +45,11 @@ impl State for Journal {
     type Query = ();
     type Reply = Vec<u64>;
 
-    fn apply(&mut self, (number, _, answer): (u64, String, usize)) -> String {
+    fn apply(&mut self, (number, padding, answer): (u64, String, usize)) -> String {
         self.0.push(number);
+        if number == BALLAST {
+            self.1 += &padding;
+        }
         "a".repeat(answer)
     }
 

@@ -51,6 +51,11 @@ impl<A: Application> Cluster<A> {
             host.stalled = Some(event);
             return Ok(());
         }
+        if let Some(time) = self.work_on_snapshot(server, &event) {
+            self.events.push(now + time, event);
+            return Ok(());
+        }
+        let host = &mut self.hosts[place(server)];
         let done = match event {
             Event::Wake(_) => {
                 host.volatile.wakes_at.take_if(|time| *time <= now);

@@ -1,6 +1,7 @@
 //! A machine of a simulated cluster: a disk, a clock, and at times a process.
 
 use std::collections::HashSet;
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index, NodeId, Payload, PersistentState, Term, TermAt, Write};
@@ -31,6 +32,7 @@ pub enum Survives {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Troubles {
     pub(super) free_space: Option<u64>,
+    pub(super) disk_bandwidth: Option<NonZeroU64>,
     pub(super) machine_stalls: bool,
 }
 
@@ -53,6 +55,9 @@ pub(super) struct Volatile {
     pub(super) committing: usize,
     /// Whether a snapshot is being written.
     pub(super) storing: bool,
+    /// The bytes that are left of the snapshots that it writes and restores, if its disk has a bandwidth.
+    pub(super) unwritten: Option<u64>,
+    pub(super) unrestored: Option<u64>,
     /// The entries that the state machine applied last, with its answers.
     pub(super) last_applied: Vec<(Entry, Bytes)>,
 }

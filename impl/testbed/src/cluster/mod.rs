@@ -13,6 +13,7 @@ mod faults;
 mod health;
 pub mod host;
 pub mod network;
+mod snapshot_time;
 mod snapshot_transfer;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -142,8 +142,9 @@ impl<A: Application> Cluster<A> {
             (false, true) => Ok(false),
             (false, false) => self.transfer_frame(&mut transfer),
         };
+        let bytes = self.counters.bytes - sent_before;
         let time = self.network.latency(from, to, &mut self.random)
-            + self.network.transmission(self.counters.bytes - sent_before);
+            + self.network.transmission(bytes).max(self.snapshot_time(to, bytes));
         match progress {
             Ok(true) => {
                 self.transfers.expected.remove(&(from, to));
