@@ -39,7 +39,7 @@ func dragonboat(folder string) propose {
 	hosts := map[uint64]*boat.NodeHost{}
 	for id, own := range members {
 		data := filepath.Join(folder, fmt.Sprint(id))
-		hosts[id] = must(boat.NewNodeHost(config.NodeHostConfig{NodeHostDir: data, RTTMillisecond: 50, RaftAddress: own}))
+		hosts[id] = must(boat.NewNodeHost(config.NodeHostConfig{NodeHostDir: data, RTTMillisecond: 50, RaftAddress: own, ListenAddress: loopback(ports + id)}))
 		settings := config.Config{NodeID: id, ClusterID: group, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true}
 		check(hosts[id].StartCluster(members, false, func(uint64, uint64) sm.IStateMachine { return idleMachine{} }, settings))
 	}

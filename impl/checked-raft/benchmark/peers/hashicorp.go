@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -28,7 +29,7 @@ func hashicorp(folder string) propose {
 		members.Servers = append(members.Servers, server)
 	}
 	var servers []*raft.Raft
-	for _, member := range members.Servers {
+	for place, member := range members.Servers {
 		own := filepath.Join(folder, string(member.ID))
 		check(os.MkdirAll(own, 0o700))
 		config := raft.DefaultConfig()
@@ -36,7 +37,8 @@ func hashicorp(folder string) propose {
 		config.BatchApplyCh, config.MaxAppendEntries = true, 1024
 		store := must(bolt.NewBoltStore(filepath.Join(own, "log")))
 		snapshots := must(raft.NewFileSnapshotStore(own, 1, io.Discard))
-		transport := must(raft.NewTCPTransport(string(member.Address), nil, 3, time.Second, io.Discard))
+		public := must(net.ResolveTCPAddr("tcp", string(member.Address)))
+		transport := must(raft.NewTCPTransport(loopback(ports+uint64(place)+1), public, 3, time.Second, io.Discard))
 		server := must(raft.NewRaft(config, idleFSM{}, must(raft.NewLogCache(4096, store)), store, snapshots, transport))
 		check(server.BootstrapCluster(members).Error())
 		servers = append(servers, server)

@@ -1,0 +1,115 @@
+"""Builds the programs of the benchmark, and runs them in turns."""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import plot
+import report
+from report import OURS, PEERS, Row
+
+HERE = Path(__file__).resolve().parent
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR", HERE.parents[2] / "target")).resolve()
+WORK = TARGET / "throughput"
+OUR_PROGRAM, PEER_PROGRAM = TARGET / "release/examples/throughput", WORK / "peers"
+
+SMALL = [(128, clients) for clients in (1, 64, 256, 1024, 4096)]
+LARGE = [(16_384, 64), (1_000_000, 1), (1_000_000, 16)]
+DISTANT = [(128, 1), (128, 256), (128, 4096), (16_384, 64), (1_000_000, 16)]
+# For each round trip in milliseconds, the bytes of a command and the clients.
+CASES = {0: SMALL + LARGE, 2: DISTANT, 40: DISTANT}
+
+# An entry is encoded in 107 bytes, so the last one has 1 GiB.
+STATES = [("plain", 0), ("plain", 1_000_000), ("plain", 4_000_000), ("frozen", 10_050_000)]
+
+
+def run(program: Path, *arguments: object, proxy: bool = False) -> list[Row]:
+    """Runs a program on fresh data, and returns its measurements."""
+    words = [str(argument) for argument in arguments]
+    print(" ", program.name, *words[:3], "through the proxy" if proxy else "", file=sys.stderr)
+    # What the last program has left to the disk must not slow this one down.
+    os.sync()
+    with tempfile.TemporaryDirectory(dir=WORK) as folder:
+        environment = os.environ | ({"PROXY": "1"} if proxy else {})
+        output = subprocess.check_output([program, folder, *words], env=environment)
+    return [json.loads(line) for line in output.splitlines()]
+
+
+def peers(seconds: int) -> Iterator[Row]:
+    for trip, cases in CASES.items():
+        words = [f"{size}x{clients}" for size, clients in cases]
+        with subprocess.Popen([PEER_PROGRAM, "proxy", str(trip)], stdin=subprocess.PIPE):
+            for system in [OURS, *PEERS]:
+                program, mode = (OUR_PROGRAM, ["commands", "leader"]) if system == OURS else (PEER_PROGRAM, [system])
+                for case, row in zip(cases, run(program, *mode, seconds, *words, proxy=trip > 0), strict=True):
+                    yield row | {"case": [trip, *case], "system": system}
+
+
+def calls(seconds: int) -> Iterator[Row]:
+    for row in run(OUR_PROGRAM, "floor", seconds):
+        yield row | {"case": [f"the floor: a round trip and {row['syncs']} fsync"], "clients": 1}
+    for kind, place in [("commands", "follower"), ("reads", "leader"), ("reads", "follower")]:
+        rows = run(OUR_PROGRAM, kind, place, seconds, *(f"128x{clients}" for clients in report.CLIENTS))
+        for clients, row in zip(report.CLIENTS, rows, strict=True):
+            yield row | {"case": [f"{kind} at a {place}"], "clients": clients}
+
+
+def states(_seconds: int) -> Iterator[Row]:
+    for state in STATES:
+        yield run(OUR_PROGRAM, *state, 3)[0] | {"case": state}
+
+
+def memory(_seconds: int) -> Iterator[Row]:
+    for state in STATES[1:3]:
+        yield run(OUR_PROGRAM, *state, 1)[0] | {"case": state}
+
+
+def join(_seconds: int) -> Iterator[Row]:
+    for megabytes in (100, 1074):
+        yield run(OUR_PROGRAM, "join", megabytes)[0] | {"case": [megabytes]}
+
+
+PARTS = {
+    "peers": (peers, report.peers),
+    "calls": (calls, report.calls),
+    "states": (states, report.states),
+    "memory": (memory, report.memory),
+    "join": (join, report.join),
+}
+
+
+def measure(part: str, rounds: int, seconds: int) -> None:
+    one_round, table = PARTS[part]
+    rows: list[Row] = []
+    for number in range(1, rounds + 1):
+        print(f"{part}: round {number} of {rounds}", file=sys.stderr)
+        rows += one_round(seconds)
+    (WORK / f"{part}.json").write_text(json.dumps(rows))
+    print(report.markdown(table(rows)), end="\n\n", flush=True)
+    if part == "states":
+        (WORK / "latency.svg").write_text(plot.latency(rows))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description="Measures checked-raft beside dragonboat and hashicorp/raft.")
+    parser.add_argument("rounds", nargs="?", type=int, default=3, help="default: 3")
+    parser.add_argument("seconds", nargs="?", type=int, default=3, help="for each rate; default: 3")
+    parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, metavar="PART", help=", ".join(PARTS))
+    options = parser.parse_args()
+    if min(options.rounds, options.seconds) < 1:
+        parser.error("rounds and seconds must be at least 1")
+    try:
+        WORK.mkdir(parents=True, exist_ok=True)
+        subprocess.check_call(["go", "build", "-o", PEER_PROGRAM, "."], cwd=HERE / "peers")
+        build = ["cargo", "build", "--locked", "--release", "--example", "throughput"]
+        subprocess.check_call([*build, "--target-dir", TARGET], cwd=HERE)
+        for part in options.only:
+            measure(part, options.rounds, options.seconds)
+    except (OSError, subprocess.CalledProcessError) as error:
+        sys.exit(f"the benchmark has failed: {error}")
+    print(f"All measurements and the plot are in {WORK}.", file=sys.stderr)
