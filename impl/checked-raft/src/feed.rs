@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::marker::PhantomData;
 
-use raft_core::{Bytes, Entry, Index, Payload};
+use raft_core::{Bytes, Index};
+use raft_node::EntryRef;
 use tokio::sync::watch;
 
 use crate::encoding::{decode, decode_known_fields};
@@ -126,17 +127,17 @@ impl Feed {
         Subscription { recent: self.0.subscribe(), position, state: PhantomData }
     }
 
-    pub(crate) fn publish(&self, first: Index, entries: &[Entry], answers: &[Bytes]) {
+    pub(crate) fn publish(&self, first: Index, entries: &[EntryRef<'_>], answers: &[Bytes]) {
         self.0.send_if_modified(|recent| {
             for (index, (entry, answer)) in (first.0..).map(Index).zip(entries.iter().zip(answers))
             {
-                match &entry.payload {
-                    Payload::Command(command) if recent.is_wanted => {
+                match entry.command {
+                    Some(command) if recent.is_wanted => {
                         recent
-                            .push(index, Kept { command: command.clone(), answer: answer.clone() });
+                            .push(index, Kept { command: command.into(), answer: answer.clone() });
                     }
-                    Payload::Command(_) => recent.skipped = index,
-                    _ => {}
+                    Some(_) => recent.skipped = index,
+                    None => {}
                 }
                 recent.applied = index;
             }

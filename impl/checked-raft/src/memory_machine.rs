@@ -3,8 +3,8 @@
 use std::io::Read;
 use std::sync::{Arc, RwLock};
 
-use raft_core::{Bytes, Entry, Index, Payload};
-use raft_node::{Reopen, SnapshotView, StateMachine, StateMachineError};
+use raft_core::{Bytes, Entry, Index};
+use raft_node::{EntryRef, Reopen, SnapshotView, StateMachine, StateMachineError};
 
 use crate::encoding::{EncodingError, decode_state, decode_stored};
 use crate::memory_view::{Content, Value, View, after_version};
@@ -63,15 +63,21 @@ impl<S: Value> StateMachine for Machine<S> {
         self.applied
     }
 
-    fn apply(&mut self, _: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
+    fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
+        self.apply_borrowed(first, &EntryRef::all(entries))
+    }
+
+    fn apply_borrowed(
+        &mut self,
+        _: Index,
+        entries: &[EntryRef<'_>],
+    ) -> Result<Vec<Bytes>, StateMachineError> {
         let mut state = self.state.write().map_err(|_| POISONED)?;
         let (mut answers, nothing) = (Vec::with_capacity(entries.len()), Bytes::empty());
         for entry in entries {
-            answers.push(match &entry.payload {
-                Payload::Command(command) => {
-                    (self.rules.apply)(&mut state, self.applied.next(), command.as_slice())?
-                }
-                _ => nothing.clone(),
+            answers.push(match entry.command {
+                Some(command) => (self.rules.apply)(&mut state, self.applied.next(), command)?,
+                None => nothing.clone(),
             });
             self.applied = self.applied.next();
         }

@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::{CallError, Reopen, SnapshotView, StateMachine, StateMachineError};
+use raft_node::{CallError, EntryRef, Reopen, SnapshotView, StateMachine, StateMachineError};
 
 use crate::feed::Feed;
 use crate::read_gate::ReadGate;
@@ -62,7 +62,15 @@ impl<S: Replicated> StateMachine for Tied<S> {
     }
 
     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError> {
-        let answers = self.shared.gate.write(|| self.inner.apply(first, entries))?;
+        self.apply_borrowed(first, &EntryRef::all(entries))
+    }
+
+    fn apply_borrowed(
+        &mut self,
+        first: Index,
+        entries: &[EntryRef<'_>],
+    ) -> Result<Vec<Bytes>, StateMachineError> {
+        let answers = self.shared.gate.write(|| self.inner.apply_borrowed(first, entries))?;
         self.shared.feed.publish(first, entries, &answers);
         Ok(answers)
     }

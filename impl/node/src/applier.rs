@@ -167,12 +167,12 @@ fn call<T>(
 
 /// Appends the entries of `later` to `earlier`, if both tasks apply entries and the result is not
 /// too long. Otherwise returns `later`.
-pub fn join(earlier: &mut Task, later: Task) -> Option<Task> {
+pub fn join(earlier: &mut Task, mut later: Task) -> Option<Task> {
     if let Task::Apply { entries, .. } = earlier
-        && let Task::Apply { entries: more, .. } = &later
+        && let Task::Apply { entries: more, .. } = &mut later
         && entries.len() + more.len() <= ENTRIES_AT_ONCE
     {
-        entries.extend(more.iter().cloned());
+        entries.append(more);
         return None;
     }
     Some(later)

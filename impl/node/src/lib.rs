@@ -153,9 +153,11 @@ pub mod node_stepper;
 mod options;
 mod overview;
 pub mod protocol;
+mod queue_map;
 pub mod replica;
 pub mod router;
 mod runtime;
+mod scratch;
 mod sessions;
 pub mod startup;
 mod state_machine;
@@ -183,9 +185,11 @@ pub use options::Options;
 pub use overview::{Overview, Role, Watch};
 pub use replica::{Bounds, PASSED_OVER};
 pub use runtime::running_node::RunningNode;
+#[doc(hidden)]
+pub use scratch::Scratch;
 pub use sessions::REMEMBERED;
 #[doc(hidden)]
-pub use state_machine::{Order, Reopen};
+pub use state_machine::{EntryRef, Order, Reopen};
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
 pub use storage::index_gap::Renumber;
 pub use storage::restore_progress::RestoreProgress;

@@ -17,13 +17,15 @@
 //! stepper enforces this rule, and all callers, in production and in tests, run the node through the
 //! stepper.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use raft_core::{
     Bytes, Effect, Entry, HaltReason, Index, Input, LogWrite, Mark, MembershipRefusal, Message,
     Node, NodeId, Pace, Paper, ReadId, ReadRefusal, Rejection, Role, Snapshot, Term, TermAt,
     TransferRefusal, Write, step,
 };
+
+use crate::queue_map::QueueMap;
 
 /// The caller's id for a command that a client proposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -77,9 +79,9 @@ pub struct NodeStepper {
     tasks: VecDeque<(Option<Mark>, Task)>,
     /// Commands whose entries are in this server's log and are not yet committed, by the index of
     /// the entry and with its term.
-    proposed: BTreeMap<Index, (Term, ProposalId)>,
+    proposed: VecDeque<(Index, Term, ProposalId)>,
     /// Commands that are committed and are being applied.
-    applying: BTreeMap<Index, ProposalId>,
+    applying: QueueMap<ProposalId>,
     answers: Vec<Answer>,
     election_timer_reset: bool,
     transfer_refusal: Option<TransferRefusal>,
@@ -116,8 +118,8 @@ impl NodeStepper {
             waiting: Vec::new(),
             sends: Vec::new(),
             tasks: VecDeque::new(),
-            proposed: BTreeMap::new(),
-            applying: BTreeMap::new(),
+            proposed: VecDeque::new(),
+            applying: QueueMap::default(),
             answers: Vec::new(),
             election_timer_reset: false,
             transfer_refusal: None,
@@ -195,7 +197,7 @@ impl NodeStepper {
         }
         let (first, term) = (self.node.log.last_index().next(), self.node.current_term);
         let indexes = (first.0..).map(Index);
-        self.proposed.extend(indexes.zip(ids).map(|(index, id)| (index, (term, id))));
+        self.proposed.extend(indexes.zip(ids).map(|(index, id)| (index, term, id)));
         self.input(Input::Propose { commands }, observe);
     }
 
@@ -204,7 +206,7 @@ impl NodeStepper {
     pub fn answer_applied(&mut self, index: Index, answers: Vec<Bytes>) {
         let first = (index.0 + 1).saturating_sub(answers.len() as u64);
         for (index, answer) in (first..).zip(answers) {
-            if let Some(id) = self.applying.remove(&Index(index)) {
+            if let Some(id) = self.applying.remove(index) {
                 self.answers.push(Answer::Applied(id, answer));
             }
         }
@@ -254,9 +256,9 @@ impl NodeStepper {
     /// Marks the commands whose entries are before `end` as being applied: these entries are
     /// committed.
     fn begin_applying(&mut self, end: Index) {
-        let later = self.proposed.split_off(&end);
-        let committed = std::mem::replace(&mut self.proposed, later);
-        self.applying.extend(committed.into_iter().map(|(index, (_, id))| (index, id)));
+        while let Some((index, _, id)) = self.proposed.pop_front_if(|(index, ..)| *index < end) {
+            self.applying.insert(index.0, id);
+        }
     }
 
     /// Answers the commands whose entries were removed when the log was overwritten from `first`
@@ -271,10 +273,11 @@ impl NodeStepper {
     /// entry contains the command's entry (Log Matching).
     fn answer_truncated(&mut self, first: Index) {
         let committed = self.node.commit_index >= first;
-        for (index, (term, id)) in self.proposed.split_off(&first) {
+        let kept = self.proposed.partition_point(|(index, ..)| *index < first);
+        for (index, term, id) in self.proposed.split_off(kept) {
             if self.node.log.term_at(index) == TermAt::Present(term) {
                 // The command's entry was appended by this write.
-                self.proposed.insert(index, (term, id));
+                self.proposed.push_back((index, term, id));
             } else if committed {
                 self.answers.push(Answer::Superseded(id));
             } else {
@@ -287,7 +290,7 @@ impl NodeStepper {
     /// or may not reflect the commands.
     fn answer_replaced(&mut self) {
         let gone = std::mem::take(&mut self.proposed);
-        self.answers.extend(gone.into_values().map(|(_, id)| Answer::Unknown(id)));
+        self.answers.extend(gone.into_iter().map(|(.., id)| Answer::Unknown(id)));
     }
 
     /// Releases the messages whose write is durable.

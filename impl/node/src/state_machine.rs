@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 
-use raft_core::{Bytes, Entry, Index};
+use raft_core::{Bytes, Entry, Index, Payload};
 use serde::{Deserialize, Serialize};
 
 /// The reason why a state machine cannot continue. The node stops on such an error.
@@ -69,6 +69,16 @@ pub trait StateMachine: Send + 'static {
     /// As for [`apply`](StateMachine::apply).
     fn sync(&mut self) -> Result<(), StateMachineError>;
 
+    /// Does what [`apply`](StateMachine::apply) does, with commands that are parts of their entries.
+    #[doc(hidden)]
+    fn apply_borrowed(
+        &mut self,
+        first: Index,
+        entries: &[EntryRef<'_>],
+    ) -> Result<Vec<Bytes>, StateMachineError> {
+        self.apply(first, &entries.iter().map(EntryRef::to_entry).collect::<Vec<_>>())
+    }
+
     /// Returns a view for a consistency check. Nobody calls its [`write_to`](SnapshotView::write_to).
     #[doc(hidden)]
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
@@ -79,6 +89,33 @@ pub trait StateMachine: Send + 'static {
     #[doc(hidden)]
     fn restore_stored(&mut self, index: Index, open: Reopen<'_>) -> Result<(), StateMachineError> {
         self.restore(index, &mut open()?)
+    }
+}
+
+/// An entry, and the command that the state machine gets for it.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct EntryRef<'e> {
+    pub(crate) entry: &'e Entry,
+    pub command: Option<&'e [u8]>,
+}
+
+impl<'e> EntryRef<'e> {
+    pub fn all(entries: &'e [Entry]) -> Vec<EntryRef<'e>> {
+        let whole = |entry: &'e Entry| match &entry.payload {
+            Payload::Command(command) => EntryRef { entry, command: Some(command.as_slice()) },
+            _ => EntryRef { entry, command: None },
+        };
+        entries.iter().map(whole).collect()
+    }
+
+    fn to_entry(&self) -> Entry {
+        let payload = match (self.command, &self.entry.payload) {
+            (Some(command), _) => Payload::Command(command.into()),
+            (None, Payload::Command(_)) => Payload::Noop,
+            (None, other) => other.clone(),
+        };
+        Entry { term: self.entry.term, payload }
     }
 }
 

@@ -28,6 +28,7 @@ pub(super) enum Domain {
 }
 
 impl Domain {
+    #[inline]
     fn of_bytes(self, bytes: &[u8]) -> u128 {
         xxh3_128_with_seed(bytes, self as u64)
     }
@@ -42,6 +43,7 @@ pub(super) fn of_pair(first: u128, second: u128) -> u128 {
 }
 
 /// Returns the hash of a value from its token, and from what the hashes of its parts add up to.
+#[inline]
 pub(super) fn of_token(token: Token<&[u8]>, parts: u128) -> u128 {
     match token {
         Token::Nil => Domain::Nil.of(0),
@@ -108,6 +110,7 @@ impl Hasher {
         Ok(())
     }
 
+    #[inline]
     fn add(&mut self, mut hash: u128) {
         while let Some(open) = self.open.last_mut() {
             open.missing -= 1;

@@ -9,6 +9,7 @@ mod error;
 mod fingerprint;
 mod input;
 mod order;
+mod prefetch;
 mod reader;
 mod stack;
 mod state;
@@ -49,7 +50,7 @@ const DROP_STACK: usize = 128 << 10;
 ///
 /// Its `Serialize` fails or panics, or it is nested more than 16,384 levels deep, or too deeply for the stack.
 pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, EncodingError> {
-    Ok(write(value, ANY, Budget::of_thread()).map_err(Error::writing::<T>)?.bytes.into())
+    Ok(write(value, ANY, Budget::of_thread()).map_err(Error::writing::<T>)?.bytes[..].into())
 }
 
 /// Returns the bytes that a state on a disk gives as the answer to a command.
@@ -83,7 +84,7 @@ pub(crate) fn encode_command<T: Serialize + DeserializeOwned>(
 fn encode_call<T: Serialize + DeserializeOwned>(value: &T, settings: Settings) -> Result<Bytes> {
     let written = write(value, settings, Budget::of_thread())?;
     trial(&written, mem::discriminant(value))?;
-    Ok(written.bytes.into())
+    Ok(written.bytes[..].into())
 }
 
 /// Reads the bytes that [`encode`] returns.

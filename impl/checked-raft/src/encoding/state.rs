@@ -24,8 +24,8 @@ const WITH_ARRAYS: Settings = Settings { lists_arrays: true, ..ANY };
 /// The length up to which a consistency check covers the order of lists. That takes the memory of three more states.
 const ORDERED: usize = 16 << 20;
 
-/// The length up to which a state is not streamed.
-const BUFFERED: usize = 64 << 10;
+/// The number of bytes that are streamed at a time. They fit into a processor's cache.
+const CHUNK: usize = 64 << 10;
 
 pub(crate) fn decode_state<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, EncodingError> {
     with_enough_stack(|| Ok(read(bytes, Budget::of_thread())?.value)).map_err(Error::reading::<T>)
@@ -45,12 +45,12 @@ fn read_all(open: Reopen<'_>) -> io::Result<Vec<u8>> {
     open()?.read_to_end(&mut bytes).map(|_| bytes)
 }
 
-/// Hashes the bytes of a state as they are written, if there are more than `buffered`. Returns those that are left.
-fn stream_into_hasher<T: Serialize>(state: &T, buffered: usize) -> Result<(Hasher, Written)> {
+/// Hashes the bytes of a state as they are written. Returns those that are left.
+fn stream_into_hasher<T: Serialize>(state: &T) -> Result<(Hasher, Written)> {
     let (mut hasher, stack) = (Hasher::default(), Budget::of_thread());
-    match stream(state, WITH_ARRAYS, stack, buffered, &mut |chunk| hasher.update(chunk)) {
+    match stream(state, ANY, stack, CHUNK, &mut |chunk| hasher.update(chunk)) {
         Err(error) if *error.problem() == Problem::WrongLength => {
-            Ok((Hasher::default(), write(state, WITH_ARRAYS, stack)?))
+            Ok((Hasher::default(), write(state, ANY, stack)?))
         }
         rest => Ok((hasher, rest?)),
     }
@@ -104,14 +104,11 @@ pub(crate) enum StateDigest<T> {
 
 impl<T: Serialize + DeserializeOwned + Sync> StateDigest<T> {
     pub(crate) fn of(state: &T) -> Result<StateDigest<T>, EncodingError> {
-        let variant = mem::discriminant(state);
-        with_enough_stack(|| match stream_into_hasher(state, ORDERED)? {
-            (_, written) if written.streamed + written.bytes.len() <= ORDERED => {
-                Ok(StateDigest::Small(EncodedState { written, variant }))
-            }
-            (hasher, rest) => Summary::new(hasher, &rest, variant).map(StateDigest::Large),
-        })
-        .map_err(Error::writing::<T>)
+        let summary = with_enough_stack(|| Summary::of(state)).map_err(Error::writing::<T>)?;
+        if summary.length > ORDERED {
+            return Ok(StateDigest::Large(summary));
+        }
+        EncodedState::of(state).map(StateDigest::Small)
     }
 }
 
@@ -131,17 +128,22 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
         Ok(Summary { fingerprint, length, depth: rest.depth, types: rest.types, variant })
     }
 
+    fn of(state: &T) -> Result<Summary<T>> {
+        let (hasher, rest) = stream_into_hasher(state)?;
+        Summary::new(hasher, &rest, mem::discriminant(state))
+    }
+
     /// Writes a state without holding its bytes.
     pub(crate) fn write(state: &T, out: &mut dyn Write) -> Result<Summary<T>, StateMachineError> {
         // What `out` has cannot be taken back, so a first pass shows whether the state can be streamed.
-        let Ok((hasher, mut rest)) = stream_into_hasher(state, BUFFERED) else {
+        let Ok((hasher, mut rest)) = stream_into_hasher(state) else {
             return EncodedState::of(state)?.write_unverified(out);
         };
         let summary =
             Summary::new(hasher, &rest, mem::discriminant(state)).map_err(Error::writing::<T>)?;
         if rest.streamed > 0 {
             let sink = &mut |chunk: &[u8]| out.write_all(chunk).map_err(message);
-            rest = stream(state, ANY, Budget::of_thread(), BUFFERED, sink)
+            rest = stream(state, ANY, Budget::of_thread(), CHUNK, sink)
                 .map_err(Error::writing::<T>)?;
         }
         out.write_all(&rest.bytes)?;
@@ -154,7 +156,7 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
             return Ok(());
         }
         let Summary { depth, types, variant, .. } = *self;
-        let written = Written { bytes: read_all(open)?, depth, types, ..Written::default() };
+        let written = Written { bytes: read_all(open)?.into(), depth, types, ..Written::default() };
         let stored = EncodedState { written, variant };
         if stored.fingerprint().ok() != Some(self.fingerprint) {
             let why = "the stored bytes are not those of the state. Does `frozen_view` share a part that changes?";
@@ -165,8 +167,7 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
 
     fn is_restored_by(&self, stored: Stream<'_>) -> Result<bool> {
         let copy = read_from::<T>(stored, Budget::of_trial())?;
-        let (hasher, rest) = stream_into_hasher(&copy.value, BUFFERED)?;
-        let again = Summary::new(hasher, &rest, mem::discriminant(&copy.value))?;
+        let again = Summary::of(&copy.value)?;
         let traits = |it: &Summary<T>| (it.fingerprint, it.length, it.types, it.variant);
         Ok(traits(self) == traits(&again) && copy.short_tuples.is_empty())
     }

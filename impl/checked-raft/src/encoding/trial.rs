@@ -24,7 +24,7 @@ pub(super) fn trial<T: Serialize + DeserializeOwned>(
     let compare = || {
         let copy = read::<T>(&written.bytes, Budget::of_trial())?;
         let again = write(&copy.value, ANY, Budget::of_thread())?;
-        let (before, after) = (&written.bytes, &again.bytes);
+        let (before, after) = (&written.bytes[..], &again.bytes[..]);
         let is_equal = written.types == again.types
             && (!copy.is_untyped || mem::discriminant(&copy.value) == variant)
             && before.len() == after.len()

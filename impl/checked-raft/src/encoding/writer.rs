@@ -1,10 +1,12 @@
 //! The serializer. Apart from [`SOME`], it writes the same bytes as rmp-serde does with named fields.
 
+use raft_node::Scratch;
 use rmp::encode;
 use serde::ser::{self, Serialize, Serializer};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::error::{Error, Problem, Result, catching, message};
+use super::prefetch;
 use super::stack::Budget;
 use super::token::{EXTENSION, NIL, SOME, Token, Tokens, VARIANT};
 
@@ -23,7 +25,7 @@ pub(super) const ANY: Settings =
 /// The bytes of a value, and what serde has said of it that they do not show.
 #[derive(Default)]
 pub(super) struct Written {
-    pub(super) bytes: Vec<u8>,
+    pub(super) bytes: Scratch,
     /// The number of bytes before these, which a sink has taken.
     pub(super) streamed: usize,
     pub(super) depth: usize,
@@ -42,9 +44,6 @@ pub(super) enum Kind {
     None, Some, Unit, Sequence, Tuple, Map, Struct,
 }
 
-/// The number of bytes from which on a [`Sink`] gets its next chunk. It fits into a processor's cache.
-const CHUNK: usize = 64 << 10;
-
 /// Takes the beginning of a value in chunks of whole tokens.
 pub(super) type Sink<'s> = &'s mut dyn FnMut(&[u8]) -> Result<()>;
 
@@ -52,7 +51,7 @@ pub(super) fn write<T: Serialize>(value: &T, settings: Settings, stack: Budget) 
     stream(value, settings, stack, usize::MAX, &mut |_| Ok(()))
 }
 
-/// Gives the bytes of a value to a sink, if there are more than `buffered` of them. Returns those that are left.
+/// Gives the bytes of a value to a sink, whenever there are more than `buffered` of them. Returns those that are left.
 ///
 /// A collection that announces no length stays in memory until its end. One that announces a wrong length is
 /// [`Problem::WrongLength`] if the sink has its header already.
@@ -63,7 +62,7 @@ pub(super) fn stream<T: Serialize>(
     buffered: usize,
     sink: Sink<'_>,
 ) -> Result<Written> {
-    let out = Written { bytes: Vec::with_capacity(256), ..Written::default() };
+    let out = Written::default();
     let mut writer = Writer { out, settings, stack, depth: 0, sink, buffered, held: 0 };
     catching(|| value.serialize(&mut writer))?;
     writer.check_room(0)?;
@@ -88,6 +87,11 @@ fn scramble(word: u64) -> u64 {
     let word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     word ^ (word >> 31)
+}
+
+fn exact_length(items: &impl Iterator) -> Option<usize> {
+    let (least, most) = items.size_hint();
+    most.filter(|most| *most == least)
 }
 
 #[inline]
@@ -126,9 +130,8 @@ impl<'s> Writer<'s> {
     #[cold]
     fn flush(&mut self) -> Result<()> {
         (self.sink)(&self.out.bytes)?;
-        (self.out.streamed, self.buffered) = (self.position(), self.buffered.min(CHUNK));
+        self.out.streamed = self.position();
         self.out.bytes.clear();
-        self.out.arrays.clear();
         Ok(())
     }
 
@@ -143,7 +146,7 @@ impl<'s> Writer<'s> {
     #[inline]
     fn text(&mut self, text: &str) -> Result<()> {
         self.check_room(text.len())?;
-        encode::write_str_len(&mut self.out.bytes, length_field(text.len())?)?;
+        encode::write_str_len(&mut *self.out.bytes, length_field(text.len())?)?;
         self.out.bytes.extend_from_slice(text.as_bytes());
         Ok(())
     }
@@ -151,7 +154,7 @@ impl<'s> Writer<'s> {
     #[inline]
     fn binary(&mut self, bytes: &[u8]) -> Result<()> {
         self.check_room(bytes.len())?;
-        encode::write_bin_len(&mut self.out.bytes, length_field(bytes.len())?)?;
+        encode::write_bin_len(&mut *self.out.bytes, length_field(bytes.len())?)?;
         self.out.bytes.extend_from_slice(bytes);
         Ok(())
     }
@@ -204,7 +207,7 @@ impl<'s> Writer<'s> {
             return Err(message("an extension type is a pair of an `i8` and bytes"));
         };
         self.out.arrays.pop();
-        encode::write_ext_meta(&mut self.out.bytes, length_field(data.len())?, tag)?;
+        encode::write_ext_meta(&mut *self.out.bytes, length_field(data.len())?, tag)?;
         self.out.bytes.extend_from_slice(data);
         Ok(())
     }
@@ -214,7 +217,7 @@ macro_rules! numbers {
     ($write:ident: $($method:ident($number:ty) as $kind:ident),*) => {$(
         #[inline]
         fn $method(self, number: $number) -> Result<()> {
-            encode::$write(&mut self.of_kind(Kind::$kind).out.bytes, number.into())?;
+            encode::$write(&mut *self.of_kind(Kind::$kind).out.bytes, number.into())?;
             Ok(())
         }
     )*};
@@ -247,13 +250,14 @@ impl<'w, 's> Serializer for &'w mut Writer<'s> {
     }
 
     fn serialize_bool(self, value: bool) -> Result<()> {
-        encode::write_bool(&mut self.of_kind(Kind::Bool).out.bytes, value).map_err(message)
+        encode::write_bool(&mut *self.of_kind(Kind::Bool).out.bytes, value).map_err(message)
     }
 
     fn serialize_char(self, value: char) -> Result<()> {
         self.of_kind(Kind::Char).text(value.encode_utf8(&mut [0; 4]))
     }
 
+    #[inline]
     fn serialize_str(self, value: &str) -> Result<()> {
         self.of_kind(Kind::Text).text(value)
     }
@@ -355,6 +359,23 @@ impl<'w, 's> Serializer for &'w mut Writer<'s> {
         length: usize,
     ) -> Result<Compound<'w, 's>> {
         self.variant(name, variant)?.begin(Kind::Struct, length)
+    }
+
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result<()> {
+        let items = items.into_iter();
+        let mut array = self.serialize_seq(exact_length(&items))?;
+        prefetch::for_each(items, |item| array.item(&item))?;
+        array.finish()
+    }
+
+    fn collect_map<K: Serialize, V: Serialize, I: IntoIterator<Item = (K, V)>>(
+        self,
+        entries: I,
+    ) -> Result<()> {
+        let entries = entries.into_iter();
+        let mut map = self.serialize_map(exact_length(&entries))?;
+        prefetch::for_each(entries, |(key, value)| map.item(&key).and_then(|()| map.item(&value)))?;
+        map.finish()
     }
 
     fn is_human_readable(&self) -> bool {

@@ -41,6 +41,7 @@ pub use transport::Transport;
 
 use crate::protocol::flow_control::{Outbox, Reassembly};
 use crate::protocol::wire::{self, Frame, HEADER, Header, Hello, WireError};
+use crate::scratch::Scratch;
 
 /// The time limit for the whole greeting.
 const GREETING: Duration = Duration::from_secs(3);
@@ -230,6 +231,7 @@ impl Connection {
                 && Reassembly::is_fragment(&self.buffer)
             {
                 let Some((header, frame)) = fragments.add(&self.buffer)? else { continue };
+                let frame = Scratch::from(frame);
                 received = header.decode_body(&frame[HEADER..]).map_err(NetError::Wire);
                 if received.is_err() {
                     frame[HEADER..].clone_into(&mut self.buffer);

@@ -13,10 +13,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use raft_core::{Bytes, Term};
+use raft_core::Term;
 
 use super::forwarded::Forwarded;
 use super::wire::{self, Frame, HEADER, Header, WireError};
+use crate::scratch::Scratch;
 
 /// The bytes of a frame in one fragment: 26 ms at 20 Mbit/s.
 const FRAGMENT: usize = 64 << 10;
@@ -44,6 +45,15 @@ enum Lane {
     Calls,
 }
 
+/// Serde writes a plain slice byte by byte.
+struct Slice<'b>(&'b [u8]);
+
+impl serde::Serialize for Slice<'_> {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(self.0)
+    }
+}
+
 /// The sending side of one connection.
 #[derive(Debug)]
 pub struct Outbox {
@@ -51,7 +61,7 @@ pub struct Outbox {
     calls: VecDeque<Forwarded>,
     call_bytes: usize,
     /// For each lane, the frame that is being sent in fragments, and the number of bytes that have left.
-    begun: [Option<(Vec<u8>, usize)>; 2],
+    begun: [Option<(Scratch, usize)>; 2],
     /// What goes between the fragments of Raft's lane.
     heartbeat: Option<Frame>,
     /// None until the first pong.
@@ -170,20 +180,21 @@ impl Outbox {
         }
     }
 
-    /// Appends a frame to `out`, and takes it back if it has to travel in fragments.
+    /// Appends a frame to `out`, unless it has to travel in fragments.
     fn begin(&mut self, lane: Lane, out: &mut Vec<u8>, encode: impl FnOnce(&mut Vec<u8>)) {
-        let start = out.len();
-        encode(out);
-        if self.window.is_some() && out.len() - start > FRAGMENT {
-            let frame = if start == 0 { std::mem::take(out) } else { out.split_off(start) };
+        let mut frame = Scratch::default();
+        encode(&mut frame);
+        if self.window.is_some() && frame.len() > FRAGMENT {
             self.begun[lane as usize] = Some((frame, 0));
+        } else {
+            out.extend_from_slice(&frame);
         }
     }
 
     fn write_fragment(&mut self, lane: Lane, out: &mut Vec<u8>) {
         let Some((frame, sent)) = self.begun[lane as usize].take() else { return };
         let end = frame.len().min(sent + FRAGMENT);
-        wire::encode_body(&(TAG, lane, Bytes::from(&frame[sent..end])), out);
+        wire::encode_body(&(TAG, lane, Slice(&frame[sent..end])), out);
         self.begun[lane as usize] = (end < frame.len()).then_some((frame, end));
     }
 }
@@ -207,6 +218,9 @@ impl Reassembly {
         let (_tag, lane, bytes): (u8, Lane, &[u8]) =
             postcard::from_bytes(body).map_err(|_| WireError::Body)?;
         let frame = &mut self.0[lane as usize];
+        if frame.is_empty() {
+            *frame = Scratch::default().into_vec();
+        }
         frame.extend_from_slice(bytes);
         let header = Header::decode(*frame.first_chunk().ok_or(WireError::Body)?)?;
         let missing = (HEADER + header.length).checked_sub(frame.len()).ok_or(WireError::Body)?;

@@ -64,6 +64,9 @@ impl Replica {
 
     /// Returns whether a server says that its log has no room for commands.
     pub(crate) fn log_is_full_at(&self, now: Duration, server: NodeId) -> bool {
+        if server == self.stepper.node().id() {
+            return self.log_bytes >= self.bounds.log_bytes;
+        }
         self.health_of(now, server).is_some_and(|it| it.log.is_full)
     }
 

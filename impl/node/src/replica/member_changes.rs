@@ -52,7 +52,7 @@ impl Replica {
                     self.end_member_changes();
                 }
                 Err(error) => {
-                    self.open.remove(&id.0);
+                    self.open.remove(id.0);
                     self.ended_member_changes.push((id, Err(error)));
                 }
             }
@@ -115,7 +115,7 @@ impl Replica {
         self.queued_changes.retain(|id, _| {
             let wanted = wanted(*id);
             if !wanted {
-                open.remove(&id.0);
+                open.remove(id.0);
             }
             wanted
         });
@@ -191,7 +191,7 @@ impl Replica {
             } else {
                 Err(MemberChangeError::NotLeader { leader: node.known_leader() })
             };
-            self.open.remove(&id.0);
+            self.open.remove(id.0);
             self.ended_member_changes.push((id, result));
         }
     }

@@ -42,6 +42,7 @@ use crate::membership::{MemberChange, MemberChangeError, QueuedChange};
 use crate::metrics::{NodeMetrics, RoleSummary, log_bytes, rejected_message};
 use crate::node_stepper::{NodeStepper, Observe, ProposalId, Task};
 use crate::protocol::peer_message::PeerMessage;
+use crate::queue_map::QueueMap;
 use crate::storage::log_store::Durable;
 use crate::storage::restore_progress::RestoreProgress;
 use crate::storage::snapshot_store::SnapshotName;
@@ -107,7 +108,7 @@ pub struct Replica {
     next_id: u64,
     /// The unanswered requests of clients and their deadlines, by the number in their ids. A higher
     /// number never has an earlier deadline.
-    open: BTreeMap<u64, (Duration, Request)>,
+    open: QueueMap<(Duration, Request)>,
     /// Commands that clients proposed since the last call of [`advance`](Replica::advance).
     commands: Vec<(ProposalId, Bytes)>,
     /// The time at which commands were last proposed, and the backpressure: the least time until the next ones.
@@ -209,7 +210,7 @@ impl Replica {
             bounds,
             observer,
             next_id: 0,
-            open: BTreeMap::new(),
+            open: QueueMap::default(),
             commands: Vec::new(),
             commands_began: now,
             delay: Duration::ZERO,
@@ -295,7 +296,7 @@ impl Replica {
         } else {
             house
         };
-        let answer = self.open.first_key_value().map_or(house, |(_, (until, _))| *until);
+        let answer = self.open.first().map_or(house, |(_, (until, _))| *until);
         let pending_transfer =
             self.pending_transfer.as_ref().map_or(house, LeadershipTransfer::deadline);
         let held = self.commands_held_until().unwrap_or(house);

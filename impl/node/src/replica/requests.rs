@@ -89,7 +89,7 @@ impl Replica {
         self.waiting_reads.retain(|reader| {
             let wanted = wanted(*reader);
             if !wanted {
-                open.remove(&reader.0);
+                open.remove(reader.0);
             }
             wanted
         });
@@ -216,8 +216,8 @@ impl Replica {
     /// not notice this, and would let its clients wait until it can reach a majority again. A
     /// command that is given up still counts as unanswered, because its entry is in the log.
     pub(super) fn give_up(&mut self, now: Duration, effects: &mut Vec<ReplicaEffect>) {
-        while let Some(oldest) = self.open.first_entry().filter(|oldest| oldest.get().0 <= now) {
-            match oldest.remove().1 {
+        while let Some((_, oldest)) = self.open.pop_first_if(|_, (until, _)| *until <= now) {
+            match oldest {
                 Request::Proposal(id) => {
                     let waiting = self.commands.len();
                     self.commands.retain(|(command, _)| *command != id);
@@ -262,7 +262,7 @@ impl Replica {
                 return self.answer_reads(id, Err(error), effects);
             }
         };
-        if self.open.remove(&id.0).is_some() {
+        if self.open.remove(id.0).is_some() {
             effects.push(ReplicaEffect::AnswerProposal(id, result));
         }
     }
@@ -275,11 +275,11 @@ impl Replica {
     ) {
         let mut readers = self.readers.remove(&id).unwrap_or_default();
         if self.pending_transfer.is_some() && result == Err(ReadError::NotLeader { leader: None }) {
-            readers.retain(|reader| self.open.contains_key(&reader.0));
+            readers.retain(|reader| self.open.get(reader.0).is_some());
             self.waiting_reads.extend(readers);
             return;
         }
-        readers.retain(|reader| self.open.remove(&reader.0).is_some());
+        readers.retain(|reader| self.open.remove(reader.0).is_some());
         effects.extend(readers.into_iter().map(|reader| ReplicaEffect::AnswerRead(reader, result)));
     }
 

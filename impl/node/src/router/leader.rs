@@ -1,6 +1,6 @@
 //! The leader's side of calls: it gives them to the replica, and says what came of them.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::time::Duration;
 
 use raft_core::NodeId;
@@ -8,6 +8,7 @@ use raft_core::NodeId;
 use crate::handle::ProposeError;
 use crate::protocol::forwarded::{Ask, Outcome};
 use crate::protocol::wire::MAX_COMMAND;
+use crate::queue_map::QueueMap;
 use crate::replica::Replica;
 use crate::replica::effect::ReplicaEffect;
 
@@ -23,7 +24,7 @@ pub(super) struct CallId {
 #[derive(Debug, Default)]
 pub(super) struct Served {
     /// By the number in the replica's id, which is unique among all kinds of requests.
-    calls: HashMap<u64, CallId>,
+    calls: QueueMap<CallId>,
     /// Those of other servers. A copy of one, or a probe for it, gets no answer of its own.
     forwarded: HashSet<CallId>,
 }
@@ -72,8 +73,10 @@ impl Served {
             ReplicaEffect::AnswerMemberChange(id, _) => id.0,
             _ => return Err(effect),
         };
-        let Some(call) = self.calls.remove(&id) else { return Err(effect) };
-        self.forwarded.remove(&call);
+        let Some(call) = self.calls.remove(id) else { return Err(effect) };
+        if !self.forwarded.is_empty() {
+            self.forwarded.remove(&call);
+        }
         let outcome = match effect {
             ReplicaEffect::AnswerProposal(_, Ok(answer)) => Outcome::Applied(answer),
             ReplicaEffect::AnswerProposal(_, Err(ProposeError::Unknown)) => Outcome::Unknown,

@@ -25,6 +25,7 @@ use crate::call::{Call, CallError, MAX_CALL, MAX_NAME, Name, Reply};
 use crate::membership::{MemberChange, MemberChangeError};
 use crate::protocol::forwarded::{Ask, Forwarded, Outcome, Part};
 use crate::protocol::wire::BATCH_BYTES;
+use crate::queue_map::QueueMap;
 use crate::replica::Replica;
 use crate::replica::effect::ReplicaEffect;
 use crate::sessions::envelope::Client;
@@ -54,12 +55,14 @@ pub struct Router<T> {
     contacts: Contacts,
     session: u64,
     /// By their numbers, so the oldest is first.
-    calls: BTreeMap<u64, OpenCall<T>>,
+    calls: QueueMap<OpenCall<T>>,
     last_number: u64,
+    /// The calls with a higher number are new, and due without a plan.
+    last_planned: u64,
     /// The callers of those calls, and the bytes of their commands.
     load: (usize, usize),
     /// The serial numbers of the commands without a name among them.
-    serials: BTreeSet<u64>,
+    serials: QueueMap<()>,
     last_serial: u64,
     /// The next attempts, by their times.
     due: BTreeSet<(Duration, u64)>,
@@ -89,10 +92,11 @@ impl<T> Router<T> {
             own,
             contacts: Contacts::new(contacts),
             session,
-            calls: BTreeMap::new(),
+            calls: QueueMap::default(),
             last_number: 0,
+            last_planned: 0,
             load: (0, 0),
-            serials: BTreeSet::new(),
+            serials: QueueMap::default(),
             last_serial: 0,
             due: BTreeSet::new(),
             read_indexes: BTreeSet::new(),
@@ -126,9 +130,9 @@ impl<T> Router<T> {
                 let is_joinable = |last: &&mut OpenCall<T>| {
                     last.is_read() && last.attempts == 0 && now < last.began + TOGETHER
                 };
-                if let Some(last) = self.calls.values_mut().next_back().filter(is_joinable) {
+                if let Some(last) = self.calls.last_mut().filter(is_joinable) {
                     self.load.0 += 1;
-                    return last.callers.push(Caller::Program(caller));
+                    return last.other_callers.push(Caller::Program(caller));
                 }
                 Ask::Read
             }
@@ -171,7 +175,7 @@ impl<T> Router<T> {
     ) {
         let own_serial = name.is_none().then(|| {
             self.last_serial += 1;
-            self.serials.insert(self.last_serial);
+            self.serials.insert(self.last_serial, ());
             self.last_serial
         });
         let (client, serial) = match name {
@@ -190,18 +194,17 @@ impl<T> Router<T> {
     fn open(&mut self, call: OpenCall<T>) {
         self.last_number += 1;
         self.load = (self.load.0 + 1, self.load.1 + call.bytes);
-        self.due.insert((call.began, self.last_number));
-        self.calls.insert(self.last_number, OpenCall { due: Some(call.began), ..call });
+        self.calls.insert(self.last_number, call);
     }
 
     /// Returns the lowest serial number that this server waits for.
     fn floor(&self) -> u64 {
-        self.serials.first().copied().unwrap_or(self.last_serial)
+        self.serials.first().map_or(self.last_serial, |(serial, ())| serial)
     }
 
     /// Plans the next attempt of a call, in the place of the one that was planned.
     fn plan(&mut self, number: u64, time: Duration) {
-        let Some(call) = self.calls.get_mut(&number) else { return };
+        let Some(call) = self.calls.get_mut(number) else { return };
         if let Some(former) = call.due.replace(time) {
             self.due.remove(&(former, number));
         }
@@ -210,24 +213,24 @@ impl<T> Router<T> {
 
     /// Ends a call with an error that promises no effect, as far as that is true.
     fn refuse(&mut self, now: Duration, number: u64, error: CallError) {
-        let Some(call) = self.calls.get(&number) else { return };
+        let Some(call) = self.calls.get(number) else { return };
         self.in_flight.remove(now, number);
         self.close(number, &Err(call.refusal(error)));
     }
 
     fn close(&mut self, number: u64, result: &Result<Reply, CallError>) {
-        let Some(call) = self.calls.remove(&number) else { return };
+        let Some(call) = self.calls.remove(number) else { return };
         if call.change().is_some() {
             self.tickets.retain(|_, of| *of != number);
         }
-        self.load = (self.load.0 - call.callers.len(), self.load.1 - call.bytes);
+        self.load = (self.load.0 - 1 - call.other_callers.len(), self.load.1 - call.bytes);
         if let Some(serial) = call.own_serial {
-            self.serials.remove(&serial);
+            self.serials.remove(serial);
         }
         if let Some(time) = call.due {
             self.due.remove(&(time, number));
         }
-        for caller in call.callers {
+        for caller in std::iter::once(call.caller).chain(call.other_callers) {
             match (caller, result) {
                 (Caller::Program(caller), _) => self.replies.push((caller, result.clone())),
                 (Caller::Newcomer(id), Ok(_)) => self.tell(id, Outcome::Changed(Ok(()))),
@@ -311,7 +314,7 @@ impl<T> Router<T> {
         number: u64,
         outcome: Outcome,
     ) {
-        if let Some(call) = self.calls.get_mut(&number) {
+        if let Some(call) = self.calls.get_mut(number) {
             call.refused += u32::from(outcome.is_refusal());
         }
         self.conclude(replica, now, number, outcome);
@@ -326,7 +329,7 @@ impl<T> Router<T> {
         outcome: Outcome,
     ) {
         let number = self.tickets.get(&sent_as).copied().unwrap_or(sent_as);
-        let Some(call) = self.calls.get_mut(&number) else { return };
+        let Some(call) = self.calls.get_mut(number) else { return };
         let pending = call.pending.filter(|pending| pending.number == sent_as);
         match &outcome {
             Outcome::Changed(_) => {
@@ -345,7 +348,7 @@ impl<T> Router<T> {
 
     fn conclude(&mut self, replica: &mut Replica, now: Duration, number: u64, outcome: Outcome) {
         use MemberChangeError::{Behind, Silent};
-        let Some(call) = self.calls.get_mut(&number) else { return };
+        let Some(call) = self.calls.get_mut(number) else { return };
         match outcome {
             Outcome::Applied(answer) => {
                 let reply = call.reply(answer);
@@ -379,7 +382,7 @@ impl<T> Router<T> {
     /// Does what is due: ends the calls whose time is over, makes attempts, and asks for snapshots.
     pub fn advance(&mut self, replica: &mut Replica, now: Duration) {
         let timeout = replica.bounds().request_timeout;
-        while let Some((&number, oldest)) = self.calls.first_key_value()
+        while let Some((number, oldest)) = self.calls.first()
             && now >= oldest.began.saturating_add(timeout)
         {
             self.refuse(now, number, oldest.objection.clone().unwrap_or(CallError::Unavailable));
@@ -389,12 +392,13 @@ impl<T> Router<T> {
         let committed = node.log.term_at(node.commit_index);
         self.knows_commits |= leader.is_some_and(|(term, _)| committed == TermAt::Present(term));
         if std::mem::replace(&mut self.leader, leader) != leader && leader.is_some() {
-            for number in self.calls.keys().copied().collect::<Vec<_>>() {
+            self.last_planned = self.last_number;
+            for number in self.calls.iter().map(|(number, _)| number).collect::<Vec<_>>() {
                 self.plan(number, now);
             }
         }
         while let Some(number) = self.in_flight.next() {
-            let end = self.calls.get(&number).map(|call| call.began.saturating_add(timeout));
+            let end = self.calls.get(number).map(|call| call.began.saturating_add(timeout));
             if end < Some(now + self.in_flight.needed_time().min(timeout / 2)) {
                 self.refuse(now, number, CallError::Overloaded);
             } else {
@@ -407,12 +411,17 @@ impl<T> Router<T> {
             self.due.pop_first();
             self.attempt(replica, now, number);
         }
+        for number in
+            std::mem::replace(&mut self.last_planned, self.last_number) + 1..=self.last_number
+        {
+            self.attempt(replica, now, number);
+        }
         self.snapshots.advance(replica, now, &mut self.replies);
     }
 
     fn attempt(&mut self, replica: &mut Replica, now: Duration, number: u64) {
         let (floor, node) = (self.floor(), replica.stepper().node());
-        let Some(call) = self.calls.get_mut(&number) else { return };
+        let Some(call) = self.calls.get_mut(number) else { return };
         if let Some(time) = call.due.take() {
             self.due.remove(&(time, number));
         }
@@ -466,7 +475,7 @@ impl<T> Router<T> {
             sent_as = ticket(term, self.last_ticket);
             self.tickets.insert(sent_as, number);
         }
-        if let Some(call) = self.calls.get_mut(&number).filter(|call| !call.is_read()) {
+        if let Some(call) = self.calls.get_mut(number).filter(|call| !call.is_read()) {
             call.pending = self.leader.filter(|it| *it == (term, to)).map(|leader| Pending {
                 leader,
                 number: sent_as,
@@ -483,7 +492,10 @@ impl<T> Router<T> {
 
     /// Returns the time at which [`advance`](Router::advance) must be called even if nothing happens.
     pub fn deadline(&self, replica: &Replica) -> Option<Duration> {
-        let oldest = self.calls.first_key_value()?.1;
+        let oldest = self.calls.first()?.1;
+        if self.last_planned < self.last_number {
+            return Some(oldest.began);
+        }
         let end = oldest.began.saturating_add(replica.bounds().request_timeout);
         Some(self.due.first().map_or(end, |(time, _)| end.min(*time)))
     }
@@ -522,7 +534,7 @@ impl<T> Router<T> {
         }
         // A server that is far behind would collect the reads that it has given up.
         if self.read_indexes.len() > 2 * self.calls.len() {
-            self.read_indexes.retain(|(_, number)| self.calls.contains_key(number));
+            self.read_indexes.retain(|(_, number)| self.calls.get(*number).is_some());
         }
         std::mem::take(&mut self.replies)
     }

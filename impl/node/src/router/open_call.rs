@@ -36,8 +36,9 @@ pub(super) enum Work {
 #[derive(Debug)]
 pub(super) struct OpenCall<T> {
     pub(super) work: Work,
+    pub(super) caller: Caller<T>,
     /// Reads that arrive together share one read index.
-    pub(super) callers: Vec<Caller<T>>,
+    pub(super) other_callers: Vec<Caller<T>>,
     /// The serial number of a command in the session of this server.
     pub(super) own_serial: Option<u64>,
     /// The length of its command.
@@ -69,7 +70,8 @@ impl<T> OpenCall<T> {
     pub(super) fn new(now: Duration, work: Work, caller: Caller<T>) -> OpenCall<T> {
         OpenCall {
             work,
-            callers: vec![caller],
+            caller,
+            other_callers: Vec::new(),
             own_serial: None,
             bytes: 0,
             began: now,

@@ -7,6 +7,7 @@ use raft_core::{Bytes, Index};
 use serde::{Deserialize, Serialize};
 
 use crate::call::{CallError, MAX_CALL};
+use crate::scratch::Scratch;
 
 const FORMAT: u8 = 1;
 
@@ -32,11 +33,11 @@ pub(crate) struct Envelope {
 
 impl Envelope {
     pub(crate) fn around(&self, command: &[u8]) -> Bytes {
-        let mut bytes = Vec::with_capacity(48 + command.len());
+        let mut bytes = Scratch::default();
         bytes.push(FORMAT);
-        let mut bytes = postcard::to_extend(self, bytes).expect("memory takes numbers and text");
+        postcard::to_io(self, &mut *bytes).expect("memory takes numbers and text");
         bytes.extend_from_slice(command);
-        bytes.into()
+        bytes[..].into()
     }
 
     /// Returns the envelope and the command of an entry.

@@ -17,7 +17,10 @@ use std::sync::Arc;
 use raft_core::{Bytes, Entry, Index, Log, Payload};
 use serde::de::DeserializeOwned;
 
-use crate::state_machine::{Order, Reopen, SnapshotView, StateMachine, StateMachineError};
+use crate::queue_map::QueueMap;
+use crate::state_machine::{
+    EntryRef, Order, Reopen, SnapshotView, StateMachine, StateMachineError,
+};
 use crate::storage::checksummed;
 use crate::storage::directory::{Directory, read_file, replace_file};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
@@ -37,29 +40,31 @@ const ANSWERS_FILE: &str = "answers";
 /// The answers to commands in the table, by the index of each.
 #[derive(Debug, Default)]
 struct Answers {
-    by_index: BTreeMap<Index, Bytes>,
+    by_index: QueueMap<Bytes>,
     bytes: usize,
 }
 
 impl Answers {
     fn insert(&mut self, index: Index, answer: Bytes) {
         self.bytes += answer.as_slice().len();
-        self.by_index.insert(index, answer);
+        self.by_index.insert(index.0, answer);
         while self.bytes > ANSWER_BYTES
-            && let Some(oldest) = self.by_index.keys().next().copied()
+            && let Some((oldest, _)) = self.by_index.first()
         {
-            self.remove(oldest);
+            self.remove(Index(oldest));
         }
     }
 
     fn remove(&mut self, index: Index) {
-        self.bytes -= self.by_index.remove(&index).map_or(0, |answer| answer.as_slice().len());
+        self.bytes -= self.by_index.remove(index.0).map_or(0, |answer| answer.as_slice().len());
     }
 
     /// Returns those of the known answers that a table needs.
     fn of(table: &Table, mut known: BTreeMap<Index, Bytes>) -> Answers {
         let mut answers = Answers::default();
-        for (index, answer) in table.indexes().filter_map(|index| known.remove_entry(&index)) {
+        let needed: BTreeMap<_, _> =
+            table.indexes().filter_map(|index| known.remove_entry(&index)).collect();
+        for (index, answer) in needed {
             answers.insert(index, answer);
         }
         answers
@@ -132,7 +137,7 @@ impl Sessions {
                 answer
             }
             Some(Admission::Repeated(first)) => {
-                let known = self.answers.by_index.get(&first).cloned();
+                let known = self.answers.by_index.get(first.0).cloned();
                 known.unwrap_or_else(|| without_answer(tag::LOST))
             }
             Some(Admission::Overtaken) => without_answer(tag::OVERTAKEN),
@@ -165,19 +170,19 @@ impl StateMachine for Sessions {
         let (mut admissions, mut released) = (Vec::with_capacity(entries.len()), Vec::new());
         for (index, entry) in indexes().zip(entries) {
             let released_before = released.len();
-            let (admission, payload) = match open_entry(index, entry)? {
-                None => (None, entry.payload.clone()),
+            let (admission, command) = match open_entry(index, entry)? {
+                None => (None, None),
                 Some((envelope, command)) => {
                     match self.table.admit(index, envelope, self.remembered, &mut released) {
-                        Admission::New => (Some(Admission::New), Payload::Command(command.into())),
-                        other => (Some(other), Payload::Noop),
+                        Admission::New => (Some(Admission::New), Some(command)),
+                        other => (Some(other), None),
                     }
                 }
             };
             admissions.push((admission, released_before..released.len()));
-            passed.push(Entry { term: entry.term, payload });
+            passed.push(EntryRef { entry, command });
         }
-        let answers = self.inner.apply(first, &passed)?;
+        let answers = self.inner.apply_borrowed(first, &passed)?;
         // A wrong number of answers stays wrong, for the applier to report.
         let admissions = admissions.into_iter().chain(std::iter::repeat((None, 0..0)));
         Ok(indexes()
@@ -201,7 +206,7 @@ impl StateMachine for Sessions {
     }
 
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
-        let (table, answers) = (checksummed::encode(&self.table)?, BTreeMap::new());
+        let (table, answers) = (checksummed::encode(&self.table)?, QueueMap::default());
         Ok(Box::new(View { table, answers, inner: self.inner.view_for_digest()? }))
     }
 
@@ -226,7 +231,7 @@ impl StateMachine for Sessions {
 
 struct View {
     table: Vec<u8>,
-    answers: BTreeMap<Index, Bytes>,
+    answers: QueueMap<Bytes>,
     inner: Box<dyn SnapshotView>,
 }
 

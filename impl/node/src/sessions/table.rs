@@ -6,6 +6,7 @@ use raft_core::Index;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::{Client, Envelope};
+use crate::queue_map::QueueMap;
 
 /// What is to be done with a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +28,7 @@ struct Session {
     last_use: Index,
     floor: u64,
     /// The index of each serial number from the floor on.
-    applied: BTreeMap<u64, Index>,
+    applied: QueueMap<Index>,
 }
 
 /// Names have room of their own, so that no other command makes the cluster forget one.
@@ -81,7 +82,7 @@ impl Room {
         released: &mut Vec<Index>,
     ) -> Admission {
         let known = self.sessions.get(&client);
-        if let Some(first) = known.and_then(|session| session.applied.get(&serial)) {
+        if let Some(first) = known.and_then(|session| session.applied.get(serial)) {
             return Admission::Repeated(*first);
         }
         if known.is_some_and(|session| serial < session.floor) {
@@ -92,13 +93,13 @@ impl Room {
             return Admission::Forgotten;
         }
 
-        let new = || Session { knows_since, last_use: index, floor, applied: BTreeMap::new() };
+        let new = || Session { knows_since, last_use: index, floor, applied: QueueMap::default() };
         let session = self.sessions.entry(client.clone()).or_insert_with(new);
         self.by_last_use.remove(&std::mem::replace(&mut session.last_use, index));
         self.by_last_use.insert(index, client);
         session.floor = session.floor.max(floor);
-        while let Some(oldest) = session.applied.first_entry().filter(|it| *it.key() < floor) {
-            released.push(oldest.remove());
+        while let Some(oldest) = session.applied.pop_first_if(|serial, _| serial < floor) {
+            released.push(oldest);
             self.commands -= 1;
         }
         session.applied.insert(serial, index);
@@ -114,7 +115,7 @@ impl Room {
         {
             self.forgotten = last_use;
             self.commands -= session.applied.len();
-            released.extend(session.applied.into_values());
+            released.extend(session.applied.values());
         }
     }
 }

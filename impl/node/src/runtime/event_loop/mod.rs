@@ -231,7 +231,7 @@ impl EventLoop {
                 Some(event) = from_workers.recv() => self.handle_event(event)?,
                 Some(message) = from_peers.recv() => self.receive(message),
                 Some(request) = requests.recv() => self.request(request),
-                Some(call) = calls.recv() => self.call(call),
+                Some(call) = calls.recv() => self.call(self.now(), call),
                 () = self.wake_up.expired() => {}
             }
             // All other input that has already arrived shares the same transaction and messages.
@@ -243,9 +243,10 @@ impl EventLoop {
                 let Ok(request) = requests.try_recv() else { break };
                 self.request(request);
             }
+            let now = self.now();
             for _ in 0..DRAIN {
                 let Ok(call) = calls.try_recv() else { break };
-                self.call(call);
+                self.call(now, call);
             }
             if requests.is_closed() {
                 // Nobody can reach this node any more, so it must not lead on.

@@ -1,5 +1,7 @@
 //! The part of the event loop that takes the requests and calls of handles.
 
+use std::time::Duration;
+
 use super::EventLoop;
 use crate::call::{Call, CallError};
 use crate::handle::{PendingCall, Request};
@@ -34,8 +36,7 @@ impl EventLoop {
         }
     }
 
-    pub(super) fn call(&mut self, (call, caller): PendingCall) {
-        let now = self.now();
+    pub(super) fn call(&mut self, now: Duration, (call, caller): PendingCall) {
         let leader = self.replica.stepper().node().known_leader();
         match (&call, leader) {
             (Call::Command(..) | Call::IndexedCommand(..), _) => self.polling.note_command(now),

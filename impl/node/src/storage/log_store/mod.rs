@@ -353,8 +353,7 @@ impl LogStore {
         } else if writes.iter().any(compacts) {
             self.begin_checkpoint()?;
         } else {
-            // What stays saves the next turn of this file from growing.
-            self.trim_other(2 * self.sizes.worthwhile)?;
+            self.trim_other(self.spare_length())?;
         }
         Ok(())
     }
@@ -369,9 +368,9 @@ impl LogStore {
         let (number, parts) = (self.number, parts(&self.state, self.sizes.part));
         let identity = self.identity.clone();
         let start = Body::Start { format: FORMAT, identity, parts: parts.len() as u64 };
-        let salt = salt(self.seed, number);
+        let (salt, spare) = (salt(self.seed, number), self.spare_length());
         let other = &mut self.files[1 - self.active];
-        other.shrink(2 * self.sizes.worthwhile.max(2 * live as u64))?;
+        other.shrink(spare.max(4 * live as u64))?;
         other.begin(salt);
         if let Err(error) = other.append(number, &start) {
             return self.free_other(error);

@@ -58,6 +58,13 @@ impl LogStore {
         Ok(self.checkpoint.is_some())
     }
 
+    /// Returns the length that a busy log leaves to the file that is not in use: about that of its last turn. Writing a file
+    /// that has to grow takes three times as long.
+    pub(super) fn spare_length(&self) -> u64 {
+        let (used, unit) = (self.files[1 - self.active].end, self.sizes.worthwhile);
+        (used + used / 2).clamp(2 * unit, 12 * unit)
+    }
+
     /// Shortens the file that is not in use by a step towards `keep` bytes, and returns whether it was longer. A
     /// file system takes long to free much at once.
     pub(super) fn trim_other(&mut self, keep: u64) -> io::Result<bool> {

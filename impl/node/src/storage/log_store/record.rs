@@ -18,6 +18,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::identity::Identity;
+use crate::scratch::Scratch;
 
 /// The version of the layout that this program writes. It also reads layout 2.
 pub(super) const FORMAT: u32 = 5;
@@ -83,9 +84,10 @@ impl Record<'_> {
 }
 
 /// Encodes a record, and fills it up with zeros to whole sectors.
-pub(super) fn encode(number: u64, salt: u64, body: &impl Serialize) -> Vec<u8> {
-    let mut bytes = vec![0; HEADER];
-    bytes = postcard::to_extend(body, bytes).expect("plain data has a form in postcard");
+pub(super) fn encode(number: u64, salt: u64, body: &impl Serialize) -> Scratch {
+    let mut bytes = Scratch::default();
+    bytes.resize(HEADER, 0);
+    postcard::to_io(body, &mut *bytes).expect("plain data has a form in postcard");
     let length = u32::try_from(bytes.len() - HEADER).expect("a transaction is far below 4 GiB");
     bytes[0..4].copy_from_slice(&MAGIC);
     bytes[4..8].copy_from_slice(&length.to_le_bytes());
@@ -93,7 +95,8 @@ pub(super) fn encode(number: u64, salt: u64, body: &impl Serialize) -> Vec<u8> {
     bytes[16..24].copy_from_slice(&salt.to_le_bytes());
     let checksum = checksum(&bytes);
     bytes[24..28].copy_from_slice(&checksum.to_le_bytes());
-    bytes.resize(bytes.len().next_multiple_of(SECTOR), 0);
+    let size = bytes.len().next_multiple_of(SECTOR);
+    bytes.resize(size, 0);
     bytes
 }
 
