@@ -12,7 +12,7 @@ use crate::state_machine::{Reopen, SnapshotView, StateMachine, StateMachineError
 use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 
 /// The maximum number of entries in one task that was joined from several.
-const ENTRIES_AT_ONCE: usize = 1024;
+pub(crate) const ENTRIES_AT_ONCE: usize = 1024;
 
 /// The result of a completed task.
 #[derive(Clone, Debug, PartialEq, Eq)]

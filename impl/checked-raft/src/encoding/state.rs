@@ -152,7 +152,10 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
 
     /// Checks that stored bytes restore the state as it is.
     pub(crate) fn verify(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
-        if self.is_restored_by(Stream::new(&mut open()?)).unwrap_or(false) {
+        let is_restored = self.is_restored_by(Stream::new(&mut open()?)).unwrap_or(false);
+        // glibc merges the freed blocks of the copy at the next large allocation. That can take seconds, and should be here.
+        drop(std::hint::black_box(Vec::<u8>::with_capacity(CHUNK)));
+        if is_restored {
             return Ok(());
         }
         let Summary { depth, types, variant, .. } = *self;

@@ -24,7 +24,10 @@ impl Backlog {
     /// Follows a step of the node.
     pub(super) fn update(&mut self, node: &Node) {
         let applied = node.last_applied.max(node.log.base().index);
-        if applied != self.applied {
+        if node.log.base().index <= self.applied && applied <= self.committed {
+            self.bytes -= bytes_between(&node.log, self.applied, applied);
+            self.applied = applied;
+        } else {
             (self.applied, self.committed, self.bytes) = (applied, applied, 0);
         }
         self.bytes += bytes_between(&node.log, self.committed, node.commit_index);

@@ -6,8 +6,9 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
     /// A snapshot is taken when the log after the last one takes this many bytes, or a quarter of
-    /// that snapshot if that is more, but at most a quarter of `log_bytes`. Servers take turns, so it
-    /// may be a quarter less, or half as much more. A value above half of `log_bytes` counts as that half.
+    /// that snapshot if that is more, but at most a quarter of `log_bytes`. It may be a quarter less, so that servers take
+    /// turns. While another server takes one, and for a while after one that was slow to verify, it is a quarter of
+    /// `log_bytes`, or up to half as much more. A value above half of `log_bytes` counts as that half.
     pub snapshot_log_bytes: u64,
     /// A leader that has stored a snapshot compacts its log when no follower needs the entries any more, or when the log
     /// takes this many bytes. With a larger snapshot it waits for that size: at most 8 times this, and half of `log_bytes`.

@@ -14,6 +14,9 @@ use crate::storage::snapshot_store::SnapshotName;
 /// The factor by which the patience with a follower grows with the snapshot that it would need otherwise.
 const PATIENCE_FACTOR: u64 = 8;
 
+/// The time between two snapshots, as a multiple of that of their verification, while the log has room for that.
+const REST_FACTOR: u32 = 20;
+
 /// The pause between two snapshots on a disk that is short of space.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
 
@@ -55,16 +58,31 @@ impl Replica {
     fn snapshot_is_due(&self, now: Duration) -> bool {
         let node = self.stepper.node();
         // Long before commands are refused because of the size of the log.
-        let of_last = (self.metrics.snapshot_bytes / 4).min(self.bounds.log_bytes / 4);
+        let most = self.bounds.log_bytes / 4;
+        let of_last =
+            if now < self.rests_until { most } else { most.min(self.metrics.snapshot_bytes / 4) };
         let usual = self.bounds.snapshot_log_bytes.min(self.bounds.log_bytes / 2).max(of_last);
         let place = node.peers().filter(|id| *id < node.id()).count() as u64;
         let own = usual - usual / 4 / (node.peers().count() as u64 + 1) * place;
-        let takes_one = |id| self.health_of(now, id).is_some_and(|it| it.takes_snapshot);
-        let due = if node.peers().any(takes_one) { own.saturating_add(usual / 2) } else { own };
+        let due = if self.anyone_takes_snapshot(now) {
+            own.saturating_add(usual / 2).max(most)
+        } else {
+            own
+        };
         let due = if self.must_replace_snapshot() { 0 } else { due };
         // What was deleted takes space until the next snapshot.
         now >= self.next_snapshot
             && (self.log_bytes >= due || self.is_short_of_space() || self.failed_snapshots > 0)
+    }
+
+    pub(crate) fn anyone_takes_snapshot(&self, now: Duration) -> bool {
+        let takes_one = |id| self.health_of(now, id).is_some_and(|it| it.takes_snapshot);
+        self.snapshotting == Snapshotting::Taking || self.stepper.node().peers().any(takes_one)
+    }
+
+    /// Reports the time that the verification of a snapshot has taken. That of a large state in memory keeps a core busy.
+    pub(crate) fn snapshot_verified_in(&mut self, now: Duration, time: Duration) {
+        self.rests_until = now + time * REST_FACTOR;
     }
 
     /// Takes a view from the state machine. Returns the effect to store it, or none if the view is

@@ -169,6 +169,8 @@ pub struct Replica {
     snapshotting: Snapshotting,
     /// The earliest time for another snapshot on a disk that is short of space.
     next_snapshot: Duration,
+    /// The time until which the log may grow longer, because the last snapshot was expensive.
+    rests_until: Duration,
     /// The number of snapshots in a row that have failed.
     failed_snapshots: u32,
     scrub: Scrub,
@@ -245,6 +247,7 @@ impl Replica {
             awaited: Index::ZERO,
             snapshotting: Snapshotting::Idle,
             next_snapshot: now,
+            rests_until: now,
             failed_snapshots: 0,
             scrub: Scrub::default(),
             wants_view: false,
@@ -558,9 +561,10 @@ impl Replica {
     /// Returns an effect that joins the tasks which the state machine may begin. While no read waits for
     /// a follower's state machine, it gets more entries at a time.
     fn next_task(&mut self, now: Duration) -> Option<ReplicaEffect> {
-        let is_awaited = self.leads() || self.awaited > self.stepper.node().last_applied;
-        let lazy = !is_awaited && now.saturating_sub(self.applied_at) < APPLY_DELAY;
-        if lazy {
+        let node = self.stepper.node();
+        let is_awaited = self.leads() || self.awaited > node.last_applied;
+        let is_full = node.commit_index.since(node.last_applied) >= applier::ENTRIES_AT_ONCE as u64;
+        if !is_awaited && !is_full && now.saturating_sub(self.applied_at) < APPLY_DELAY {
             return None;
         }
         let mut task = self.stepper.take_task()?;

@@ -30,7 +30,8 @@ pub(crate) enum WorkerEvent {
     View(Box<dyn SnapshotView>),
     /// The state at the index of a comparison, or none if the state machine has none to show.
     ViewFor(ComparisonId, Option<Box<dyn SnapshotView>>),
-    SnapshotStored(SnapshotName),
+    /// With the time that its verification has taken.
+    SnapshotStored(SnapshotName, Duration),
     SnapshotLacksSpace,
     /// The view could not write itself, for this reason.
     SnapshotFailed(String),
@@ -400,10 +401,10 @@ pub(crate) fn store_snapshot(
 ) {
     let work = move || {
         let began = Instant::now();
-        let event = match store.store(view.as_ref(), term) {
-            Ok(name) => {
+        let event = match store.store_timed(view.as_ref(), term) {
+            Ok((name, verification)) => {
                 SnapshotOperation::TAKE.done(began, name.length);
-                WorkerEvent::SnapshotStored(name)
+                WorkerEvent::SnapshotStored(name, verification)
             }
             Err(error) if error.is_lack_of_space() => {
                 tracing::warn!(%error, "the disk has no space for a snapshot; it is tried again");

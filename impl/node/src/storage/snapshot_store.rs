@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raft_core::{Bytes, Index, LogPosition, Snapshot, Term};
 use serde::{Deserialize, Serialize};
@@ -192,6 +192,15 @@ impl SnapshotStore {
         view: &dyn SnapshotView,
         term: Term,
     ) -> Result<SnapshotName, SnapshotError> {
+        self.store_timed(view, term).map(|(name, _)| name)
+    }
+
+    /// Also returns the time that the view has taken to verify the file.
+    pub(crate) fn store_timed(
+        &self,
+        view: &dyn SnapshotView,
+        term: Term,
+    ) -> Result<(SnapshotName, Duration), SnapshotError> {
         self.write_view(view, term).inspect_err(|_| {
             // If the removal fails as well, the first error is more useful.
             let _ = self.directory.remove(TAKING);
@@ -202,7 +211,7 @@ impl SnapshotStore {
         &self,
         view: &dyn SnapshotView,
         term: Term,
-    ) -> Result<SnapshotName, SnapshotError> {
+    ) -> Result<(SnapshotName, Duration), SnapshotError> {
         let file = self.create(TAKING).map_err(self.io(TAKING))?;
         let mut out = BufWriter::with_capacity(256 << 10, self.paced(file, self.limit()));
         view.write_unverified(&mut out).map_err(|error| match out.get_ref().failure {
@@ -223,9 +232,11 @@ impl SnapshotStore {
                 length: name.length,
             }))
         };
+        let began = Instant::now();
         view.verify_stored(open).map_err(SnapshotError::StateMachine)?;
+        let verification = began.elapsed();
         self.publish(TAKING, name)?;
-        Ok(name)
+        Ok((name, verification))
     }
 
     fn paced(&self, file: File, limit: RateLimit) -> RateLimitedFile {

@@ -349,7 +349,8 @@ impl EventLoop {
                 }
             }
             WorkerEvent::ViewFor(round, view) => self.digest(round, view),
-            WorkerEvent::SnapshotStored(name) => {
+            WorkerEvent::SnapshotStored(name, verification) => {
+                self.replica.snapshot_verified_in(self.now(), verification);
                 self.snapshot_failure = None;
                 self.replica.snapshot_stored(name);
                 let (store, old) =

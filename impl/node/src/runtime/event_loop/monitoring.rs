@@ -17,6 +17,9 @@ use crate::threads::lock::Locked as _;
 /// The time between two health reports.
 const REPORT_INTERVAL: Duration = TICK;
 
+/// The time for which a regular comparison waits for the end of snapshots, which read the whole state too.
+const SNAPSHOT_PATIENCE: Duration = Duration::from_mins(1);
+
 impl EventLoop {
     /// Does what is due. This comes before the effects of the replica: a leader names the index of a comparison
     /// before it sends later entries, and a follower heeds it before it applies them.
@@ -99,11 +102,17 @@ impl EventLoop {
         if matches!(monitor.own.digest, Some((_, Digest::Pending))) {
             let reading = now.saturating_sub(self.round_began);
             self.next_round = now + consistency_check::pause_after(reading);
-        } else if !self.replica.leads() || now >= self.next_round {
+        } else if !self.replica.leads() || self.regular_round_is_due(now) {
             monitor.wants_comparison |= self.replica.leads() && monitor.compares_regularly;
             self.next_round =
                 self.next_round.max(now + consistency_check::pause_after(Duration::ZERO));
         }
+    }
+
+    fn regular_round_is_due(&self, now: Duration) -> bool {
+        now >= self.next_round
+            && (!self.replica.anyone_takes_snapshot(now)
+                || now >= self.next_round + SNAPSHOT_PATIENCE)
     }
 
     /// Returns the comparison that begins now, if one does.

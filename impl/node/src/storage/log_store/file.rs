@@ -121,9 +121,15 @@ impl File {
     /// Adds a record. The record is durable after the next [`sync`](File::sync).
     pub(super) fn append(&mut self, number: u64, body: &impl Serialize) -> io::Result<()> {
         let bytes = record::encode(number, self.salt, body);
-        self.grow_for(bytes.len())?;
+        let end = self.end + bytes.len() as u64;
+        if end > self.length && bytes.len() as u64 >= self.growth.1 / 4 {
+            // Zeros ahead of records of this size would double what the disk has to write.
+            self.backend.set_len(end)?;
+        } else {
+            self.grow_for(bytes.len())?;
+        }
         self.backend.write(self.end, &bytes)?;
-        self.end += bytes.len() as u64;
+        (self.end, self.length) = (end, self.length.max(end));
         Ok(())
     }
 
