@@ -35,7 +35,8 @@ def run(program: Path, *arguments: object, proxy: bool = False) -> list[Row]:
     # What the last program has left to the disk must not slow this one down.
     os.sync()
     with tempfile.TemporaryDirectory(dir=WORK) as folder:
-        environment = os.environ | ({"PROXY": "1"} if proxy else {})
+        # Servers in processes of their own would not wait for each other's locks in glibc's allocator.
+        environment = os.environ | {"MALLOC_ARENA_MAX": "64"} | ({"PROXY": "1"} if proxy else {})
         output = subprocess.check_output([program, folder, *words], env=environment)
     return [json.loads(line) for line in output.splitlines()]
 

@@ -6,6 +6,7 @@ mod embedding;
 mod files;
 mod guide;
 mod kills;
+mod large_states;
 #[path = "../examples/locks.rs"]
 #[expect(dead_code, reason = "only its test is used here")]
 mod locks;

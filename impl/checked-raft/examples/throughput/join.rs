@@ -33,11 +33,11 @@ pub(crate) async fn measure(folder: &Path, megabytes: u64) -> Outcome<()> {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     filling.end().await;
-    for server in &servers {
-        server.snapshot().await?;
-    }
     let leader = cluster::find(&servers, Role::Leader).await?;
-    let peak = load(&leader, None, false).end_after(Duration::from_secs(3)).await.rate;
+    let full = load(&leader, None, false);
+    // The newcomer is to get the whole state in a snapshot.
+    leader.snapshot().await?;
+    let peak = full.end_after(Duration::from_secs(3)).await.rate;
 
     let (term, steady) = (leader.watch().now().term, load(&leader, Some(peak / 2.0), false));
     let mut newcomer = tokio::process::Command::new(std::env::current_exe()?);

@@ -89,7 +89,8 @@ pub(crate) async fn measure<M: Map>(folder: &Path, entries: u64, servers: u16) -
         });
     let (began, mut phases) = (Instant::now(), Vec::new());
     for name in ["snapshot", "snapshot", "snapshot", "check"] {
-        tokio::time::sleep(REST).await;
+        // The longest latency of the machine itself shows only in a long run.
+        tokio::time::sleep(if entries == 0 { 5 * REST } else { REST }).await;
         let from = began.elapsed().as_secs_f64();
         match name {
             "snapshot" => leader.snapshot().await.map(drop)?,

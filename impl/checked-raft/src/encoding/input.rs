@@ -9,7 +9,7 @@ use super::error::{Problem, Result, message};
 use super::token::{Token, Tokens};
 
 /// The number of bytes that are read from a stream at a time, unless a token is longer.
-const WINDOW: usize = 64 << 10;
+pub(super) const WINDOW: usize = 64 << 10;
 
 /// A position in an input. It falls as the input is read.
 pub(super) type Place = u64;

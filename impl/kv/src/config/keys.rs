@@ -145,7 +145,7 @@ pub const KEYS: &[Key] = &[
     key("stability", "pre_vote", "true or false", Value("true"), "Whether a server asks, before it starts an election, whether a majority would vote for it."),
     key("stability", "check_quorum", "true or false", Value("true"), "Whether a leader that hears from no majority steps down, after one to two times election_min, and a server that hears from its leader grants no vote."),
     key("snapshots", "log_mib", "MiB", Value("32"), "A snapshot is taken when the log is this long, or a quarter of the last snapshot if that is more, at most 256 MiB; 1 to 256."),
-    key("snapshots", "mib_per_second", "MiB/s", Value("16"), "How fast snapshots are written, but for their first 128 MiB, at 4 times that; at least 1."),
+    key("snapshots", "mib_per_second", "MiB/s", Value("16"), "The least rate of snapshots; it rises with the load. The first 128 MiB pass at 4 times that. At least 1."),
     key("tls", "authority", "path", Refused, "The certificate of the authority that signs those of servers and clients (key usage keyCertSign); several while one replaces another."),
     key("tls", "certificate", "path", Refused, "This server's certificate; it names node-ID, with this server's id, and the host that clients use. Key usage: digitalSignature. Extended key usages: both serverAuth and clientAuth, or no such extension."),
     key("tls", "key", "path", Refused, "The private key of the certificate."),

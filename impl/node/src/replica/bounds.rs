@@ -15,8 +15,9 @@ pub struct Bounds {
     ///
     /// For a follower that was sent a snapshot and advances, it waits until seven eighths of `log_bytes`.
     pub compaction_patience: u64,
-    /// How many bytes per second of a snapshot are written, so that the log's writes get through. The first 128 MiB, and a
-    /// snapshot from the leader, pass at 4 times that. Under load, the rate rises to 16 times the growth of the log.
+    /// How many bytes per second of a snapshot are written, so that the log's writes get through. The first 128 MiB, a
+    /// snapshot from the leader and one beside an idle log pass at 4 times that.
+    /// Under load, the rate rises to 16 times the growth of the log.
     pub snapshot_rate: u64,
     /// Commands are delayed when the log takes half of this many bytes, and refused when it takes all.
     pub log_bytes: u64,

@@ -40,3 +40,50 @@ impl LogSize {
         bytes_between(log, index, first) + (to - from) + bytes_between(log, last, log.last_index())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use raft_core::{
+        Config, Entry, LeaderStability, Limits, NodeId, Paper, Payload, Snapshot, Term,
+    };
+    use rand::rngs::SmallRng;
+    use rand::{RngExt, SeedableRng};
+
+    use super::*;
+    use crate::replica::backlog::Backlog;
+
+    #[test]
+    fn the_running_sums_are_those_of_a_walk_through_the_log() {
+        let config =
+            Config::new(NodeId(1), [NodeId(1)].into(), Limits::default(), LeaderStability::off());
+        let (mut node, mut random) =
+            (Node::boot(&Paper, config).unwrap(), SmallRng::seed_from_u64(1));
+        let (mut size, mut backlog) = (LogSize::default(), Backlog::default());
+        let at = |last_included_index| Snapshot { last_included_index, ..Snapshot::none() };
+        for step in 0..5000 {
+            let (base, last, action) =
+                (node.log.base().index, node.log.last_index(), random.random_range(0..40));
+            let mut between =
+                |from: Index, to: Index| Index(random.random_range(from.0..=to.0.max(from.0)));
+            match action {
+                0 => {
+                    node.commit_index = last.plus(3);
+                    node.log.install(at(node.commit_index));
+                }
+                1..3 => node.log.compact(at(between(base, node.last_applied))),
+                3..5 => node.log.truncate_from(between(node.commit_index, last).next()),
+                5..12 => node.commit_index = between(node.commit_index, last),
+                12..16 => node.last_applied = between(node.last_applied, node.commit_index),
+                16..22 => size.update(&node, MEMORY),
+                _ => node.log.append([Entry {
+                    term: Term(1),
+                    payload: Payload::Command(vec![0; step % 50].into()),
+                }]),
+            }
+            backlog.update(&node);
+            let (log, index) = (&node.log, between(base.prev(), last));
+            assert_eq!(size.behind(&node, index), bytes_between(log, index, log.last_index()));
+            assert_eq!(backlog.bytes, bytes_between(log, node.last_applied, node.commit_index));
+        }
+    }
+}

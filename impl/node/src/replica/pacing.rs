@@ -11,6 +11,7 @@ use raft_core::{Index, NodeId, Role};
 
 use super::Replica;
 use crate::health::PaceHealth;
+use crate::storage::rate_limit::BURST_FACTOR;
 use crate::storage::restore_progress::RestoreProgress;
 
 /// The rate of snapshots, as a multiple of the growth of the log. One is due when the log has a quarter of its size, and three
@@ -56,10 +57,13 @@ impl Replica {
     pub(super) fn pace(&self) -> PaceHealth {
         let fullness = self.log_bytes.saturating_mul(1000) / self.bounds.log_bytes.max(1);
         let pressure = if self.snapshots_fail() { 0 } else { fullness.min(1000) as u32 };
-        let needed_rate = if pressure > DELAYED.0 {
-            u64::MAX
-        } else {
-            self.log_size.growth.saturating_mul(SPEED_UP)
+        let needed_rate = match self.log_size.growth {
+            _ if pressure > DELAYED.0 => u64::MAX,
+            // No client needs the disk.
+            _ if self.due_index() == self.stepper.node().log.last_index() => {
+                self.bounds.snapshot_rate.saturating_mul(BURST_FACTOR)
+            }
+            growth => growth.saturating_mul(SPEED_UP),
         };
         PaceHealth {
             needed_rate,

@@ -2,6 +2,9 @@
 //!
 //! Such a client waits for threads to wake up about as long as for the disk. So the event loop polls for a moment after
 //! an answer, if the command before came within that moment. A client that is far away or pauses causes no polling.
+//!
+//! Callers that were answered together also come back together. If the first of them began a write alone, the others would
+//! wait for two fsyncs. So the event loop gathers them for that moment: group commit.
 
 use std::time::Duration;
 
@@ -13,6 +16,9 @@ const MOMENT: Duration = Duration::from_micros(400);
 const DISPLACED: Duration = Duration::from_millis(1);
 const REST: Duration = Duration::from_millis(100);
 
+/// The time without gathering after most callers have stayed away.
+const GATHERING_REST: Duration = Duration::from_millis(10);
+
 #[derive(Debug, Default)]
 pub(crate) struct BusyPoll {
     /// The end of the moment after the last answer, until the next command arrives.
@@ -20,6 +26,9 @@ pub(crate) struct BusyPoll {
     /// Whether the last command arrived within its moment.
     was_prompt: bool,
     rests_until: Duration,
+    /// The number of callers in this process that have just been answered.
+    pub(crate) answered: usize,
+    gathers_from: Duration,
 }
 
 impl BusyPoll {
@@ -36,6 +45,19 @@ impl BusyPoll {
         if ended >= began + DISPLACED {
             self.rests_until = ended + REST;
         }
+    }
+
+    /// Returns whether more of the answered callers should be awaited, when this many calls have arrived.
+    pub(crate) fn gathers(&mut self, now: Duration, arrived: usize) -> bool {
+        let lacks_some = self.answered > arrived.max(1) && now >= self.gathers_from;
+        if lacks_some && now < self.until {
+            return true;
+        }
+        if lacks_some && arrived < self.answered / 2 {
+            self.gathers_from = now + GATHERING_REST;
+        }
+        self.answered = 0;
+        false
     }
 
     /// Returns whether the next command is to be expected before a sleep would pay.
@@ -72,6 +94,18 @@ mod tests {
         for (now, is_expected) in [(NOW + REST, false), (NOW + DISPLACED + REST, true)] {
             polling.note_answer(now);
             assert_eq!(polling.expects_command(now), is_expected);
+        }
+    }
+
+    #[test]
+    fn callers_are_gathered_for_a_moment_and_not_again_at_once_if_most_have_stayed_away() {
+        for (arrived, tries_again) in [(6, true), (2, false)] {
+            let mut polling = BusyPoll { answered: 8, ..after_a_pause_of(MOMENT) };
+            assert!(polling.gathers(NOW, arrived) && !polling.gathers(NOW + MOMENT, arrived));
+            polling.answered = 8;
+            polling.note_answer(NOW + MOMENT);
+            assert_eq!(polling.gathers(NOW + MOMENT, 0), tries_again);
+            assert!(!polling.gathers(NOW + MOMENT, 8));
         }
     }
 

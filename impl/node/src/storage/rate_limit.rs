@@ -14,6 +14,7 @@ const SYNC_EVERY: u64 = 256 << 10;
 /// The number of bytes of a snapshot that may pass at four times the rate. So a small snapshot is
 /// finished soon, and the log can be compacted soon.
 const BURST: u64 = 128 << 20;
+pub(crate) const BURST_FACTOR: u64 = 4;
 
 /// The time by which a reader or writer may be ahead of its rate without sleeping, and behind it without losing the credit.
 const SLACK: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(100));
@@ -55,7 +56,7 @@ impl RateLimit {
 
     fn pause(&mut self, now: Instant) -> Duration {
         let (counted, time) = self.due;
-        let least = self.rate.saturating_mul(if counted < self.burst { 4 } else { 1 });
+        let least = self.rate.saturating_mul(if counted < self.burst { BURST_FACTOR } else { 1 });
         let rate = least.max(self.needed.load(Relaxed));
         let nanoseconds = u128::from(self.passed - counted) * 1_000_000_000 / u128::from(rate);
         let time = now.checked_sub(SLACK.1).map_or(time, |earliest| time.max(earliest));

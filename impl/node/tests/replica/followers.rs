@@ -57,3 +57,24 @@ fn only_the_refusal_of_a_later_request_proves_that_entries_are_lost() {
     refuse(&mut server, 21 * SECOND, 1);
     assert_eq!((matched(&server), server.replica.went_back().len()), (Index(0), 1));
 }
+
+#[test]
+fn a_follower_that_is_far_behind_applies_without_a_pause() {
+    use raft_core::{
+        AppendEntries, Entry, Index, LeaderStability, LogPosition, Message, Payload, ReadRound,
+        Term,
+    };
+
+    let mut server = Server::starts(LeaderStability::off(), raft_node::Bounds::default());
+    for after in [0, 1024, 2048] {
+        let request = AppendEntries {
+            term: Term(1),
+            prev_log: LogPosition { term: Term(after.min(1)), index: Index(after) },
+            entries: vec![Entry { term: Term(1), payload: Payload::Noop }; 1024],
+            leader_commit: Index(after + 1024),
+            read_round: ReadRound(0),
+        };
+        server.receive(SECOND, Message::AppendEntries(request));
+    }
+    assert_eq!(server.replica.stepper().node().last_applied, Index(3072));
+}

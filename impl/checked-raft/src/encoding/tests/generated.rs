@@ -140,6 +140,24 @@ proptest! {
     }
 
     #[test]
+    fn chunks_of_any_size_have_the_bytes_and_the_fingerprint_of_the_whole(value in values(), size in 0..40_usize) {
+        let (mut bytes, mut hasher) = (Vec::new(), fingerprint::Hasher::default());
+        let mut sink = |chunk: &[u8]| hasher.update(chunk).map(|()| bytes.extend_from_slice(chunk));
+        let rest = writer::stream(&value, ANY, Budget::of_thread(), size, &mut sink).unwrap();
+        sink(&rest.bytes).unwrap();
+        assert_eq!(bytes, encode(&value).unwrap().as_slice());
+        assert_eq!(hasher.finish().unwrap(), fingerprint::fingerprint(&bytes).unwrap());
+    }
+
+    #[test]
+    fn a_value_is_read_from_a_stream_wherever_the_window_ends(value in values(), before in 4..60_usize) {
+        let bytes = encode(&("x".repeat(input::WINDOW - before), &value)).unwrap();
+        let read = reader::read_from(input::Stream::new(&mut bytes.as_slice()), Budget::of_thread());
+        let (_, read): (String, Value) = read.unwrap().value;
+        assert_eq!(format!("{read:?}"), format!("{value:?}"));
+    }
+
+    #[test]
     fn bytes_that_end_early_are_an_error(value in values(), end: prop::sample::Index) {
         let bytes = encode(&value).unwrap();
         let start = &bytes.as_slice()[..end.index(bytes.as_slice().len())];

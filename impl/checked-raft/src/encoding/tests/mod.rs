@@ -3,6 +3,7 @@
 mod comparison;
 mod generated;
 mod refusals;
+mod streams;
 
 use std::fmt::Debug;
 

@@ -218,6 +218,9 @@ impl EventLoop {
                 self.send_due();
             }
             self.wake_up.set(self.began + self.deadline());
+            while self.polling.gathers(self.now(), calls.len()) {
+                std::thread::yield_now();
+            }
             self.poll_while(|| {
                 requests.is_empty()
                     && calls.is_empty()

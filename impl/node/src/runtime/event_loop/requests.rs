@@ -54,6 +54,7 @@ impl EventLoop {
     /// Gives the router's replies to their callers, and its messages to the other servers.
     pub(super) fn pass_calls_on(&mut self) {
         for (caller, reply) in self.router.take_replies(&self.replica) {
+            self.polling.answered += 1;
             // The send fails only if the caller no longer waits.
             let _ = caller.send(reply);
         }
