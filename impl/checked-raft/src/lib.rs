@@ -54,7 +54,8 @@
 //! - `check` (feature `check`) is a test for `cargo test`. It runs your state under crashes, partitions and snapshots.
 //! - The features `tls` and `metrics` add TLS between servers, and metrics for the crate `metrics`.
 //!
-//! The guide is the `README.md` of this crate, with `EMBEDDING.md` and `OPERATING.md`. `VALUES.md` says which values can be stored.
+//! The guide is the `README.md` of this crate, with `EMBEDDING.md`, `OPERATING.md` and `PERFORMANCE.md`.
+//! `VALUES.md` says which values can be stored.
 
 #[cfg(feature = "check")]
 mod check;

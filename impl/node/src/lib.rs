@@ -24,6 +24,7 @@
 //! | [`node_stepper`] | stepping raft-core, and queueing its effects | send a message before its write is durable |
 //! | `fuse` | the end of all calls after a state machine has failed | let half a command become durable |
 //! | `threads`, `state_machine` | locks and panics; the trait [`StateMachine`] | |
+//! | `queue_map`, `scratch` | maps and buffers that spare each command its allocations | |
 //!
 //! The public modules need no threads. A test can run them itself, and stop between any two steps.
 //!
@@ -32,7 +33,7 @@
 //! one transaction (*group commit*). While one transaction is being synced, the next one collects
 //! writes. A leader sends its entries to the followers while its own disk is still writing them.
 //! The state machine works in parallel. To take a snapshot, the state machine only returns a view
-//! of its state. The snapshot is written and sent in the background, at a bounded rate.
+//! of its state. The snapshot is written and sent in the background, at the rate that the log needs.
 //!
 //! A user implements [`StateMachine`], and calls [`NodeHandle::propose`] and
 //! [`NodeHandle::read_barrier`].

@@ -71,11 +71,7 @@ impl Load {
         self.end().await
     }
 
-    #[expect(
-        clippy::cast_precision_loss,
-        clippy::cast_possible_truncation,
-        reason = "the counts are small"
-    )]
+    #[expect(clippy::cast_precision_loss, reason = "the counts are small")]
     pub(crate) async fn end(self) -> Seen {
         self.is_over.store(true, Ordering::Relaxed);
         let (calls, time) = (self.clients.join_all().await, self.began.elapsed());

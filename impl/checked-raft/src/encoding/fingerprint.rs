@@ -103,7 +103,7 @@ impl Hasher {
             match token.parts() {
                 0 => self.add(of_token(token, 0)),
                 missing => {
-                    self.open.push(Open { token: token.map(|_| &[][..]), missing, sum: 0, key: 0 })
+                    self.open.push(Open { token: token.map(|_| &[][..]), missing, sum: 0, key: 0 });
                 }
             }
         }

@@ -12,7 +12,7 @@ use super::stack::{Budget, on_large_stack, with_enough_stack};
 use super::writer::{ANY, Written, write};
 
 /// The depth beyond which a trial does not rely on the caller's stack.
-const SHALLOW: usize = 32;
+pub(super) const SHALLOW: usize = 32;
 
 /// Checks that bytes are read back as the value that they were written for, as far as serde shows it.
 ///

@@ -108,7 +108,7 @@ fn bind(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     for _ in 0..50 {
         match std::net::TcpListener::bind(address) {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                std::thread::sleep(Duration::from_millis(20))
+                std::thread::sleep(Duration::from_millis(20));
             }
             bound => return bound,
         }

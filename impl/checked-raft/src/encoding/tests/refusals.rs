@@ -177,5 +177,5 @@ fn a_deep_command_is_not_read_back_on_the_callers_stack() {
             serde::de::IgnoredAny::deserialize(input).map(|_| Heavy)
         }
     }
-    encode_command((Heavy, filter(SHALLOW))).unwrap();
+    encode_command((Heavy, filter(trial::SHALLOW))).unwrap();
 }
