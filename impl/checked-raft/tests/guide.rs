@@ -14,13 +14,15 @@ fn all_code_of_the_guide_is_code_that_is_built() {
     let built = without_space(concat!(
         include_str!("../examples/locks.rs"),
         include_str!("upgrades.rs"),
+        include_str!("large_states.rs"),
         include_str!("embedding/context.rs"),
         include_str!("embedding/guide.rs")
     ));
     let pages = concat!(
         include_str!("../README.md"),
         include_str!("../EMBEDDING.md"),
-        include_str!("../OPERATING.md")
+        include_str!("../OPERATING.md"),
+        include_str!("../PERFORMANCE.md")
     );
     let blocks: Vec<&str> = pages.split("```rust\n").skip(1).collect();
     assert!(blocks.len() >= 12);

@@ -164,6 +164,12 @@ impl<'s, S: Checkable> Trial<'s, S> {
                         list or a tuple.";
             return Err(self.mismatch(line.into()));
         }
+        if let Some(Snapshot { view: Some(view), state, .. }) = &self.snapshot
+            && canonical_bytes(&**view)? != *state
+        {
+            let line = "The view no longer shows the state at which the snapshot began.";
+            return Err(Mismatch::new(Diagnosis::ViewChanges, line.to_owned()));
+        }
         Ok(self.snapshot.as_mut().map_or(Ok(()), Snapshot::finish)?)
     }
 

@@ -37,6 +37,8 @@ pub(super) enum Diagnosis {
     Context,
     /// A reply during a call is that of no index.
     TornRead,
+    /// A view differs from the state of its index.
+    ViewChanges,
     /// `restore` fails.
     RestoreFails,
     /// Right after a restore, the state is not that of the snapshot's index.
@@ -65,7 +67,7 @@ impl Diagnosis {
     /// Returns whether two copies have differed, for a reason that experiments may narrow.
     pub(super) fn is_difference(self) -> bool {
         matches!(self.verdict().0, Cause::NotDeterministic | Cause::Snapshot | Cause::Disk)
-            && !matches!(self, Self::RestoreFails | Self::StartFails)
+            && !matches!(self, Self::ViewChanges | Self::RestoreFails | Self::StartFails)
     }
 
     /// Returns the cause, and the words for it after the name of the state.
@@ -81,9 +83,10 @@ impl Diagnosis {
             Self::Context => (Cause::Context, "depends on the context of one server"),
             Self::QueryWrites => (Cause::Query, "is changed by a query"),
             Self::TornRead => (Cause::Query, "lets a query see an unfinished change"),
-            Self::RestoreFails | Self::RestoreDiffers | Self::OutsideSnapshot => {
-                (Cause::Snapshot, "is not the same after a snapshot")
-            }
+            Self::ViewChanges
+            | Self::RestoreFails
+            | Self::RestoreDiffers
+            | Self::OutsideSnapshot => (Cause::Snapshot, "is not the same after a snapshot"),
             Self::StartFails | Self::WrongApplied | Self::StartDiffers | Self::OutsideDisk => {
                 (Cause::Disk, "is not the same after a crash")
             }
@@ -118,6 +121,10 @@ impl Diagnosis {
             Self::TornRead => {
                 "Queries run on other threads than the state machine. Give each query a read transaction of its \
                  own, or hold one lock for the whole change. This is a race, so the run may pass at times."
+            }
+            Self::ViewChanges => {
+                "A snapshot is written while later commands are applied. What `frozen_view` or `snapshot` returns \
+                 must share nothing that they change."
             }
             Self::RestoreDiffers => {
                 "The state differs right after the restore. Each value has to be read back as it was when the \

@@ -211,11 +211,8 @@ impl Replica {
             leadership.followers.values().any(lacks)
         };
         let Bounds { log_bytes, compaction_patience: patience, .. } = self.bounds;
-        let catches_up = patience > 0
-            && self
-                .catching_up
-                .iter()
-                .any(|(id, it)| fetches(id) && it.advances(self.last_housekeeping));
+        let catches_up =
+            patience > 0 && self.catching_up.iter().any(|(id, it)| fetches(id) && it.advances);
         let most = patience.saturating_mul(PATIENCE_FACTOR);
         let limit = match (sending, catches_up) {
             (true, _) | (_, true) if !self.is_short_of_space() => self.longest_kept_log(),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use raft_core::{Index, NodeId, Role};
 
 use super::Replica;
-use crate::health::PaceHealth;
+use crate::health::{PaceHealth, ServerHealth};
 use crate::storage::rate_limit::BURST_FACTOR;
 use crate::storage::restore_progress::RestoreProgress;
 
@@ -30,18 +30,29 @@ const STALLED: Duration = Duration::from_secs(30);
 /// A follower that was sent a snapshot, and has not caught up since.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CatchUp {
-    /// What it has in its log, has applied, and has restored.
-    reached: (Index, Index, u64),
-    advanced_at: Duration,
+    /// How far its log has come, and when.
+    log: (Index, Duration),
+    /// What it has applied and restored, and when.
+    state: ((Index, u64), Duration),
+    pub(super) advances: bool,
 }
 
 impl CatchUp {
     pub(super) fn new(now: Duration) -> CatchUp {
-        CatchUp { reached: Default::default(), advanced_at: now }
+        CatchUp { log: (Index::ZERO, now), state: ((Index::ZERO, 0), now), advances: true }
     }
 
-    pub(super) fn advances(&self, now: Duration) -> bool {
-        now < self.advanced_at + STALLED
+    fn update(&mut self, now: Duration, matched: Index, health: &ServerHealth) {
+        let state = (health.applied, health.pace.restored_bytes);
+        if matched != self.log.0 {
+            self.log = (matched, now);
+        }
+        if state != self.state.0 {
+            self.state = (state, now);
+        }
+        // One that takes no entries waits for its state machine alone.
+        self.advances =
+            now < self.state.1 + STALLED || now < self.log.1 + STALLED && !health.refuses_entries;
     }
 }
 
@@ -93,14 +104,13 @@ impl Replica {
         let mut catching_up = std::mem::take(&mut self.catching_up);
         catching_up.retain(|id, catch_up| {
             let Some(follower) = leadership.followers.get(id) else { return false };
-            let (applied, restored) = self
-                .health_of(now, *id)
-                .map_or((follower.match_index, 0), |it| (it.applied, it.pace.restored_bytes));
-            let reached = (follower.match_index, applied, restored);
-            if sending || reached != catch_up.reached {
-                *catch_up = CatchUp { reached, advanced_at: now };
+            let untold = ServerHealth { applied: follower.match_index, ..ServerHealth::default() };
+            let health = self.health_of(now, *id).unwrap_or(untold);
+            if sending && follower.match_index < self.base {
+                *catch_up = CatchUp::new(now);
             }
-            applied < due
+            catch_up.update(now, follower.match_index, &health);
+            health.applied < due
         });
         self.catching_up = catching_up;
     }
