@@ -18,13 +18,24 @@ const PARTS: u8 = 12;
 
 /// Visits the items in their order.
 pub(super) fn for_each<T: Serialize, E>(
-    mut items: impl Iterator<Item = T>,
+    items: impl Iterator<Item = T>,
     mut visit: impl FnMut(T) -> Result<(), E>,
 ) -> Result<(), E> {
     // An item that is not plain data or a reference may hold a lock.
-    if std::mem::needs_drop::<T>() || items.size_hint().0 < LARGE {
-        return items.try_for_each(visit);
+    if !std::mem::needs_drop::<T>() && items.size_hint().0 >= LARGE {
+        return touch_and_visit(items, visit);
     }
+    // Without optimisation, `try_for_each` would put three more frames on the stack for each level of a value.
+    for item in items {
+        visit(item)?;
+    }
+    Ok(())
+}
+
+fn touch_and_visit<T: Serialize, E>(
+    items: impl Iterator<Item = T>,
+    mut visit: impl FnMut(T) -> Result<(), E>,
+) -> Result<(), E> {
     let (mut items, mut next, mut touch) =
         (items.fuse(), Vec::with_capacity(AHEAD), Touch::default());
     loop {
