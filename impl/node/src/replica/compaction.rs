@@ -17,6 +17,9 @@ const PATIENCE_FACTOR: u64 = 8;
 /// The time between two snapshots, as a multiple of that of their verification, while the log has room for that.
 const REST_FACTOR: u32 = 20;
 
+/// The size of a snapshot from which on taking turns is worth a longer log than was configured.
+const SLOW_SNAPSHOT: u64 = 1 << 20;
+
 /// The pause between two snapshots on a disk that is short of space.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
 
@@ -65,7 +68,8 @@ impl Replica {
         let place = node.peers().filter(|id| *id < node.id()).count() as u64;
         let own = usual - usual / 4 / (node.peers().count() as u64 + 1) * place;
         let due = if self.anyone_takes_snapshot(now) {
-            own.saturating_add(usual / 2).max(most)
+            let is_slow = self.metrics.snapshot_bytes >= SLOW_SNAPSHOT;
+            own.saturating_add(usual / 2).max(if is_slow { most } else { 0 })
         } else {
             own
         };
