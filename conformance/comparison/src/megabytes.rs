@@ -76,10 +76,10 @@ fn inflated(case: &Case, command: &Bytes) -> Option<Case> {
             node.log = log;
             match input {
                 Input::Propose { commands } => {
-                    *commands = vec![command.clone(); commands.len().min(SHORT)]
+                    *commands = vec![command.clone(); commands.len().min(SHORT)];
                 }
                 Input::Receive { message: Message::AppendEntries(it), .. } => {
-                    it.entries = inflate(&it.entries)?
+                    it.entries = inflate(&it.entries)?;
                 }
                 _ => {}
             }

@@ -99,7 +99,8 @@ pub fn check_suspecting(
     bounds.validate().map_err(CheckError::Bounds)?;
     let started = Instant::now();
     let threads = rayon::ThreadPoolBuilder::new().num_threads(options.threads).build();
-    let (pool, mut options) = (Pool::new(driver, bounds), options.clone());
+    let mut options = options.clone();
+    let pool = Pool::new(driver, bounds);
     let has_lease = pool.reads_by_lease();
     options
         .except

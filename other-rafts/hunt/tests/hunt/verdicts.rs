@@ -117,7 +117,7 @@ fn answering(host: fn(&mut HostOutput)) -> Changed<Embedding> {
 }
 
 #[track_caller]
-fn assert_refused(raft: &impl Raft, cause: &str) {
+fn assert_refused(raft: &dyn raft_driver::Driver, cause: &str) {
     let result = replay(raft, &script("servers 3"));
     assert!(matches!(&result, Err(Error::Driver(it)) if it.problem.contains(cause)), "{result:?}");
 }
