@@ -9,4 +9,3 @@ mod offers;
 mod scripts;
 mod subjects;
 mod time;
-mod verdicts;
