@@ -13,6 +13,8 @@ inductive Case
   | step (node : Node) (input : Input)
   | restart (config : Config) (disk : PersistentState) (applied : Index)
   | write (disk : PersistentState) (write : Write)
+  /-- The first start, by `Config::new` with these arguments. `first_start` in `comparison.rs` asks for it. -/
+  | boot (arguments : Config)
 
 inductive Answer
   | step (node : Node) (effects : List Effect)
@@ -21,18 +23,20 @@ inductive Answer
 
 section
 variable [Postcard Log]
-postcard Case | step node input | restart config disk applied | write disk write
+postcard Case | step node input | restart config disk applied | write disk write | boot arguments
 postcard Answer | step node effects | restart result | write disk
 end
 
 def Case.log : Case → Log
   | .step node _ => node.log
   | .restart _ disk _ | .write disk _ => disk.log
+  | .boot _ => {}
 
 def Case.answer : Case → Answer
   | .step node input => let (node, effects) := Core.step node input; .step node effects
   | .restart config disk applied => .restart (Node.restart config disk applied)
   | .write disk change => .write (disk.write change)
+  | .boot ⟨id, founders, limits, stability⟩ => .restart (Node.boot (.new id founders limits stability))
 
 /-- Answers a frame. `known` is the log of the last case, with its bytes. -/
 def answerAll (cases : ByteArray) (known : Log × ByteArray) : IO (ByteArray × Log × ByteArray) := do

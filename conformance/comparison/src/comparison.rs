@@ -4,7 +4,7 @@ use std::ops::AddAssign;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use raft_comparison_case::{Answer, Case};
-use raft_core::Paper;
+use raft_core::{Config, Index, Node, Paper, PersistentState};
 use raft_view::protocol::{Memory, Protocol};
 use serde::Serialize;
 
@@ -95,10 +95,14 @@ pub fn compare(
     model: &mut Model,
 ) -> Result<Outcome, ModelError> {
     let (mut frame, mut counts, mut found) = (Frame::default(), Counts::default(), Ok(None));
+    let mut configs = Vec::new();
     part.each_case(&mut |case| {
         *match case {
             Case::Step { .. } => &mut counts.steps,
-            Case::Restart { .. } => &mut counts.restarts,
+            Case::Restart { config, .. } => {
+                configs.extend((configs.last() != Some(config)).then(|| config.clone()));
+                &mut counts.restarts
+            }
             Case::Write { .. } => &mut counts.writes,
         } += 1;
         let rust = answer(protocol, case);
@@ -111,11 +115,29 @@ pub fn compare(
         }
         matches!(found, Ok(None))
     });
-    let difference = match found? {
+    let mut difference = match found? {
         None => frame.first_difference(protocol, model)?,
         found => found,
     };
+    while difference.is_none()
+        && let Some(config) = configs.pop()
+    {
+        difference = first_start(config, model)?;
+    }
     Ok(Outcome { counts, difference })
+}
+
+/// Compares what establishes the first assumption about a host: `Config::new` with these arguments, and the empty disk.
+fn first_start(config: Config, model: &mut Model) -> Result<Option<Difference>, ModelError> {
+    /// The variant that only the model's `Case` has.
+    const BOOT: u8 = 3;
+    let model = postcard::from_bytes(&model.exchange(&postcard::to_stdvec(&(BOOT, &config))?)?)?;
+    let Config { id, voters: founders, limits, stability } = config.clone();
+    let is_equal =
+        Answer::Restart(Node::boot(&Paper, Config::new(id, founders, limits, stability))) == model;
+    let case = Case::Restart { config, disk: PersistentState::default(), applied: Index::ZERO };
+    let rust = Err("makes another node of these founders, by `Config::new` and `Node::boot`");
+    Ok((!is_equal).then_some(Difference { case, rust, model }))
 }
 
 /// Cases that the model has not seen yet, and the answers of the Rust.

@@ -3,7 +3,7 @@
 //!
 //! | question | module |
 //! | --- | --- |
-//! | Which cases are there? | `sources`; `far` makes the large ones |
+//! | Which cases are there? | `sources`; `far` and `megabytes` make the large ones |
 //! | Which states is the model for? | `presumptions` |
 //! | How does the model run? | `model` |
 //! | How are the answers compared? | `comparison` |
@@ -14,6 +14,7 @@ mod comparison;
 mod description;
 mod far;
 mod functions;
+mod megabytes;
 mod model;
 mod presumptions;
 mod shrink;

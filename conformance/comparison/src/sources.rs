@@ -11,7 +11,7 @@ use raft_support::shard::Shard;
 use raft_trace::NodeRecord;
 use raft_view::protocol::{Memory, Protocol};
 
-use crate::far;
+use crate::{far, megabytes};
 
 /// Takes a case, and returns whether it wants more.
 pub(crate) type Visit<'v> = &'v mut (dyn FnMut(&Case) -> bool + Send);
@@ -55,6 +55,7 @@ enum Work {
     SampleOfSlice(Size),
     ShardOfSlice(Size, Shard),
     Far { first_seed: u64 },
+    Megabytes { first_seed: u64, length: usize },
     Cluster { seed: u64 },
 }
 
@@ -87,13 +88,21 @@ impl Source {
             let all = (1..=SHARDS).filter_map(|number| format!("{number}/{SHARDS}").parse().ok());
             all.map(move |shard| Work::ShardOfSlice(size, shard))
         };
-        let far = |parts| (0..parts).map(|it| Work::Far { first_seed: it * FAR_STATES }).collect();
+        let far = |parts, lengths: &[usize]| {
+            let large = (0..).zip(lengths).map(|(it, &length)| Work::Megabytes {
+                first_seed: it * megabytes::STATES,
+                length,
+            });
+            (0..parts).map(|it| Work::Far { first_seed: it * FAR_STATES }).chain(large).collect()
+        };
         let clusters = |seeds| (0..seeds).map(|seed| Work::Cluster { seed }).collect();
         let work: Vec<Work> = match (self, amount) {
             (Source::Slices, Amount::Sample) => sizes.map(Work::SampleOfSlice).collect(),
             (Source::Slices, Amount::All) => sizes.flat_map(shards).collect(),
-            (Source::Far, Amount::Sample) => far(50),
-            (Source::Far, Amount::All) => far(600),
+            (Source::Far, Amount::Sample) => far(50, &[1_100_000]),
+            (Source::Far, Amount::All) => {
+                far(600, &[300_000, 700_000, 1_100_000, 2_200_000, 4_400_000])
+            }
             (Source::Simulated, Amount::Sample) => clusters(4),
             (Source::Simulated, Amount::All) => clusters(100),
         };
@@ -109,6 +118,9 @@ impl Part {
         Part(match self.0 {
             Work::Far { first_seed } => Work::Far { first_seed: first_seed + added },
             Work::Cluster { seed } => Work::Cluster { seed: seed + added },
+            Work::Megabytes { first_seed, length } => {
+                Work::Megabytes { first_seed: first_seed + added, length }
+            }
             of_slice => of_slice,
         })
     }
@@ -127,6 +139,7 @@ impl Part {
             Work::Far { first_seed } => {
                 (first_seed..first_seed + FAR_STATES).all(|seed| far::walk(seed, visit));
             }
+            Work::Megabytes { first_seed, length } => megabytes::walk(first_seed, length, visit),
             Work::Cluster { seed } => {
                 let logs = simulate::node_logs(seed, 3 + 2 * (seed % 4), Length::default());
                 logs.into_values().all(|log| replay(log, visit));

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use raft_explore::any_network::{CheckpointError, SearchError};
 use raft_explore::control::Control;
+use raft_view::properties::{Property, PropertySet};
 use rustc_hash::FxBuildHasher;
 
 use crate::bounds::Bounds;
@@ -23,6 +24,10 @@ use crate::search::message_relevance::Guesses;
 use crate::search::recovery_checks::RecoveryChecks;
 use crate::search::{Failure, LEAST_PAIRS, Options, Reached, Search};
 use crate::verdict::Evidence;
+
+/// What the result of a check, or of the replay of its trace, says of a Raft with a lease.
+pub const LEASE_IS_NOT_JUDGED: &str = "Reads are not judged: the driver states a `drift`, and a check fires timers \
+    by hand, which voids a lease. A hunt judges them in its timed runs.";
 
 /// The reason why a check has no report.
 #[derive(Debug, thiserror::Error)]
@@ -94,8 +99,15 @@ pub fn check_suspecting(
     bounds.validate().map_err(CheckError::Bounds)?;
     let started = Instant::now();
     let threads = rayon::ThreadPoolBuilder::new().num_threads(options.threads).build();
-    let check = Check { pool: Pool::new(driver, bounds), options, control, suspicion };
+    let mut options = options.clone();
+    let pool = Pool::new(driver, bounds);
+    let has_lease = pool.reads_by_lease();
+    options
+        .except
+        .extend(has_lease.then_some(Property::Reads).into_iter().collect::<PropertySet>());
+    let check = Check { pool, options: &options, control, suspicion };
     let (mut report, suspect) = threads.expect("threads can be started").install(|| check.run())?;
+    report.notes.extend(has_lease.then(|| LEASE_IS_NOT_JUDGED.to_owned()));
     report.summary.seconds = started.elapsed().as_secs_f64();
     Ok((report, suspect))
 }

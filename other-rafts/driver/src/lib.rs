@@ -52,7 +52,7 @@ pub use trace::{Trace, TraceError};
 
 /// The parts that raft-hunt and the driver of our node share with the check. Other drivers need none of them.
 pub mod parts {
-    pub use crate::check::check_suspecting;
+    pub use crate::check::{LEASE_IS_NOT_JUDGED, check_suspecting};
     pub use crate::fair_schedule::{FairSchedule, Majority, Prompt};
     pub use crate::interface::common_view::{counts_when_applied, server as common_view};
     pub use crate::interface::reference::view_of_node;

@@ -45,7 +45,7 @@ pub enum ReplayError {
     },
 }
 
-/// Takes the actions of a run, and checks all properties but those of `except`.
+/// Takes the actions of a run, and checks all properties but those of `except`, and but `reads` if the Raft has a lease.
 ///
 /// # Errors
 ///
@@ -63,7 +63,9 @@ pub fn replay(
             "the run has {steps} steps, and at most {LONGEST} can be replayed"
         )));
     }
-    play(&Pool::new(driver, bounds), wanted(bounds, except), actions)
+    let pool = Pool::new(driver, bounds);
+    let void = pool.reads_by_lease().then_some(Property::Reads).into_iter().collect();
+    play(&pool, wanted(bounds, except).without(void), actions)
 }
 
 pub(crate) fn play(

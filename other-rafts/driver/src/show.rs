@@ -53,6 +53,10 @@ impl Report {
             bounds.check_quorum.then(|| self.check_quorum_in_words().to_owned()),
             (bounds.recovery == Recovery::Sample && self.has_tried_recovery())
                 .then(|| "recovery only from a sample of the states".to_owned()),
+            (self.holds()
+                && bounds.reads > 0
+                && !self.summary.properties_tested.contains(&Property::Reads))
+            .then(|| "reads are not judged".to_owned()),
             (!bounds.failing_calls).then(|| "no call fails".to_owned()),
             (!limits.is_empty()).then(|| format!("the driver's limits: {}", limits.join("; "))),
         ];

@@ -310,7 +310,11 @@ impl Walk<'_, '_> {
     }
 
     /// Returns the leader of some servers. If they have none, they try to elect one.
-    fn leader_among(&mut self, servers: &[u64], group: Group) -> Result<Option<u64>, Stop> {
+    pub(crate) fn leader_among(
+        &mut self,
+        servers: &[u64],
+        group: Group,
+    ) -> Result<Option<u64>, Stop> {
         let among = Group::of(servers.iter().copied());
         let mut candidates = servers.to_vec();
         // At first, all servers are alike.
@@ -327,7 +331,7 @@ impl Walk<'_, '_> {
     }
 
     /// Returns another server, if there is one.
-    fn other_than(&mut self, server: u64) -> u64 {
+    pub(crate) fn other_than(&mut self, server: u64) -> u64 {
         self.rng
             .choice(self.cluster.ids().filter(|id| *id != server).collect_vec())
             .unwrap_or(server)
@@ -355,7 +359,7 @@ impl Walk<'_, '_> {
         self.change_to(leader, &choices[0])
     }
 
-    fn promote(&mut self, leader: u64, server: u64) -> Result<(), Stop> {
+    pub(crate) fn promote(&mut self, leader: u64, server: u64) -> Result<(), Stop> {
         let mut members = self.cluster.members(leader).clone();
         members.learners.remove(&NodeId(server));
         members.voters.insert(NodeId(server));
@@ -368,7 +372,7 @@ impl Walk<'_, '_> {
     }
 
     /// Lets a group commit what its leader has, and mostly learn of that.
-    fn settle(&mut self, leader: u64, group: Group) -> Result<(), Stop> {
+    pub(crate) fn settle(&mut self, leader: u64, group: Group) -> Result<(), Stop> {
         (0..self.pick(&[1, 2, 2])).try_for_each(|_| self.exchange(leader, group, MOST_MESSAGES))
     }
 

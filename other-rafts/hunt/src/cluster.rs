@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use itertools::Itertools as _;
-use raft_core::{Index, LogPosition, Membership, NodeId, ReadId};
+use raft_core::{Index, Membership, NodeId, ReadId};
 use raft_driver::{
-    Action, DriverError, HostInput, HostOutput, Input, PropertySet, Role, RunStep, View,
+    Action, DriverError, HostInput, HostOutput, Input, Output, PropertySet, Role, RunStep, View,
 };
 use raft_view::history::Fact;
 use raft_view::properties::Property;
@@ -15,12 +15,15 @@ use crate::conventions::Conventions;
 use crate::hosts::Hosts;
 use crate::judge::clients::Clients;
 use crate::judge::ledger::{Ledger, log};
-use crate::judge::time::Clocks;
+use crate::judge::time::{Clocks, Jump};
 use crate::judge::{self, Shown};
 use crate::network::{Fate, Network, Packet};
 use crate::path::{Path, Roster, place};
+use crate::protocol::Misuse;
 use crate::reaction::Reaction;
 use crate::script::{Event, Mention, Mishap, Script, Trigger};
+use crate::step::{Taken, is_restart, panic};
+use crate::tally::Tally;
 
 /// A server as the run has seen it last.
 #[derive(Clone)]
@@ -55,6 +58,8 @@ pub(crate) struct Cluster {
     pub(crate) is_over: bool,
     /// All steps with their views, if they are wanted.
     pub(crate) story: Option<Vec<RunStep>>,
+    /// What clients were told in the story, each with its step from 0 on.
+    pub(crate) replies: Vec<(usize, String)>,
 }
 
 /// What happens to a server.
@@ -119,6 +124,7 @@ impl Cluster {
             last_fault: None,
             is_over: false,
             story: None,
+            replies: Vec::new(),
         })
     }
 
@@ -164,6 +170,11 @@ impl Cluster {
     /// Returns the first breach that is more than a slip.
     pub(crate) fn cause(&self) -> Option<&Arc<Breach>> {
         self.breaches.iter().find(|breach| breach.harm() != Harm::Slip)
+    }
+
+    /// Returns the reason why stale reads do not count any more, if there is one.
+    pub(crate) fn voids_lease(&self) -> Option<Jump> {
+        self.clocks.as_ref()?.voids_lease()
     }
 
     /// Returns the number of events whose input is of some kind.
@@ -247,13 +258,14 @@ impl Cluster {
         self.events.push(Event { server, trigger, mishap: mishap.clone() });
         let taken = Taken { packet: packet.as_deref(), ..Taken::new(&input, &path) };
         match mishap {
-            None => self.enter(&taken, &reaction),
+            None => self.enter_whole(&taken, &reaction, &mut hosts.tally)?,
             Some(Mishap::Crash(writes)) => {
                 self.enter(&Taken { crash_after: Some(writes), ..taken }, &reaction);
                 if !self.is_over {
                     let input = Arc::new(Input::Restart { writes: Some(writes) });
                     let path = path.then(&input);
-                    self.enter(&Taken::new(&input, &path), &*hosts.reaction(&path)?);
+                    let restart = hosts.reaction(&path)?;
+                    self.enter_whole(&Taken::new(&input, &path), &restart, &mut hosts.tally)?;
                 }
             }
             Some(Mishap::Error(operation)) => {
@@ -262,7 +274,8 @@ impl Cluster {
                 let failure = hosts.reaction(&path)?;
                 self.steps += 1;
                 self.tell(&Taken::new(&error, &path), None, &[]);
-                self.enter(&Taken { path: &path, meant: Some(&reaction), ..taken }, &failure);
+                let taken = Taken { path: &path, meant: Some(&reaction), ..taken };
+                self.enter_whole(&taken, &failure, &mut hosts.tally)?;
             }
         }
         self.judge_timer(server, &before.view, &reaction, is_idle);
@@ -345,7 +358,7 @@ impl Cluster {
         if let Some(mut clocks) = self.clocks {
             match trigger {
                 Trigger::Host(HostInput::Wait { ms }) => clocks.wait(server, *ms),
-                _ => clocks.end_passage(input, self.up()),
+                _ => clocks.end_passage(self.steps + 1, input, self.up()),
             }
             self.clocks = Some(clocks);
         }
@@ -372,6 +385,49 @@ impl Cluster {
         });
         let (words, exactly) = (Arc::clone(&packet.words), Some(Arc::clone(&packet.arrival)));
         Mention { peer, words, number: number.map(|place| place + 1), exactly }
+    }
+
+    /// Enters a step that no crash cuts off, so that its replies reach the clients.
+    fn enter_whole(
+        &mut self,
+        taken: &Taken<'_>,
+        reaction: &Reaction,
+        tally: &mut Tally,
+    ) -> Result<(), DriverError> {
+        self.enter(taken, reaction);
+        let Reaction::Done { view, output, host, .. } = reaction else { return Ok(()) };
+        if view.role == Role::Stopped {
+            return Ok(());
+        }
+        self.match_requests(taken.server, output, host).map_err(|misuse| misuse.at(taken.path))?;
+        tally.count(output, host, self.voids_lease().is_none());
+        if self.story.is_some() {
+            self.replies.extend(reaction.replies().map(|text| (self.steps - 1, text)));
+        }
+        Ok(())
+    }
+
+    /// Checks that each job, read and outcome of an answer was asked for.
+    fn match_requests(
+        &mut self,
+        server: u64,
+        output: &Output,
+        host: &HostOutput,
+    ) -> Result<(), Misuse> {
+        if let Some(job) = host.jobs.first().filter(|_| self.held(server).is_empty()) {
+            return Err(Misuse::JobNotHeld(job.clone()));
+        }
+        let was_asked = |id| self.events.iter().any(|event| event.read() == Some(id));
+        if let Some(read) = output.reads.iter().find(|read| !was_asked(read.id)) {
+            return Err(Misuse::ReadNotAsked(read.id));
+        }
+        // A server cannot tell a forwarded request from the network's copy of it.
+        let may_repeat = self.conventions.asks_any_server && self.network.disorder.repeats;
+        for command in [&host.done, &host.refused, &host.unknown].into_iter().flatten() {
+            let clients = self.ledger.clients.as_mut().ok_or(Misuse::OutcomesNotOffered)?;
+            clients.end(command, may_repeat)?;
+        }
+        Ok(())
     }
 
     /// Enters a step into the run: its messages into the network, and what it breaks into the breaches.
@@ -432,34 +488,6 @@ impl Cluster {
         }
     }
 
-    /// Returns the candidate that gets the vote of a server in a step from which these messages have left, and the end of
-    /// that candidate's log.
-    fn vote(
-        &self,
-        taken: &Taken<'_>,
-        reaction: &Reaction,
-        left: &[&Arc<Packet>],
-    ) -> Option<(NodeId, LogPosition)> {
-        // After an error, the view may have a vote that was refused. It counts if the answer is the same as without.
-        let (Reaction::Done { view, sent, .. }, Reaction::Done { view: after, .. }) =
-            (taken.meant.unwrap_or(reaction), reaction)
-        else {
-            return None;
-        };
-        let (request, before) = (taken.packet?, self.view(taken.server));
-        let is_new = (before.term, before.voted_for) != (view.term, view.voted_for);
-        let is_asked = (request.term, Some(request.from), request.to, after.term)
-            == (view.term, view.voted_for, taken.server, view.term);
-        // Nothing says which of several messages to the candidate is the vote. So all of them have to leave.
-        let mut answers = sent.iter().filter(|it| request.may_be_answered_by(it)).peekable();
-        let has_left = |answer: &Arc<Packet>| match taken.crash_after {
-            Some(writes) => answer.after_writes <= writes,
-            None => left.iter().any(|it| (it.to, &it.arrival) == (answer.to, &answer.arrival)),
-        };
-        let is_granted = is_new && is_asked && answers.peek().is_some() && answers.all(has_left);
-        is_granted.then_some((NodeId(request.from), request.candidate?))
-    }
-
     /// Judges a step from which these messages have left.
     fn judge(
         &mut self,
@@ -470,7 +498,7 @@ impl Cluster {
     ) {
         let Reaction::Done { view, output, host, .. } = reaction else { return };
         let Taken { server, input, packet, meant, .. } = *taken;
-        let vote = self.vote(taken, reaction, left);
+        let vote = taken.vote(self.view(server), reaction, left);
         let (restarts, fails, is_mute) = (is_restart(input), meant.is_some(), left.is_empty());
         let is_in_order = !self.network.disorder.is_needed();
         let sender = packet.map(|it| it.from).filter(|from| *from != server);
@@ -488,7 +516,7 @@ impl Cluster {
             vote,
         };
         let mut judgement = judge::judge(&mut self.ledger, &shown);
-        if self.clocks.is_some_and(|clocks| !clocks.bind_reads()) {
+        if self.voids_lease().is_some() {
             judgement.breaches.retain(|breach| breach.check != Property::Reads.into());
         }
         self.last_fault = judgement.breaches.first().map(|breach| breach.check.clone());
@@ -542,39 +570,4 @@ impl Cluster {
             detail: None,
         });
     }
-}
-
-/// An input that a server has taken.
-#[derive(Clone, Copy)]
-struct Taken<'t> {
-    server: u64,
-    input: &'t Arc<Input>,
-    packet: Option<&'t Packet>,
-    /// The path that ends with it.
-    path: &'t Path,
-    crash_after: Option<u64>,
-    /// If an operation fails in it: what the server would have done otherwise.
-    meant: Option<&'t Reaction>,
-}
-
-impl<'t> Taken<'t> {
-    /// Returns an input without a message or a mishap.
-    fn new(input: &'t Arc<Input>, path: &'t Path) -> Taken<'t> {
-        Taken { server: path.server, input, packet: None, path, crash_after: None, meant: None }
-    }
-}
-
-fn is_restart(input: &Input) -> bool {
-    matches!(input, Input::Restart { .. })
-}
-
-/// Returns the breach of a panic. Its variety is the line of its text that says most, without the numbers of this run.
-fn panic(server: u64, text: &str) -> Breach {
-    let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let line = if text.starts_with("Traceback") { lines.next_back() } else { lines.next() };
-    let words = line.unwrap_or_default().split_whitespace();
-    let mut words = words.filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
-    let variety: String = words.join(" ").chars().take(60).collect();
-    let variety = raft_support::printable::printable_line(variety.trim_end());
-    Breach::new(Property::NobodyHalts, format!("n{server} panics: {text}")).by(&variety)
 }

@@ -32,6 +32,7 @@ pub struct Finding {
     /// The time from the beginning of the hunt until the cause was first seen.
     pub found_after: Duration,
     pub(crate) rank: Rank,
+    pub(crate) replies: Vec<(usize, String)>,
 }
 
 impl Finding {
@@ -60,6 +61,7 @@ impl Finding {
             is_known: false,
             found_after: Duration::ZERO,
             rank: incident.rank(cause),
+            replies: incident.cluster.replies.clone(),
         };
         Ok(Some((finding, incident)))
     }

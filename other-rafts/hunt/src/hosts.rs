@@ -10,6 +10,7 @@ use rustc_hash::FxHashMap;
 use crate::clock::{Clock, out_of_time};
 use crate::path::{MOST_SERVERS, Path, place};
 use crate::reaction::Reaction;
+use crate::tally::Tally;
 
 /// The most answers in the cache. Then it begins anew.
 const MOST_ANSWERS: usize = 2_000;
@@ -54,6 +55,10 @@ pub(crate) struct Hosts<'d> {
     pub(crate) requests: u64,
     /// The number of runs that were dropped because a server differed.
     pub(crate) dropped: u64,
+    /// The replies to clients since this was last reset.
+    pub(crate) tally: Tally,
+    /// Whether any answer has had a `timer`.
+    pub(crate) shows_timers: bool,
 }
 
 impl<'d> Hosts<'d> {
@@ -71,6 +76,8 @@ impl<'d> Hosts<'d> {
             steps: 0,
             requests: 0,
             dropped: 0,
+            tally: Tally::default(),
+            shows_timers: false,
         }
     }
 
@@ -189,7 +196,10 @@ impl<'d> Hosts<'d> {
         });
         let slot = &mut self.slots[place(path.server)];
         match &asked {
-            Ok(Reaction::Done { .. }) => slot.at = Some(path.key),
+            Ok(Reaction::Done { host, .. }) => {
+                slot.at = Some(path.key);
+                self.shows_timers |= host.timer.is_some();
+            }
             Ok(Reaction::Panicked(_)) => {}
             Err(_) => *slot = Host::default(),
         }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use itertools::Itertools as _;
-use raft_driver::{About, Control, Driver, DriverError, Run};
+use raft_driver::{About, Control, Driver, DriverError, HostInput, Run};
 use raft_support::quantity::counted;
 
 use crate::board::{Board, Listener};
@@ -18,8 +18,8 @@ use crate::incident::{self, Claim, Incident};
 use crate::options::{Method, Options, names};
 use crate::path::{MOST_SERVERS, place};
 use crate::reach::Reach;
-use crate::report::{FEWEST_STEPS, Report};
-use crate::script::Script;
+use crate::report::{FEWEST_STEPS, Replay, Report};
+use crate::script::{Script, Trigger};
 use crate::searches::{self, Search};
 use crate::survey::survey;
 use crate::walk::Goal;
@@ -190,6 +190,7 @@ fn hunt_on<'h>(
     let mut hunters =
         hunters.map(|(it, hosts)| Hunter::new(hosts, &capabilities, board, it)).collect_vec();
     let mut notes = capabilities.notes.clone();
+    notes.extend(firsts.iter().find_map(void_lease));
     match take_stored(&mut hunters[0], &capabilities, options) {
         Err(_) if hunters[0].hosts.is_cut_off() => {
             notes.push("The time was over before all stored runs were taken.".to_owned());
@@ -206,7 +207,7 @@ fn hunt_on<'h>(
             "The time was over before a run that seems to break a check was repeated.".to_owned(),
         );
     }
-    notes.extend(unused_offers(&capabilities, &reach));
+    notes.extend(unused_offers(&capabilities, |it| reach.effects.contains_key(&it)));
     let is_unused = |line: &&String| !findings.iter().any(|it| names(line, &it.cause));
     Ok(Report {
         is_vacuous: reach.leaders == 0 || firsts.iter().all(|first| Goal::Cause.ends(first)),
@@ -314,12 +315,20 @@ fn run_threads<'h>(
 }
 
 /// Returns the sentence about offers of the greeting that no answer has made good.
-fn unused_offers(capabilities: &Capabilities, reach: &Reach) -> Option<String> {
+fn unused_offers(
+    capabilities: &Capabilities,
+    is_used: impl Fn(Optional) -> bool,
+) -> Option<String> {
     let all = [Optional::JOBS, Optional::FALLIBLE, Optional::DONE, Optional::TIMER].into_iter();
-    let unused = all.filter(|it| capabilities.has(it.1) && !reach.effects.contains_key(it));
+    let unused = all.filter(|it| capabilities.has(it.1) && !is_used(*it));
     let fields = unused.map(|it| format!("`{}`", it.0)).join(", ");
     (!fields.is_empty())
         .then(|| format!("Offered, and not checked, because no answer had it: {fields}."))
+}
+
+/// Returns the sentence about a script after which no read is judged.
+fn void_lease(cluster: &Cluster) -> Option<String> {
+    Some(format!("In the script, {}. No later read is judged.", cluster.voids_lease()?))
 }
 
 fn without_effect(capabilities: &Capabilities, reach: &Reach) -> Vec<&'static str> {
@@ -338,7 +347,7 @@ fn follow_exactly(
     if !is_size(roster.servers) || script.named().any(|id| !(1..=roster.servers).contains(&id)) {
         return Err(Error::Servers);
     }
-    let not_offered = |step, what| {
+    let not_offered = |step, what: &str| {
         Err(Error::NotPossible { step, reason: format!("the driver does not offer {what}") })
     };
     if roster.has_joiners() && !capabilities.offers.joining {
@@ -349,25 +358,20 @@ fn follow_exactly(
     for event in &script.events {
         let step = cluster.steps + 1;
         if !capabilities.offers(&event.trigger) {
-            return not_offered(step, "it in its greeting");
+            let kinds = capabilities.offers.jobs.join("`, `");
+            let what = match event.trigger {
+                Trigger::Host(HostInput::Hold { .. }) if !kinds.is_empty() => {
+                    &format!("this kind of jobs, only `{kinds}`")
+                }
+                _ => "it in its greeting",
+            };
+            return not_offered(step, what);
         }
         if !cluster.is_over && !follow::take(&mut cluster, hosts, event, Fit::Exact)? {
             return Err(Error::NotPossible { step, reason: follow::obstacle(&cluster, event) });
         }
     }
     Ok(cluster)
-}
-
-/// The result of a script.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Replay {
-    /// The run, up to its end or its damage.
-    pub run: Run,
-    /// What it breaks, also in an attempt to recover from its end. The worst comes first.
-    pub findings: Vec<Finding>,
-    /// Whether the last view of the run hides what its step has done. Then no later step or recovery was tried.
-    pub is_cut_short: bool,
 }
 
 /// Lets a driver's servers take a script, judges each step as a hunt does, and lets every majority recover.
@@ -379,7 +383,17 @@ pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
     let mut hosts = Hosts::new(driver);
     let size = script.roster.servers;
     let capabilities = survey(&mut hosts, &Vec::from_iter(is_size(size).then_some(size)))?;
+    let surveyed = std::mem::take(&mut hosts.tally);
     let mut cluster = follow_exactly(&mut hosts, &capabilities, script, true)?;
+    let (tally, replies) = (hosts.tally, cluster.replies.clone());
+    // Whether jobs wait and operations fail is up to the script.
+    let unused = unused_offers(&capabilities, |offer| match offer {
+        Optional::TIMER => hosts.shows_timers,
+        Optional::DONE => surveyed.and(tally).outcomes > 0,
+        _ => true,
+    });
+    let void = void_lease(&cluster).filter(|_| tally.skipped_reads > 0);
+    let notes = unused.into_iter().chain(void).collect();
     let run = Run {
         violation: None,
         ..Incident::new(cluster.clone(), None).run(&mut hosts, &capabilities)?
@@ -402,5 +416,5 @@ pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
         }
     }
     findings.sort_by_key(Finding::harm);
-    Ok(Replay { run, findings, is_cut_short })
+    Ok(Replay { run, findings, is_cut_short, tally, notes, replies })
 }

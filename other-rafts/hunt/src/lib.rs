@@ -6,10 +6,10 @@
 //!
 //! | layer | modules |
 //! | --- | --- |
-//! | real servers and their network | `clock`, `path`, `network`, `reaction`, `hosts` |
-//! | what a step breaks | `check`, `judge` |
-//! | one run | `script_text`, `script`, `conventions`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
-//! | long runs | `mix`, `shapes`, `situations`, `mishaps`, `walk`, `host_moves`, `moves`, `absence`, `reach`, `long_run`, `long_runs` |
+//! | real servers and their network | `clock`, `path`, `network`, `reaction`, `tally`, `hosts` |
+//! | what a step breaks | `protocol`, `check`, `judge` |
+//! | one run | `script_text`, `script`, `conventions`, `step`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
+//! | long runs | `mix`, `shapes`, `situations`, `pairs`, `mishaps`, `walk`, `host_moves`, `moves`, `absence`, `overlap`, `reach`, `long_run`, `long_runs` |
 //! | findings | `incident`, `finding`, `board` |
 //! | the hunt | `options`, `hunter`, `lender`, `searches`, `hunt`, `report`, `show` |
 
@@ -36,7 +36,10 @@ mod mix;
 mod moves;
 mod network;
 mod options;
+mod overlap;
+mod pairs;
 mod path;
+mod protocol;
 mod reach;
 mod reaction;
 mod recovery;
@@ -47,17 +50,20 @@ mod searches;
 mod shapes;
 mod show;
 mod situations;
+mod step;
 mod survey;
+mod tally;
 mod walk;
 
 pub use board::Listener;
 pub use capabilities::Feature;
 pub use check::{Breach, Check, Harm};
 pub use finding::Finding;
-pub use hunt::{Error, Replay, hunt, hunt_with, replay};
+pub use hunt::{Error, hunt, hunt_with, replay};
 pub use network::Disorder;
 pub use options::{Method, Options};
 pub use reach::Reach;
-pub use report::Report;
+pub use report::{Replay, Report};
 pub use script::{Script, ScriptError};
 pub use searches::{End, Search};
+pub use tally::Tally;

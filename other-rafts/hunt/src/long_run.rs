@@ -9,17 +9,25 @@ use crate::capabilities::Feature;
 use crate::incident::Incident;
 use crate::judge::ledger::log;
 use crate::mix::{Mix, Theme};
+use crate::moves::MOST_MESSAGES;
+use crate::pairs::Activity;
 use crate::recovery::{self, Manner, Trial};
 use crate::script::Mishap;
 use crate::shapes::Shapes;
+use crate::situations::{self, Situations};
 use crate::walk::{Goal, Group, Stop, Walk};
 
 /// The single steps of a plain run.
 const PLAIN_STEPS: usize = 200;
 
+/// The ways in which one run lets its pair meet. They share the steps that prepare it.
+const OVERLAPS: usize = 3;
+
 pub(crate) struct LongRun<'r, 'd> {
     pub(crate) walk: Walk<'r, 'd>,
     pub(crate) shapes: &'r mut Shapes,
+    /// The [majorities](situations::majority) that overlaps have left.
+    pub(crate) majorities: &'r mut Situations,
     /// Whether attempts to recover have had less than their share of the steps.
     pub(crate) may_recover: bool,
     pub(crate) in_recovery: u64,
@@ -94,6 +102,52 @@ impl LongRun<'_, '_> {
         self.takeover(absence)
     }
 
+    /// Lets a rare pair of activities meet, and the leader fail then.
+    pub(crate) fn overlaps(&mut self, theme: Theme) -> Result<(), Stop> {
+        let walk = &mut self.walk;
+        let activities = Activity::possible(walk.capabilities, theme);
+        let pair = walk.reach.pairs.rare(&activities, theme.is_timed, walk.rng);
+        let Some(pair) = pair else { return Ok(()) };
+        let Some(leader) = walk.prepare(pair)? else { return Ok(()) };
+        (0..OVERLAPS).try_for_each(|_| {
+            self.aside(|run| run.walk.overlap(leader, pair).and_then(|()| run.failover(leader)))
+        })
+    }
+
+    /// Replaces a leader. Its successor reaches only one server, or else commits while the former leader has clients.
+    fn failover(&mut self, former: u64) -> Result<(), Stop> {
+        self.recover_if_rare()?;
+        let Some(leader) = self.walk.replace(former)? else { return Ok(()) };
+        for server in self.walk.cluster.ids().filter(|id| *id != leader) {
+            self.aside(|run| {
+                run.walk.talk(Group::of([leader, server]), MOST_MESSAGES, None)?;
+                run.recover_if_rare()
+            })?;
+        }
+        let walk = &mut self.walk;
+        walk.propose(leader)?;
+        walk.talk(walk.all_but(former), MOST_MESSAGES, None)?;
+        if walk.capabilities.has(Feature::Reads) {
+            walk.stale_read(former)?;
+        }
+        self.look_around(0)
+    }
+
+    /// Tries each recovery without the leader, if its like has seldom occurred: the 1st, the 8th, the 64th time.
+    fn recover_if_rare(&mut self) -> Result<(), Stop> {
+        let leader = self.walk.newest_leader(Group::ALL);
+        let mut trials = recovery::hardest_trials(self.walk.cluster);
+        trials.retain(|trial| leader.is_none_or(|id| !trial.up.contains(&id)));
+        for mut trial in trials {
+            let count = self.majorities.count(situations::majority(self.walk.cluster, &trial.up));
+            if count == 8_u32.pow(count.ilog(8)) {
+                self.walk.rng.shuffle(&mut trial.up);
+                self.attempt(trial)?;
+            }
+        }
+        Ok(())
+    }
+
     fn takeover(&mut self, absence: Absence) -> Result<(), Stop> {
         if self.walk.takeover(absence)? {
             self.try_recovery(absence.server, 100)?;
@@ -130,11 +184,7 @@ impl LongRun<'_, '_> {
     /// wrong, so `without_leader` percent of the recoveries go without it.
     fn try_recovery(&mut self, server: u64, without_leader: u8) -> Result<(), Stop> {
         let walk = &mut self.walk;
-        let mut trials = recovery::trials(walk.cluster);
-        // The fewer servers are up, the more each is needed. With all of them, each has to catch up.
-        let (size, fewest) =
-            (walk.cluster.ledger.servers.len(), trials.iter().map(|it| it.up.len()).min());
-        trials.retain(|trial| trial.up.len() == size || Some(trial.up.len()) == fewest);
+        let mut trials = recovery::hardest_trials(walk.cluster);
         walk.rng.shuffle(&mut trials);
         let (leader, is_down) = (walk.newest_leader(Group::ALL), walk.chance(without_leader));
         let unfitness = |Trial { up, .. }: &Trial| {
@@ -152,6 +202,11 @@ impl LongRun<'_, '_> {
         } else if walk.capabilities.conventions.recovers_quietly && walk.rng.bool() {
             trial.manner = Manner::Quiet;
         }
+        self.attempt(trial)
+    }
+
+    fn attempt(&mut self, trial: Trial) -> Result<(), Stop> {
+        let walk = &mut self.walk;
         let (mut cluster, began) = (walk.cluster.clone(), walk.hosts.steps);
         recovery::attempt(&mut cluster, walk.hosts, walk.capabilities, &trial)
             .map_err(Stop::Driver)?;
@@ -163,8 +218,9 @@ impl LongRun<'_, '_> {
 
     /// Makes some moves in a copy of the cluster, and notes what they find.
     fn aside(&mut self, moves: impl FnOnce(&mut Self) -> Result<(), Stop>) -> Result<(), Stop> {
-        let cluster = self.walk.cluster.clone();
+        let (cluster, ongoing) = (self.walk.cluster.clone(), self.walk.ongoing.clone());
         let ended = moves(self);
+        self.walk.ongoing = ongoing;
         if let Err(Stop::Driver(_)) = ended {
             return ended;
         }

@@ -14,6 +14,7 @@ use crate::path::{Roster, place};
 use crate::reach::Reach;
 use crate::shapes::Shapes;
 use crate::situations::Situations;
+use crate::tally::Tally;
 use crate::walk::{Goal, Stop, Walk};
 
 /// The share of the steps that attempts to recover may have, in percent. Those of an absence count half.
@@ -24,6 +25,10 @@ const PLAIN_SHARE: u64 = 10;
 
 /// The share of the steps that absences have, in percent. In runs for damage they have a third of it.
 const ABSENCE_SHARE: u64 = 45;
+
+/// The share of the steps that overlaps have, in percent, where time passes or the members change. The shares above are
+/// of the other steps.
+const OVERLAP_SHARE: u64 = 20;
 
 /// The most clusters that runs for damage keep, for one number of servers and one theme.
 const ROOM_FOR_DAMAGE: usize = 300;
@@ -41,7 +46,7 @@ struct Ground {
     steps: u64,
     steps_in_recovery: u64,
     /// The steps of the runs of each [`Kind`].
-    steps_by_kind: [u64; 3],
+    steps_by_kind: [u64; 4],
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -52,12 +57,16 @@ enum Kind {
     Absence,
     /// Some moves after a rare shape or a rare step.
     Moves,
+    /// A rare pair of features, and a failover.
+    Overlap,
 }
 
 pub(crate) struct LongRuns {
     rng: Rng,
     goal: Goal,
     grounds: Vec<Ground>,
+    /// As in [`LongRun`].
+    majorities: Situations,
     /// The cluster at which the next run begins, with the place of its ground.
     upcoming: Option<(usize, Cluster)>,
     /// Whether each run is plain: single steps from the first cluster on, with one mix.
@@ -109,13 +118,7 @@ impl LongRuns {
             let room = usize::try_from(part * room as u64 / all).unwrap_or(room);
             Some(Ground::new(first.clone(), theme, part, room.max(20)))
         });
-        LongRuns {
-            rng,
-            goal: Goal::Cause,
-            grounds: grounds.collect(),
-            upcoming: None,
-            is_plain: false,
-        }
+        LongRuns { goal: Goal::Cause, grounds: grounds.collect(), ..LongRuns::for_damage(rng) }
     }
 
     /// Returns plain runs, which look for damage alone.
@@ -126,7 +129,14 @@ impl LongRuns {
 
     /// Returns runs that look for the damage of a broken obligation. They begin at the clusters that are added.
     pub(crate) fn for_damage(rng: Rng) -> LongRuns {
-        LongRuns { rng, goal: Goal::Damage, grounds: Vec::new(), upcoming: None, is_plain: false }
+        LongRuns {
+            rng,
+            goal: Goal::Damage,
+            grounds: Vec::new(),
+            majorities: Situations::new(0),
+            upcoming: None,
+            is_plain: false,
+        }
     }
 
     /// Adds a cluster, and lets the messages that are under way in it arrive in the next run.
@@ -156,7 +166,7 @@ impl LongRuns {
 
     /// Takes the next run. Returns how it has ended, and how its side runs have: probes, and attempts to recover.
     pub(crate) fn next(&mut self, means: &mut Means<'_, '_>) -> Result<Vec<Incident>, DriverError> {
-        let LongRuns { rng, goal, grounds, upcoming, is_plain } = self;
+        let LongRuns { rng, goal, grounds, majorities, upcoming, is_plain } = self;
         let (place, given) = upcoming.take().unzip();
         let least = || grounds.iter().position_min_by_key(|it| it.steps * 100 / it.weight);
         let Some(place) = place.or_else(least) else { return Ok(Vec::new()) };
@@ -165,17 +175,17 @@ impl LongRuns {
         let kind = if *is_plain { Kind::Plain } else { ground.due(*goal) };
         let (mut cluster, rare) =
             given.map_or_else(|| ground.beginning(kind, *goal, rng), |it| (it, None));
-        let Ground { shapes, situations, theme, .. } = ground;
-        let theme = *theme;
+        let may_recover = ground.may_recover() || (kind == Kind::Plain && !*is_plain);
+        let Ground { ref mut shapes, ref mut situations, theme, .. } = *ground;
         let mix = match kind {
             Kind::Plain if *is_plain => Mix::plain(capabilities),
             Kind::Plain => Mix::plain(capabilities).within(theme),
-            Kind::Absence => Mix::draw(rng, capabilities, theme).mild(),
+            Kind::Absence | Kind::Overlap => Mix::draw(rng, capabilities, theme).mild(),
             Kind::Moves => Mix::draw(rng, capabilities, theme),
         };
         let (began, longest, goal) = (hosts.steps, shapes.longest(), *goal);
         let salt = if capabilities.offers == Offers::default() { 0 } else { rng.u64(..) };
-        hosts.explores = true;
+        (hosts.explores, hosts.tally) = (true, Tally::default());
         let walk = Walk {
             cluster: &mut cluster,
             hosts,
@@ -188,12 +198,13 @@ impl LongRuns {
             goal,
             is_timed: theme.is_timed,
             salt,
+            ongoing: Vec::new(),
         };
-        let allowance = (ground.steps * RECOVERY_SHARE / 100).checked_sub(ground.steps_in_recovery);
         let mut run = LongRun {
             walk,
             shapes,
-            may_recover: allowance.is_some() || (kind == Kind::Plain && !*is_plain),
+            majorities,
+            may_recover,
             in_recovery: 0,
             incidents: Vec::new(),
         };
@@ -203,16 +214,15 @@ impl LongRuns {
             _ if is_given => run.flush(),
             _ if kind == Kind::Plain => run.plain(),
             _ if kind == Kind::Absence => run.absence(theme),
+            _ if kind == Kind::Overlap => run.overlaps(theme),
             Some((server, chosen)) => run.after_rare_step(server, chosen),
             None => run.moves(2..=4),
         });
         let (mut incidents, in_recovery) = (run.incidents, run.in_recovery);
         hosts.explores = false;
         let steps = hosts.steps - began;
-        ground.steps += steps + 1;
-        ground.steps_in_recovery +=
-            if kind == Kind::Absence { in_recovery / 2 } else { in_recovery };
-        ground.steps_by_kind[kind as usize] += steps + 1;
+        ground.count(kind, steps + 1, in_recovery);
+        reach.replies = reach.replies.and(hosts.tally);
         reach.steps += steps;
         reach.count(&cluster);
         if let (Err(Stop::Driver(error)), None) = (walked, hosts.excuse) {
@@ -258,7 +268,7 @@ impl Ground {
             weight,
             steps: 0,
             steps_in_recovery: 0,
-            steps_by_kind: [0; 3],
+            steps_by_kind: [0; 4],
         }
     }
 
@@ -275,17 +285,40 @@ impl Ground {
             return (cluster, Some((server, chosen)));
         }
         // The plot of an absence mostly needs a cluster that works.
-        let is_first = kind == Kind::Plain
+        let is_first = matches!(kind, Kind::Plain | Kind::Overlap)
             || (kind == Kind::Absence && goal == Goal::Cause && rng.u8(..4) > 0);
         (if is_first { self.shapes.first().clone() } else { self.shapes.choose(rng) }, None)
     }
 
+    fn count(&mut self, kind: Kind, steps: u64, in_recovery: u64) {
+        self.steps += steps;
+        self.steps_by_kind[kind as usize] += steps;
+        self.steps_in_recovery += match kind {
+            Kind::Overlap => 0,
+            Kind::Absence => in_recovery / 2,
+            Kind::Plain | Kind::Moves => in_recovery,
+        };
+    }
+
+    fn steps_beside_overlaps(&self) -> u64 {
+        self.steps - self.steps_by_kind[Kind::Overlap as usize]
+    }
+
+    fn may_recover(&self) -> bool {
+        self.steps_in_recovery <= self.steps_beside_overlaps() * RECOVERY_SHARE / 100
+    }
+
     /// Returns the kind of run that has had less than its share.
     fn due(&self, goal: Goal) -> Kind {
-        let lacks = |kind, share| self.steps_by_kind[kind as usize] * 100 < self.steps * share;
+        let lacks = |kind, share| {
+            let all = if kind == Kind::Overlap { self.steps } else { self.steps_beside_overlaps() };
+            self.steps_by_kind[kind as usize] * 100 < all * share
+        };
+        let overlaps = self.theme.is_timed || self.theme.members;
         match goal {
             Goal::Cause if lacks(Kind::Plain, PLAIN_SHARE) => Kind::Plain,
             Goal::Cause if lacks(Kind::Absence, ABSENCE_SHARE) => Kind::Absence,
+            Goal::Cause if overlaps && lacks(Kind::Overlap, OVERLAP_SHARE) => Kind::Overlap,
             Goal::Damage if lacks(Kind::Absence, ABSENCE_SHARE / 3) => Kind::Absence,
             _ => Kind::Moves,
         }

@@ -9,6 +9,8 @@ use serde::Serialize;
 use crate::capabilities::Optional;
 use crate::cluster::Cluster;
 use crate::judge::ledger::log;
+use crate::pairs::Pairs;
+use crate::tally::Tally;
 
 /// Sums over all long runs, and the most that one of them has had.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -32,6 +34,9 @@ pub struct Reach {
     pub changes: u64,
     /// The number of runs that were dropped, because servers with threads of their own did not repeat them.
     pub dropped: u64,
+    /// The replies to clients.
+    pub replies: Tally,
+    pub(crate) pairs: Pairs,
     /// The optional inputs that were given, and whether one has ever had an effect that others could see.
     #[serde(skip)]
     pub(crate) effects: BTreeMap<Optional, bool>,
@@ -75,6 +80,8 @@ impl Reach {
             entries: self.entries.max(other.entries),
             changes: self.changes.max(other.changes),
             dropped: self.dropped + other.dropped,
+            replies: self.replies.and(other.replies),
+            pairs: self.pairs.and(&other.pairs),
             effects: self.effects,
         }
     }

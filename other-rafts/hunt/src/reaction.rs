@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use itertools::Itertools as _;
 use raft_driver::parts::normalise;
 use raft_driver::{Answer, DriverError, HostOutput, Output, View};
+use raft_support::printable::printable_line;
 
 use crate::network::Packet;
 use crate::path::{Path, hash};
@@ -35,6 +37,22 @@ impl Reaction {
         host.check()?;
         let sent = output.sent.drain(..).map(|it| Packet::new(path.server, &view, it)).collect();
         Ok(Reaction::Done { view: view.into(), sent, output, host: Arc::new(host) })
+    }
+
+    /// Returns what it tells clients, as tables show it.
+    pub(crate) fn replies(&self) -> Option<String> {
+        let Reaction::Done { output, host, .. } = self else { return None };
+        let outcomes =
+            [("done", &host.done), ("refused", &host.refused), ("unknown", &host.unknown)];
+        let all = outcomes
+            .into_iter()
+            .flat_map(|(outcome, commands)| {
+                commands.iter().map(move |it| format!("{it} {outcome}"))
+            })
+            .chain(output.reads.iter().map(|it| format!("read {} at index {}", it.id, it.index)))
+            .chain(output.refused_reads.iter().map(|id| format!("read {id} refused")))
+            .join(", ");
+        (!all.is_empty()).then(|| format!("-> client: {}", printable_line(&all)))
     }
 
     /// Returns a hash of the server afterwards.

@@ -85,6 +85,15 @@ pub(crate) fn trials(cluster: &Cluster) -> Vec<Trial> {
     all.map(trial).sorted_by_key(|trial| std::cmp::Reverse(trial.up.len())).collect()
 }
 
+/// Returns the trials in which each server is needed, and the one in which all have to catch up.
+pub(crate) fn hardest_trials(cluster: &Cluster) -> Vec<Trial> {
+    let all = trials(cluster);
+    let has_spare = |Trial { up, .. }: &Trial| {
+        all.iter().any(|it| it.up.len() < up.len() && it.up.iter().all(|id| up.contains(id)))
+    };
+    all.iter().filter(|trial| trial.goes_on || !has_spare(trial)).cloned().collect()
+}
+
 /// Returns whether a cluster has to pass a trial with these servers.
 pub(crate) fn is_fair(cluster: &Cluster, trial: &Trial) -> bool {
     trials(cluster).iter().any(|it| it.up.iter().eq(trial.up.iter().sorted()))
@@ -243,7 +252,10 @@ impl Attempt<'_, '_> {
 
     /// Lets time pass from one timer to the next, the same on all servers that are up. Messages take no time.
     fn recover_in_time(&mut self) -> Result<(), End> {
-        let Some(clocks) = self.cluster.clocks else { return Ok(()) };
+        // Without `timer`, all timers would fire together, and any Raft would split its votes.
+        let Some(clocks) = self.cluster.clocks.filter(|_| self.hosts.shows_timers) else {
+            return Ok(());
+        };
         let stated = u64::from(clocks.timing.recovery.unwrap_or(TIMEOUTS_TO_RECOVER));
         let timeouts = if self.trial.is_patient { stated } else { stated.div_ceil(3) };
         let (mut now, mut next_care, mut asked_in) = (0, 0, None);
@@ -270,7 +282,8 @@ impl Attempt<'_, '_> {
             if now >= timeouts * clocks.timeout() {
                 // Timers are to blame only if the servers can recover at all.
                 self.recover()?;
-                return Err(End::of(&Stall::TooLate { timeouts }));
+                // No stall is reported before a patient trial has waited the whole time.
+                return Err(End::of(&Stall::TooLate { timeouts: stated }));
             }
             let timers = self.trial.up.iter().filter_map(|id| self.cluster.host(*id).timer);
             let (ms, first) = (timers.fold(next_care - now, u64::min), self.first_new_letter());

@@ -1,8 +1,8 @@
-//! The result of a hunt.
+//! The results of a hunt and of a replay.
 
 use std::time::Duration;
 
-use raft_driver::{About, DriverError};
+use raft_driver::{About, DriverError, Run};
 use raft_support::shard::Shard;
 use raft_view::exit_code::Exit;
 
@@ -10,6 +10,7 @@ use crate::capabilities::Feature;
 use crate::finding::Finding;
 use crate::reach::Reach;
 use crate::searches::Search;
+use crate::tally::Tally;
 
 /// The steps of long runs below which a hunt has tried next to nothing.
 pub(crate) const FEWEST_STEPS: u64 = 1000;
@@ -85,4 +86,21 @@ impl Report {
             Exit::Fine
         }
     }
+}
+
+/// The result of a script.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Replay {
+    /// The run, up to its end or its damage.
+    pub run: Run,
+    /// What it breaks, also in an attempt to recover from its end. The worst comes first.
+    pub findings: Vec<Finding>,
+    /// Whether the last view of the run hides what its step has done. Then no later step or recovery was tried.
+    pub is_cut_short: bool,
+    /// The replies to clients in the run.
+    pub tally: Tally,
+    /// What was not judged and why, in sentences.
+    pub notes: Vec<String>,
+    pub(crate) replies: Vec<(usize, String)>,
 }

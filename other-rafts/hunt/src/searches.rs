@@ -67,7 +67,8 @@ fn plan(capabilities: &Capabilities) -> Vec<Bounds> {
     };
     let with_features = |bounds: Bounds| Bounds {
         snapshots: has(Feature::Snapshots) * ANY,
-        reads: has(Feature::Reads),
+        // A search fires timers by hand, which voids a lease.
+        reads: has(Feature::Reads) * (1 - has(Feature::Leases)),
         transfers: has(Feature::Transfers) * u8::from(bounds.terms > 1),
         changes: has(Feature::Members),
         members: Vec::from_iter(

@@ -9,14 +9,15 @@ use raft_support::quantity::{count, counted, counted_as};
 use raft_support::text_width::{abridged, wrap_to, wrapped};
 use raft_view::exit_code::Exit;
 use raft_view::notation::describe_server;
-use raft_view::table::table;
+use raft_view::table::{rows, table_of_rows};
 
 use crate::capabilities::Feature;
 use crate::check::{Breach, Harm};
 use crate::finding::Finding;
-use crate::path::Roster;
-use crate::report::{FEWEST_STEPS, Report};
+use crate::path::{Roster, place};
+use crate::report::{FEWEST_STEPS, Replay, Report};
 use crate::searches::{End, Search};
+use crate::tally::Tally;
 
 /// The steps within which nearly all hunts find the vote that a starter does not store (docs/hunt.md, "Limits").
 const SHORT: u64 = 50_000;
@@ -43,20 +44,13 @@ impl Finding {
     pub fn show(&self, style: Style) -> String {
         let mut common = raft_view::run::Run::from(&self.run);
         common.also_wrong = self.steps_between();
-        let has_begun = common.start.iter().any(|it| it.term.0 > 0 || it.log.last().index.0 > 0);
-        let start =
-            common.start.iter().map(|it| format!("{} {}", it.id, describe_server(it))).join(", ");
-        let mut parts = Vec::from_iter(
-            has_begun.then(|| wrap_to(&format!("At the start: {start}"), "", style.width) + "\n"),
-        );
+        let mut parts = Vec::from_iter(start(&common, style));
         let Roster { servers, founders } = self.script.roster;
         let joiners = (founders + 1..=servers).map(|id| format!("n{id}")).join(" and ");
         parts.extend(
             (founders < servers).then(|| format!("Outside the cluster at first: {joiners}\n")),
         );
-        parts.extend(
-            (!self.run.steps.is_empty()).then(|| table(common, style.width, style.colours)),
-        );
+        parts.extend(table(&common, &self.replies, style));
         parts.push(self.explanation(style));
         parts.join("\n")
     }
@@ -104,6 +98,58 @@ impl Finding {
     }
 }
 
+impl Replay {
+    /// Returns its findings. Without any, it returns the table of the run, and what was judged.
+    pub fn show(&self, style: Style) -> String {
+        let wrap = |text: &str| wrap_to(text, "", style.width) + "\n";
+        let notes = self.notes.iter().cloned().chain(self.tally.in_words());
+        let notes: String = notes.map(|it| wrap(&it)).collect();
+        let is_whole = self.notes.is_empty();
+        if !self.findings.is_empty() {
+            let all = self.findings.iter().flat_map(|it| [wrap(&it.headline()), it.show(style)]);
+            return all.chain((!is_whole).then_some(notes)).join("\n");
+        }
+        let common = raft_view::run::Run::from(&self.run);
+        let nothing = if is_whole { "nothing" } else { "nothing that was judged" };
+        let result = format!("{notes}{} steps, and {nothing} is broken.\n", common.steps.len());
+        let parts = [start(&common, style), table(&common, &self.replies, style), Some(result)];
+        parts.into_iter().flatten().join("\n")
+    }
+}
+
+impl Tally {
+    fn in_words(self) -> impl Iterator<Item = String> {
+        let (reads, outcomes) = (counted(self.reads, "read"), counted(self.outcomes, "outcome"));
+        let judged = format!("Judged: {reads}, and {outcomes} of proposals.");
+        let skipped = format!(
+            "Not judged: {}. The driver states a `drift`, and a lease holds only while all timers fire by \
+             waiting, on clocks within that drift.",
+            counted(self.skipped_reads, "read")
+        );
+        let all = [(self != Tally::default(), judged), (self.skipped_reads > 0, skipped)];
+        all.into_iter().filter_map(|(is_due, text)| is_due.then_some(text))
+    }
+}
+
+/// Describes the servers before the first step, unless they are blank.
+fn start(run: &raft_view::run::Run, style: Style) -> Option<String> {
+    let has_begun = run.start.iter().any(|it| it.term.0 > 0 || it.log.last().index.0 > 0);
+    let servers =
+        run.start.iter().map(|it| format!("{} {}", it.id, describe_server(it))).join(", ");
+    has_begun.then(|| wrap_to(&format!("At the start: {servers}"), "", style.width) + "\n")
+}
+
+/// Returns the table of a run that has steps. A reply is in the column of its server, so that the table stays a script.
+fn table(run: &raft_view::run::Run, replies: &[(usize, String)], style: Style) -> Option<String> {
+    let mut rows = rows(run, style.colours);
+    for (step, reply) in replies.iter().filter(|(step, _)| *step < run.steps.len()) {
+        let cell = &mut rows[*step].servers[place(run.steps[*step].server.0)];
+        *cell = if cell.is_empty() { reply.clone() } else { format!("{cell} {reply}") };
+    }
+    let names = run.start.iter().map(|server| server.id.to_string()).collect_vec();
+    (!rows.is_empty()).then(|| table_of_rows(&names, &rows, style.width))
+}
+
 fn breach(mark: char, breach: &Breach, style: Style) -> Vec<String> {
     let when = match (breach.harm(), breach.step) {
         (_, 0) => "from the start".to_owned(),
@@ -138,6 +184,7 @@ impl Report {
             lines.extend(searches.iter().map(|search| wrap(&search.in_words(), "    ")));
         }
         lines.push(wrap(&self.long_runs(), ""));
+        lines.extend(self.reach.replies.in_words().map(|text| wrap(&text, "")));
         if self.features.contains(&Feature::Threads) {
             let dropped = counted(self.reach.dropped, "run");
             lines.push(wrap(
@@ -197,7 +244,11 @@ impl Report {
             self.threads
         );
         let nothing = if self.findings.is_empty() { "NOTHING FOUND" } else { "NOTHING NEW" };
+        let replies = self.reach.replies;
         match self.exit() {
+            Exit::Fine if replies.reads == 0 && replies.skipped_reads > 0 => {
+                format!("{nothing} {hunt}, but no read was judged.")
+            }
             Exit::Violated => {
                 format!("FOUND {} {hunt}:", counted(self.new_findings().count() as u64, "cause"))
             }

@@ -6,8 +6,10 @@
 use std::sync::Arc;
 
 use fastrand::Rng;
+use itertools::Itertools as _;
 use raft_core::NodeId;
 use raft_driver::{Entry, HostInput, Input, Role, View};
+use raft_view::obligations::whole_log::last;
 use rustc_hash::FxHashMap;
 
 use crate::check::Check;
@@ -47,6 +49,19 @@ pub(crate) fn before(cluster: &Cluster, server: u64, stimulus: &Stimulus) -> u64
     let outline =
         hash(&(state, open_changes(view), members.is_joint(), members.is_voter(id), input));
     outline ^ kinds(&cluster.host(server).jobs)
+}
+
+/// Returns the outline of servers that have to elect a leader: whose log is ahead, and whom each takes for a voter.
+pub(crate) fn majority(cluster: &Cluster, up: &[u64]) -> u64 {
+    let position = |id: u64| last(log(&cluster.ledger.servers[place(id)]));
+    let outline = |&id: &u64| {
+        let members = cluster.members(id);
+        let ahead = up.iter().filter(|other| position(**other) > position(id)).count();
+        let voters_up = up.iter().filter(|other| members.is_voter(NodeId(**other))).count();
+        let seat = (members.is_voter(NodeId(id)), members.learners.contains(&NodeId(id)));
+        (ahead, seat, voters_up, members.voters.len(), members.is_joint())
+    };
+    hash(&up.iter().map(outline).sorted_unstable().collect_vec())
 }
 
 /// Returns the outline of some jobs or operations: 0 for none. Each kind counts once.

@@ -14,6 +14,7 @@ use crate::judge::time::is_by_hand;
 use crate::mishaps::{Choice, errors};
 use crate::mix::{Mix, Order};
 use crate::network::{Fate, Packet};
+use crate::pairs::{Activity, Pair};
 use crate::path::hash;
 use crate::reach::Reach;
 use crate::reaction::Reaction;
@@ -67,6 +68,10 @@ impl Group {
         Group { senders: self.senders & !(1 << server), ..self }
     }
 
+    pub(crate) fn with_deaf(self, server: u64) -> Group {
+        Group { receivers: self.receivers & !(1 << server), ..self }
+    }
+
     pub(crate) fn only_to(self, server: u64) -> Group {
         Group { receivers: 1 << server, ..self }
     }
@@ -95,6 +100,8 @@ pub(crate) struct Walk<'w, 'd> {
     pub(crate) is_timed: bool,
     /// A number that decides which jobs and which clocks are slow in this run.
     pub(crate) salt: u64,
+    /// The activities since the last commit.
+    pub(crate) ongoing: Vec<Activity>,
 }
 
 impl Walk<'_, '_> {
@@ -133,6 +140,9 @@ impl Walk<'_, '_> {
         }
         let before = Arc::clone(self.cluster.view(server));
         self.situations.count(outline);
+        let (activity, ledger) =
+            (Activity::of(self.cluster, server, &stimulus), &self.cluster.ledger);
+        let (decided, reigns) = (ledger.decided(), ledger.reigns.len());
         let mut mishap = None;
         let errors = if self.mix.host.error > 0 { errors(self.cluster) } else { Vec::new() };
         let choose = |reaction: &Reaction| {
@@ -146,6 +156,9 @@ impl Walk<'_, '_> {
         let reaction =
             self.cluster.take(self.hosts, server, stimulus, choose).map_err(Stop::Driver)?;
         self.reach.note(self.cluster.host(server));
+        let election = (self.cluster.ledger.reigns.len() > reigns).then_some(Activity::Election);
+        activity.into_iter().chain(election).for_each(|it| self.meet(it));
+        self.ongoing.retain(|_| self.cluster.ledger.decided() == decided);
         if let Some(optional) = input.as_deref().and_then(Optional::of) {
             *self.reach.effects.entry(optional).or_default() |= shows_effect(&before, &reaction);
         }
@@ -163,6 +176,16 @@ impl Walk<'_, '_> {
             self.situations.note(situation, self.cluster, server, self.rng);
         }
         Ok(())
+    }
+
+    /// Counts the meetings of a new activity with those that go on.
+    pub(crate) fn meet(&mut self, second: Activity) {
+        for &first in &self.ongoing {
+            self.reach.pairs.add(Pair { first, second, timed: self.is_timed }, 1);
+        }
+        if !self.ongoing.contains(&second) {
+            self.ongoing.push(second);
+        }
     }
 
     /// Returns the letters that are under way within a group.

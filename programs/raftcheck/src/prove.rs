@@ -2,8 +2,10 @@
 //!
 //! Lean works on a copy of the sources, so that nothing of an earlier build counts. Its exit code is not enough: it
 //! accepts `sorry` and new axioms. So the [statement](crate::statement) of this program is put into the copy. It
-//! states the theorems again, and asks what they rest on.
+//! states the theorems again, and asks what they rest on. An option can switch the kernel off during a build, so
+//! `leanchecker` has it check all that was built once more.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
@@ -25,8 +27,9 @@ use crate::failure::{Failure, print};
 use crate::{claims, statement};
 
 /// The theorems, and what each says.
-const THEOREMS: [(&str, &str); 4] = [
+const THEOREMS: [(&str, &str); 5] = [
     ("Core.safe", "a cluster of the model's nodes has Figure 3 and linearizable reads"),
+    ("Core.durable", "an acknowledged write survives, and a crashed server starts again"),
     ("Core.not_vacuous", "it can elect, crash, change its members, commit and read"),
     ("Raft.safe", "any servers that keep the obligations are safe"),
     ("Raft.each_is_needed", "without any one obligation, there is a run with damage"),
@@ -61,10 +64,7 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
 
     let (began, interrupt) = (Instant::now(), Interrupt::listen());
     let lean = Lean { args, folder: copy.path(), version, began, interrupt };
-    let checked = match lean.run(&["build"])? {
-        Ok(_) => lean.run(&["env", "lean", "Check.lean"])?.and_then(only_usual_axioms),
-        failed => failed.map(drop),
-    };
+    let checked = lean.check()?;
     let mut out = Output::stdout();
     let exit = match checked {
         Ok(()) => {
@@ -133,6 +133,16 @@ struct Lean<'a> {
 }
 
 impl Lean<'_> {
+    fn check(&self) -> Result<Result<(), NotProved>, Failure> {
+        if let Err(refused) = self.run(&["build", "Check"])?.and_then(only_usual_axioms) {
+            return Ok(Err(refused));
+        }
+        let path = self.folder.join(".lake/build/lib/lean");
+        let libraries = libraries(&path).map_err(|source| Failure::Read { path, source })?;
+        let words = ["env", "leanchecker"].into_iter().chain(libraries.iter().map(String::as_str));
+        Ok(self.run(&words.collect::<Vec<_>>())?.map(drop))
+    }
+
     /// Runs Lean's build tool, and returns what it has printed.
     fn run(&self, arguments: &[&str]) -> Result<Result<String, NotProved>, Failure> {
         let (lake, log) = (&self.args.lake, self.folder.join(".output"));
@@ -164,10 +174,18 @@ impl Lean<'_> {
     }
 }
 
+/// Returns the first parts of the names of all modules that were built.
+fn libraries(built: &Path) -> io::Result<BTreeSet<String>> {
+    let name =
+        |entry: fs::DirEntry| entry.file_name().to_string_lossy().split('.').take(1).collect();
+    fs::read_dir(built)?.map(|entry| entry.map(name)).collect()
+}
+
 /// Checks Lean's answers to `#print axioms`.
 fn only_usual_axioms(output: String) -> Result<(), NotProved> {
     let is_sound = |(name, _): &(&str, &str)| {
-        let answer = output.split_once(&format!("'Check.{name}' depends on axioms: ["));
+        // An earlier module could print the same words.
+        let answer = output.rsplit_once(&format!("'Check.{name}' depends on axioms: ["));
         let axioms = answer.and_then(|(_, rest)| rest.split_once(']'));
         axioms.is_some_and(|(axioms, _)| axioms.split(',').all(|it| AXIOMS.contains(&it.trim())))
     };
@@ -191,7 +209,8 @@ fn proved(folder: &Path, seconds: f64) -> String {
     let verdict = format!(
         "PROVED, by Lean in {seconds:.0} s: the algorithm of raft-core, as the model in {} has it, with \
          every handler and the restart. It has Election Safety, Leader Append-Only, Log Matching, Leader \
-         Completeness, State Machine Safety, and linearizable reads at leaders and followers. Servers, \
+         Completeness, State Machine Safety, and linearizable reads at leaders and followers. An \
+         acknowledged command is at its index in every state that has come that far. Servers, \
          terms, entries, writes under way, crashes, snapshots and changes of the members have no bound.",
         printable(&folder.join("Core").display().to_string())
     );

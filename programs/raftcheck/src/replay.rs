@@ -7,7 +7,8 @@ use raft_checker::runs::trace_file;
 use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::output::Output;
 use raft_cli::text::printable;
-use raft_driver::{Pipe, ReplayError, Style, Trace, TraceError};
+use raft_driver::parts::LEASE_IS_NOT_JUDGED;
+use raft_driver::{Driver as _, Pipe, ReplayError, Style, Trace, TraceError};
 use raft_hunt::Script;
 use raft_support::text_width::wrap;
 use raft_tla::counterexample::{Counterexample, is_of_tlc};
@@ -96,6 +97,10 @@ fn on_driver(
         writeln!(out, "{}\n", wrap(&trace.name, ""));
     }
     out.print(&run.show(Style { width: args.table.width(), colours: out.has_colours() }));
+    let drift = || pipe.connect().ok()?.offers().clock?.drift;
+    if trace.bounds.reads > 0 && drift().is_some() {
+        writeln!(out, "{}", wrap(LEASE_IS_NOT_JUDGED, ""));
+    }
     Ok(if run.violation.is_some() || run.stuck.is_some() { Exit::Violated } else { Exit::Fine })
 }
 
@@ -112,7 +117,7 @@ fn by_script(
     let style = Style { width: args.table.width(), colours: out.has_colours() };
     let Some(worst) = replay.findings.first() else {
         Drawing::of_run(&replay.run, "A script").write(files)?;
-        out.print(&replay.run.show(style));
+        out.print(&replay.show(style));
         if !replay.is_cut_short {
             return Ok(Exit::Fine);
         }
@@ -122,10 +127,6 @@ fn by_script(
         return Ok(Exit::Incomplete);
     };
     Drawing::of_finding(worst, &worst.headline()).write(files)?;
-    let shown = replay
-        .findings
-        .iter()
-        .map(|it| format!("{}\n\n{}", wrap(&it.headline(), ""), it.show(style)));
-    out.print(&shown.collect::<Vec<_>>().join("\n"));
+    out.print(&replay.show(style));
     Ok(Exit::Violated)
 }

@@ -11,10 +11,11 @@ macro_rules! embedded {
 }
 
 /// The definitions that the theorems speak of. They import nothing else but the model.
-const DEFINITIONS: [(&str, &str); 7] = embedded!(
+const DEFINITIONS: [(&str, &str); 8] = embedded!(
     "Cluster/Host.lean",
     "Cluster/Run.lean",
     "Cluster/Safety.lean",
+    "Cluster/Durability.lean",
     "Raft/Server.lean",
     "Raft/Obligations.lean",
     "Raft/Cluster.lean",

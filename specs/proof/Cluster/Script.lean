@@ -1,4 +1,4 @@
-import Cluster.Safety
+import Cluster.Durability
 
 /-! # From a script to a run
 
@@ -150,5 +150,19 @@ instance (j a i index : Nat) : Decidable (r.Serves j a i index) :=
     (r.server j = a ∧ ∃ node, (r.host j a).node = some node ∧ .readReady i index ∈ (step node input).2)
     (by simp [Run.Serves, event])
   | .start _ | .flush | .sync | .apply | .crash _ => isFalse (by simp [Run.Serves, event])
+
+instance (i index term : Nat) (command : Bytes) : Decidable (r.Proposes i command index term) :=
+  match event : r.event i with
+  | .step input => by
+    cases input
+    case propose commands =>
+      refine decidable_of_iff (∃ node, (r.host i (r.server i)).node = some node ∧ ∃ place ≤ index,
+        commands[place]? = some command ∧ .proposed (index - place) term ∈ (step node (.propose commands)).2) ⟨?_, ?_⟩
+      · exact fun ⟨node, up, place, _, given, mem⟩ => ⟨node, commands, _, place, up, event, mem, given, by omega⟩
+      · rintro ⟨node, _, first, place, up, same, mem, given, rfl⟩
+        cases event.symm.trans same
+        exact ⟨node, up, place, by omega, given, by simpa⟩
+    all_goals exact isFalse (by simp [Run.Proposes, event])
+  | .start _ | .flush | .sync | .apply | .crash _ => isFalse (by simp [Run.Proposes, event])
 
 end Core

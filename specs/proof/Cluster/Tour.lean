@@ -24,7 +24,9 @@ def tour : State := { founders := [1, 2, 3], data := tourData : State } |> all [
   handles 2 (.changeMembers [1, 2, 3] [4] []), talk [2, 3, 4],
   handles 2 (.changeMembers [1, 2, 4] [] []), talk [2, 3, 4],
   -- Servers 2 and 4 are a majority only of the new voters.
-  handles 2 (.propose [[30]]), talk [2, 4],
+  handles 2 (.propose [[30], [40]]), talk [2, 4],
+  -- Server 4 loses its state machine, and starts from its snapshot.
+  happens 4 (.crash 0), starts 4 [],
   -- The heartbeats of a read bring the commit index to server 4, and server 1 catches up.
   reads 2, talk [1, 2, 4]]
 

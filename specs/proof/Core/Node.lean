@@ -25,6 +25,9 @@ structure Config where
   stability : LeaderStability := {}
   deriving DecidableEq
 
+def Config.new (id : NodeId) (founders : Ids) (limits : Limits) (stability : LeaderStability) : Config :=
+  { id, voters := if id ∈ founders then founders else [], limits, stability }
+
 def Config.membershipAt (config : Config) (log : Log) (index : Index) : Membership :=
   (log.membershipAt index).getD (.ofVoters config.voters)
 
@@ -103,6 +106,8 @@ def restart (config : Config) (disk : PersistentState) (applied : Index) : Excep
   else .ok {
     config, currentTerm, votedFor, log, membership := config.membershipAt log log.lastIndex, disk := {},
     commitIndex := applied, lastApplied := applied, applyRequested := applied, role := .follower none false }
+
+def boot (config : Config) : Except HaltReason Node := restart config {} 0
 
 def id (node : Node) : NodeId := node.config.id
 

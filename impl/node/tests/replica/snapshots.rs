@@ -61,6 +61,25 @@ fn a_server_that_is_down_does_not_keep_the_leader_from_taking_a_newer_snapshot()
     assert!(takes_one(&mut server, now));
 }
 
+#[test]
+fn the_former_snapshot_is_deleted_only_when_the_compaction_is_durable() {
+    let bounds = Bounds { compaction_patience: 0, ..Bounds::default() };
+    let mut server = Server::leads_within(LeaderStability::off(), bounds);
+    server.acknowledge(SECOND, 1, 0);
+    let last_included = LogPosition { term: Term(1), index: Index(1) };
+    server.replica.snapshot_stored(SnapshotName { last_included, length: 3, checksum: 4 });
+    let (now, removes) =
+        (SECOND + HOUSEKEEPING, |it: &_| matches!(it, ReplicaEffect::RemoveSnapshots { .. }));
+    server.replica.advance(now, false);
+    for effect in server.replica.effects(now, IDLE) {
+        assert!(!removes(&effect));
+        if let ReplicaEffect::Commit { mark, writes } = effect {
+            server.replica.durable(now, &server.log.commit_up_to(mark, writes).unwrap());
+        }
+    }
+    assert!(server.replica.effects(now, IDLE).iter().any(removes));
+}
+
 /// Returns a follower that has installed a snapshot of 100,000 entries, which its state machine still restores.
 fn restoring() -> Server {
     let mut server = Server::starts(LeaderStability::off(), Bounds::default());

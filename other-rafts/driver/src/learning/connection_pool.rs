@@ -58,6 +58,17 @@ impl<'d> Pool<'d> {
         Ok(about)
     }
 
+    /// Returns whether the bounds have reads, and those rest on a lease. Timers that are fired by hand void it.
+    pub(crate) fn reads_by_lease(&self) -> bool {
+        // A driver that cannot be started fails again at the next request.
+        let Some(Ok(session)) = (self.bounds.reads > 0).then(|| self.take(None)) else {
+            return false;
+        };
+        let clock = session.connection.offers().clock;
+        self.give_back(session);
+        clock.is_some_and(|it| it.drift.is_some())
+    }
+
     /// Takes a connection; if possible, one whose server is at a position.
     pub(crate) fn take(&self, wanted: Option<Position>) -> Result<Session<'d>, DriverError> {
         let mut free = self.free.lock().unwrap_or_else(PoisonError::into_inner);

@@ -51,6 +51,7 @@ pub fn normalise(
     let checks = [
         (check_servers(output, view, servers), COUNT_FROM_1),
         (check_numbers(output, view), COUNT_FROM_1),
+        (check_writes(output), "count the writes of each input from 0"),
         (check_entries(view), BLANK),
         (check_applied(view, age), "`applied` is the index of the last entry that was applied"),
         (
@@ -150,6 +151,16 @@ fn check_numbers(output: &Output, view: &View) -> Result<(), String> {
         return Err(format!("one input has {writes} writes, and fewer than {limit} are possible"));
     }
     Ok(())
+}
+
+/// A message that seems to leave after the last write would hide that it does not wait for the disk.
+fn check_writes(Output { sent, writes, .. }: &Output) -> Result<(), String> {
+    match sent.iter().map(|it| it.after_writes).max() {
+        Some(after) if (1..after).contains(writes) => Err(format!(
+            "a message has `after_writes` {after}, but its input has `writes` {writes}"
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Finds what a language writes for nothing, in the place of a blank entry: `""`, `[]`, `"None"`.

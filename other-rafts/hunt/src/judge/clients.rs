@@ -7,6 +7,7 @@ use raft_core::{Entry, Payload};
 use raft_driver::{HostOutput, View};
 
 use crate::check::{Breach, Check};
+use crate::protocol::Misuse;
 
 /// The proposals of one command.
 #[derive(Clone)]
@@ -14,6 +15,8 @@ struct Proposals {
     command: Arc<str>,
     /// The number of those that were not refused.
     standing: usize,
+    /// The number of those without an outcome.
+    open: usize,
     is_done: bool,
     is_applied: bool,
 }
@@ -30,14 +33,25 @@ fn has<'e>(entries: impl IntoIterator<Item = &'e Entry>, command: &str) -> bool 
 impl Clients {
     pub(crate) fn propose(&mut self, command: &str) {
         match self.of(command) {
-            Some(known) => known.standing += 1,
+            Some(known) => (known.standing, known.open) = (known.standing + 1, known.open + 1),
             None => self.0.push(Proposals {
                 command: command.into(),
                 standing: 1,
+                open: 1,
                 is_done: false,
                 is_applied: false,
             }),
         }
+    }
+
+    /// Ends a proposal. Unless it `may_repeat`, one has to be open.
+    pub(crate) fn end(&mut self, command: &str, may_repeat: bool) -> Result<(), Misuse> {
+        let known = self.of(command).ok_or_else(|| Misuse::NotProposed(command.to_owned()))?;
+        if known.open == 0 && !may_repeat {
+            return Err(Misuse::EndedBefore(command.to_owned()));
+        }
+        known.open = known.open.saturating_sub(1);
+        Ok(())
     }
 
     fn of(&mut self, command: &str) -> Option<&mut Proposals> {

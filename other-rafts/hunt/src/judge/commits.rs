@@ -69,7 +69,13 @@ fn false_commit(ledger: &Ledger, step: &Step<'_>, index: Index) -> Breach {
     let (id, term, shown) = (step.after.id, step.after.term, step.shown);
     let entry = words::entry(log(step.after), index);
     let not_committed = |obligation: Obligation, verb| {
-        Breach::new(obligation, format!("{id} {verb} {entry}, which is not committed."))
+        let last = end(log(step.after));
+        let wrong = if index > last {
+            &format!("but its log ends at index {last}")
+        } else {
+            "which is not committed"
+        };
+        Breach::new(obligation, format!("{id} {verb} {entry}, {wrong}."))
     };
     if index.0 > shown.commit {
         return if index.0 == shown.snapshot.index {

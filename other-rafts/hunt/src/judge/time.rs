@@ -10,13 +10,22 @@ use crate::path::{MOST_SERVERS, place};
 /// A follower has so many election timeouts to campaign. Some look at their clock only once in each.
 pub(crate) const TIMEOUTS_TO_CAMPAIGN: u64 = 2;
 
+/// The step, from 1 on, at which a run stops being timed.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(crate) enum Jump {
+    #[error("step {0} fires a timer by hand")]
+    ByHand(usize),
+    #[error("the waits before step {0} differ by more than the drift")]
+    BeyondDrift(usize),
+}
+
 #[derive(Clone, Copy)]
 pub(crate) struct Clocks {
     pub(crate) timing: Timing,
     /// How long each server has waited in the present passage, in ms.
     passage: [u64; MOST_SERVERS],
-    /// Whether no timer was fired by hand, and all passages have kept to the drift.
-    is_timed: bool,
+    /// The first one of the run.
+    jump: Option<Jump>,
     /// How long each server has had no reason to put off its election, in ms.
     silence: [u64; MOST_SERVERS],
 }
@@ -29,7 +38,7 @@ pub(crate) fn is_by_hand(input: &Input) -> bool {
 
 impl Clocks {
     pub(crate) fn new(timing: Timing) -> Clocks {
-        Clocks { timing, passage: [0; MOST_SERVERS], is_timed: true, silence: [0; MOST_SERVERS] }
+        Clocks { timing, passage: [0; MOST_SERVERS], jump: None, silence: [0; MOST_SERVERS] }
     }
 
     /// Returns the longest election timeout, in ms.
@@ -57,12 +66,12 @@ impl Clocks {
     }
 
     pub(crate) fn is_timed(&self) -> bool {
-        self.is_timed
+        self.jump.is_none()
     }
 
-    /// Returns whether a stale read counts. A lease is no promise to a run whose clocks jump.
-    pub(crate) fn bind_reads(&self) -> bool {
-        self.is_timed || self.timing.drift.is_none()
+    /// Returns the reason why a stale read does not count. A lease is no promise to a run whose clocks jump.
+    pub(crate) fn voids_lease(&self) -> Option<Jump> {
+        self.timing.drift.and(self.jump)
     }
 
     pub(crate) fn wait(&mut self, server: u64, ms: u64) {
@@ -72,10 +81,16 @@ impl Clocks {
     }
 
     /// Ends the passage before an input that is no wait, with these servers up.
-    pub(crate) fn end_passage(&mut self, input: &Input, up: impl Iterator<Item = u64> + Clone) {
+    pub(crate) fn end_passage(
+        &mut self,
+        step: usize,
+        input: &Input,
+        up: impl Iterator<Item = u64> + Clone,
+    ) {
         let waits = up.map(|server| self.waited(server));
         let (least, most) = (waits.clone().min().unwrap_or(0), waits.max().unwrap_or(0));
-        self.is_timed &= most <= self.at_most(least) && !is_by_hand(input);
+        let drifts = (most > self.at_most(least)).then_some(Jump::BeyondDrift(step));
+        self.jump = self.jump.or(drifts).or(is_by_hand(input).then_some(Jump::ByHand(step)));
         self.passage = [0; MOST_SERVERS];
     }
 

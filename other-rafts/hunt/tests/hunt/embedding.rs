@@ -24,6 +24,9 @@ pub(crate) enum Flaw {
     /// Not a flaw of raft-core, but of a driver that does not say so.
     LearnersCampaign,
     EndlessLease,
+    /// The leader trusts its lease after it has handed over, until any time passes.
+    LeaseDuringTransfer,
+    LearnersNeverCampaign,
     EqualTimeouts,
     AnyMessageResetsTimer,
     NoRepairWithoutCommand,
@@ -70,6 +73,8 @@ pub(crate) struct Embedded {
     waiting: Option<Input>,
     fails_next: bool,
     is_stopped: bool,
+    /// The term in which it has handed over, if no time has passed since.
+    handed_over: Option<u64>,
     proposed: Vec<String>,
     /// The time since its timer was set, and the number of its timeouts.
     elapsed: u64,
@@ -105,6 +110,7 @@ impl Embedded {
             waiting: None,
             fails_next: false,
             is_stopped: false,
+            handed_over: None,
             proposed: Vec::new(),
             elapsed: 0,
             timeouts: 0,
@@ -114,6 +120,15 @@ impl Embedded {
 
     fn has(&self, flaw: Flaw) -> bool {
         self.flaw == Some(flaw)
+    }
+
+    /// Returns whether a committed entry makes it a learner, and no later one a voter.
+    fn is_learner(&self) -> bool {
+        let view = &self.server.view;
+        let changes = (view.snapshot.index + 1..).zip(&view.log).filter(|it| it.1.voters.is_some());
+        changes
+            .last()
+            .is_some_and(|(index, it)| index <= view.commit && it.learners.contains(&self.id))
     }
 
     fn is_dirty(&self) -> bool {
@@ -185,6 +200,18 @@ impl Server for Embedded {
             Input::Read { id } if self.has(Flaw::EndlessLease) && before.commit > 0 => {
                 return out.answer_read(*id, before.applied);
             }
+            Input::Read { id } if self.handed_over == Some(before.term) => {
+                return out.answer_read(*id, before.applied);
+            }
+            Input::Transfer { .. } if self.has(Flaw::LeaseDuringTransfer) => {
+                self.handed_over = (before.commit == before.last_index()).then_some(before.term);
+            }
+            Input::ElectionTimeout
+                if self.has(Flaw::LearnersNeverCampaign) && self.is_learner() =>
+            {
+                self.elapsed = 0;
+                return;
+            }
             Input::Propose { command } => self.proposed.push(command.clone()),
             _ => {}
         }
@@ -223,6 +250,7 @@ impl Server for Embedded {
             }
             HostInput::Wait { ms } => {
                 let mut left = *ms;
+                self.handed_over = None;
                 while left >= self.timer() && !self.is_stopped {
                     (left, self.elapsed) = (left - self.timer(), self.elapsed + self.timer());
                     self.fire(out);

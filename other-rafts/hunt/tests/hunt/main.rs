@@ -9,3 +9,4 @@ mod offers;
 mod scripts;
 mod subjects;
 mod time;
+mod verdicts;

@@ -72,8 +72,22 @@ fn a_stale_read_by_a_lease_is_found_in_a_run_without_timers_by_hand() {
 }
 
 #[test]
-fn timeouts_that_are_not_random_are_found() {
-    finds(Flaw::EqualTimeouts, "can-recover: too late");
+fn a_read_by_a_lease_during_a_transfer_is_found() {
+    assert!(finds(Flaw::LeaseDuringTransfer, "reads").script.to_string().contains("hands over"));
+}
+
+#[test]
+fn a_stall_after_a_promotion_that_is_not_committed_is_found() {
+    let mut options = until_first();
+    options.servers = vec![4];
+    let report = hunt(&Embedding::new(Some(Flaw::LearnersNeverCampaign)), &options);
+    assert!(names(&report).iter().any(|it| it.starts_with("can-recover")), "{report}");
+}
+
+#[test]
+fn timeouts_that_are_not_random_are_found_with_the_stated_time() {
+    let finding = finds(Flaw::EqualTimeouts, "can-recover: too late");
+    assert!(finding.cause.detail.contains("within 60 election timeouts"));
 }
 
 #[test]

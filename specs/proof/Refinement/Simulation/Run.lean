@@ -36,6 +36,7 @@ structure Twin (twin : Raft.Proof.Lawful) : Prop where
   founders : twin.founders = ⟨r.founders, []⟩
   server : twin.server = r.server
   hosts : ∀ i n, (r.host i n).Twin r.data r.founders n ((twin.cluster i).hosts n)
+  network : ∀ i, (r.world i).Within (twin.cluster i)
   answers : ∀ i, Answers (r.world i) (r.server i) (r.host i (r.server i)) (r.event i) (twin.cluster i) (twin.event i)
 
 theorem twin_at_first (n : NodeId) : Host.Twin {} r.data r.founders n {} := by
@@ -55,7 +56,7 @@ theorem exists_twin (handlers : HandlersAreLawful) : ∃ twin, r.Twin twin := by
       Answers (r.world i) (r.server i) (r.host i (r.server i)) (r.event i) (twin.cluster i) (twin.event i) :=
     have ⟨_, answers⟩ := (related.1 (r.server i)).answers (world := r.world i) handlers related.2 (r.allowed i)
     takes i _ answers.allowed answers
-  suffices ∀ i, Related i from ⟨twin, founders, server, (this · |>.1), fun i => answers i (this i)⟩
+  suffices ∀ i, Related i from ⟨twin, founders, server, (this · |>.1), (this · |>.2), fun i => answers i (this i)⟩
   intro i
   induction i with
   | zero =>

@@ -1,0 +1,32 @@
+//! Counts of the replies to clients that were judged, and of those that were not.
+
+use raft_driver::{HostOutput, Output};
+use serde::Serialize;
+
+/// The replies to clients in some steps.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Tally {
+    /// The answered reads that were checked for linearizability.
+    pub reads: u64,
+    /// The answered reads that were not: the Raft has a lease, and the clocks of their run have not kept to its drift.
+    pub skipped_reads: u64,
+    /// The outcomes `done` and `refused` of proposals.
+    pub outcomes: u64,
+}
+
+impl Tally {
+    pub(crate) fn count(&mut self, output: &Output, host: &HostOutput, judges_reads: bool) {
+        let reads = if judges_reads { &mut self.reads } else { &mut self.skipped_reads };
+        *reads += output.reads.len() as u64;
+        self.outcomes += (host.done.len() + host.refused.len()) as u64;
+    }
+
+    pub(crate) fn and(self, other: Tally) -> Tally {
+        Tally {
+            reads: self.reads + other.reads,
+            skipped_reads: self.skipped_reads + other.skipped_reads,
+            outcomes: self.outcomes + other.outcomes,
+        }
+    }
+}
