@@ -1,4 +1,4 @@
-# Every night: the programs can be packaged and installed, and keep what the releases had. A tag such as v0.1.4 also
+# Every night: the programs can be packaged and installed, and keep what the releases had. A tag such as v0.2.0 also
 # makes a draft of a release, with the wheels and archives.
 name: release
 

@@ -130,6 +130,22 @@ fn cargo_test_leaves_out_only_the_former_name_of_the_core() {
 }
 
 #[test]
+fn every_crate_is_listed_as_internal_or_has_the_metadata_for_users() {
+    let page = std::fs::read_to_string(repository("docs/crates.md")).unwrap();
+    let (for_users, internal) = page.split_once("## Internal crates").unwrap();
+    for package in workspace()["packages"].as_array().unwrap() {
+        let name = format!("`{}`", package["name"].as_str().unwrap());
+        if !for_users.contains(&name) {
+            assert!(internal.contains(&name), "docs/crates.md lacks {name}");
+            continue;
+        }
+        for key in ["description", "license", "readme", "rust_version", "keywords", "categories"] {
+            assert!(package[key].is_string() || package[key][0].is_string(), "{name}: no {key}");
+        }
+    }
+}
+
+#[test]
 fn a_library_that_is_not_built_as_a_test_contains_none() {
     let with_tests = output_of(Command::new("git"), "grep -lF cfg(test) -- */src/*.rs");
     let workspace = workspace();
