@@ -1,4 +1,4 @@
-//! The pages of the repository: their links lead somewhere, and the README leads to all of them.
+//! The pages of the repository: their links lead somewhere, and the manual has all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -93,20 +93,13 @@ fn every_link_leads_to_a_file_and_to_a_heading_in_it() {
 }
 
 #[test]
-fn the_readme_leads_to_every_page() {
-    let pages = pages();
-    let mut found = BTreeSet::from([PathBuf::from("README.md")]);
-    let mut next: Vec<PathBuf> = found.iter().cloned().collect();
-    while let Some(path) = next.pop() {
-        let links = pages.get(&path).map_or(&[][..], |page| &page.links);
-        for (file, _) in links.iter().filter_map(|link| target(&path, link)) {
-            if pages.contains_key(&file) && found.insert(file.clone()) {
-                next.push(file);
-            }
-        }
+fn the_manual_has_every_page_once() {
+    let (mut pages, summary) = (pages(), Path::new("docs/SUMMARY.md"));
+    for link in pages.remove(summary).unwrap().links {
+        let (file, _) = target(summary, &link).unwrap();
+        assert!(pages.remove(&file).is_some(), "{link} is no page, or is listed twice");
     }
-    let lost: Vec<&PathBuf> = pages.keys().filter(|path| !found.contains(*path)).collect();
-    assert!(lost.is_empty(), "no link leads from the README to {lost:?}");
+    assert!(pages.is_empty(), "docs/SUMMARY.md lacks {:?}", pages.keys());
 }
 
 #[test]
@@ -141,13 +134,13 @@ fn every_assumption_about_the_host_names_tests_that_exist() {
 }
 
 #[test]
-fn the_readme_and_the_program_claim_the_steps_that_the_comparison_has() {
+fn the_manual_and_the_program_claim_the_steps_that_the_comparison_has() {
     let read = |path: &str| std::fs::read_to_string(repository(path)).unwrap();
     let page = read("docs/comparison.md");
     let row = page.lines().find(|line| line.starts_with("| all |")).unwrap();
     let steps: u64 = row.split('|').nth_back(1).unwrap().trim().replace(',', "").parse().unwrap();
     let claim = format!("on {} million steps", steps / 1_000_000);
-    for path in ["README.md", "programs/raftcheck/src/claims.rs"] {
+    for path in ["docs/verification.md", "programs/raftcheck/src/claims.rs"] {
         assert!(read(path).contains(&claim), "{path} should say: {claim}");
     }
 }
@@ -166,9 +159,22 @@ fn the_change_that_contributors_are_shown_fits_the_sources() {
     }
 }
 
+fn words(page: impl AsRef<Path>) -> usize {
+    std::fs::read_to_string(repository(page)).unwrap().split_whitespace().count()
+}
+
 #[test]
-fn the_readme_is_one_page() {
-    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
-    let lines = readme.lines().count();
-    assert!(lines <= 120, "README.md has {lines} lines; move what is for looking up to a page");
+fn the_readme_has_at_most_700_words() {
+    assert!(words("README.md") <= 700, "move reference material to the manual");
+}
+
+#[test]
+fn each_of_the_six_tutorials_has_at_most_1200_words() {
+    let summary = std::fs::read_to_string(repository("docs/SUMMARY.md")).unwrap();
+    let tutorials = summary.lines().filter(|line| line.starts_with("- [Tutorial"));
+    let links: Vec<_> = tutorials.filter_map(|line| line.split(['(', ')']).nth(1)).collect();
+    assert_eq!(links.len(), 6);
+    for link in links {
+        assert!(words(Path::new("docs").join(link)) <= 1200, "{link} is too long");
+    }
 }
