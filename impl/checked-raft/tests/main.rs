@@ -14,6 +14,7 @@ mod members;
 mod mistakes;
 #[path = "../examples/queue/state.rs"]
 mod queue;
+mod readme;
 mod released;
 mod right_states;
 mod simulation;

@@ -1,7 +1,8 @@
 //! What is proved of raft-core, what is tested, and what is trusted: the last lines of the first command.
 
 pub(crate) const PROVED: &str = "Proved at any size: the algorithm of raft-core has the five properties of \
-    Figure 3 and linearizable reads. The proof is about a model in Lean, and `raftcheck prove` checks it.";
+    Figure 3 and linearizable reads, and acknowledged writes survive crashes. \
+    The proof is about a model in Lean, and `raftcheck prove` checks it.";
 
 pub(crate) const TESTED: &str = "Tested, not proved: that the Rust equals that model, on 22 million steps \
     (docs/comparison.md); and that the host keeps what the proof assumes of it (specs/host.md).";

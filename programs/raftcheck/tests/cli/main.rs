@@ -20,6 +20,7 @@ mod pipes;
 #[cfg(target_os = "linux")]
 mod processes;
 mod python;
+mod readme;
 mod saved_files;
 mod scenarios;
 mod shards;

@@ -1,0 +1,78 @@
+//! The service in the repository's README runs, and its test prints the report that is shown there.
+
+use std::error::Error;
+use std::path::PathBuf;
+
+use checked_raft::proptest::strategy::Just;
+use checked_raft::{Check, block_on};
+use raft_testing::{Ports, repository};
+
+use checked_raft::{Config, Service, State};
+
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
+struct Counter {
+    #[serde(skip)] // A bug, for the test below to find.
+    total: u64,
+}
+
+impl State for Counter {
+    type Command = u64;
+    type Answer = ();
+    type Query = ();
+    type Reply = u64;
+
+    fn apply(&mut self, amount: u64) {
+        self.total = self.total.saturating_add(amount);
+    }
+    fn query(&self, (): ()) -> u64 {
+        self.total
+    }
+}
+
+async fn serve(
+    id: u64,
+    directory: PathBuf,
+    members: [(u64, String); 3],
+) -> Result<Service<Counter>, Box<dyn Error>> {
+    // On each server; `members` lists ids and addresses.
+    let service = Service::<Counter>::start(Config::new("counter", id, directory, members))?;
+    service.submit_as("order-17", 5).await?; // Durable, and applied once per idempotency key.
+    assert_eq!(service.query(()).await?, 5); // A linearizable read.
+    Ok(service)
+}
+
+#[expect(dead_code, reason = "it would store its run among the sources, so the test uses `Check`")]
+fn check() {
+    checked_raft::check::<Counter>(1..10_u64, checked_raft::proptest::strategy::Just(()));
+}
+
+/// Asserts that a text contains each part of the README's code blocks in a language, whatever the whitespace.
+fn assert_has_blocks(text: &str, language: &str, separator: &str) {
+    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
+    let without_space = |text: &str| text.split_whitespace().collect::<String>();
+    let blocks = readme.split("```").filter_map(|it| it.strip_prefix(language));
+    let parts: Vec<_> = blocks.flat_map(|it| it.split(separator)).collect();
+    assert!(!parts.is_empty());
+    for part in parts {
+        assert!(without_space(text).contains(&without_space(part)), "{part}\nis not in\n{text}");
+    }
+}
+
+#[test]
+fn the_code_of_the_readme_is_the_code_of_this_file() {
+    assert_has_blocks(include_str!("readme.rs"), "rust", "\n\n");
+}
+
+#[test]
+fn three_servers_that_submit_the_same_order_count_it_once() {
+    let (home, ports) = (tempfile::tempdir().unwrap(), Ports::reserve());
+    let members = [1, 2, 3].map(|id| (u64::from(id), format!("127.0.0.1:{}", ports.at(id))));
+    let server = |id: u64| serve(id, home.path().join(id.to_string()), members.clone());
+    block_on(async { tokio::try_join!(server(1), server(2), server(3)) }).unwrap();
+}
+
+#[test]
+fn the_check_prints_the_report_of_the_readme() {
+    let check = Check::<Counter>::new(1..10_u64, Just(())).seed(1).regressions(None);
+    assert_has_blocks(&check.run().unwrap_err().to_string(), "text", "...");
+}
