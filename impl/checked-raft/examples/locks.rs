@@ -1,5 +1,6 @@
-//! A lock service in memory. Start `cargo run -p checked-raft --example locks -- ID` for the ids 1, 2 and 3, and later
-//! for 4. Server `ID` takes lines at port `7400 + ID`: `NAME lock LOCK OWNER`, `NAME unlock LOCK OWNER`, `who LOCK`.
+//! The in-memory lock service of the tutorial. Run `cargo run -p checked-raft --example locks -- ID` for the ids 1 to 3,
+//! and later for 4. Server `ID` accepts one request per line on port `7400 + ID`: `NAME lock LOCK OWNER`,
+//! `NAME unlock LOCK OWNER` or `who LOCK`. `NAME` is an idempotency key that the client chooses.
 
 use std::collections::HashMap;
 use std::error::Error;
@@ -61,9 +62,9 @@ impl State for Locks {
 fn main() -> Result<(), Box<dyn Error>> {
     let id: u64 = std::env::args().nth(1).ok_or("usage: locks ID")?.parse()?;
     let address = |id: u64| format!("127.0.0.1:{}", 7300 + id);
-    let founders = [1, 2, 3].map(|id| (id, address(id)));
+    let initial_members = [1, 2, 3].map(|id| (id, address(id)));
     let config =
-        Config::new("locks", id, format!("locks-data/{id}"), founders).address(address(id));
+        Config::new("locks", id, format!("locks-data/{id}"), initial_members).address(address(id));
     let service = Service::<Locks>::start(config).map_err(|error| error.to_string())?;
     block_on(service.join(Duration::from_mins(1)))?;
 
@@ -88,13 +89,13 @@ fn serve(service: &Service<Locks>, mut client: &TcpStream) -> std::io::Result<()
 
 async fn reply(service: &Service<Locks>, line: &str) -> Result<String, CallError> {
     use Command::{Lock, Unlock};
-    let (name, command) = match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [name, "lock", lock, owner] => (name, Lock { lock: lock.into(), owner: owner.into() }),
-        [name, "unlock", lock, owner] => (name, Unlock { lock: lock.into(), owner: owner.into() }),
+    let (key, command) = match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [key, "lock", lock, owner] => (key, Lock { lock: lock.into(), owner: owner.into() }),
+        [key, "unlock", lock, owner] => (key, Unlock { lock: lock.into(), owner: owner.into() }),
         ["who", lock] => return Ok(format!("{:?}", service.query(lock.into()).await?)),
         _ => return Ok("usage: NAME lock|unlock LOCK OWNER, or: who LOCK".into()),
     };
-    Ok(format!("{:?}", service.submit_as(name, command).await?))
+    Ok(format!("{:?}", service.submit_as(key, command).await?))
 }
 
 #[test]

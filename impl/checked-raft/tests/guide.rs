@@ -1,4 +1,4 @@
-//! The guide says what the examples do, and what the crate needs.
+//! Checks that the manual's Rust blocks are compiled code, and that the crate has few dependencies.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -20,9 +20,15 @@ fn all_code_of_the_guide_is_code_that_is_built() {
     ));
     let pages = concat!(
         include_str!("../README.md"),
+        include_str!("../CALLS.md"),
+        include_str!("../TESTING.md"),
+        include_str!("../VALUES.md"),
+        include_str!("../STORAGE.md"),
         include_str!("../EMBEDDING.md"),
         include_str!("../OPERATING.md"),
-        include_str!("../PERFORMANCE.md")
+        include_str!("../UPGRADING.md"),
+        include_str!("../PERFORMANCE.md"),
+        include_str!("../LIMITS.md")
     );
     let blocks: Vec<&str> = pages.split("```rust\n").skip(1).collect();
     assert!(blocks.len() >= 12);
