@@ -63,45 +63,37 @@ pub struct Table {
 
 /// All tables, in the order in which they are explained.
 pub const TABLES: &[Table] = &[
-    Table {
-        name: "",
-        header: "top of the file",
-        sentence: "Before the first line with a [table].",
-    },
+    Table { name: "", header: "top of the file", sentence: "Keys before the first [table]." },
     Table {
         name: "members",
         header: "[[members]]",
-        sentence: "One for each server that forms the cluster; the same ids on every server, forever. Members \
-                   join and leave later by `raftctl member`.",
+        sentence: "One per initial member, with the same ids on every server, forever. For later \
+                   changes, use `raftctl member`.",
     },
     Table {
         name: "join",
         header: "[join]",
-        sentence: "Only for a server that joins a cluster which others have formed.",
+        sentence: "Only for a new member of an existing cluster.",
     },
     Table {
         name: "timing",
         header: "[timing]",
-        sentence: "Elections and heartbeats; the same on every server. `raftd config check` refuses a heartbeat \
+        sentence: "Elections and heartbeats; the same on every server. `raftd config check` rejects a heartbeat \
                    above 5 s and election timeouts above 30 and 60 s, and `raftd run` warns of them.",
     },
     Table {
         name: "stability",
         header: "[stability]",
-        sentence: "What keeps a working leader in office, and only a working one; the same on every server.",
+        sentence: "Leader stability options; the same on every server.",
     },
-    Table {
-        name: "snapshots",
-        header: "[snapshots]",
-        sentence: "When the log is replaced by a snapshot of the state.",
-    },
+    Table { name: "snapshots", header: "[snapshots]", sentence: "Log compaction settings." },
     Table {
         name: "tls",
         header: "[tls]",
         sentence: "Certificates, as PEM files; paths are relative to the configuration. They are read again when \
                    they change, and on SIGHUP. Without this \
-                   table nothing is encrypted, and anybody who reaches the port for servers can speak \
-                   as one of them.",
+                   table nothing is encrypted, and anybody who reaches the peer port can \
+                   impersonate a server.",
     },
 ];
 
@@ -119,37 +111,37 @@ const fn key(
 /// All keys, in the order in which they are explained.
 #[rustfmt::skip] // One line for each key.
 pub const KEYS: &[Key] = &[
-    key("", "cluster", "text", Refused, "The name of the cluster; servers of others are refused. 1 to 64 bytes."),
-    key("", "id", "number", Refused, "Which server this is. An id is used once: a server that takes the place of another one has a new id."),
-    key("", "data", "path", Refused, "The directory of its data, relative to the file; `raftd init` creates it."),
-    key("", "listen_peers", "host:port", Means("own peer"), "Where it listens for other servers."),
-    key("", "listen_clients", "host:port", Means("own client"), "Where it listens for clients."),
-    key("", "listen_health", "host:port", Means("none"), "Where it serves /livez, /readyz and /metrics besides, in the clear; the address for clients may have no room left."),
-    key("", "names", "list of text", Value("[]"), "Further names or IP addresses, without ports, under which clients reach it; requests with another Host are refused."),
-    key("", "allowed_origins", "list of text", Value("[]"), "From which origins, such as https://app.example, pages in browsers may send requests."),
+    key("", "cluster", "text", Refused, "Cluster name, 1 to 64 bytes. Peers with another name are rejected."),
+    key("", "id", "number", Refused, "This server's id. Ids are never reused: a replacement needs a new one."),
+    key("", "data", "path", Refused, "Data directory, relative to this file; `raftd init` creates it."),
+    key("", "listen_peers", "host:port", Means("own peer"), "Listen address for peers."),
+    key("", "listen_clients", "host:port", Means("own client"), "Listen address for clients."),
+    key("", "listen_health", "host:port", Means("none"), "Extra plain-HTTP address for /livez, /readyz and /metrics, unaffected by client connection limits."),
+    key("", "names", "list of text", Value("[]"), "Additional names or IP addresses, without ports, accepted in the Host header."),
+    key("", "allowed_origins", "list of text", Value("[]"), "Browser origins allowed to send requests, such as https://app.example."),
     key("", "threads", "number", Value("2"), "How many threads serve clients; at least 1."),
-    key("", "max_connections", "number", Value("2000"), "How many connections of clients are open at once; for one more, the one that is idle for longest is closed."),
-    key("", "max_connections_per_address", "number", Means("half of max_connections"), "How many of them one IPv4 address, or one IPv6 network of 64 bits, may have."),
+    key("", "max_connections", "number", Value("2000"), "Client connection limit; exceeding it closes the longest-idle connection."),
+    key("", "max_connections_per_address", "number", Means("half of max_connections"), "Connection limit per IPv4 address or IPv6 /64."),
     key("", "cache_mib", "MiB", Value("128"), "Memory that the key-value store may use as a cache."),
     key("", "request_timeout", "duration", Value("\"5s\""), "After this time a request is answered with outcome unknown."),
     key("", "keep_alive", "duration", Value("\"1m 15s\""), "How long a connection stays open without a request; 1 s to 24 h. Keep it above the idle timeout of a load balancer."),
-    key("", "reserve_mib", "MiB", Value("16"), "Room on the disk that stays free besides that for the next snapshot; with less, values are refused (507). At least 1."),
-    key("members", "id", "number", Refused, "Its number, at least 1, different from the others'."),
+    key("", "reserve_mib", "MiB", Value("16"), "Disk space kept free beyond the next snapshot's needs; below it, writes that add data get 507. At least 1."),
+    key("members", "id", "number", Refused, "Unique server id, at least 1."),
     key("members", "peer", "host:port", Refused, "Where the other servers reach it."),
-    key("members", "client", "host:port", Refused, "Where clients reach it; they are sent there when it leads."),
+    key("members", "client", "host:port", Refused, "Where clients reach it; also used in redirects."),
     key("join", "peer", "host:port", Refused, "Where the other servers reach this one."),
     key("join", "client", "host:port", Refused, "Where clients reach this server."),
-    key("timing", "election_min", "duration", Value("\"150ms\""), "The shortest election timeout; at least twice the heartbeat. An election gets the time of two writes to the disk besides."),
+    key("timing", "election_min", "duration", Value("\"150ms\""), "The shortest election timeout; at least twice the heartbeat. Elections get extra time for two disk writes."),
     key("timing", "election_max", "duration", Value("\"300ms\""), "The longest election timeout; above the shortest."),
-    key("timing", "heartbeat", "duration", Value("\"50ms\""), "How often a leader shows that it is alive."),
+    key("timing", "heartbeat", "duration", Value("\"50ms\""), "The leader's heartbeat interval."),
     key("stability", "pre_vote", "true or false", Value("true"), "Whether a server asks, before it starts an election, whether a majority would vote for it."),
     key("stability", "check_quorum", "true or false", Value("true"), "Whether a leader that hears from no majority steps down, after one to two times election_min, and a server that hears from its leader grants no vote."),
     key("snapshots", "log_mib", "MiB", Value("32"), "A snapshot is taken when the log is this long, or a quarter of the last snapshot if that is more, at most 256 MiB; 1 to 256."),
-    key("snapshots", "mib_per_second", "MiB/s", Value("16"), "The least rate of snapshots; it rises with the load. The first 128 MiB pass at 4 times that. At least 1."),
-    key("tls", "authority", "path", Refused, "The certificate of the authority that signs those of servers and clients (key usage keyCertSign); several while one replaces another."),
+    key("snapshots", "mib_per_second", "MiB/s", Value("16"), "Minimum snapshot throughput; it rises with load. The first 128 MiB pass at 4 times that. At least 1."),
+    key("tls", "authority", "path", Refused, "CA certificate for servers and clients (key usage keyCertSign); several during CA rotation."),
     key("tls", "certificate", "path", Refused, "This server's certificate; it names node-ID, with this server's id, and the host that clients use. Key usage: digitalSignature. Extended key usages: both serverAuth and clientAuth, or no such extension."),
     key("tls", "key", "path", Refused, "The private key of the certificate."),
-    key("tls", "clients_need_certificates", "true or false", Value("false"), "Whether clients have to show a certificate of the authority (extended key usage clientAuth)."),
+    key("tls", "clients_need_certificates", "true or false", Value("false"), "Whether clients must present a certificate from the CA (extended key usage clientAuth)."),
 ];
 
 /// Returns the keys of a table.
@@ -208,7 +200,7 @@ const WHEN_TO_RAISE_TIMEOUTS: &str = "
 ## When to raise the election timeouts
 
 Raise them if `raft_leader_changes_total` grows although no server has failed: the leader or its network pauses for
-longer than `election_min`. Limits on a container's CPU, moves of virtual machines and links between regions do that.
+longer than `election_min`. Typical causes are container CPU limits, VM migrations and cross-region links.
 Set `election_min` above the longest pause plus `heartbeat`, and `election_max` to twice that. The price is a longer
 outage when a leader does fail.
 
@@ -224,10 +216,10 @@ five times:
 /// Returns the text of the page `CONFIGURATION.md`.
 pub fn page() -> String {
     let mut text = format!(
-        "# The configuration of `raftd`\n\n\
+        "# raftd configuration\n\n\
          A TOML file, which `raftd run --config FILE` reads and `raftd config check FILE` checks. \
-         `raftd run --help`\nshows what stands here. An example:\n\n```toml\n{EXAMPLE}```\n\n\
-         A duration is a text such as `\"50ms\"`, `\"5s\"` or `\"1m 30s\"`. Unknown keys are refused.\n"
+         `raftd run --help`\nprints this reference. An example:\n\n```toml\n{EXAMPLE}```\n\n\
+         A duration is a text such as `\"50ms\"`, `\"5s\"` or `\"1m 30s\"`. Unknown keys are rejected.\n"
     );
     for Table { name, header, sentence } in TABLES {
         let title = if name.is_empty() { (*header).to_owned() } else { format!("`{header}`") };

@@ -23,26 +23,24 @@ const METRICS: &[Metric] = &[
         "http_request_duration_seconds",
         Unit::Seconds,
         &["method", "route", "outcome"],
-        "How long requests took to be answered, by what became of them: done, not_done, unknown, or \
-         abandoned by the client.",
+        "Request latency by outcome: done, not_done, unknown, or abandoned by the client.",
     ),
     counter("http_responses_total", &["code"], "Responses by status code."),
     gauge(
         "http_connections",
         Unit::Count,
         &["state"],
-        "Connections of clients: active ones have a request under way, idle ones have none.",
+        "Client connections: active (request in flight) or idle.",
     ),
     counter(
         "http_refused_connections_total",
         &["reason"],
-        "Connections of clients that were refused because there were too many, in all or from one \
-         address.",
+        "Client connections rejected at the total or per-address limit.",
     ),
     counter(
         "http_closed_idle_connections_total",
         &[],
-        "Connections of clients that were closed while idle, to make room for others.",
+        "Idle client connections closed to make room for others.",
     ),
     counter(
         "http_refused_requests_total",
@@ -52,7 +50,7 @@ const METRICS: &[Metric] = &[
     counter(
         "http_broken_connections_total",
         &[],
-        "Connections of clients that ended in an error: no HTTP, no TLS, broken off, or too slow.",
+        "Failed client connections: invalid HTTP or TLS, aborted, or too slow.",
     ),
     gauge(
         "raft_certificate_expiry_seconds",
@@ -65,12 +63,12 @@ const METRICS: &[Metric] = &[
         "raft_store_checked",
         Unit::Count,
         &[],
-        "1 when the check of the store's whole file after the start is over, 0 until then.",
+        "1 once the whole store has been verified since startup, else 0.",
     ),
     counter(
         "raftd_dropped_log_lines_total",
         &[],
-        "Lines of the log that were dropped because standard error was not read.",
+        "Log lines dropped because standard error was not read.",
     ),
     gauge("raftd_build_info", Unit::Count, &["version"], "1, with the version of the program."),
     Metric {
@@ -103,7 +101,7 @@ pub fn all() -> impl Iterator<Item = &'static Metric> {
 pub fn page() -> String {
     let mut text = "# Metrics\n\n\
          What `GET /metrics` exposes, in Prometheus' text format.\n\n\
-         | metric | kind | unit | labels | what it says |\n| --- | --- | --- | --- | --- |\n"
+         | metric | kind | unit | labels | description |\n| --- | --- | --- | --- | --- |\n"
         .to_owned();
     for Metric { name, kind, unit, labels, help } in all() {
         let labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();

@@ -80,22 +80,21 @@ pub const METRICS: &[Metric] = &[
         &[],
         "How often this server became a pre-candidate, to ask whether others would vote for it.",
     ),
-    counter("raft_elections_started_total", &[], "Elections that this server called."),
+    counter("raft_elections_started_total", &[], "Elections that this server started."),
     counter(
         "raft_step_downs_total",
         &["reason"],
-        "How often this server ceased to lead: because of a higher term, because no majority answered, \
-         or because it handed over.",
+        "Leader step-downs, caused by a higher term, quorum loss or a leadership transfer.",
     ),
     counter(
         "raft_leadership_transfers_total",
         &["outcome"],
-        "Transfers of the leadership that this server was asked for when it led.",
+        "Leadership transfers requested from this server as leader.",
     ),
     counter(
         "raft_leader_changes_total",
         &[],
-        "How often this server came to know another leader than before, or one of another term.",
+        "Leader changes seen by this server, including re-elections in a new term.",
     ),
     gauge("raft_last_index", Unit::Count, &[], "The index of the last entry of the log."),
     gauge("raft_commit_index", Unit::Count, &[], "The highest index known to be committed."),
@@ -106,26 +105,25 @@ pub const METRICS: &[Metric] = &[
         &[],
         "The last index that the snapshot at the base of the log covers.",
     ),
-    gauge("raft_log_bytes", Unit::Bytes, &[], "Memory that the entries of the log take, about."),
+    gauge("raft_log_bytes", Unit::Bytes, &[], "Approximate memory used by log entries."),
     gauge(
         "raft_follower_lag_entries",
         Unit::Count,
         &["peer"],
-        "Entries of this leader's log that the peer is not known to have. 0 on others than the leader.",
+        "Entries of this leader's log that the peer is not known to have. 0 on non-leaders.",
     ),
     gauge(
         "raft_follower_lag_bytes",
         Unit::Bytes,
         &["peer"],
-        "The same in bytes, without what the snapshot covers. 0 on others than the leader.",
+        "Follower lag in bytes, excluding what the snapshot covers. 0 on non-leaders.",
     ),
     counter("raft_proposals_total", &[], "Commands that clients asked this server to replicate."),
-    gauge("raft_unanswered_proposals", Unit::Count, &[], "Commands that wait for their answer."),
+    gauge("raft_unanswered_proposals", Unit::Count, &[], "Commands in flight."),
     counter(
         "raft_overloaded_total",
         &[],
-        "Commands of clients that were refused, and entries of a leader that were dropped, because \
-         too much was under way.",
+        "Client commands rejected, and leader entries dropped, because of overload.",
     ),
     counter("raft_messages_sent_total", &["peer"], "Messages that were queued for the peer."),
     counter(
@@ -142,14 +140,13 @@ pub const METRICS: &[Metric] = &[
     counter(
         "raft_rejected_frames_total",
         &["reason"],
-        "What came to the port for servers and was refused, damaged, or broke off.",
+        "Rejected, corrupt or truncated frames on the peer port.",
     ),
     gauge(
         "raft_peer_connections",
         Unit::Count,
         &["direction"],
-        "Connections with peers, after their greeting, by who dialled: this server (outgoing) or the \
-         peer (incoming).",
+        "Peer connections that completed the handshake, outgoing or incoming.",
     ),
     gauge(
         "raft_disk_free_bytes",
@@ -161,13 +158,13 @@ pub const METRICS: &[Metric] = &[
         "raft_disk_reserve_bytes",
         Unit::Bytes,
         &[],
-        "Free space below which the server has none for writes that add data.",
+        "Free space below which the server cannot accept writes that add data.",
     ),
     histogram(
         "raft_disk_commit_seconds",
         Unit::Seconds,
         &[],
-        "How long one transaction of the log took to be written and synced.",
+        "Latency of one log transaction, including fsync.",
     ),
     histogram(
         "raft_snapshot_duration_seconds",
@@ -203,13 +200,9 @@ pub const METRICS: &[Metric] = &[
         "raft_backpressure_seconds",
         Unit::Seconds,
         &[],
-        "How long this leader holds commands, because a log is more than half full.",
+        "How long this leader delays commands, because a log is more than half full.",
     ),
-    counter(
-        "raft_snapshot_failures_total",
-        &["operation"],
-        "Snapshots that could not be sent or received to the end.",
-    ),
+    counter("raft_snapshot_failures_total", &["operation"], "Snapshot transfers that failed."),
 ];
 
 /// Gives the descriptions of the metrics to the installed recorder.
