@@ -27,10 +27,15 @@ fn the_page_about_metrics_is_up_to_date() {
 }
 
 #[test]
-fn the_readme_names_only_metrics_that_there_are() {
-    let readme = Path::new(env!("CARGO_MANIFEST_DIR")).join("../README.md");
-    let readme = std::fs::read_to_string(readme).unwrap();
-    let words = readme.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+fn the_manual_names_only_metrics_that_exist() {
+    let pages = [
+        include_str!("../../../README.md"),
+        include_str!("../../../FAILURES.md"),
+        include_str!("../../../MONITORING.md"),
+        include_str!("../../../TLS.md"),
+    ]
+    .concat();
+    let words = pages.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let prefixes = ["raft_", "raftd_", "http_", "process_"];
     let named: Vec<&str> =
         words.filter(|word| prefixes.iter().any(|prefix| word.starts_with(prefix))).collect();
