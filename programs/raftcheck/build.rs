@@ -25,11 +25,14 @@ const STARTERS: [(&str, &str, &str); 12] = [
 ];
 
 /// The pages that `init` writes for every language, at their paths in the repository. Messages name them.
-const PAGES: [&str; 5] = [
+const PAGES: [&str; 8] = [
+    "docs/driver-check.md",
     "docs/driver-host.md",
     "docs/driver-protocol.md",
+    "docs/forgotten-vote.svg",
     "docs/hunt.md",
     "docs/notation.md",
+    "docs/writing-a-driver.md",
     "docs/your-own-raft.md",
 ];
 
