@@ -27,13 +27,13 @@ pub(crate) use shards::MergeArgs;
 pub(crate) use shared::{DiagramArgs, SearchArgs};
 pub(crate) use suite::{BenchArgs, BlessArgs, CoverageArgs, EngineArg, ListArgs, MutantArgs};
 
-/// A model checker for Raft: explores every state of small clusters, and says whether the properties
-/// of the paper hold. It checks raft-core, the transition functions that raftd runs, or your own Raft.
+/// A model checker for Raft. It explores every state of small clusters and checks the properties from the Raft paper,
+/// either on raft-core (the transition functions that raftd runs) or on your own Raft.
 #[derive(Debug, Parser)]
 #[command(name = "raftcheck", version, before_help = EXAMPLES, after_help = EXIT_CODES)]
 #[command(help_template = help_template())]
 pub(crate) struct Args {
-    /// A folder with configurations [default: the built-in ones]
+    /// Directory of model configurations [default: the built-in ones]
     #[arg(long, global = true, value_name = "DIR")]
     pub(crate) configs: Option<PathBuf>,
 
@@ -43,23 +43,23 @@ pub(crate) struct Args {
 
 const EXAMPLES: &str = "\
 Examples:
-  raftcheck                    Check raft-core: its steps, and small clusters
-  raftcheck hunt ./my-driver   Find the bugs of your own Raft (docs/your-own-raft.md)
-  raftcheck lab ~/6.5840       Check your solution of MIT's Raft lab
+  raftcheck                    Check raft-core: single steps and small clusters
+  raftcheck hunt ./my-driver   Find bugs in your own Raft (docs/your-own-raft.md)
+  raftcheck lab ~/6.5840       Check your solution to MIT's Raft lab
 
-Pages such as docs/hunt.md are in the repository. `raftcheck init` writes those about your own Raft.";
+Paths such as docs/hunt.md refer to the repository. `raftcheck init` also writes the driver docs.";
 
 const EXIT_CODES: &str = "\
 Exit codes:
    0  everything holds
-   1  a property or an obligation is broken, the proof fails, or an answer is not the expected one
-   2  wrong usage, file or driver
+   1  a property or obligation is violated, the proof fails, or a query has an unexpected answer
+   2  usage error, invalid file or faulty driver
    3  raft-core differs from the TLA+ specification
-   4  something differs from the baseline
+   4  a result differs from the baseline
    5  a check is vacuous, a rule is not exercised, or a mutant survives
    6  incomplete or interrupted
   70  internal error
-If several apply, the first of 70, 2, 1, 3, 6, 5, 4 counts.";
+If several apply, the first of 70, 2, 1, 3, 6, 5, 4 takes precedence.";
 
 /// The commands, by what a user has come for.
 const GROUPS: [(&str, &[&str]); 4] = [
@@ -69,7 +69,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
     ),
     ("your own Raft", &["init", "hunt", "replay", "merge"]),
     ("your lab solution", &["lab", "columns"]),
-    ("changes of raft-core and of the checker", &["mutants", "coverage", "bless", "tla", "bench"]),
+    ("changes to raft-core and to the checker", &["mutants", "coverage", "bless", "tla", "bench"]),
 ];
 
 /// Returns the layout of the help. Clap has no groups of commands, so their lines are a part of it.
@@ -88,44 +88,44 @@ fn help_template() -> String {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Write a driver in Rust, Go, Python, Java or C, with a small Raft and a test
+    /// Generate a driver (test harness) and a sample Raft in Rust, Go, Python, Java or C
     Init(InitArgs),
-    /// Find the bugs of your own Raft in a minute, by long runs and small searches
+    /// Fuzz your own Raft for a minute, with long random runs and small searches
     Hunt(HuntArgs),
-    /// Explore all states of small clusters: of raft-core, or with --driver of your Raft
+    /// Model-check small clusters of raft-core, or of your own Raft with --driver
     Check(Box<CheckArgs>),
-    /// Hold every step of raft-core, up to a size, to the obligations that give Figure 3
+    /// Check every step of raft-core, up to a size bound, against the proof obligations
     Steps(StepsArgs),
-    /// Check the proof that raft-core's algorithm has Figure 3 at any size; needs Lean
+    /// Check the proof that raft-core's algorithm is safe at any size (requires Lean)
     Prove(ProveArgs),
-    /// Check solutions of the Raft and key/value labs of MIT's 6.5840 (6.824), or of TinyKV
+    /// Check solutions to the Raft and key/value labs of MIT 6.5840 (6.824), or to TinyKV
     Lab(LabArgs),
-    /// Join the results of the shards of a hunt, of steps or of a class
+    /// Merge the results of a sharded `hunt`, `steps` or `lab` run
     Merge(MergeArgs),
-    /// Show what a lab solution prints, with a column for each server
+    /// Show a lab solution's debug log with one column per server
     Columns(ColumnsArgs),
-    /// Replay a trace, and explain it
+    /// Replay a trace and explain it
     Replay(ReplayArgs),
-    /// Step through configurations, scenarios and traces by hand, in a browser
+    /// Step through configurations, scenarios and traces interactively in a browser
     #[command(alias = "explore")] // the name in earlier releases
     StepThrough(StepThroughArgs),
-    /// Ask what can happen in a scenario: a cluster that starts with given logs
+    /// Answer reachability queries about a scenario (a cluster with given initial logs)
     Ask(AskArgs),
-    /// Show a shortest run to a witness: a situation in which a property is at stake
+    /// Show a shortest run to a witness (a situation that exercises a property)
     Trace(TraceArgs),
-    /// List the configurations, with what their bounds leave out
+    /// List the configurations and what their bounds exclude
     List(ListArgs),
-    /// Mutation testing: put mistakes into Raft, and show what finds each
+    /// Mutation testing: inject bugs into Raft and show which check finds each
     Mutants(MutantArgs),
-    /// Show which rules of Raft made a difference in the states of the baseline
+    /// Show rule coverage: which Raft rules affected a step in the baseline
     Coverage(CoverageArgs),
-    /// Accept the present behaviour of raft-core as the baseline
+    /// Accept the current behaviour of raft-core as the baseline
     Bless(BlessArgs),
-    /// Compare raft-core with its TLA+ specification; needs Java
+    /// Compare raft-core with its TLA+ specification (requires Java)
     Tla(TlaArgs),
-    /// Print the state graph of a small configuration, as DOT for Graphviz
+    /// Print the state graph of a small configuration in Graphviz DOT format
     Graph(GraphArgs),
-    /// Measure the search engines, side by side
+    /// Benchmark the search engines
     Bench(BenchArgs),
 }
 

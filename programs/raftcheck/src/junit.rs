@@ -22,7 +22,7 @@ const HEAD: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=
 pub(crate) struct JunitArgs {
     #[arg(long = "junit", value_name = "FILE", id = "junit")]
     #[arg(
-        help = "Write the results to a file as JUnit XML; only an earlier file of this kind is replaced. - is standard output"
+        help = "Write the results to a file as JUnit XML; overwrites only an earlier raftcheck report; - writes to standard output"
     )]
     path: Option<PathBuf>,
 }

@@ -36,31 +36,31 @@ use crate::repository::root;
 /// The Lean project of the model, below the root of the repository.
 const PROOF: &str = "specs/proof";
 
-/// Compare raft-core with its model in Lean, step by step.
+/// Run differential tests of raft-core against its Lean model.
 ///
-/// Both take the same step, and the whole node and all effects have to be equal. Restarts and writes to the disk are
-/// compared too. The Rust is the raft-core that this program was built with; the model is built from specs/proof,
-/// which needs Lean and a C compiler. Ends with 3 at a difference, and names the functions to look at.
+/// Both take the same step, and must produce the same node state and effects. Restarts and disk writes are compared
+/// too. The Rust side is the raft-core compiled into this binary; the model is built from specs/proof, which requires
+/// Lean and a C compiler. On a difference, the command names the functions to inspect and exits with 3.
 ///
-/// A comparison is a test, and no proof.
+/// This is a test, not a proof of equivalence.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The sources of steps; all three without a name
+    /// Sources of test cases [default: all three]
     #[arg(value_name = "SOURCE", value_parser = source())]
     sources: Vec<Source>,
-    /// Compare all cases, as the night does, and not the gate's sample
+    /// Run all cases, as the nightly tier does, instead of the pre-merge sample
     #[arg(long)]
     all: bool,
-    /// The first seed of the sources `far` and `simulated`
+    /// First seed for the `far` and `simulated` sources
     #[arg(long, value_name = "N", default_value_t = 0)]
     seed: u32,
-    /// Compare a mutant of `raftcheck mutants` in the place of raft-core
+    /// Test a mutant instead of raft-core; see `raftcheck mutants --list`
     #[arg(long, value_name = "ID")]
     mutant: Option<String>,
-    /// Compare every mutant, and end with 5 if one shows no difference
+    /// Test every mutant, and exit with 5 if any shows no difference
     #[arg(long, conflicts_with = "mutant")]
     mutants: bool,
-    /// Lean's build tool
+    /// Path to Lake, Lean's build tool
     #[arg(long, value_name = "PROGRAM", default_value = "lake")]
     lake: PathBuf,
     #[command(flatten)]

@@ -29,38 +29,39 @@ use serde_json::Value;
 use crate::failure::Failure;
 use report::Run;
 
-/// Does to production servers everything that the checker found to happen to a server, and compares.
+/// Replay the model checker's transitions on the production server and compare the results.
 ///
-/// Every local transition of the configurations, each reached from a first start, with crashes and
-/// failing disks inside it; consecutive ones as one batch; random runs of the cluster; snapshots over
-/// breaking connections. Or the steps of a trace. Ends with 0 if production does what the model does,
-/// with 3 if it does something else, with 6 if not everything was tried, with 2 if something cannot be
-/// read.
+/// This model-based test covers every local transition (one server's step) of the configurations, each reached from a
+/// fresh start, with crashes and disk failures injected during the step. It also covers batches of consecutive
+/// transitions, random cluster runs, and snapshot transfers over failing connections. With --trace, it replays one
+/// trace instead.
+///
+/// Exit codes: 0 the server conforms to the model; 2 unreadable input; 3 the server diverges; 6 incomplete.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Names of configurations, or paths of TOML files [default: the default configurations]
+    /// Configuration names or paths to TOML files [default: the default configurations]
     #[arg(value_name = "CONFIG")]
     names: Vec<String>,
-    /// All configurations of a tier
+    /// Use all configurations in this tier
     #[arg(long, value_name = "TIER")]
     tier: Option<TierArg>,
-    /// The folder with the bounded configurations [default: those that the program carries]
+    /// Directory of bounded configurations [default: the built-in ones]
     #[arg(long, value_name = "DIR")]
     configs: Option<PathBuf>,
-    /// Try only one in N local transitions; without a difference, this says SAMPLED and ends with 0
+    /// Test only one in N local transitions; if none diverges, report SAMPLED and exit with 0
     #[arg(long, value_name = "N", conflicts_with = "trace")]
     sample: Option<NonZeroU64>,
-    /// Hold production to a trace of a cluster instead
+    /// Replay this cluster trace on production servers instead
     #[arg(long, value_name = "FILE", conflicts_with_all = ["names", "tier", "configs", "threads"])]
     trace: Option<PathBuf>,
     #[command(flatten)]
     threads: ThreadsArgs,
-    /// Give up after this time, for example 90s or 10m; a number alone is seconds
+    /// Stop after this time, for example 90s or 10m; a bare number means seconds
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     time_limit: Option<Duration>,
     #[command(flatten)]
     json: JsonArgs,
-    /// Write the trace of a difference to a new file
+    /// Write the trace of a divergence to a new file
     #[arg(long, visible_alias = "out", value_name = "FILE")]
     save: Option<PathBuf>,
 }

@@ -21,22 +21,21 @@ use raft_view::exit_code::Exit;
 use crate::failure::Failure;
 use crate::parallel_runs::{self, Next};
 
-/// Run the tests of MIT 6.5840's Raft and key-value labs, in virtual time, over many seeds.
+/// Run MIT 6.5840's Raft and key-value tests on the production server, over many seeds.
 ///
-/// Each run is a cluster of production servers with simulated disks and a simulated network: with pre-vote
-/// and check quorum if the seed is even, without them if it is odd. The same test with the same seed comes
-/// to the same. Ends with 0 if all demands are met, with 1 if one is not,
-/// with 6 if it was interrupted.
+/// Each run is a cluster in virtual time, with simulated disks and a simulated network. Even seeds enable pre-vote and
+/// check quorum; odd seeds disable them. The same test and seed always give the same result.
+///
+/// Exit codes: 0 all tests pass; 1 a test fails; 6 interrupted.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Tests by name, by its beginning, or by a pattern with `*` and `?`, in any case; without any,
-    /// all of them.
+    /// Tests to run, by name, prefix, or glob with `*` and `?`; case-insensitive [default: all]
     #[arg(value_name = "TEST")]
     tests: Vec<String>,
-    /// Say what the tests are, and run none.
+    /// List the tests without running them.
     #[arg(long, conflicts_with_all = ["seeds", "threads", "keep_failures", "json"])]
     list: bool,
-    /// The seeds of each test, as `A..B`, where B is not among them; a number N is 0..N.
+    /// Seeds for each test, as `A..B` (B is excluded); a single number N means 0..N.
     #[arg(long, value_name = "SEEDS", default_value = "10", value_parser = seeds)]
     seeds: Range<u64>,
     /// Is added to the seeds. The first release had no ranges.
@@ -44,7 +43,7 @@ pub(crate) struct Args {
     first_seed: u64,
     #[command(flatten)]
     threads: ThreadsArgs,
-    /// Run each failure again, and write the log of every server and the story into new files here.
+    /// Rerun each failure, and write every server's log and a description of the run to new files in this directory.
     #[arg(long, value_name = "DIR")]
     keep_failures: Option<PathBuf>,
     #[command(flatten)]

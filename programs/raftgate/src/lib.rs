@@ -28,7 +28,7 @@ use failure::Failure;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Holds the production node to the model, and logs of real clusters to the rules.
+/// Runs the pre-merge checks, and tests the production server and real cluster logs against the model.
 #[derive(Parser)]
 #[command(name = "raftgate", version, max_term_width = 100)]
 struct Args {

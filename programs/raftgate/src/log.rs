@@ -18,18 +18,17 @@ use crate::failure::Failure;
 /// The interval at which growing logs are read.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// Shows cluster traces and node logs in one column for each server
+/// Show cluster traces and node logs with one column per server
 ///
-/// A cluster trace is replayed. Node logs, one of each server, are shown as one run: there is no
-/// clock in them, so they are put together by what can only have happened before what. Events have
-/// a topic, and those that change a server begin with what it is now: `L3 c7 a6` leads term 3,
-/// knows entries up to 7 to be committed, and has applied them up to 6.
+/// A cluster trace is replayed. Node logs (one per server, from `raftd run --trace-log`) have no timestamps, so they
+/// are merged into one run in causal order. Each event has a topic. An event that changes a server starts with the new
+/// state: `L3 c7 a6` is the leader of term 3, with commit index 7 and applied index 6.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// Cluster traces and node logs
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Go on when the node logs grow, and wait for those that do not exist yet
+    /// Follow node logs as they grow, and wait for those that do not exist yet
     #[arg(long, short)]
     follow: bool,
     #[command(flatten)]
@@ -39,61 +38,59 @@ pub(crate) struct Args {
 }
 
 #[derive(clap::Args)]
-#[command(next_help_heading = "What is shown")]
+#[command(next_help_heading = "Filters")]
 struct FilterArgs {
-    /// Only these topics, as in elec,cmit
+    /// Show only these topics, for example elec,cmit
     #[arg(long, value_delimiter = ',', value_name = "TOPICS", ignore_case = true)]
     topic: Vec<Topic>,
-    /// None of these topics
+    /// Hide these topics
     #[arg(long, value_delimiter = ',', value_name = "TOPICS", ignore_case = true)]
     #[arg(hide_possible_values = true)]
     not_topic: Vec<Topic>,
-    /// Only events of these terms, as in 3 or 3..5
+    /// Show only events in these terms, for example 3 or 3..5
     #[arg(long, value_name = "TERMS")]
     term: Option<Span>,
-    /// Only events that concern these log indexes, as in 7 or 7..9
+    /// Show only events for these log indexes, for example 7 or 7..9
     #[arg(long, value_name = "INDEXES")]
     index: Option<Span>,
-    /// Only these servers, as in n1,n3
+    /// Show only these servers, for example n1,n3
     #[arg(long, visible_alias = "server", value_delimiter = ',', value_name = "SERVERS")]
     #[arg(value_parser = server)]
     only: Vec<NodeId>,
-    /// Only from this step on
+    /// Start at this step
     #[arg(long, value_name = "STEP")]
     from_step: Option<u64>,
-    /// Only up to this step
+    /// Stop at this step
     #[arg(long, value_name = "STEP")]
     to_step: Option<u64>,
-    /// Only this step, which gets a mark, and those around it
+    /// Mark this step, and show only it and the steps around it
     #[arg(long, value_name = "STEP")]
     around: Option<u64>,
-    /// How many steps before and after it
+    /// Number of steps to show on each side of --around
     #[arg(long, value_name = "STEPS", default_value_t = 10, requires = "around")]
     context: u64,
 }
 
 #[derive(clap::Args)]
-#[command(next_help_heading = "How it is shown")]
+#[command(next_help_heading = "Output")]
 struct FormArgs {
-    /// The width of the picture; what does not fit into a column goes on in the next line
-    /// [default: that of the terminal, or 100]
+    /// Table width; long cells wrap [default: the terminal width, or 100]
     #[arg(long, value_name = "COLUMNS", conflicts_with_all = ["json", "stats"])]
     #[arg(value_parser = clap::value_parser!(u16).range(40..))]
     width: Option<u16>,
-    /// Texts that do not fit are cut, with `..`, so that every event is one line
+    /// Truncate long cells with `..`, so that each event takes one line
     #[arg(long, conflicts_with_all = ["json", "stats"])]
     cut: bool,
     /// The default, for which the first release needed this option
     #[arg(long = "wrap", hide = true, conflicts_with = "cut")]
     _wrap: bool,
-    /// Colours: if it is a terminal (and `NO_COLOR` is not set), always, or never
+    /// When to use colour; auto uses it on a terminal unless `NO_COLOR` is set
     #[arg(long, value_name = "WHEN", default_value = "auto", conflicts_with = "json")]
     color: Color,
-    /// Instead of the picture, write one line of JSON for each event to a new file; - is standard
-    /// output
+    /// Write one JSON line per event to a new file instead of the table; - writes to standard output
     #[command(flatten)]
     json: JsonArgs,
-    /// How many events there are, instead of the events
+    /// Print event counts instead of the events
     #[arg(long, conflicts_with = "follow")]
     stats: bool,
 }

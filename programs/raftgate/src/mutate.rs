@@ -27,23 +27,23 @@ const PAGE: &str = "specs/mutations.md";
 /// The cases that a changed core answers for the comparison. A core that is not noticed takes some seconds for them.
 const RECORDED_CASES: usize = 40_000;
 
-/// Change lines of raft-core, one at a time, and name the changes that its tests do not notice.
+/// Mutate raft-core one line at a time, and report the mutations that survive its tests.
 ///
-/// cargo-mutants makes the changes, in a copy of the sources. It is installed into the target folder if it is
-/// missing. Ends with 5 if a change is neither noticed nor explained in specs/mutations.toml, or if
-/// specs/mutations.md is out of date, and with 6 if not all changes were tried.
+/// Runs cargo-mutants on a copy of the sources, and installs it into the target directory if it is missing. Exits with
+/// 5 if a mutation survives and is not explained in specs/mutations.toml, or if specs/mutations.md is out of date.
+/// Exits with 6 if not all mutations were tested.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Change only the lines that differ from a commit
+    /// Mutate only the lines changed since this commit
     #[arg(long, value_name = "COMMIT")]
     since: Option<String>,
-    /// Do not try again what the last run has noticed: for use after adding tests
+    /// Skip the mutations that the last run killed; useful after adding tests
     #[arg(long)]
     resume: bool,
     /// Write specs/mutations.md
     #[arg(long, conflicts_with = "since")]
     write: bool,
-    /// Judge the changes by the cases of `raftgate compare`, and not by the tests. It needs no Lean
+    /// Use the cases of `raftgate compare` instead of the tests; does not require Lean
     #[arg(long)]
     compare: bool,
 }

@@ -41,43 +41,44 @@ use crate::failure::Failure;
 use crate::repository::{CORE, PLAN, root, target};
 pub(crate) use merge::{Args as MergeArgs, run as merge};
 
-/// Run the checks of a tier, and write a report.
+/// Run one tier of checks and write a report.
 ///
-/// A check is skipped if it passed before and nothing has changed that it reads; comments and layout of
-/// Rust sources do not count. Ends with 0 if every check passed; otherwise with the first of 70 a
-/// program is broken, 2 a check cannot be run, 1 a property is violated or a test fails, 3 the server
-/// differs from the model, 6 a budget was used up, 5 something was not exercised, 4 something differs
-/// from the baseline.
+/// A check is skipped if it passed before and its inputs are unchanged, ignoring comments and formatting in Rust
+/// sources.
+///
+/// Exits with 0 if every check passed, otherwise with the first that applies: 70 internal error; 2 a check cannot run;
+/// 1 a property is violated or a test fails; 3 the server diverges from the model; 6 a budget ran out; 5 something was
+/// not exercised; 4 a result differs from the baseline.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {
-    /// How much time the run is worth
+    /// Tier of checks to run
     #[arg(long, value_enum, value_name = "TIER", default_value = "smoke")]
     tier: Tier,
-    /// Name the rules that have changed since a commit, and try their mutants first. Except in the quick
-    /// tier, also name the changed lines of raft-core in which its tests notice no mistake. The merge tier adds
-    /// the nightly checks of the folders that have changed
+    /// List the Raft rules changed since this commit, and test their mutants first. Except in the quick tier, also
+    /// report changed lines of raft-core where a mutation survives the tests. The merge tier adds the nightly checks
+    /// for the changed directories
     #[arg(long, value_name = "COMMIT")]
     since: Option<String>,
-    /// The seed of the random checks of the tiers nightly and deep [default: a new one, which is printed]
+    /// Seed for the randomized checks of the nightly and deep tiers [default: a new seed, which is printed]
     #[arg(long, value_name = "N")]
     seed: Option<u32>,
-    /// Run checks that passed before as well
+    /// Also rerun checks that passed before
     #[arg(long)]
     no_cache: bool,
-    /// Run one part of the checks: the I-th of N
+    /// Run only shard I of N
     #[arg(long, value_name = "I/N", value_parser = shard)]
     shard: Option<Shard>,
-    /// Where the report goes; files of an earlier one are replaced
+    /// Report directory; the files of an earlier report are overwritten
     #[arg(long, value_name = "DIR", default_value = "target/raftgate/report")]
     report: PathBuf,
-    /// Use the programs in this folder, and build nothing [default: build them]. A check whose program is
-    /// older than its sources does not run, and is no success
+    /// Use the prebuilt binaries in this directory [default: build them]. A check whose binary is older than its
+    /// sources is not run and does not count as passed
     #[arg(long, value_name = "DIR")]
     programs: Option<PathBuf>,
     /// The programs were built for this run
     #[arg(long, hide = true, requires = "programs")]
     built: bool,
-    /// Show which checks would run, and why, and run nothing
+    /// Show which checks would run and why, without running them
     #[arg(long)]
     list: bool,
 }

@@ -22,34 +22,34 @@ use serde_json::json;
 use crate::failure::Failure;
 use crate::parallel_runs::{self, Next};
 
-/// Run whole clusters of production servers, simulated disks and networks under faults.
+/// Run deterministic simulations of production clusters, with disk and network faults.
 ///
-/// Each seed is one run: things go wrong, then a majority is made whole and has to commit something new
-/// within a bounded time, then all is made whole and all servers have to hold the same. The five
-/// properties of the paper's Figure 3 are checked all along, and what clients saw must be linearizable.
+/// Each seed is one run in three phases. First, faults are injected. Then a quorum is healed, and must commit a new
+/// entry within a bounded time. Finally everything is healed, and all servers must converge. The five safety properties
+/// of the Raft paper's Figure 3 are checked throughout, and the client history must be linearizable.
 ///
-/// A simulation is no proof: it says that nothing was found.
+/// A simulation is not a proof: a pass means only that no bug was found.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The seeds, as `A..B`, where B is not among them; a number N is 0..N.
+    /// Seeds, as `A..B` (B is excluded); a single number N means 0..N.
     #[arg(long, value_name = "SEEDS", default_value = "0..1000", value_parser = seeds)]
     seeds: Range<u64>,
-    /// How many servers a cluster has.
+    /// Number of servers per cluster.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=9))]
     servers: u64,
     #[command(flatten)]
     threads: ThreadsArgs,
-    /// Begin no new run after this time, for example 90s or 10m; a number alone is seconds.
+    /// Start no new run after this time, for example 90s or 10m; a bare number means seconds.
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     time_limit: Option<Duration>,
-    /// For how long things go wrong in each run, in simulated time.
+    /// Duration of the fault injection phase, in simulated time.
     #[arg(long, value_name = "TIME", default_value = "25s", value_parser = duration)]
     chaos: Duration,
-    /// Save what shows a failure here, cut down as far as possible: a trace, or if no server differs
-    /// from the model and clients were told wrong things, the history of these.
+    /// Save a minimized counterexample to this file: a trace, or the client history if clients got wrong responses
+    /// although no server diverged from the model.
     #[arg(long, visible_alias = "out", value_name = "FILE")]
     save: Option<PathBuf>,
-    /// Also print what each run came to: its hash is the same whenever the seed is.
+    /// Also print the result of each run; the same seed always gives the same hash.
     #[arg(long)]
     list: bool,
     #[command(flatten)]

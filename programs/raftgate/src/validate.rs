@@ -12,16 +12,17 @@ use raft_view::exit_code::Exit;
 
 use crate::failure::Failure;
 
-/// Looks for an explanation of the logs of a cluster: a run of the model that is like them.
+/// Check that the logs of a real cluster match a run of the model (trace validation).
 ///
-/// The logs are those that servers write with a trace log, one file for each server. Ends with 0 if
-/// every line is explained, with 3 if the model refuses a line, with 2 if a file cannot be read.
+/// Takes the logs written by `raftd run --trace-log`, one file per server.
+///
+/// Exit codes: 0 the model accepts every line; 2 unreadable file; 3 the model rejects a line.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The log of each server.
+    /// Trace log of each server.
     #[arg(required = true, value_name = "LOG")]
     logs: Vec<PathBuf>,
-    /// The logs begin in the middle of the cluster's life: believe the first start of each.
+    /// Accept logs that begin after the cluster was created, by trusting the first recorded start of each server.
     #[arg(long)]
     resumed: bool,
     #[command(flatten)]

@@ -11,8 +11,7 @@ use crate::output::Output;
 /// Results for programs.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct JsonArgs {
-    /// Write the results to a new file, as JSON; - is standard output, and the text goes to standard
-    /// error then
+    /// Write the results to a new JSON file; with -, JSON goes to standard output and text to standard error
     #[arg(long = "json", value_name = "FILE", id = "json")]
     path: Option<PathBuf>,
 

@@ -13,8 +13,8 @@ const FOLDER: &str = "DIR";
 pub(crate) fn command() -> Command {
     let folder = Arg::new(FOLDER).required(true).value_parser(clap::value_parser!(PathBuf));
     Command::new(COMMAND)
-        .about("Write the man pages, and the completions for bash, zsh and fish")
-        .arg(folder.help("A folder such as /usr/local/share or ~/.local/share"))
+        .about("Generate man pages, and shell completions for bash, zsh and fish")
+        .arg(folder.help("Output directory, such as /usr/local/share or ~/.local/share"))
         .hide(true)
 }
 

@@ -82,7 +82,7 @@ pub fn seeds(text: &str) -> Result<Range<u64>, String> {
 /// On how many threads a program works.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct ThreadsArgs {
-    /// How many threads work [default: one for each processor]
+    /// Number of worker threads [default: one per CPU]
     #[arg(long, alias = "jobs", value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,

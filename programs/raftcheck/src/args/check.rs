@@ -25,7 +25,7 @@ const ONLY_CONFIGURATIONS: &str = "Configurations of raft-core (docs/configurati
 #[derive(Debug, Default, clap::Args)]
 #[command(before_help = EXAMPLES)]
 pub(crate) struct CheckArgs {
-    /// Names of configurations, or paths of TOML files [default: the default configurations]
+    /// Configuration names or paths to TOML files [default: the default configurations]
     #[arg(value_name = "CONFIG")]
     pub(crate) names: Vec<String>,
 
@@ -35,7 +35,7 @@ pub(crate) struct CheckArgs {
     #[command(flatten)]
     pub(crate) bounds: BoundsArgs,
 
-    #[command(flatten, next_help_heading = "Every check")]
+    #[command(flatten, next_help_heading = "Common options")]
     pub(crate) search: SearchArgs,
 
     #[command(flatten)]
@@ -44,36 +44,36 @@ pub(crate) struct CheckArgs {
     #[command(flatten)]
     pub(crate) junit: JunitArgs,
 
-    /// The folder for the traces of violations [default: raftcheck-traces]
+    /// Directory for counterexample traces [default: raftcheck-traces]
     #[arg(long, value_name = "DIR")]
     pub(crate) traces: Option<PathBuf>,
 
-    /// Turn symmetry reduction off: count states that differ by a renaming of the servers separately
+    /// Disable symmetry reduction: treat states that differ only by a permutation of server ids as distinct
     #[arg(long)]
     pub(crate) no_symmetry: bool,
 
-    /// All configurations of this tier; smoke is the default configurations
+    /// Check all configurations in this tier; smoke selects the default configurations
     #[arg(long, value_name = "TIER", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) tier: Option<TierArg>,
 
-    /// The network between the servers [default: the one that the configuration names]
+    /// Network model [default: as set in the configuration]
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) network: Option<NetworkArg>,
 
-    /// The search order over a bounded network [default: dfs]. After a violation, a second search in
-    /// level order finds a shortest run
+    /// Search order for a bounded network [default: dfs]. After a violation, a second, breadth-first search finds a
+    /// shortest counterexample
     #[arg(long, value_enum, help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) strategy: Option<StrategyArg>,
 
-    /// The seed of the random runs of --strategy simulation [default: 0]
+    /// Random seed for --strategy simulation [default: 0]
     #[arg(long, value_name = "SEED", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) seed: Option<u64>,
 
-    /// Compare counts, rules and local transitions with a baseline, for example specs/baseline.toml
+    /// Compare counts, rule coverage and local transitions with a baseline, for example specs/baseline.toml
     #[arg(long, value_name = "FILE", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) baseline: Option<PathBuf>,
 
-    /// Write every local transition to a new file, one on each line, to compare two versions of Raft
+    /// Write every local transition (one server's step) to a new file, one per line, to diff two versions of Raft
     #[arg(long, value_name = "FILE", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) transitions: Option<PathBuf>,
 
@@ -85,40 +85,40 @@ pub(crate) struct CheckArgs {
 #[derive(Debug, Default, Clone, clap::Args)]
 #[command(next_help_heading = "Long searches: a driver, or one configuration over any network")]
 pub(crate) struct ScaleArgs {
-    /// Write checkpoints to this folder
+    /// Write checkpoints to this directory
     #[arg(long, value_name = "DIR", conflicts_with = "resume")]
     pub(crate) checkpoint: Option<PathBuf>,
 
-    /// Continue from the checkpoint in this folder, and write further checkpoints to it
+    /// Resume from the checkpoint in this directory, and keep writing checkpoints to it
     #[arg(long, value_name = "DIR")]
     pub(crate) resume: Option<PathBuf>,
 
-    /// With --checkpoint: continue from the checkpoint in the folder, if there is one
+    /// With --checkpoint: resume if the directory already contains a checkpoint
     #[arg(long, requires = "checkpoint")]
     pub(crate) or_resume: bool,
 
-    /// The time between two checkpoints [default: 10m]
+    /// Interval between checkpoints [default: 10m]
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     pub(crate) checkpoint_every: Option<Duration>,
 
-    /// Give up when the checkpoints of this process take more than this, for example 20GB
+    /// Stop when this process's checkpoints exceed this size, for example 20GB
     #[arg(long, value_name = "SIZE")]
     pub(crate) disk_limit: Option<ByteSize>,
 
-    /// Share the search of a configuration among processes: a file with one host:port for each
+    /// Distribute the search of one configuration; the file lists one host:port per process
     #[arg(long, value_name = "FILE", requires = "process")]
     pub(crate) hosts: Option<PathBuf>,
 
-    /// The position of this process among the hosts, counted from 0
+    /// Zero-based position of this process in the --hosts file
     #[arg(long, value_name = "I", requires = "hosts")]
     pub(crate) process: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum NetworkArg {
-    /// Messages are lost, repeated and reordered without bounds
+    /// Unbounded message loss, duplication and reordering
     Any,
-    /// As the bounds of the configuration say
+    /// Limited by the configuration's bounds
     Bounded,
 }
 
@@ -133,13 +133,13 @@ impl From<NetworkArg> for Network {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum StrategyArg {
-    /// Breadth-first, one level at a time: reports the depth, and finds shortest runs
+    /// Breadth-first, one level at a time: reports the depth and finds shortest counterexamples
     Level,
     /// Stateright's breadth-first search
     Bfs,
-    /// Stateright's depth-first search: least time and memory
+    /// Stateright's depth-first search: fastest, and uses the least memory
     #[default]
     Dfs,
-    /// Stateright's random runs, for 10 s unless --time-limit says otherwise; never HOLDS
+    /// Stateright's random runs, for 10 s or until --time-limit; never reports HOLDS
     Simulation,
 }

@@ -20,11 +20,11 @@ const HEADING: &str = "Your own Raft (docs/your-own-raft.md)";
 #[derive(Debug, Default, clap::Args)]
 #[command(next_help_heading = HEADING)]
 pub(crate) struct DriverArgs {
-    /// A shell command that runs servers of another Raft, and speaks docs/driver-protocol.md
+    /// Shell command that starts a driver: a test harness for your Raft that speaks docs/driver-protocol.md
     #[arg(long, value_name = "COMMAND")]
     driver: Option<String>,
 
-    /// The time that the driver has for one answer [default: 10s]
+    /// Timeout for each response from the driver [default: 10s]
     #[arg(long, value_name = "TIME", value_parser = positive_duration, requires = "driver")]
     driver_timeout: Option<Duration>,
 }
@@ -46,63 +46,63 @@ impl DriverArgs {
 #[command(next_help_heading = HEADING)]
 #[group(requires = "driver")]
 pub(crate) struct BoundsArgs {
-    /// A TOML or JSON file with bounds; the options below override it
+    /// Read bounds from a TOML or JSON file; the options below override it
     #[arg(long, value_name = "FILE")]
     bounds: Option<PathBuf>,
 
-    /// The number of servers [default: 3]
+    /// Number of servers [default: 3]
     #[arg(long, value_name = "N")]
     servers: Option<u64>,
 
-    /// The number of terms after the one in which servers start [default: 2]
+    /// Maximum number of terms after the initial one [default: 2]
     #[arg(long, value_name = "N")]
     terms: Option<u64>,
 
-    /// How many commands clients propose [default: 1]
+    /// Maximum number of client commands [default: 1]
     #[arg(long, value_name = "N", value_parser = number)]
     commands: Option<u8>,
 
-    /// How often servers crash and restart [default: any]
+    /// Maximum number of crashes with restart [default: any]
     #[arg(long, value_name = "N|any", value_parser = number_or_any)]
     crashes: Option<u8>,
 
-    /// How many snapshots servers take [default: 0]
+    /// Maximum number of snapshots [default: 0]
     #[arg(long, value_name = "N|any", value_parser = number_or_any)]
     snapshots: Option<u8>,
 
-    /// How many reads clients begin [default: 0]
+    /// Maximum number of client reads [default: 0]
     #[arg(long, value_name = "N", value_parser = number)]
     reads: Option<u8>,
 
-    /// How often a leader is asked to transfer the leadership [default: 0]
+    /// Maximum number of leadership transfer requests [default: 0]
     #[arg(long, value_name = "N|any", value_parser = number_or_any)]
     transfers: Option<u8>,
 
-    /// How often a leader is asked to change the members [default: 0, or 1 with --members]
+    /// Maximum number of membership change requests [default: 0, or 1 with --members]
     #[arg(long, value_name = "N", value_parser = number)]
     changes: Option<u8>,
 
-    /// Members to change to, for example 1,2 or, with n3 as a learner, 1,2+3; may be repeated
+    /// Target of a membership change, for example 1,2 or (with n3 as a learner) 1,2+3; may be repeated
     #[arg(long, value_name = "VOTERS[+LEARNERS]", value_parser = members)]
     members: Vec<Members>,
 
-    /// Let leaders check their quorum, and followers notice a silent leader
+    /// Let leaders check their quorum, and followers detect a silent leader
     #[arg(long)]
     check_quorum: bool,
 
-    /// Never let an open call (RPC) end with an error
+    /// Never fail a blocking RPC that is in flight
     #[arg(long)]
     no_failing_calls: bool,
 
-    /// The states from which the cluster has to recover [default: all]
+    /// States from which to check that the cluster can recover (bounded liveness) [default: all]
     #[arg(long, value_enum, value_name = "STATES")]
     recovery: Option<RecoveryArg>,
 
-    /// Do not check this property; may be repeated
+    /// Skip this property; may be repeated
     #[arg(long, value_name = "PROPERTY", value_parser = property, value_delimiter = ',')]
     pub(crate) except: Vec<Property>,
 
-    /// Test all paths into each view instead of a sample, to find state that the view omits; slower
+    /// Test every path to each view (the state a driver reports), not a sample, to detect hidden state; slower
     #[arg(long)]
     pub(crate) compare_all: bool,
 }

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct InitArgs {
-    /// The language of your Raft
+    /// Language of your Raft implementation
     pub(crate) language: Language,
 
-    /// The folder for the driver; no file in it is replaced
+    /// Output directory; existing files are never overwritten
     #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
 }

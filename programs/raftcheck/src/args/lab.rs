@@ -12,42 +12,41 @@ use super::shared::TableArgs;
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("files").multiple(true))]
 pub(crate) struct LabArgs {
-    /// The folder of MIT's labs or of TinyKV, its package for Raft or for the key/value lab, or a
-    /// folder of such folders. Nothing is written there. The code runs with your rights, as in
-    /// `go test`; it needs Go 1.25
+    /// A checkout of MIT's labs or TinyKV, its Raft or key/value package, or a directory of several of these. It is not
+    /// modified. The code runs with your permissions, as with `go test`. Requires Go 1.25
     #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
 
-    /// The course's folder as it was handed out. DIR then has the files that a student has handed
-    /// in, or a folder for each student; they are laid over a temporary copy of COURSE
+    /// Directory with the course's unmodified starter code. DIR then holds one student's submitted files, or one
+    /// directory per student; each submission is overlaid on a temporary copy of COURSE
     #[arg(long, value_name = "COURSE")]
     pub(crate) skeleton: Option<PathBuf>,
 
-    /// Check only these stages of the Raft lab: 3A, 3B, 3C, 3D [default: all that is written]
+    /// Check only these stages of the Raft lab: 3A, 3B, 3C, 3D [default: all that are implemented]
     #[arg(long, value_delimiter = ',')]
     pub(crate) stage: Vec<raft_course::Stage>,
 
-    /// Look for data races as well, with Go's race detector
+    /// Also run Go's data race detector
     #[arg(long)]
     pub(crate) race: bool,
 
-    /// Write the run that breaks the solution to a new file, as a Go test
+    /// Write the counterexample to a new file as a Go test
     #[arg(long, value_name = "FILE", group = "files")]
     pub(crate) write_test: Option<PathBuf>,
 
-    /// Write that run to a new file, as a log for `raftcheck columns`
+    /// Write the counterexample to a new file as a log for `raftcheck columns`
     #[arg(long, value_name = "FILE", group = "files")]
     pub(crate) write_log: Option<PathBuf>,
 
-    /// Write the results to a new file, as an HTML page
+    /// Write the results to a new HTML file
     #[arg(long, value_name = "FILE", group = "files")]
     pub(crate) html: Option<PathBuf>,
 
-    /// How long each solution is checked, for example 20s or 10m
+    /// Time limit per solution, for example 20s or 10m
     #[arg(long, value_name = "TIME", value_parser = positive_duration, default_value = "50s")]
     pub(crate) time_limit: Duration,
 
-    /// The memory that each process of a solution may use
+    /// Memory limit for each process of a solution
     #[arg(long, value_name = "SIZE", default_value = "2GiB")]
     pub(crate) memory_limit: ByteSize,
 
@@ -57,12 +56,11 @@ pub(crate) struct LabArgs {
     #[command(flatten)]
     pub(crate) table: TableArgs,
 
-    /// Write the results to a new file, as JSON; - is standard output, and the text goes to standard
-    /// error then
+    /// Write the results to a new JSON file; with -, JSON goes to standard output and text to standard error
     #[arg(long, value_name = "FILE", group = "files")]
     pub(crate) json: Option<PathBuf>,
 
-    /// Overwrite the files that exist
+    /// Overwrite existing files
     #[arg(long, requires = "files")]
     pub(crate) force: bool,
 
@@ -72,23 +70,23 @@ pub(crate) struct LabArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ColumnsArgs {
-    /// Lines such as `001234 VOTE S1 asks for votes`; - is standard input
+    /// Log file with lines such as `001234 VOTE S1 asks for votes`; - reads standard input
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
 
-    /// Only these topics, as in vote,lead
+    /// Show only these topics, for example vote,lead
     #[arg(long, value_delimiter = ',', value_name = "TOPICS")]
     pub(crate) topic: Vec<String>,
 
-    /// None of these topics
+    /// Hide these topics
     #[arg(long, value_delimiter = ',', value_name = "TOPICS")]
     pub(crate) not_topic: Vec<String>,
 
-    /// Only these servers, as in 0,2
+    /// Show only these servers, for example 0,2
     #[arg(long, value_delimiter = ',', value_name = "SERVERS")]
     pub(crate) only: Vec<usize>,
 
-    /// The text directly before the number of a line's server, as in me= [default: a guess]
+    /// Text that directly precedes the server number in each line, for example me= [default: auto-detect]
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub(crate) server_after: Option<String>,
 

@@ -9,15 +9,15 @@ use super::shared::{DiagramArgs, SearchArgs, TableArgs};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct AskArgs {
-    /// Names of scenarios, or paths of TOML files [default: all built-in scenarios]
+    /// Scenario names or paths to TOML files [default: all built-in scenarios]
     #[arg(value_name = "SCENARIO")]
     pub(crate) names: Vec<String>,
 
-    /// Ask about Raft with a mistake: a mutant of `raftcheck mutants --list`
+    /// Query a mutant (Raft with an injected bug) instead; see `raftcheck mutants --list`
     #[arg(long, value_name = "ID", conflicts_with = "show")]
     pub(crate) mutant: Option<String>,
 
-    /// Show the runs that decide question N, counted from 1; needs a single scenario
+    /// Show the runs that answer question N (starting at 1); requires a single scenario
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) show: Option<u16>,
 
@@ -35,11 +35,11 @@ pub(crate) struct AskArgs {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct TraceFile {
-    /// The trace, a script for a driver, or a counterexample of TLC; - is standard input
+    /// A trace, a driver script or a TLC counterexample; - reads standard input
     #[arg(value_name = "TRACE")]
     file: Option<PathBuf>,
 
-    /// The same, as `raftgate conform` takes it
+    /// Alternative to TRACE, as in `raftgate conform`
     #[arg(long, value_name = "TRACE")]
     trace: Option<PathBuf>,
 }
@@ -67,24 +67,24 @@ pub(crate) struct ReplayArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct StepThroughArgs {
-    /// The configuration or the scenario to begin with [default: election-3]
+    /// Configuration or scenario to open [default: election-3]
     pub(crate) config: Option<String>,
 
-    /// The scenario to begin with: its name, or the path of a TOML file
+    /// Scenario to open: a name or a path to a TOML file
     #[arg(long, value_name = "SCENARIO", conflicts_with = "config")]
     pub(crate) scenario: Option<String>,
 
-    /// Where to serve. Whoever can reach the address can use the page; port 0 takes a free one
+    /// Address to listen on, without authentication; port 0 picks a free port
     #[arg(long, default_value = "127.0.0.1:3000")]
     pub(crate) address: std::net::SocketAddr,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TraceArgs {
-    /// The configuration
+    /// Configuration to search
     pub(crate) config: String,
 
-    /// The witness to reach; `raftcheck list --properties` names them
+    /// Witness to reach; see `raftcheck list --properties`
     #[arg(long, value_name = "NAME")]
     pub(crate) witness: String,
 
@@ -92,7 +92,7 @@ pub(crate) struct TraceArgs {
     #[arg(long, visible_alias = "save", value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
 
-    /// Turn symmetry reduction off: count states that differ by a renaming of the servers separately
+    /// Disable symmetry reduction: treat states that differ only by a permutation of server ids as distinct
     #[arg(long)]
     pub(crate) no_symmetry: bool,
 

@@ -9,7 +9,7 @@ use crate::junit::JunitArgs;
 
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct ShardArgs {
-    /// Do only one of several parts, for example 1/4; `raftcheck merge` joins their --json files
+    /// Run only shard I of N, for example 1/4; `raftcheck merge` combines the shards' --json files
     #[arg(long, value_name = "I/N")]
     pub(crate) shard: Option<Shard>,
 
@@ -19,7 +19,7 @@ pub(crate) struct ShardArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct MergeArgs {
-    /// The --json files of all shards; - is standard input
+    /// The --json files of all shards; - reads standard input
     #[arg(value_name = "FILE", required = true)]
     pub(crate) files: Vec<PathBuf>,
 

@@ -16,12 +16,11 @@ pub(crate) struct SearchArgs {
     #[command(flatten)]
     pub(crate) threads: ThreadsArgs,
 
-    /// Give up on a configuration (or a mutant) after this time, for example 90s or 10m; a number alone
-    /// is seconds
+    /// Time limit per configuration or mutant, for example 90s or 10m; a bare number means seconds
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     pub(crate) time_limit: Option<Duration>,
 
-    /// Give up when the process holds this much memory, for example 4GB
+    /// Stop when the process uses this much memory, for example 4GB
     #[arg(long, value_name = "SIZE")]
     pub(crate) memory_limit: Option<ByteSize>,
 }
@@ -50,11 +49,11 @@ pub(crate) struct DiagramArgs {
     #[arg(long, value_name = "FILE")]
     pub(crate) svg: Option<PathBuf>,
 
-    /// Write a sequence diagram in Mermaid's language
+    /// Write a sequence diagram in Mermaid syntax
     #[arg(long, value_name = "FILE")]
     pub(crate) mermaid: Option<PathBuf>,
 
-    /// Write an HTML page on which to step through the run
+    /// Write an interactive HTML page for stepping through the run
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
 
@@ -62,7 +61,7 @@ pub(crate) struct DiagramArgs {
     #[arg(long, value_name = "FILE")]
     pub(crate) itf: Option<PathBuf>,
 
-    /// The colours of the SVG picture
+    /// Colour theme of the SVG diagram
     #[arg(long, value_enum, value_name = "THEME", default_value_t, requires = "svg")]
     pub(crate) theme: ThemeArg,
 
@@ -73,7 +72,7 @@ pub(crate) struct DiagramArgs {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ThemeArg {
-    /// As the reader's system prefers
+    /// Follow the viewer's system preference
     #[default]
     Auto,
     Light,
@@ -93,8 +92,7 @@ impl From<ThemeArg> for Theme {
 /// The table of a run.
 #[derive(Debug, clap::Args)]
 pub(crate) struct TableArgs {
-    /// The width of the table; text that does not fit into a column is wrapped
-    /// [default: that of the terminal, or 100]
+    /// Table width; long cells wrap [default: the terminal width, or 100]
     #[arg(long, value_name = "COLUMNS", value_parser = clap::value_parser!(u16).range(40..))]
     width: Option<u16>,
 }

@@ -11,15 +11,15 @@ use super::shared::{SearchArgs, TierArg};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct BlessArgs {
-    /// Names of configurations, or paths of TOML files [default: the default configurations]
+    /// Configuration names or paths to TOML files [default: the default configurations]
     #[arg(value_name = "CONFIG")]
     pub(crate) names: Vec<String>,
 
-    /// All configurations of this tier; smoke is the default configurations
+    /// Use all configurations in this tier; smoke selects the default configurations
     #[arg(long, value_name = "TIER")]
     pub(crate) tier: Option<TierArg>,
 
-    /// The baseline
+    /// Baseline file to update
     #[arg(long, value_name = "FILE", default_value = "specs/baseline.toml")]
     pub(crate) baseline: PathBuf,
 
@@ -29,36 +29,36 @@ pub(crate) struct BlessArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ListArgs {
-    /// Only the configurations of this tier; smoke is the default configurations
+    /// List only the configurations in this tier; smoke selects the default configurations
     #[arg(long, value_name = "TIER")]
     pub(crate) tier: Option<TierArg>,
 
-    /// List the properties and their witnesses instead
+    /// List the properties and their witnesses (vacuity checks) instead
     #[arg(long, conflicts_with = "tier")]
     pub(crate) properties: bool,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct CoverageArgs {
-    /// The baseline, which `raftcheck bless` writes
+    /// Baseline file, as written by `raftcheck bless`
     #[arg(long, value_name = "FILE", default_value = "specs/baseline.toml")]
     pub(crate) baseline: PathBuf,
 
-    /// Write the rule map; overwrites the file
+    /// Write the rule map, which traces the paper's rules to code and checks; overwrites the file
     #[arg(long, value_name = "FILE")]
     pub(crate) write: Option<PathBuf>,
 
-    /// Compare with a rule map
+    /// Check that this rule map is up to date
     #[arg(long, value_name = "FILE")]
     pub(crate) check: Option<PathBuf>,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct MutantArgs {
-    /// Which mutants, for example EL-04 or commit-own-term-only [default: all]
+    /// Mutants to run, for example EL-04 or commit-own-term-only [default: all]
     pub(crate) ids: Vec<String>,
 
-    /// Show the run in which each of the named mutants breaks something
+    /// Show a counterexample for each named mutant
     #[arg(long, requires = "ids")]
     pub(crate) show: bool,
 
@@ -66,20 +66,19 @@ pub(crate) struct MutantArgs {
     #[arg(long, exclusive = true)]
     pub(crate) list: bool,
 
-    /// Try the mutants by `raftcheck steps` alone; --write and --check are then about that part of the
-    /// kill matrix
+    /// Test the mutants with `raftcheck steps` only; --write and --check then apply to that part of the kill matrix
     #[arg(long, conflicts_with_all = ["show", "tier", "time_limit", "memory_limit", "json"])]
     pub(crate) steps: bool,
 
-    /// Try the mutants only on the default configurations
+    /// Test the mutants on the default configurations only
     #[arg(long, value_name = "TIER")]
     pub(crate) tier: Option<SmokeArg>,
 
-    /// Write the kill matrix; overwrites the file
+    /// Write the kill matrix (which check finds which mutant); overwrites the file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["ids", "tier"])]
     pub(crate) write: Option<PathBuf>,
 
-    /// Compare with the part of a kill matrix that is about the default configurations
+    /// Check that this kill matrix is up to date for the default configurations
     #[arg(long, value_name = "FILE", conflicts_with = "ids")]
     pub(crate) check: Option<PathBuf>,
 
@@ -98,15 +97,15 @@ pub(crate) enum SmokeArg {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct BenchArgs {
-    /// Names of configurations, or paths of TOML files [default: election-3 and snapshot-3]
+    /// Configuration names or paths to TOML files [default: election-3 and snapshot-3]
     #[arg(value_name = "CONFIG")]
     pub(crate) names: Vec<String>,
 
-    /// Write a page with the table; overwrites the file
+    /// Write the results table as a Markdown page; overwrites the file
     #[arg(long, value_name = "FILE")]
     pub(crate) write: Option<PathBuf>,
 
-    /// Write a plot of the states over time as SVG; overwrites the file
+    /// Write an SVG plot of states over time; overwrites the file
     #[arg(long, value_name = "FILE")]
     pub(crate) svg: Option<PathBuf>,
 

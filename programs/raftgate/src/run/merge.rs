@@ -15,15 +15,15 @@ use super::results::{Results, SCHEMA, Shard, Status};
 use crate::failure::Failure;
 use crate::files;
 
-/// Put the results of the shards of one run together, and write a report.
+/// Merge the results of a sharded run and write a report.
 ///
-/// Ends as `raftgate run` would have ended without shards.
+/// The exit code is the one that an unsharded `raftgate run` would return.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The file results.json of every shard
+    /// The results.json file of every shard
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Where the report goes; files of an earlier one are replaced
+    /// Report directory; the files of an earlier report are overwritten
     #[arg(long, value_name = "DIR", default_value = "target/raftgate/report")]
     report: PathBuf,
 }

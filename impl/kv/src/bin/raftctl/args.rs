@@ -9,7 +9,7 @@ use raft_cli::json::JsonArgs;
 use raft_cli::options::{duration, positive_duration};
 use raft_kv::client::Address;
 
-/// Reads and writes keys of a cluster of raftd, shows what it does, and measures it.
+/// Command-line client for raftd: read and write keys, and inspect, manage and benchmark a cluster.
 #[derive(Debug, Parser)]
 #[command(name = "raftctl", version, after_help = EXIT_CODES)]
 pub(crate) struct Args {
@@ -21,20 +21,23 @@ pub(crate) struct Args {
 }
 
 const EXIT_CODES: &str = "\
-Exit codes: 0 done; 1 no such key, a conflict, a leadership that was not handed over, a server that has
-not caught up, or for `status`, no leader that a majority agrees on, or a member that is silent, behind
-or refused; 2 wrong usage, a file that cannot be used, or a request that the servers refuse; 3 nobody
-knows whether the request was or will be done; 4 no server took the request, and it will not be done;
-70 internal error.";
+Exit codes:
+   0  success
+   1  key not found, conflict, failed leadership transfer, or a server that has not caught up;
+      for `status`: no quorum agrees on a leader, or a member is unresponsive, lagging or rejected
+   2  usage error, unusable file, or a request that the servers reject
+   3  unknown outcome: the request may have taken effect, or may still do so
+   4  no server accepted the request, and it will not take effect
+  70  internal error";
 
 const BENCH: &str = "\
-A closed loop: every client has one request outstanding, on a connection of its own to the leader.
-Latencies are of requests that begin within the measured time, rates of those that end within it.
-Puts have no session, gets are linearizable. Measuring etcd needs a build with --features etcd.
-It leaves keys behind in the cluster that it measures, named bench-0000000000 and so on.";
+Closed-loop benchmark: each client keeps one request in flight on its own connection to the leader.
+Latency covers requests that start in the measured interval; throughput, those that finish in it.
+Puts use no session; gets are linearizable. Measuring etcd requires a build with --features etcd.
+The benchmark leaves its keys (bench-0000000000 and so on) in the cluster.";
 
 const SERVERS: &str = "\
-Servers, with commas between them [default: $RAFTCTL_SERVERS, else those of `raftd dev`: \
+Comma-separated server URLs [default: $RAFTCTL_SERVERS, else those of `raftd dev`: \
 http://127.0.0.1:7101 and the ports 7102 and 7103]";
 
 const CAS: &str = "raftctl cas [OPTIONS] <KEY> <VALUE|-|--file FILE> <--expect VERSION|--absent>";
@@ -42,37 +45,37 @@ const CAS: &str = "raftctl cas [OPTIONS] <KEY> <VALUE|-|--file FILE> <--expect V
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Servers")]
 pub(crate) struct ClusterArgs {
-    /// Servers, with commas between them
+    /// Comma-separated server URLs
     #[arg(long, global = true, value_name = "URLS", value_delimiter = ',', help = SERVERS)]
     pub(crate) servers: Option<Vec<Address>>,
 
-    /// The certificate of the authority to believe, for https
+    /// CA certificate to trust for HTTPS
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
 
-    /// This client's certificate, for servers that ask for it
+    /// Client certificate, for servers that require mutual TLS
     #[arg(long, global = true, value_name = "FILE", requires_all = ["client_key", "ca"])]
     pub(crate) client_cert: Option<PathBuf>,
 
-    /// The key of this client's certificate
+    /// Private key for the client certificate
     #[arg(long, global = true, value_name = "FILE", requires = "client_cert")]
     pub(crate) client_key: Option<PathBuf>,
 
-    /// How long to try to read or write a key [default: 10s]
+    /// Timeout for reading or writing a key, including retries [default: 10s]
     #[arg(long, global = true, value_name = "TIME", value_parser = positive_duration)]
     pub(crate) timeout: Option<Duration>,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Ask every server how it sees itself and the cluster
+    /// Show each server's status and its view of the cluster
     Status(StatusArgs),
-    /// Compare the keys, values and sessions of all servers
+    /// Run a consistency check of the keys, values and sessions on all servers
     ///
-    /// Each server reads its whole state at one index, while clients go on. The exit code is 0 if all members have
-    /// the same state, and 1 if one differs or could not be compared.
+    /// Each server reads its whole state at the same log index while it keeps serving clients. Exits with 0 if all
+    /// members have the same state, and with 1 if one differs or could not be compared.
     Verify(VerifyArgs),
-    /// Watch the servers, live
+    /// Show live server status
     Watch(WatchArgs),
     /// Read the value of a key
     Get(GetArgs),
@@ -84,22 +87,22 @@ pub(crate) enum Command {
     Append(PutArgs),
     /// Delete a key
     Delete(DeleteArgs),
-    /// Write the value of a key if its version is the expected one
+    /// Compare-and-swap: write a key only if it has the expected version
     #[command(override_usage = CAS)]
     Cas(CasArgs),
-    /// Have the leader take a snapshot
+    /// Take a snapshot on the leader
     Snapshot(SnapshotArgs),
-    /// Save the state of the cluster in a file, for `raftd init --backup`
+    /// Back up the cluster state to a file, for `raftd init --backup`
     Backup(BackupArgs),
-    /// Hand the leadership over to another server
+    /// Transfer leadership to another server
     Transfer(TransferArgs),
-    /// Hand the leadership over, and leave it to the others until the server is restarted
+    /// Move leadership off a server, and keep it off until that server restarts
     Drain(DrainArgs),
-    /// Show and change the members of the cluster
+    /// Show or change the cluster membership
     Member(MemberArgs),
-    /// Make certificates for tests
+    /// Generate TLS certificates for testing
     Cert(CertArgs),
-    /// Measure how fast the cluster is
+    /// Measure throughput and latency
     #[command(after_help = BENCH)]
     Bench(BenchArgs),
 }
@@ -112,7 +115,7 @@ pub(crate) struct StatusArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct VerifyArgs {
-    /// How long to wait until the servers have read their states
+    /// How long to wait for the servers to read their states
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = positive_duration)]
     pub(crate) patience: Duration,
 
@@ -122,7 +125,7 @@ pub(crate) struct VerifyArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct WatchArgs {
-    /// How often to look
+    /// Polling interval
     #[arg(long, value_name = "TIME", default_value = "200ms", value_parser = positive_duration)]
     pub(crate) interval: Duration,
 }
@@ -155,14 +158,14 @@ pub(crate) struct ValueArgs {
     /// The value; - reads it from standard input
     pub(crate) value: Option<OsString>,
 
-    /// Read the value from a file, byte for byte; - is standard input
+    /// Read the value from a file, byte for byte; - reads standard input
     #[arg(long, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct SessionArgs {
-    /// Open a session first, so that the write can be repeated safely if its outcome is unknown
+    /// Open a client session first, so that the write can be retried safely if its outcome is unknown
     #[arg(long)]
     pub(crate) session: bool,
 }
@@ -194,18 +197,18 @@ pub(crate) struct CasArgs {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct ExpectedArgs {
-    /// The version that must be there
+    /// Expected current version of the key
     #[arg(long, value_name = "VERSION")]
     pub(crate) expect: Option<u64>,
 
-    /// The key must not exist
+    /// Require that the key does not exist
     #[arg(long)]
     pub(crate) absent: bool,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct SnapshotArgs {
-    /// Ask all servers, not only the leader
+    /// Take a snapshot on every server, not only the leader
     #[arg(long)]
     pub(crate) all: bool,
 }
@@ -214,11 +217,11 @@ pub(crate) struct SnapshotArgs {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct FolderArgs {
-    /// The folder to write to
+    /// Output directory
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
 
-    /// The same
+    /// Alternative to DIR
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 }
@@ -238,19 +241,18 @@ pub(crate) struct BackupArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TransferArgs {
-    /// The id of the server that is to lead [default: the one that can take over soonest]
+    /// Id of the new leader [default: the server that can take over soonest]
     #[arg(value_name = "ID", value_parser = server_id)]
     pub(crate) to: Option<u64>,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct DrainArgs {
-    /// The id of the server. It votes and replicates on, and leads again only if no other server
-    /// becomes leader
+    /// Id of the server to drain. It still votes and replicates, but becomes leader only if no other server does
     #[arg(value_name = "ID", value_parser = server_id)]
     pub(crate) server: u64,
 
-    /// Let the server lead again
+    /// Allow the server to become leader again
     #[arg(long)]
     pub(crate) undo: bool,
 }
@@ -260,8 +262,8 @@ pub(crate) struct MemberArgs {
     #[command(subcommand)]
     pub(crate) command: MemberCommand,
 
-    /// Make the change even if no majority of the voters answers after it, or if a member does not answer at its
-    /// new address. This can end all reads and writes for good
+    /// Make the change even if it leaves no reachable quorum, or if a member is unreachable at its new address. This
+    /// can make the cluster permanently unavailable for reads and writes
     #[arg(long, global = true)]
     pub(crate) force: bool,
 }
@@ -274,40 +276,40 @@ pub(crate) enum MemberCommand {
         #[command(flatten)]
         json: JsonArgs,
     },
-    /// Let a server receive the log, without a vote; or tell the cluster that a member has moved
+    /// Add a server as a learner (non-voting member), or update a member's addresses
     Add {
-        /// The id of the server, which no server has had before
+        /// Server id; a new member needs one that has never been used
         #[arg(value_name = "ID", value_parser = server_id)]
         server: u64,
 
         #[command(flatten)]
         addresses: AddressArgs,
     },
-    /// Let a server vote that was added, as soon as it has caught up
+    /// Promote a learner to voter once it has caught up
     Promote {
-        /// The id of the server
+        /// Server id
         #[arg(value_name = "ID", value_parser = server_id)]
         server: u64,
 
         #[command(flatten)]
         patience: PatienceArgs,
     },
-    /// Remove a server. A leader hands over first
+    /// Remove a server. A leader transfers leadership first
     ///
-    /// It is refused if no majority of the voters that are left would answer. The refusal names the servers that
-    /// do not answer, and which of them to remove instead.
+    /// The request is rejected if the remaining voters would have no reachable quorum. The error lists the unreachable
+    /// servers, and which of them to remove instead.
     Remove {
-        /// The id of the server
+        /// Server id
         #[arg(value_name = "ID", value_parser = server_id)]
         server: u64,
     },
-    /// Add a server, and when it has caught up, let it vote in the place of another one
+    /// Add a server and, once it has caught up, make it a voter in place of another
     Replace {
-        /// The id of the server that leaves; it may be down
+        /// Id of the server to remove; it may be down
         #[arg(value_name = "OLD", value_parser = server_id)]
         old: u64,
 
-        /// The id of the server that takes its place, which no server has had before
+        /// Id of the new member, which must never have been used
         #[arg(value_name = "NEW", value_parser = server_id)]
         new: u64,
 
@@ -321,18 +323,18 @@ pub(crate) enum MemberCommand {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct AddressArgs {
-    /// Where the other servers reach it
+    /// Address at which peers reach the server
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) peer: String,
 
-    /// Where clients reach it
+    /// Address at which clients reach the server
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) client: String,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct PatienceArgs {
-    /// How long to wait until the server has caught up
+    /// How long to wait for the server to catch up
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = positive_duration)]
     pub(crate) patience: Duration,
 }
@@ -342,11 +344,11 @@ pub(crate) struct CertArgs {
     #[command(flatten)]
     pub(crate) folder: FolderArgs,
 
-    /// How many servers need one
+    /// Number of server certificates
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=99))]
     pub(crate) nodes: u16,
 
-    /// A further name or IP address under which the servers are reached; may be repeated
+    /// Additional host name or IP address for the server certificates; may be repeated
     #[arg(long = "host", value_name = "NAME")]
     pub(crate) hosts: Vec<String>,
 
@@ -357,52 +359,52 @@ pub(crate) struct CertArgs {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct BenchArgs {
-    /// How many clients; several numbers are measured one after the other
+    /// Number of concurrent clients; several values are measured in turn
     #[arg(long, value_name = "N,..", value_delimiter = ',', default_value = "1,64,256")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=10_000))]
     pub(crate) clients: Vec<u16>,
 
-    /// How long to measure
+    /// Duration of each measurement
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = positive_duration)]
     pub(crate) duration: Duration,
 
-    /// How long to wait before that, under load
+    /// Warm-up time under load before measuring
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = duration)]
     pub(crate) warm_up: Duration,
 
-    /// The size of the values
+    /// Size of each value
     #[arg(long, value_name = "SIZE", default_value = "256", value_parser = value_size)]
     pub(crate) value_size: usize,
 
-    /// How many different keys are written and read
+    /// Number of distinct keys
     #[arg(long, value_name = "N", default_value_t = 100_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=9_999_999_999))]
     pub(crate) keys: u64,
 
-    /// How many of 100 requests read, linearizably
+    /// Percentage of requests that are linearizable reads
     #[arg(long, value_name = "PERCENT", default_value_t = 0)]
     #[arg(value_parser = clap::value_parser!(u8).range(0..=100))]
     pub(crate) reads: u8,
 
-    /// First write different keys until that much is stored, for example 100MB
+    /// Preload distinct keys up to this total size, for example 100MB
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub(crate) fill: Option<u64>,
 
-    /// Measure these servers of etcd instead
+    /// Benchmark these etcd servers instead
     #[arg(long, value_name = "URLS", value_delimiter = ',')]
     #[arg(conflicts_with_all = ["servers", "ca", "client_cert"])]
     pub(crate) etcd: Option<Vec<String>>,
 
-    /// Print how the latencies are distributed
+    /// Print a latency histogram
     #[arg(long)]
     pub(crate) histogram: bool,
 
-    /// On how many threads the clients run
+    /// Number of client threads
     #[arg(long, value_name = "N", default_value_t = 1)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=256))]
     pub(crate) threads: u16,
 
-    /// Where the choice of keys begins to differ
+    /// Random seed for choosing keys
     #[arg(long, default_value_t = 0)]
     pub(crate) seed: u64,
 

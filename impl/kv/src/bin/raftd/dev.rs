@@ -25,28 +25,28 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Starts three servers on this machine.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Where the servers keep their data and configurations; what is there is used again.
+    /// Directory for the servers' data and configuration files; existing contents are reused.
     #[arg(long, default_value = "raft-data")]
     data: PathBuf,
-    /// How many servers.
+    /// Number of servers.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
-    /// The first server's port for clients; the others follow.
+    /// Client port of the first server; the others use consecutive ports.
     #[arg(long, default_value_t = 7101)]
     client_port: u16,
-    /// The first server's port for the other servers; theirs follow.
+    /// Peer port of the first server; the others use consecutive ports.
     #[arg(long, default_value_t = 7201)]
     peer_port: u16,
-    /// The first server's port for health and metrics; theirs follow.
+    /// Health and metrics port of the first server; the others use consecutive ports.
     #[arg(long, default_value_t = 7301)]
     health_port: u16,
-    /// Leave a server that dies dead.
+    /// Do not restart servers that die.
     #[arg(long, conflicts_with = "configure_only")]
     no_restart: bool,
-    /// Every server appends its trace log to `trace.jsonl` in its data directory.
+    /// Append each server's trace log to `trace.jsonl` in its data directory.
     #[arg(long, conflicts_with = "configure_only")]
     trace_log: bool,
-    /// Make the configurations and the empty data, and do not start anything.
+    /// Create the configuration files and initialize the data directories without starting the servers.
     #[arg(long)]
     configure_only: bool,
     /// How log lines of the servers look.

@@ -26,16 +26,16 @@ use tracing_subscriber::EnvFilter;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// A replicated key-value service whose consensus is the very code that `raftcheck` explores.
+/// A replicated key-value server that runs the same Raft code that `raftcheck` model-checks.
 ///
-/// Exit codes: 0 stopped on request; 2 the command line or the configuration is wrong; 3 the data
-/// or the disk; 4 an address is taken; 70 the server found itself in contradiction and stopped.
+/// Exit codes: 0 clean shutdown; 2 invalid command line or configuration; 3 data or disk error; 4 address already in
+/// use; 70 the server detected an internal inconsistency and stopped.
 #[derive(Parser)]
 #[command(name = "raftd", version, max_term_width = 100)]
 struct Args {
     #[command(subcommand)]
     command: Command,
-    /// How log lines look.
+    /// Log output format.
     #[arg(long, global = true, value_enum, default_value = "text")]
     log_format: LogFormat,
 }
@@ -58,34 +58,34 @@ impl LogFormat {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Starts three servers on this machine, prints how to reach them, and starts again whichever
-    /// dies. Ctrl-C or SIGTERM stops all of them.
+    /// Run a local three-server cluster, print its addresses, and restart any server that dies. Ctrl-C or SIGTERM stops
+    /// all of them.
     Dev(dev::Args),
-    /// Creates the data of a new server, once. `run` does not do that: a server whose data is gone has
-    /// forgotten its vote, and must not start as if it were new.
+    /// Initialize a new server's data directory, once. `run` never does this: a server that lost its data has forgotten
+    /// its vote, and must not start as if it were new.
     Init {
         #[command(flatten)]
         config: ConfigFile,
-        /// Begin with the state in this file, which `raftctl backup` has made. Every server that forms the
-        /// cluster needs the same one. Clusters that begin with the same file need different names.
+        /// Restore from this file, written by `raftctl backup`. All initial members need the same file. Clusters
+        /// restored from the same file need different names.
         #[arg(long, value_name = "FILE")]
         backup: Option<PathBuf>,
     },
-    /// Makes a stopped server the only member of a cluster that has lost a majority for good.
+    /// Disaster recovery: make a stopped server the only member after a permanent loss of quorum.
     ///
-    /// Without --lose-what-is-missing, it only says what would be kept. Ask every server that is left, and
-    /// recover the one that has the most. Never start the others again: add new ones.
+    /// Without --lose-what-is-missing, this is a dry run that reports what would be kept. Do the dry run on every
+    /// surviving server, and recover the most up-to-date one. Never restart the others; add new members instead.
     Recover {
         #[command(flatten)]
         config: ConfigFile,
-        /// Do it, and lose every acknowledged write that this server does not have.
+        /// Perform the recovery, losing every acknowledged write that this server does not have.
         #[arg(long)]
         lose_what_is_missing: bool,
     },
-    /// Runs one server.
+    /// Run one server.
     #[command(after_long_help = config::help())]
     Run(RunArgs),
-    /// Looks at configurations.
+    /// Inspect configuration files.
     Config(ConfigArgs),
 }
 
@@ -93,10 +93,10 @@ enum Command {
 #[derive(clap::Args)]
 #[group(required = true, multiple = false)]
 struct ConfigFile {
-    /// The configuration; - is standard input.
+    /// Configuration file; - reads standard input.
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
-    /// The same.
+    /// Alternative to FILE.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }
@@ -115,8 +115,8 @@ struct ConfigArgs {
 
 #[derive(Subcommand)]
 enum ConfigCommand {
-    /// Reads a configuration, resolves its addresses and loads its certificates and keys; the data
-    /// is not looked at. Exit code 0 with one line, or 2.
+    /// Validate a configuration: parse it, resolve its addresses, and load its certificates and keys. Does not read the
+    /// data directory. Prints one line and exits with 0 if it is valid; otherwise exits with 2.
     #[command(after_long_help = config::help())]
     Check {
         #[command(flatten)]
@@ -128,11 +128,11 @@ enum ConfigCommand {
 struct RunArgs {
     #[command(flatten)]
     config: ConfigFile,
-    /// Append a log of every step of the node to this file, for `raftgate validate`.
+    /// Append every Raft step of this server to this file, for `raftgate validate`.
     #[arg(long)]
     trace_log: Option<PathBuf>,
-    /// Look for a server at this address if it does not answer at the one in the log; may be repeated. This is for
-    /// servers that have all moved, when none of those in the configuration is left.
+    /// Fallback address for a peer that is unreachable at the address in the log; may be repeated. Use it when all
+    /// servers have moved and none of those in the configuration file remains.
     #[arg(long = "peer", value_name = "ID=HOST:PORT", value_parser = peer)]
     peers: Vec<(NodeId, String)>,
     /// Stop when standard input ends, as `raftd dev` wants it.
