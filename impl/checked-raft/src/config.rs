@@ -13,7 +13,7 @@ use raft_node::{NodeError, Options, Transport};
 /// talks to its servers.
 const PREFIX: &str = "service ";
 
-/// Which server this is, who the others are, and where its data lives.
+/// The configuration of one server: its identity, its peers and its data directory.
 #[derive(Clone, Debug)]
 pub struct Config {
     options: Options,
@@ -27,10 +27,11 @@ pub struct Config {
 }
 
 impl Config {
-    /// Returns the configuration of server `id` of the service `name`.
+    /// Creates the configuration for server `id` of the service `name`.
     ///
-    /// `founders` are the servers with which the service begins, each with the `host:port` at which the others reach it.
-    /// All servers need the same ids there, for ever; the addresses may change. `folder` is for this server alone.
+    /// `founders` lists the initial members, each with the `host:port` at which its peers reach it. Their ids must be
+    /// the same on every server and must never change; their addresses may. `folder` is this server's data directory,
+    /// and must not be shared.
     pub fn new<A: Into<String>>(
         name: &str,
         id: u64,
@@ -53,13 +54,13 @@ impl Config {
         }
     }
 
-    /// Returns the configuration of a server that draws its own id, and finds its cluster by asking the `seeds`. The others
-    /// reach it at `address`. The same configuration serves every start:
+    /// Creates the configuration for a server that generates its own id and discovers its cluster through `seeds`.
+    /// Peers reach it at `address`. Use the same configuration for every start:
     ///
-    /// - With data in `folder`, the server goes on, and asks nobody.
-    /// - Without, it joins the cluster of any seed that knows a leader. It replaces a member that had its address.
-    /// - If `address` is one of the seeds, these are the initial members. They found the cluster when all of them answer,
-    ///   are empty, and have the same seeds.
+    /// - If the data directory `folder` contains data, the server resumes from it and skips discovery.
+    /// - Otherwise it joins the cluster of any seed that knows a leader, replacing a member that had the same address.
+    /// - If `address` is one of the seeds, the seeds are the initial members. They bootstrap the cluster once all of
+    ///   them respond, have no data, and have the same seed list.
     ///
     /// Call [`Service::join`](crate::Service::join) after every start.
     pub fn discover(
@@ -72,46 +73,48 @@ impl Config {
         Config { seeds, ..Config::new(name, 0, folder, [(0, address)]) }
     }
 
-    /// Sets how long a server without data [looks for its cluster](Config::discover) before its start fails. The default is
-    /// five minutes.
+    /// Sets how long a server without data tries to [discover](Config::discover) its cluster before startup fails. The
+    /// default is five minutes.
     pub fn discovery_timeout(self, discovery_timeout: Duration) -> Config {
         Config { discovery_timeout, ..self }
     }
 
-    /// Uses the program's streams, and opens no port. An address is then any text that the transport can dial.
+    /// Uses the application's transport instead of opening a port. An address is then any string that the transport can
+    /// dial.
     pub fn transport(self, transport: &Transport) -> Config {
         Config { transport: Some(transport.clone()), ..self }
     }
 
-    /// Says where the others reach this server. One that is no founder needs this.
+    /// Sets the advertised address, at which peers reach this server. Required unless it is an initial member.
     pub fn address(mut self, address: impl Into<String>) -> Config {
         self.options.address = address.into();
         self
     }
 
-    /// Listens elsewhere than at the address at which the others reach this server, such as at `0.0.0.0:7301`.
+    /// Sets a listen address that differs from the advertised address, such as `0.0.0.0:7301`.
     pub fn listen(self, address: SocketAddr) -> Config {
         Config { listen: Some(address), ..self }
     }
 
-    /// Refuses to start if the folder has no data. Use this from the second start on.
+    /// Makes startup fail if the data directory has no data. Use this for every start after the first.
     ///
-    /// A server that has lost its data has forgotten its votes and its log, and needs a new id. Without this, it begins
-    /// empty, and only servers that have met it before refuse it.
+    /// A server that lost its data has forgotten its votes and its log, and needs a new id. Without this option it
+    /// starts empty, and only peers that have seen it before reject it.
     pub fn existing_data_only(self) -> Config {
         Config { creates_data: false, ..self }
     }
 
-    /// Uses TLS between the servers. Without it, whoever reaches their ports can change the state.
+    /// Enables mutual TLS between servers. Without it, anyone who can reach their ports can modify the state.
     ///
-    /// A certificate names `node-ID`, or with [discovery](Config::discover) the host in the address of its server.
+    /// A server's certificate must be issued for `node-ID` or, with [discovery](Config::discover), for the host in its
+    /// address.
     #[cfg(feature = "tls")]
     pub fn tls(mut self, security: raft_node::Security) -> Config {
         self.options.security = Some(security);
         self
     }
 
-    /// Changes the timeouts and the limits of the node, such as `options.bounds.request_timeout`.
+    /// Adjusts the node's timeouts and limits, such as `options.bounds.request_timeout`.
     pub fn tune(mut self, change: impl FnOnce(&mut Options)) -> Config {
         change(&mut self.options);
         self

@@ -13,47 +13,51 @@ use crate::encoding::{decode, encode_answer};
 use crate::memory_machine::{POISONED, Rules};
 use crate::replicated::{Opened, Replicated};
 
-/// A state that [`Service::open_with`](crate::Service::open_with) opens. A state on a disk implements this in the place of
-/// [`Replicated::open`].
+/// A state that is opened with an application context, by [`Service::open_with`](crate::Service::open_with).
+///
+/// An on-disk state that needs a context implements this instead of [`Replicated::open`].
 pub trait OpenWith: Replicated {
-    /// What the program passes in, such as a database or a key. No answer, reply or snapshot may depend on a part of it
-    /// that differs between servers.
+    /// Server-local dependencies, such as a database handle or a key. Answers, replies and snapshots must not depend on
+    /// any part of the context that differs between servers.
     type Context: Send + 'static;
 
-    /// Does what [`Replicated::open`] does. The state may keep its data outside the directory. Then both have to be kept
-    /// or wiped together.
+    /// Like [`Replicated::open`], with a context. If the state stores data outside `directory`, always keep or wipe the
+    /// two together.
     ///
     /// # Errors
     ///
-    /// The server does not start.
+    /// An error prevents the server from starting.
     fn open_with(directory: Arc<dyn Directory>, context: Self::Context) -> Opened<Self>;
 }
 
-/// A [`State`](crate::State) whose methods also get a context, and whose commands know their index. Its service is a
-/// `Service<InMemory<Self>>`. It stores the same bytes as a `State`, so a program can change from one to the other.
+/// Like [`State`](crate::State), with access to an application context and to each command's log index.
+///
+/// Run it as a `Service<InMemory<Self>>`. The storage format is the same as for `State`, so an application can switch
+/// between the two traits.
 pub trait StateWithContext: Debug + Serialize + DeserializeOwned + Send + Sync + 'static {
-    /// What the program passes in, such as metrics or a cache. No answer, reply or snapshot may depend on a part of it that
-    /// differs between servers.
+    /// Server-local dependencies, such as metrics or a cache. Answers, replies and snapshots must not depend on any
+    /// part of the context that differs between servers.
     type Context: Send + Sync + 'static;
-    /// What changes the state.
+    /// A write request, replicated through the log.
     type Command: Serialize + DeserializeOwned;
     /// The result of a command.
     type Answer: Serialize + DeserializeOwned;
-    /// What reads the state. It never leaves its server.
+    /// A read request. It runs locally and is never sent to another server.
     type Query;
     /// The result of a query.
     type Reply;
 
-    /// The version of the state's form: see [`State::VERSION`](crate::State::VERSION).
+    /// The schema version of the state. See [`State::VERSION`](crate::State::VERSION).
     const VERSION: u32 = 0;
 
-    /// Returns the state before the first command. It has to be the same on every server, and at every start.
+    /// Returns the initial state, which must be the same on every server and at every start.
     fn new(context: &Self::Context) -> Self;
 
-    /// Applies a command, as [`State::apply`](crate::State::apply) does. Its `index` is the same on every server, and rises
-    /// across a restore from a backup, so it can serve as a version or a fencing token.
+    /// Applies a command, like [`State::apply`](crate::State::apply). `index` is the same on every server and keeps
+    /// increasing after a restore from backup, so it can serve as a version or a fencing token.
     ///
-    /// Effects on the context repeat after a restart, and are skipped for the commands that arrive in a snapshot.
+    /// Side effects on the context are repeated when the log is replayed after a restart, and are skipped for commands
+    /// that arrive as part of a snapshot.
     fn apply(
         &mut self,
         context: &Self::Context,
@@ -61,7 +65,7 @@ pub trait StateWithContext: Debug + Serialize + DeserializeOwned + Send + Sync +
         command: Self::Command,
     ) -> Self::Answer;
 
-    /// Answers a query, on the caller's thread. Commands wait meanwhile.
+    /// Runs a query on the caller's thread. No command is applied while it runs.
     fn query(&self, context: &Self::Context, query: Self::Query) -> Self::Reply;
 
     /// Returns a cheap copy for snapshots: see [`State::frozen_view`](crate::State::frozen_view).
@@ -69,11 +73,11 @@ pub trait StateWithContext: Debug + Serialize + DeserializeOwned + Send + Sync +
         None
     }
 
-    /// Is called when a snapshot has replaced the state, to bring the context and skipped fields up to date.
+    /// Called after a snapshot has replaced the state. Use it to update the context and any fields that serde skips.
     fn restored(&mut self, _context: &Self::Context) {}
 }
 
-/// A [`StateWithContext`] and its context, as the state of a [`Service`](crate::Service).
+/// Adapts a [`StateWithContext`] and its context for use in a [`Service`](crate::Service).
 pub struct InMemory<S: StateWithContext> {
     state: Arc<RwLock<S>>,
     context: Arc<S::Context>,

@@ -1,7 +1,7 @@
-//! What a state on a disk needs.
+//! Traits and types for a state machine that is stored on disk.
 //!
-//! It implements [`StateMachine`], with [`decode`](crate::decode) for commands and [`encode`](crate::encode) for
-//! answers, and [`Replicated`](crate::Replicated). `examples/queue` has one on redb.
+//! Implement [`StateMachine`] and [`Replicated`](crate::Replicated). Use [`decode`](crate::decode) for commands and
+//! [`encode_answer`](crate::encode_answer) for answers. See `examples/queue` for an implementation on redb.
 
 use std::io;
 
@@ -10,7 +10,7 @@ pub use raft_node::storage::directory::{Directory, File};
 pub use raft_node::{SnapshotView, StateMachine, StateMachineError};
 use redb::StorageBackend;
 
-/// Returns a file of a [`Directory`] in the form that `redb::Builder::create_with_backend` takes.
+/// Wraps a file from a [`Directory`] for use with `redb::Builder::create_with_backend`.
 pub fn redb_backend(file: File) -> impl StorageBackend {
     Backend(file)
 }

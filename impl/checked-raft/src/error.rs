@@ -3,20 +3,20 @@
 use raft_node::discovery::SearchError;
 use raft_node::{BackupError, CallError, NodeError};
 
-/// The reason why a server was not opened, backed up, restored or recovered.
+/// An error from opening, backing up, restoring or recovering a server.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ServiceError {
-    /// The configuration, the data, the port or the state is at fault.
+    /// A problem with the configuration, the stored data, the port or the state machine.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// A server without data could neither found nor join a cluster in time. Contains what it has waited for.
+    /// A server without data timed out before it could bootstrap or join a cluster. Contains what it was waiting for.
     #[error("this server has no data, and has found no cluster: {0}")]
     NoCluster(String),
-    /// The cluster did not confirm the state for a backup, or no snapshot of it was stored.
+    /// A backup failed because the cluster did not confirm that the state is current, or the snapshot was not stored.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// A backup is refused, or cannot be transferred.
+    /// A backup was rejected, or could not be read or written.
     #[error(transparent)]
     Backup(BackupError),
 }

@@ -15,27 +15,29 @@ use crate::replicated::Replicated;
 const COMMANDS: usize = 65_536;
 const BYTES: usize = 64 << 20;
 
-/// What a [`Subscription`] yields.
+/// An event from a [`Subscription`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event<C, A> {
-    /// The next command that this server has applied. A retry of a command is no event.
+    /// The next command that this server applied. A deduplicated retry produces no event.
     Applied {
-        /// Its index, which is the same on every server. Indexes rise, and are not consecutive.
+        /// The command's log index, the same on every server. Indexes increase but need not be consecutive.
         index: Index,
         /// The command.
         command: C,
-        /// Its answer, unless that cannot be encoded.
+        /// The answer, or `None` if it could not be encoded.
         answer: Option<A>,
     },
-    /// Commands may have been skipped: the subscriber was too slow, or a snapshot has replaced the state. Read the state
-    /// again.
+    /// Commands may have been skipped, because the subscriber fell behind or a snapshot replaced the state. Query the
+    /// state to resynchronize.
     Gap {
-        /// The index after which the events continue. The state of this server has reached it.
+        /// Events resume after this index, which this server has already applied.
         through: Index,
     },
 }
 
-/// The applied commands of one server, in order. It delays no command, and does not keep its server running.
+/// A change feed of the commands that one server applies, in log order.
+///
+/// It exerts no backpressure on commands, and does not keep the server running.
 pub struct Subscription<S: Replicated> {
     recent: watch::Receiver<Recent>,
     position: Index,
@@ -49,13 +51,13 @@ impl<S: Replicated> fmt::Debug for Subscription<S> {
 }
 
 impl<S: Replicated> Subscription<S> {
-    /// Returns the index after which the next event comes.
+    /// Returns the current position: the next event comes after this index.
     pub fn position(&self) -> Index {
         self.position
     }
 
-    /// Waits for the next event. Returns none after the last one of a server that has stopped. No event is lost if the
-    /// future is dropped.
+    /// Waits for the next event. Returns `None` once the server has stopped and all events are consumed. This method is
+    /// cancel safe: dropping the future loses no event.
     pub async fn next(&mut self) -> Option<Event<S::Command, S::Answer>> {
         let position = self.position;
         let is_ready = |it: &Recent| it.has_ended || it.after(position).is_some();

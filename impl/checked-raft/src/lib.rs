@@ -1,4 +1,12 @@
-//! A replicated service from your own state, on a Raft that is model-checked.
+//! A Raft library for building replicated services, on a model-checked consensus core.
+//!
+//! You write a deterministic state machine as ordinary Rust types. The library provides leader election, log
+//! replication, storage, networking, snapshots, linearizable reads and membership changes.
+//!
+//! # Example
+//!
+//! Implement [`State`], then start one [`Service`] per server. A *command* is a write and returns an *answer*; a
+//! *query* is a read and returns a *reply*. A command's optional *name* is its idempotency key.
 //!
 //! ```
 //! use checked_raft::{Config, Service, State, block_on};
@@ -46,16 +54,38 @@
 //! # }
 //! ```
 //!
-//! - A [`State`] is in memory, and serde makes its snapshots. A state on a disk implements [`disk::StateMachine`] and
-//!   [`Replicated`].
-//! - A [`Service`] is one server. Its futures run on any executor; [`block_on`] waits for one without an executor.
-//! - An existing program brings its handles ([`StateWithContext`], [`OpenWith`]) and its port ([`Transport`]). Servers can
-//!   [find each other](Config::discover) by address, and come back from a [backup](Service::backup).
-//! - `check` (feature `check`) is a test for `cargo test`. It runs your state under crashes, partitions and snapshots.
-//! - The features `tls` and `metrics` add TLS between servers, and metrics for the crate `metrics`.
+//! # Where to start
 //!
-//! The guide is the `README.md` of this crate, with `EMBEDDING.md`, `OPERATING.md` and `PERFORMANCE.md`.
-//! `VALUES.md` says which values can be stored.
+//! | To | Use |
+//! | --- | --- |
+//! | keep the state in memory, with snapshots through serde | [`State`] |
+//! | keep the state on disk | [`disk::StateMachine`] and [`Replicated`] |
+//! | start a server | [`Config`], then [`Service::start`] or the async [`Service::open`] |
+//! | write, and retry safely | [`Service::submit`], [`Service::submit_as`], [`CallError`] |
+//! | read | [`Service::query`] (linearizable), [`Service::query_after`], [`Service::query_stale`] |
+//! | follow a change feed | [`Service::subscribe`] |
+//! | pass application handles to the state | [`StateWithContext`], [`OpenWith`] |
+//! | share the application's port | [`Transport`] |
+//! | bootstrap from seed addresses | [`Config::discover`] |
+//! | change the membership | [`Service::join`], [`Service::add_server`], [`Service::remove_server`] |
+//! | monitor a server | [`Service::watch`], [`Service::alarms`] |
+//! | back up, restore, or recover from quorum loss | [`Service::backup`], [`Service::restore`], [`Service::recover`] |
+//!
+//! The futures of a [`Service`] run on any executor. In synchronous code, use [`block_on`].
+//!
+//! # Cargo features
+//!
+//! None is enabled by default.
+//!
+//! - `check`: the `check` function, a property-based test of your state under crashes, partitions and snapshots.
+//! - `tls`: mutual TLS between servers.
+//! - `metrics`: metrics, reported through the `metrics` crate.
+//!
+//! # Further reading
+//!
+//! The tutorial is the `README.md` of this crate. The reference pages are next to it: `CALLS.md`, `TESTING.md`,
+//! `STORAGE.md`, `VALUES.md` (which values can be stored), `EMBEDDING.md`, `OPERATING.md`, `UPGRADING.md`,
+//! `PERFORMANCE.md` and `LIMITS.md`.
 
 #[cfg(feature = "check")]
 mod check;
@@ -85,7 +115,7 @@ pub use pollster::block_on;
 #[cfg(feature = "check")]
 pub use proptest;
 pub use raft_core::{Index, LogPosition, NodeId};
-/// The node below a service, for what the service does not offer itself.
+/// The lower-level node API, for operations that `Service` does not expose.
 pub use raft_node as node;
 #[cfg(feature = "tls")]
 pub use raft_node::Security;

@@ -7,42 +7,43 @@ use raft_node::{StateMachine, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The result of opening a state: its state machine, and what its queries read.
+/// The result of opening a state: its state machine, and the read handle for queries.
 pub type Opened<S> = Result<(Box<dyn StateMachine>, <S as Replicated>::Reader), StateMachineError>;
 
-/// The types of a service, and the way to its [`StateMachine`]. Every [`State`](crate::State) has this trait. A state
-/// on a disk implements it itself.
+/// Defines a service's request and response types, and how to open its [`StateMachine`].
+///
+/// Every [`State`](crate::State) implements this automatically. Implement it yourself for an on-disk state.
 pub trait Replicated: 'static {
-    /// What changes the state. The state machine gets it as bytes, for [`decode`](crate::decode).
+    /// A write request. The state machine receives it as bytes; read them with [`decode`](crate::decode).
     type Command: Serialize + DeserializeOwned;
     /// The result of a command. The state machine returns it as bytes, from [`encode_answer`](crate::encode_answer).
     type Answer: Serialize + DeserializeOwned;
-    /// What reads the state. It never leaves its server.
+    /// A read request. It runs locally and is never sent to another server.
     type Query;
     /// The result of a query.
     type Reply;
-    /// What queries read, while the node has the state machine. It has to show each command whole or not at all, and
-    /// no later than when `apply` returns.
+    /// The handle through which queries read the state, while the node owns the state machine. Each command must become
+    /// visible atomically, and no later than when `apply` returns.
     type Reader: Send + Sync + 'static;
 
-    /// The version of the state's form: see [`State::VERSION`](crate::State::VERSION).
+    /// The schema version of the state. See [`State::VERSION`](crate::State::VERSION).
     const VERSION: u32 = 0;
 
     /// Whether `apply` waits for the end of each `read` in any case.
     #[doc(hidden)]
     const READ_EXCLUDES_APPLY: bool = false;
 
-    /// Opens the state in a directory of its own, which is empty at the first start. The server has locked its data
-    /// before.
+    /// Opens the state in a dedicated directory, which is empty on the first start. The server already holds the lock
+    /// on its data.
     ///
-    /// `check` can take the power from files that the [`Directory`] opens. A library that needs a path gets one from
-    /// [`Directory::path`]. Then `check` only kills the process, and all that was written stays.
+    /// `check` simulates power loss for files opened through the [`Directory`]. If your storage library needs a path,
+    /// get one from [`Directory::path`]; `check` then simulates only process crashes, which lose no writes.
     ///
-    /// A state that needs a context leaves this out, and implements [`OpenWith`](crate::OpenWith).
+    /// A state that needs a context omits this method and implements [`OpenWith`](crate::OpenWith).
     ///
     /// # Errors
     ///
-    /// The server does not start.
+    /// An error prevents the server from starting.
     fn open(
         directory: Arc<dyn Directory>,
     ) -> Result<(Box<dyn StateMachine>, Self::Reader), StateMachineError> {
@@ -50,15 +51,15 @@ pub trait Replicated: 'static {
         Err("this state has no `open`. If it needs a context, use `Service::open_with` and `check_with`".into())
     }
 
-    /// Answers a query, on the caller's thread. [`Service::query`](crate::Service::query) does not begin this during `apply`
-    /// or `restore`, so these may share a lock with it. It should wait for nothing else.
+    /// Runs a query on the caller's thread. [`Service::query`](crate::Service::query) never starts a read during
+    /// `apply` or `restore`, so they may share a lock with it. It should not block on anything else.
     ///
     /// # Errors
     ///
-    /// The caller gets [`CallError::State`](crate::CallError::State), and the server goes on.
+    /// The caller receives the error as [`CallError::State`](crate::CallError::State). The server keeps running.
     fn read(reader: &Self::Reader, query: Self::Query) -> Result<Self::Reply, StateMachineError>;
 
-    /// Returns the whole state as `{:?}` would show it. With this, `check` names the parts in which two states differ.
+    /// Returns the whole state in `{:?}` format. `check` uses it to report where two states differ.
     fn describe(_: &Self::Reader) -> Option<String> {
         None
     }

@@ -12,36 +12,42 @@ use crate::encoding::{decode, encode_answer};
 use crate::memory_machine::{POISONED, Rules};
 use crate::replicated::Replicated;
 
-/// A state in memory. Every server begins with its `Default`, and applies the same commands in the same order. A
-/// snapshot is what serde writes of it. A state that needs the program's handles or the index of a command is a
-/// [`StateWithContext`](crate::StateWithContext).
+/// An in-memory replicated state machine.
+///
+/// Every server starts from `Default` and applies the same commands in the same order. A snapshot is the state's serde
+/// serialization. If you need application handles or a command's log index, implement
+/// [`StateWithContext`](crate::StateWithContext) instead.
 pub trait State: Debug + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
-    /// What changes the state.
+    /// A write request, replicated through the log.
     type Command: Serialize + DeserializeOwned;
     /// The result of a command.
     type Answer: Serialize + DeserializeOwned;
-    /// What reads the state. It never leaves its server.
+    /// A read request. It runs locally and is never sent to another server.
     type Query;
     /// The result of a query.
     type Reply;
 
-    /// The version of the state's form. Raise it when the state gets a field. Servers compare their states only with
-    /// those of the same version, so an upgrade raises no alarm. A server stops at the snapshot of a later version.
+    /// The schema version of the state. Increase it when you add a field.
+    ///
+    /// Consistency checks only compare servers with the same version, so a rolling upgrade raises no alarm. A server
+    /// stops if it encounters a snapshot with a newer version.
     const VERSION: u32 = 0;
 
-    /// Applies a command. The result must depend on the state and the command alone: not on a clock, a random number
-    /// or the order of a hash map.
+    /// Applies a committed command. This must be deterministic: the result may depend only on the state and the
+    /// command, not on a clock, a random number or hash map iteration order.
     ///
-    /// A wrong command needs an answer that says so. A panic stops every server, also after each restart, until the
-    /// program is repaired.
+    /// Return an error as the answer to an invalid command. Never panic: that stops every server, and stops it again
+    /// after each restart until the code is fixed.
     fn apply(&mut self, command: Self::Command) -> Self::Answer;
 
-    /// Answers a query, on the caller's thread. Commands wait meanwhile.
+    /// Runs a query on the caller's thread. No command is applied while it runs.
     fn query(&self, query: Self::Query) -> Self::Reply;
 
-    /// Returns a copy that later commands do not change, if that is cheap: `Some(self.clone())` for a persistent map, or
-    /// for parts behind `Arc::make_mut`. Snapshots and consistency checks then read the copy, on another thread. Without
-    /// one, commands wait while the state is encoded or hashed.
+    /// Returns a point-in-time copy of the state, if one is cheap to make.
+    ///
+    /// Return `Some(self.clone())` if the state is a persistent map, or is copy-on-write through `Arc::make_mut`.
+    /// Snapshots and consistency checks then read the copy on another thread. With the default, `None`, commands wait
+    /// while the state is encoded or hashed.
     fn frozen_view(&self) -> Option<Self> {
         None
     }

@@ -11,17 +11,19 @@ pub const MAX_NAME: usize = 128;
 /// The maximum length of the command of a call, and of its answer, in bytes. The rest of an entry names the command.
 pub const MAX_CALL: usize = MAX_COMMAND - 2 * MAX_NAME;
 
-/// The name of a command. Commands with equal names are applied once, and get the answer of the first (thesis,
-/// section 6.3).
+/// An idempotency key for a command.
 ///
-/// A text alone names one command, as in `"order-17"`. A text with a number names the commands of one client, as in
-/// `("till-3", 17)`. The numbers of a client have to rise, and only its latest command is remembered.
+/// Of several commands with the same key, only the first is applied, and all return its answer (section 6.3 of the Raft
+/// thesis).
+///
+/// A key is either a string that identifies one command, such as `"order-17"`, or a `(client, sequence)` pair, such as
+/// `("till-3", 17)`. A client's sequence numbers must increase, and only its latest command is remembered.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Name {
-    /// The client, in at most [`MAX_NAME`] bytes.
+    /// The client id or string key, at most [`MAX_NAME`] bytes long.
     pub client: String,
-    /// The number of the command.
+    /// The sequence number.
     pub serial: u64,
 }
 
@@ -75,57 +77,59 @@ pub enum Reply {
     IndexedAnswer(Index, Bytes),
 }
 
-/// The reason why a call has no reply.
+/// An error from a request. The variant tells you whether the request took effect.
 ///
-/// A command has taken effect after [`AnswerLost`](CallError::AnswerLost), and may take effect after
-/// [`Unknown`](CallError::Unknown). After any other error, this call has changed nothing and will change nothing. Only
-/// a server that [was removed](MemberChangeError::WasRemoved) meanwhile may have been added by the call before that.
+/// After [`AnswerLost`](CallError::AnswerLost), the command has taken effect. After [`Unknown`](CallError::Unknown), it
+/// may have, or may do so later. Any other error is a definite failure: this request changed nothing and never will.
+/// The one exception is a server that [was removed](MemberChangeError::WasRemoved) in the meantime, which the request
+/// may have added first.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
-    /// No leader has served the call within [`Bounds::request_timeout`](crate::Bounds::request_timeout).
+    /// No leader served the request within [`Bounds::request_timeout`](crate::Bounds::request_timeout).
     #[error(
         "no leader has served the call in time, and nothing was changed. Does a majority of the \
          servers run, and reach this one?"
     )]
     Unavailable,
-    /// Too many calls, or too many bytes of commands, are under way at this server.
+    /// Backpressure: this server has too many requests, or too many command bytes, in flight. Retry later.
     #[error("too much is under way, and nothing was changed; try again later")]
     Overloaded,
-    /// The command is longer than [`MAX_CALL`], or its name is longer than [`MAX_NAME`].
+    /// The command exceeds [`MAX_CALL`] bytes, or its idempotency key exceeds [`MAX_NAME`] bytes.
     #[error("a command has at most {MAX_CALL} bytes, and its name at most {MAX_NAME}")]
     TooLarge,
-    /// The server has stopped, or is about to.
+    /// The server has stopped or is shutting down.
     #[error("the server has stopped")]
     Stopped,
-    /// The command or the change may have taken effect, or may still do so.
+    /// The outcome is unknown: the command or membership change may have taken effect, or may still do so.
     #[error(
         "it is unknown whether the call took or will take effect. A command with a name, and a change \
          of the members, can be asked for again at any server"
     )]
     Unknown,
-    /// The command was applied. Its answer is longer than [`MAX_CALL`], or the leader no longer has it.
+    /// The command was applied, but its answer exceeds [`MAX_CALL`] bytes or is no longer available on the leader.
     #[error("the command was applied, but its answer is too long or no longer known")]
     AnswerLost,
-    /// The client in the name has had a later command applied. Whether an earlier call applied this one is not known.
+    /// A command from this client with a higher sequence number was already applied. It is unknown whether an earlier
+    /// attempt applied this one.
     #[error("a command of this client with a higher number was applied; this call changed nothing")]
     Overtaken,
-    /// The state of this server is not that of the majority: see [`Alarm::Differs`](crate::Alarm::Differs).
+    /// This server's state has diverged from the majority. See [`Alarm::Differs`](crate::Alarm::Differs).
     #[error("the state of this server differs from that of the others; ask another server")]
     Differs,
-    /// The leader runs a release that takes no calls from other servers.
+    /// The leader runs an older release that does not accept forwarded requests.
     #[error("the leader {0} runs an earlier release, and serves only its own calls")]
     EarlierRelease(NodeId),
-    /// The node was started without sessions, so a command that is sent again would be applied again.
+    /// The node was started without sessions, so it cannot deduplicate retried commands.
     #[error("commands at any server need `RunningNode::start_with_sessions`")]
     NoSessions,
-    /// The leader has refused the change of the members.
+    /// The leader rejected the membership change.
     #[error("{0}")]
     Members(MemberChangeError),
-    /// The snapshot was not stored, for this reason.
+    /// The snapshot was not stored. Contains the reason.
     #[error("the snapshot was not stored: {0}")]
     Snapshot(String),
-    /// A command cannot be turned into bytes and back, or a query has failed. Contains the reason.
+    /// The command does not survive a serialization round trip, or a query failed. Contains the reason.
     #[error("{0}")]
     State(String),
     /// The leader's log has reached [`Bounds::log_bytes`](crate::Bounds::log_bytes): see
@@ -135,7 +139,7 @@ pub enum CallError {
          an alarm says why. To take commands meanwhile, restart with a higher `bounds.log_bytes`"
     )]
     LogFull,
-    /// This server cannot join, because the others refuse its connections. Contains the reason that one of them gives.
+    /// This server cannot join, because its peers reject its connections. Contains one peer's reason.
     #[error("the other servers refuse this one: {0}")]
     Refused(String),
 }

@@ -10,7 +10,7 @@ use crate::applier::ApplyError;
 use crate::storage::log_store::LogStoreError;
 use crate::storage::snapshot_store::SnapshotError;
 
-/// The reason why a node does not start, or has stopped.
+/// An error that prevents a node from starting, or that stopped it.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     /// The options are invalid.
@@ -32,7 +32,7 @@ pub enum NodeError {
         /// The cause.
         error: io::Error,
     },
-    /// There is no data, and the node was not asked to create any.
+    /// The data directory is not initialized, and the node was not asked to initialize it.
     #[error(
         "there is no data in {}. If the server is new, create its data. If its data is gone, it has \
          forgotten its vote and what it has acknowledged: replace it by a server with a new id",
@@ -42,13 +42,13 @@ pub enum NodeError {
         /// The directory.
         path: PathBuf,
     },
-    /// There is data already.
+    /// The data directory already contains data.
     #[error("there is data in {} already. Nothing was changed", path.display())]
     DataExists {
         /// The directory.
         path: PathBuf,
     },
-    /// The creation of the data from a backup did not come to its end.
+    /// A restore from backup was interrupted.
     #[error(
         "the creation of the data in {} from a backup was interrupted. Remove the directory, and create \
          the data again",
@@ -66,19 +66,20 @@ pub enum NodeError {
         /// The cause.
         error: LogStoreError,
     },
-    /// A configuration in the log, or from the leader, cannot be read. It names the servers that were removed.
+    /// A membership configuration, in the log or from the leader, cannot be decoded. The node needs it to know which
+    /// servers were removed.
     #[error(
         "the members of the cluster are stored in a format that this program does not know. Another \
          release has written them: run that one. Nothing acknowledged is lost"
     )]
     UnknownMembers,
-    /// The log cannot be written. The contents of the disk are as after a crash.
+    /// A log write failed. The disk is in the same condition as after a crash.
     #[error("cannot write the log: {0}. The server stops; nothing acknowledged is lost")]
     Disk(LogStoreError),
     /// The state machine cannot continue.
     #[error("{0}. The server stops; nothing acknowledged is lost")]
     Apply(#[from] ApplyError),
-    /// The snapshot at the base of the log cannot be read at the start.
+    /// The snapshot on which the log builds cannot be read at startup.
     #[error(
         "cannot read the snapshot that the log builds on: {0}. Bring that file back, as it was, or \
          make it readable for this user; do not remove anything else, the log cannot be used without it"

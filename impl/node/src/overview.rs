@@ -7,38 +7,38 @@ use tokio::sync::watch;
 
 use crate::storage::restore_progress::RestoreProgress;
 
-/// The role of a server (paper, section 5.1).
+/// The role of a server (section 5.1 of the Raft paper).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Role {
-    /// It follows a leader, or waits for one.
+    /// The server follows a leader, or is waiting for one.
     #[default]
     Follower,
-    /// It asks for votes or pre-votes.
+    /// The server is requesting votes or pre-votes.
     Candidate,
-    /// It leads, as far as it knows. A later leader may exist already.
+    /// The server considers itself the leader. A newer leader may already exist.
     Leader,
 }
 
-/// A server at one moment, as it sees itself.
+/// A server's local view of its status at one point in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Overview {
-    /// Its role.
+    /// The current role.
     pub role: Role,
-    /// Its current term.
+    /// The current term.
     pub term: Term,
-    /// The leader of that term, if it knows one.
+    /// The leader of the current term, if known.
     pub leader: Option<NodeId>,
-    /// The latest members in its log.
+    /// The latest membership in the server's log.
     pub members: Arc<Membership>,
-    /// The last index that its state machine reflects.
+    /// The last index applied to the state machine.
     pub applied: Index,
-    /// Whether it was removed from the cluster. Its program can end then.
+    /// Whether the server was removed from the cluster. If so, its process can exit.
     pub is_removed: bool,
-    /// Whether its state is not that of the majority: see [`Alarm::Differs`](crate::Alarm::Differs).
+    /// Whether the state has diverged from the majority. See [`Alarm::Differs`](crate::Alarm::Differs).
     pub differs: bool,
-    /// How far it has come, while it receives or restores a snapshot of its leader.
+    /// The progress so far, while the server is receiving or restoring a snapshot from the leader.
     pub restore: Option<RestoreProgress>,
 }
 
@@ -64,8 +64,9 @@ impl Overview {
     }
 }
 
-/// The latest [`Overview`] of a server. A slow watcher misses some, and delays nothing. A watch does not keep its
-/// server running.
+/// A watch channel for a server's latest [`Overview`].
+///
+/// A slow watcher skips updates and never delays the server. A watch does not keep the server running.
 #[derive(Clone, Debug)]
 pub struct Watch(pub(crate) watch::Receiver<Overview>);
 
@@ -75,18 +76,20 @@ impl Watch {
         self.0.borrow().clone()
     }
 
-    /// Returns whether the server has stopped. Its last overview stays.
+    /// Returns whether the server has stopped. Its last overview remains available.
     pub fn has_ended(&self) -> bool {
         self.0.has_changed().is_err()
     }
 
-    /// Waits for an overview that this watch has not waited for yet. Returns none when the server has stopped.
+    /// Waits for an overview newer than the last one that this watch awaited. Returns `None` once the server has
+    /// stopped.
     pub async fn changed(&mut self) -> Option<Overview> {
         self.0.changed().await.ok()?;
         Some(self.0.borrow_and_update().clone())
     }
 
-    /// Waits until an overview is as wanted; the present one counts. Returns none if the server stops before that.
+    /// Waits for an overview that satisfies `is_wanted`, starting with the current one. Returns `None` if the server
+    /// stops first.
     pub async fn until(
         &mut self,
         mut is_wanted: impl FnMut(&Overview) -> bool,

@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use raft_core::{Bytes, Entry, Index, Payload};
 use serde::{Deserialize, Serialize};
 
-/// The reason why a state machine cannot continue. The node stops on such an error.
+/// A fatal state machine error, which stops the node.
 pub type StateMachineError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Opens the stored bytes of a snapshot at their beginning, as often as it is called.
@@ -14,55 +14,50 @@ pub type Reopen<'a> = &'a dyn Fn() -> io::Result<Box<dyn Read>>;
 
 /// A deterministic state machine that reflects a prefix of the log.
 ///
-/// The same entries must lead to the same state and the same answers on every server. So the state
-/// must not depend on clocks, random numbers or anything else that is local. The node makes one
-/// call at a time, in log order, without gaps or repetitions. The state on the disk may be older:
-/// after a crash the node asks for [`applied`](StateMachine::applied), and applies the entries
-/// after that index again.
+/// The same entries must produce the same state and answers on every server, so the state must not depend on clocks,
+/// random numbers or anything else local. The node makes one call at a time, in log order, without gaps or duplicates.
+/// The durable state may lag: after a crash, the node calls [`applied`](StateMachine::applied) and replays the entries
+/// after that index.
 ///
-/// After a call has failed or panicked, the node makes no further call and stops. So it never asks
-/// for a half-applied state to be stored. The state machine must not store one by itself either, in
-/// `apply` or when it is dropped: what is on its disk has to be the state at `applied`.
+/// If a call fails or panics, the node stops without making another, so it never asks to persist a partially applied
+/// state. The state machine must not persist one on its own either, in `apply` or when dropped: the state on disk must
+/// be the state at `applied`.
 pub trait StateMachine: Send + 'static {
-    /// Returns the last index that the state reflects. After a restart, this is the last index that
-    /// survived.
+    /// Returns the last applied index. After a restart, this is the last index that was persisted.
     fn applied(&self) -> Index;
 
-    /// Applies consecutive entries and returns one answer for each. The first entry has index
-    /// `first`, which is the one after [`applied`](StateMachine::applied). A blank entry
-    /// ([`Payload::Noop`](raft_core::Payload::Noop)) changes nothing but `applied`, and its answer
-    /// is ignored. The same holds for a change of the members
-    /// ([`Payload::Membership`](raft_core::Payload::Membership)). Raise `applied` only when an entry
-    /// is applied.
+    /// Applies consecutive entries and returns one answer for each. The first entry has index `first`, which directly
+    /// follows [`applied`](StateMachine::applied). A no-op entry ([`Payload::Noop`](raft_core::Payload::Noop)) or a
+    /// membership change ([`Payload::Membership`](raft_core::Payload::Membership)) only advances `applied`, and its
+    /// answer is ignored. Advance `applied` only once an entry has been applied.
     ///
-    /// An invalid command is *not* an error. Every server applies it without a change of the state,
-    /// and the answer reports that. But a command that another release may understand has to be an
-    /// error: otherwise the states of the two releases differ.
+    /// An invalid command is *not* an error: leave the state unchanged and report the problem in the answer. However, a
+    /// command that another release might understand must be an error, or the two releases would diverge.
     ///
     /// # Errors
     ///
-    /// The state cannot be stored, for example because the disk is full. The node stops.
+    /// Fails if the state cannot be stored, for example because the disk is full. The node then stops.
     fn apply(&mut self, first: Index, entries: &[Entry]) -> Result<Vec<Bytes>, StateMachineError>;
 
-    /// Returns a view of the current state. The view does not change while later entries are
-    /// applied. Commands wait for this call, and not for the view, which another thread writes.
+    /// Returns a point-in-time view of the state, unaffected by later entries. Commands wait for this call, but not
+    /// while another thread serializes the view.
     ///
     /// # Errors
     ///
     /// As for [`apply`](StateMachine::apply).
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError>;
 
-    /// Replaces the state by the data that a [`SnapshotView`] wrote. The data reflects the log up
-    /// to `index`. After a crash before the next [`sync`](StateMachine::sync), the state must be
-    /// either the old or the new one. The node still has the snapshot.
+    /// Replaces the state with data written by a [`SnapshotView`], which reflects the log up to `index`. This must be
+    /// atomic: a crash before the next [`sync`](StateMachine::sync) must leave either the old or the new state. The
+    /// node retains the snapshot.
     ///
     /// # Errors
     ///
     /// As for [`apply`](StateMachine::apply), or the data was not written by a view.
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError>;
 
-    /// Makes the applied state durable. The node calls this from time to time and before a clean
-    /// end. The log makes every entry durable anyway, so this only shortens the next start.
+    /// Makes the applied state durable (fsync). The node calls this periodically and before a clean shutdown. Entries
+    /// are already durable in the log, so this only shortens the replay at the next start.
     ///
     /// # Errors
     ///
@@ -119,7 +114,7 @@ impl<'e> EntryRef<'e> {
     }
 }
 
-/// A view of a state, which no longer changes.
+/// An immutable, point-in-time view of a state, from which a snapshot is written.
 pub trait SnapshotView: Send {
     /// Returns the last index that the view reflects.
     fn index(&self) -> Index;
@@ -129,13 +124,13 @@ pub trait SnapshotView: Send {
     ///
     /// # Errors
     ///
-    /// Any error of `out` or of the storage of the state. The node drops this view with all that it has
-    /// written, raises [`Alarm::SnapshotFailed`](crate::Alarm::SnapshotFailed), and takes another view
-    /// after a pause of 2 to 32 s. A panic stops the node.
+    /// Any error from `out` or from the state's storage. The node discards this view and its output, raises
+    /// [`Alarm::SnapshotFailed`](crate::Alarm::SnapshotFailed), and retries with a new view after a backoff of 2 to 32
+    /// s. A panic stops the node.
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError>;
 
-    /// Writes the bytes by which the servers compare their states. Equal states must produce equal bytes. Nothing
-    /// reads them, so a hash of the state will do.
+    /// Writes the bytes that consistency checks compare. Equal states must produce equal bytes. They are never decoded,
+    /// so a hash of the state is enough.
     ///
     /// # Errors
     ///

@@ -27,25 +27,25 @@ const MS: Duration = Duration::from_millis(1);
 /// The simulated time within which all calls have to end and all members to agree, after the faults.
 const RECOVERY: Duration = Duration::from_secs(20);
 
-/// What the runs of a check have come across.
+/// Statistics on what a check exercised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Coverage {
-    /// Runs of one server against a fresh copy.
+    /// Single-server runs.
     pub runs_alone: u64,
-    /// Runs of a cluster. The other numbers are about these.
+    /// Cluster runs. The remaining fields count events in these runs.
     pub cluster_runs: u64,
-    /// Commands that a server answered which did not lead.
+    /// Commands answered by a server other than the leader.
     pub forwarded: u64,
-    /// Queries that such a server answered.
+    /// Queries served by a server other than the leader.
     pub follower_reads: u64,
-    /// Copies of commands that were committed and not applied.
+    /// Duplicate commands that were committed but not applied again.
     pub repetitions: u64,
-    /// Crashes of servers.
+    /// Server crashes.
     pub crashes: u64,
-    /// Snapshots that a server got from a leader.
+    /// Snapshots installed from a leader.
     pub installed_snapshots: u64,
-    /// Servers that have joined.
+    /// New members that joined.
     pub joins: u64,
 }
 

@@ -1,22 +1,22 @@
 //! What the evidence says about a bug, and the advice that follows from it.
 
-/// The kind of bug that a run shows.
+/// The kind of bug that a counterexample shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Cause {
-    /// Two copies differ after the same commands.
+    /// Two instances diverge after the same commands.
     NotDeterministic,
-    /// The state depends on how many entries one call of `apply` gets.
+    /// The state depends on how entries are batched into `apply` calls.
     Batches,
-    /// A server differs after it has restored a snapshot.
+    /// A server diverges after restoring a snapshot.
     Snapshot,
-    /// A server differs after it has opened its disk again.
+    /// A server diverges after restarting from disk.
     Disk,
-    /// The state fails, panics, or breaks the contract of its trait.
+    /// The state returns an error, panics, or violates its trait's contract.
     Fails,
-    /// A cluster goes wrong, and one server alone does not.
+    /// The failure occurs in a cluster, but not on a single server.
     Cluster,
-    /// A query changes later results, or sees half a command.
+    /// A query changes later results, or observes a partially applied command.
     Query,
     /// A result or the state depends on the context of one server.
     Context,

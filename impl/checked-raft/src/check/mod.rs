@@ -55,17 +55,18 @@ const LONGEST_LINE: usize = 800;
 /// The number of runs that share the pause of a real second.
 const PAUSED_RUNS: usize = 40;
 
-/// Tests a state with random commands and queries, under all that Raft can do to it. Call it in a `#[test]`.
+/// Runs a property-based test of a state, with random commands, queries and faults. Call it from a `#[test]`.
 ///
-/// One server gets batches, snapshots, crashes and lost writes, and is compared with a fresh copy. Then clusters of
-/// production nodes run in a simulation, with partitions and changes of the members too, and what their clients see
-/// has to be linearizable. A run that fails is shrunk, and stored in `raft-regressions/` for all later tests.
+/// First, a single server goes through batching, snapshots, crashes and lost writes, and is compared with a *fresh
+/// copy*: a new instance that applies the same commands one at a time. Then simulated clusters of production nodes add
+/// partitions and membership changes, and their client histories must be linearizable. A failing run is shrunk and
+/// saved in `raft-regressions/`, and later tests replay it.
 ///
-/// Draw keys from a few values, so that commands meet each other. [`Check`] has the settings.
+/// Generate keys from a small set, so that commands interact. Use [`Check`] to change the settings.
 ///
 /// # Panics
 ///
-/// If a run fails. The message has the run, and the parts of the state that differ.
+/// Panics if a run fails. The message shows the counterexample and the parts of the state that differ.
 #[track_caller]
 pub fn check<S: Checkable>(
     commands: impl Strategy<Value = S::Command> + 'static,
@@ -76,14 +77,14 @@ pub fn check<S: Checkable>(
     }
 }
 
-/// Does what [`check`] does, for a state that needs a context. It also finds results that depend on one server's context.
+/// Like [`check`], for a state that needs a context. Also detects results that depend on one server's context.
 ///
-/// `context` is called for each start of each copy, with the number of a server from 1 to 4. Let all that may differ
-/// between servers depend on that number. Keep files in the directory, which is what a restart finds again.
+/// `context` is called whenever an instance starts, with a server number from 1 to 4. Derive everything that may differ
+/// between servers from that number. Store files in the given directory, which persists across restarts.
 ///
 /// # Panics
 ///
-/// If a run fails.
+/// Panics if a run fails.
 #[track_caller]
 pub fn check_with<S: Checkable + OpenWith>(
     context: impl Fn(u64, &dyn Directory) -> S::Context + 'static,
@@ -95,7 +96,7 @@ pub fn check_with<S: Checkable + OpenWith>(
     }
 }
 
-/// The test that [`check`] runs, with its settings.
+/// A builder for running [`check`] with custom settings.
 pub struct Check<S: Checkable> {
     subject: Subject<S>,
     commands: BoxedStrategy<S::Command>,
@@ -107,11 +108,11 @@ pub struct Check<S: Checkable> {
     regressions: Option<PathBuf>,
 }
 
-/// A short run in which a state goes wrong. Its `Display` is the report.
+/// A shrunk counterexample. Its `Display` output is the failure report.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Finding {
-    /// The kind of mistake.
+    /// The kind of bug.
     pub cause: Cause,
     /// The number of commands in the run.
     pub commands: usize,
@@ -119,8 +120,8 @@ pub struct Finding {
 }
 
 impl<S: Checkable> Check<S> {
-    /// Returns the test with its defaults: 3,000 runs of one server, 30 of a cluster, and a random seed. A state that makes
-    /// files when it is opened is slower, and gets 100 and 5.
+    /// Creates a test with the defaults: 3,000 single-server runs, 30 cluster runs and a random seed. A state that
+    /// creates files when opened is slower, so its defaults are 100 and 5 runs.
     pub fn new(
         commands: impl Strategy<Value = S::Command> + 'static,
         queries: impl Strategy<Value = S::Query> + 'static,
@@ -130,7 +131,7 @@ impl<S: Checkable> Check<S> {
         Check::of(subject, commands.boxed(), queries.boxed())
     }
 
-    /// Returns the test that [`check_with`] runs, with the same defaults.
+    /// Creates the test that [`check_with`] runs, with the same defaults.
     pub fn with_context(
         context: impl Fn(u64, &dyn Directory) -> S::Context + 'static,
         commands: impl Strategy<Value = S::Command> + 'static,
@@ -169,42 +170,42 @@ impl<S: Checkable> Check<S> {
         }
     }
 
-    /// Sets the number of short runs of one server against a fresh copy. Unless that is 0, there are also long runs,
-    /// runs in which queries race with commands, and runs that look for a clock, which takes a second.
+    /// Sets the number of short single-server runs. Unless it is 0, the test also includes long runs, runs in which
+    /// queries race with commands, and runs that detect a dependence on the clock (which take one second).
     pub fn runs_alone(self, runs_alone: usize) -> Check<S> {
         Check { runs_alone, ..self }
     }
 
-    /// Sets the number of runs of a cluster.
+    /// Sets the number of cluster runs.
     pub fn cluster_runs(self, cluster_runs: usize) -> Check<S> {
         Check { cluster_runs, ..self }
     }
 
-    /// Sets the number of steps of the longest run: 3,000 by default, and 600 for a state that makes files. Choose a
-    /// few times as many as it takes to fill your largest cache or buffer. With 60 or fewer, all runs are short.
+    /// Sets the length of the longest run: by default 3,000 steps, or 600 for a state that creates files. Choose a few
+    /// times the number of steps that fills your largest cache or buffer. With 60 or fewer, all runs are short.
     pub fn longest_run(self, steps: usize) -> Check<S> {
         Check { longest_run: steps, ..self }
     }
 
-    /// Sets the seed, so that each test tries the same runs.
+    /// Sets the random seed, which makes the generated runs reproducible.
     pub fn seed(self, seed: u64) -> Check<S> {
         Check { seed, ..self }
     }
 
-    /// Sets the file of runs that have failed. With none, no run is read or stored.
+    /// Sets the regression file, which stores failing runs. With `None`, no runs are loaded or saved.
     pub fn regressions(self, regressions: Option<PathBuf>) -> Check<S> {
         Check { regressions, ..self }
     }
 
-    /// Runs the test. Random runs are no proof: they show only what the strategies can produce.
+    /// Runs the test. A pass is not a proof: random runs cover only what the strategies can generate.
     ///
     /// # Errors
     ///
-    /// The first run that fails, after it was shrunk.
+    /// Returns the first failing run, after shrinking it.
     ///
     /// # Panics
     ///
-    /// If the file of regressions cannot be read.
+    /// Panics if the regression file cannot be read.
     pub fn run(self) -> Result<Coverage, Finding> {
         if let Some(path) = &self.regressions {
             for run in regressions::read::<S>(path).unwrap_or_else(|why| panic!("{why}")) {
@@ -325,7 +326,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// The report too, so that `unwrap` shows it.
+/// Prints the same report as `Display`, so that `unwrap` shows it.
 impl fmt::Debug for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.report)

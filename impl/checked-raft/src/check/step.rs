@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::replicated::Replicated;
 
-/// A state whose commands and queries can be shown and stored, and whose results can be shown.
+/// A state that `check` can test: its commands and queries can be printed and serialized, and its results printed.
+/// Implemented automatically.
 pub trait Checkable:
     Replicated<
         Command: Clone + Debug,

@@ -12,11 +12,11 @@ pub(super) const PATH_STEPS: usize = 8;
 /// The length that an error keeps of a message, which may quote a whole value.
 const MESSAGE_LENGTH: usize = 400;
 
-/// The reason why a value has no bytes, or why bytes are no value.
+/// A serialization or deserialization error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EncodingError {
-    /// Serde does not write the value, it is beyond a limit, or it would not be read back as it is.
+    /// The value fails to serialize, exceeds a limit, or does not survive a round trip.
     #[error("a `{type_name}` cannot be written: {reason}")]
     Write {
         /// The type of the value.
@@ -24,7 +24,7 @@ pub enum EncodingError {
         /// The reason.
         reason: String,
     },
-    /// The bytes are not those of the type, or have a part that it would drop.
+    /// The bytes do not match the type, or contain data that the type would drop.
     #[error("a `{type_name}` cannot be read: {reason}")]
     Read {
         /// The type that was expected.

@@ -44,19 +44,20 @@ const ANSWER: Settings = Settings { max_bytes: 32 * MAX_CALL, ..COMMAND };
 /// The stack that dropping a refused command may take.
 const DROP_STACK: usize = 128 << 10;
 
-/// Returns the bytes of a value. For the answer to a command, use [`encode_answer`].
+/// Serializes a value as MessagePack. For the answer to a command, use [`encode_answer`].
 ///
 /// # Errors
 ///
-/// Its `Serialize` fails or panics, or it is nested more than 16,384 levels deep, or too deeply for the stack.
+/// Fails if `Serialize` fails or panics, or if the value is nested more than 16,384 levels deep or too deeply for the
+/// stack.
 pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, EncodingError> {
     Ok(write(value, ANY, Budget::of_thread()).map_err(Error::writing::<T>)?.bytes[..].into())
 }
 
-/// Returns the bytes that a state on a disk gives as the answer to a command.
+/// Serializes the answer that an on-disk state returns for a command.
 ///
-/// This cannot fail, because the command has taken effect. If the answer is beyond a limit or would not be read back as
-/// it is, the caller gets [`CallError::AnswerLost`].
+/// This cannot fail, because the command has already taken effect. If the answer exceeds a limit or does not survive a
+/// serialization round trip, the submitter gets [`CallError::AnswerLost`].
 pub fn encode_answer<T: Serialize + DeserializeOwned>(answer: &T) -> Bytes {
     encode_call(answer, ANSWER).unwrap_or_else(|error| {
         tracing::warn!(error = %error.writing::<T>(), "the answer to a command is lost");
@@ -87,12 +88,12 @@ fn encode_call<T: Serialize + DeserializeOwned>(value: &T, settings: Settings) -
     Ok(written.bytes[..].into())
 }
 
-/// Reads the bytes that [`encode`] returns.
+/// Deserializes bytes produced by [`encode`].
 ///
 /// # Errors
 ///
-/// The bytes are not those of this type, or are nested too deeply for the stack. A field that the type does not know is
-/// an error too: a server that applied a command without it would differ from those that know it.
+/// Fails if the bytes do not match the type, or are nested too deeply for the stack. An unknown field is also an error:
+/// a server that ignored it while applying a command would diverge from the servers that know the field.
 pub fn decode<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
     let read = read::<T>(bytes, Budget::of_thread()).map_err(Error::reading::<T>)?;
     // Serde drops such a field from its buffer without a word, so only the length shows it.

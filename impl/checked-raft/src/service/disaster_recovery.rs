@@ -16,14 +16,16 @@ use crate::identity::{Identity, directory};
 use crate::replicated::Replicated;
 
 impl<S: Replicated> Service<S> {
-    /// Writes a backup with every command that was answered before the call, and with the sessions. Returns its last index,
-    /// and the flushed writer: a file still needs its fsync. It works at any server, and takes as long as it needs.
+    /// Writes a backup that covers every command acknowledged before the call, and the sessions that deduplicate
+    /// retries. Returns its last index and the flushed writer; you still need to fsync a file.
     ///
-    /// The writer runs on a thread of its own, and a slow one delays no command.
+    /// This works on any server, and writing has no timeout. The writer runs on its own thread, so a slow one does not
+    /// delay commands.
     ///
     /// # Errors
     ///
-    /// No majority runs, no snapshot can be stored, or the writer fails. A restore would refuse an incomplete backup.
+    /// Fails if there is no quorum, a snapshot cannot be stored, or the writer fails. A restore rejects an incomplete
+    /// backup.
     pub async fn backup<W: Write + Send + 'static>(
         &self,
         mut writer: W,
@@ -40,13 +42,13 @@ impl<S: Replicated> Service<S> {
         .await
     }
 
-    /// Creates the data of a new cluster from a backup, with this server as its only member. Start it as usual, and let
-    /// empty servers join it. Returns the last index of the backup. The log continues at least 10^12 indexes later.
+    /// Initializes a new cluster from a backup, with this server as its only member. Afterwards, start it as usual and
+    /// let empty servers join. Returns the backup's last index; the log resumes at least 10^12 indexes later.
     ///
     /// # Errors
     ///
-    /// The folder has data, the configuration names other founders, or the backup is damaged, of another service or of a
-    /// later version. Nothing is overwritten, and the call can be repeated.
+    /// Fails if the data directory has data, the configuration lists other initial members, or the backup is corrupt,
+    /// belongs to another service or has a newer version. Nothing is overwritten, and you can retry.
     pub async fn restore(
         config: Config,
         mut backup: impl Read + Send + 'static,
@@ -70,12 +72,12 @@ impl<S: Replicated> Service<S> {
         .await
     }
 
-    /// Returns the last entry in the log of a stopped server. Of several survivors, [recover](Service::recover) the one with
-    /// the highest.
+    /// Returns the position of a stopped server's last log entry. If several servers survive a loss of quorum,
+    /// [recover](Service::recover) the one with the highest position.
     ///
     /// # Errors
     ///
-    /// There is no data, or it is in use or damaged.
+    /// Fails if the data is missing, locked or corrupt.
     pub async fn last_entry(config: Config) -> Result<LogPosition, ServiceError> {
         in_background(move |_| {
             Ok(RunningNode::recover(&Identity::stored(&config)?.options, false)?.last)
@@ -83,15 +85,16 @@ impl<S: Replicated> Service<S> {
         .await
     }
 
-    /// Makes a stopped server the only member of a cluster that has **lost its majority for good**. Start it as usual, and
-    /// let empty servers join it. Returns the last entry that is kept. The log continues at least 10^12 indexes later.
+    /// Makes a stopped server the only member of a cluster that has **permanently lost its quorum**. Afterwards, start
+    /// it as usual and let empty servers join. Returns the last entry kept; the log resumes at least 10^12 indexes
+    /// later.
     ///
-    /// Acknowledged commands that this server lacks are lost, and all commands in its log take effect. The other members
-    /// must never run with their data again: a majority of them would be a second cluster.
+    /// Acknowledged commands that this server lacks are lost, and every command in its log takes effect. Never restart
+    /// the other members with their old data: a quorum of them would form a second cluster (split brain).
     ///
     /// # Errors
     ///
-    /// There is no data, or it is in use or damaged. The call can be repeated.
+    /// Fails if the data is missing, locked or corrupt. You can retry.
     pub async fn recover(config: Config) -> Result<LogPosition, ServiceError> {
         in_background(move |_| {
             let options = Identity::stored(&config)?.options;

@@ -18,12 +18,15 @@ use crate::replicated::{Opened, Replicated};
 use crate::shared_reader::SharedReader;
 
 impl<S: Replicated> Service<S> {
-    /// Opens the data of a server, or creates it in a folder that has none, and starts its threads. It waits for other
-    /// servers only if it has to [discover](Config::discover) them. It blocks; in a task, use [`open`](Service::open).
+    /// Starts a server: opens its data directory, initializes it if it has no data, and spawns the server's threads.
+    ///
+    /// This waits for peers only if it must [discover](Config::discover) them. It blocks, so use
+    /// [`open`](Service::open) in async code.
     ///
     /// # Errors
     ///
-    /// The configuration is wrong, the port is taken, or the data is in use, damaged or that of another server.
+    /// Fails if the configuration is invalid, the port is in use, or the data is locked, corrupt or belongs to another
+    /// server.
     #[expect(clippy::needless_pass_by_value, reason = "a configuration is for one start")]
     pub fn start(config: Config) -> Result<Service<S>, NodeError> {
         Service::launch(&config, &|| false, S::open).map_err(|error| match error {
@@ -32,16 +35,16 @@ impl<S: Replicated> Service<S> {
         })
     }
 
-    /// Does what [`start`](Service::start) does, without blocking. If the future is dropped, the server stops again.
+    /// The async version of [`start`](Service::start). Dropping the future before it completes stops the server.
     ///
     /// # Errors
     ///
-    /// As for `start`, or discovery has found no cluster in time.
+    /// As for `start`. Also fails if discovery times out.
     pub async fn open(config: Config) -> Result<Service<S>, ServiceError> {
         in_background(move |is_cancelled| Service::launch(&config, is_cancelled, S::open)).await
     }
 
-    /// Does what [`open`](Service::open) does, for a state that needs a context.
+    /// Like [`open`](Service::open), for a state that needs a context.
     ///
     /// # Errors
     ///
@@ -81,7 +84,7 @@ impl<S: Replicated> Service<S> {
         Ok(Service(Arc::new(Shared { options, seat, handle, validating, watch, node, reader })))
     }
 
-    /// Does what [`wait`](Service::wait) does, without blocking.
+    /// The async version of [`wait`](Service::wait).
     ///
     /// # Errors
     ///
@@ -92,8 +95,8 @@ impl<S: Replicated> Service<S> {
         in_background(move |_| service.wait()).await
     }
 
-    /// Does what [`stop`](Service::stop) does, without blocking. Call it before a task drops the last clone, which would
-    /// block until the server has stopped.
+    /// The async version of [`stop`](Service::stop). Call it before an async task drops the last clone, because that
+    /// drop would block until the server has stopped.
     ///
     /// # Errors
     ///
@@ -103,17 +106,18 @@ impl<S: Replicated> Service<S> {
         self.stopped().await
     }
 
-    /// Blocks until the server has stopped and closed its data, its state and its port.
+    /// Blocks until the server has stopped and closed its storage, state machine and port.
     ///
     /// # Errors
     ///
-    /// The first caller gets the failure that has stopped it, such as a broken disk or a panic of the state.
+    /// The first caller receives the error that stopped the server, such as a disk failure or a panic in the state
+    /// machine.
     pub fn wait(&self) -> Result<(), NodeError> {
         let mut node = self.0.node.lock().unwrap_or_else(PoisonError::into_inner);
         node.take().map_or(Ok(()), RunningNode::join)
     }
 
-    /// Stops the server, and blocks until it has stopped. A leader hands over first.
+    /// Shuts the server down gracefully, and blocks until it has stopped. A leader transfers leadership first.
     ///
     /// # Errors
     ///

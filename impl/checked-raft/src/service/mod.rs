@@ -19,9 +19,11 @@ use crate::feed::Subscription;
 use crate::replicated::Replicated;
 use crate::shared_reader::SharedReader;
 
-/// A server of a replicated service. Every call works at every server, and ends within 5 s unless it says otherwise.
+/// A handle to one running server of a replicated service.
 ///
-/// Clones are cheap, and refer to the same server. It stops when the last one is dropped.
+/// Every request works on any server, leader or follower, and times out after 5 s unless documented otherwise.
+///
+/// Clones are cheap and refer to the same server, which stops when the last clone is dropped.
 pub struct Service<S: Replicated>(Arc<Shared<S>>);
 
 struct Shared<S: Replicated> {
@@ -50,24 +52,24 @@ impl<S: Replicated> fmt::Debug for Service<S> {
 }
 
 impl<S: Replicated> Service<S> {
-    /// Has a command applied once, and returns its answer when a majority has the command on its disks.
+    /// Submits a command to be applied once, and returns its answer after the command is durable on a quorum.
     ///
     /// # Errors
     ///
-    /// After [`CallError::Unknown`], the command may or may not take effect. To find out, it needs a
-    /// [name](Service::submit_as). A future that is dropped does not take its command back.
+    /// After [`CallError::Unknown`], the command may or may not take effect. To retry safely and learn the outcome,
+    /// submit commands with an [idempotency key](Service::submit_as). Dropping the future does not cancel the command.
     pub async fn submit(&self, command: S::Command) -> Result<S::Answer, CallError> {
         self.submit_with(None, command).await
     }
 
-    /// Does what [`submit`](Service::submit) does, unless a command of this [`Name`] was applied already. Then it
-    /// returns the answer of that one. So after any error, the call can be repeated at any server.
+    /// Like [`submit`](Service::submit), with an idempotency key. If a command with this [`Name`] was already applied,
+    /// returns the original answer instead. You can therefore retry on any server after any error.
     ///
-    /// The service remembers the latest 100,000 names. A repetition that comes later than that is applied again.
+    /// The service remembers the latest 100,000 keys. A retry that arrives after its key was evicted is applied again.
     ///
     /// # Errors
     ///
-    /// [`CallError`] says whether the command can still take effect.
+    /// The [`CallError`] variant tells you whether the command can still take effect.
     pub async fn submit_as(
         &self,
         name: impl Into<Name>,
@@ -76,12 +78,13 @@ impl<S: Replicated> Service<S> {
         self.submit_with(Some(name.into()), command).await
     }
 
-    /// Does what [`submit`](Service::submit) does, or [`submit_as`](Service::submit_as) with a name, and also returns the
-    /// index at which the command was applied. A retry gets the same index.
+    /// Like [`submit`](Service::submit), or [`submit_as`](Service::submit_as) if `name` is given, but also returns the
+    /// log index at which the command was applied. A retry returns the same index.
     ///
     /// # Errors
     ///
-    /// As for those. While the leader runs a release without this call, the error is [`CallError::AnswerLost`].
+    /// The same as for those methods. Returns [`CallError::AnswerLost`] while the leader runs a release that predates
+    /// this method.
     pub async fn submit_indexed(
         &self,
         name: Option<Name>,
@@ -102,24 +105,25 @@ impl<S: Replicated> Service<S> {
         decode_known_fields(answer.as_slice()).map_err(|_| CallError::AnswerLost)
     }
 
-    /// Reads the state of this server, when that reflects every command which was answered before the call. The read is
-    /// linearizable, and writes nothing. While a command is being applied, the future yields.
+    /// Performs a linearizable read: queries this server's state once it reflects every command acknowledged before the
+    /// call. Nothing is written. The future yields while a command is being applied.
     ///
     /// # Errors
     ///
-    /// After any error, the query can be tried again at any server.
+    /// After any error, the query can be retried on any server.
     pub async fn query(&self, query: S::Query) -> Result<S::Reply, CallError> {
         let began = Instant::now();
         self.0.handle.follower_read_barrier().await?;
         self.read(began, query).await
     }
 
-    /// Reads the state of this server when that has reached `index`, without a word to the others. With the index of its
-    /// last command, a client reads its own writes at any server. Later commands of others may be missing.
+    /// Queries this server's state once it has applied `index`, without contacting other servers. Pass the index of a
+    /// client's last command for read-your-writes consistency on any server. Later commands from other clients may be
+    /// missing.
     ///
     /// # Errors
     ///
-    /// [`CallError::Unavailable`] if the index is not reached in time. The query can be tried again at any server.
+    /// Returns [`CallError::Unavailable`] if the index is not applied in time. The query can be retried on any server.
     pub async fn query_after(&self, index: Index, query: S::Query) -> Result<S::Reply, CallError> {
         let (began, mut watch) = (Instant::now(), self.watch());
         let reached = watch.until(|it| it.applied >= index);
@@ -137,12 +141,12 @@ impl<S: Replicated> Service<S> {
         self.query_stale(query)
     }
 
-    /// Reads the state of this server as it is, without a word to the others. It can be **stale** by any time, and after
-    /// a restart older than at an earlier read. It blocks while a command holds the state.
+    /// Queries this server's current state without contacting other servers. The result can be **arbitrarily stale**
+    /// and, after a restart, older than an earlier read. Blocks while a command holds the lock on the state.
     ///
     /// # Errors
     ///
-    /// The server has stopped, or its state differs from that of the majority.
+    /// Fails if the server has stopped, or its state has diverged from the majority.
     pub fn query_stale(&self, query: S::Query) -> Result<S::Reply, CallError> {
         if self.0.watch.has_ended() {
             return Err(CallError::Stopped);
@@ -153,24 +157,25 @@ impl<S: Replicated> Service<S> {
         self.0.reader.read(query)
     }
 
-    /// Subscribes to the commands that this server applies from now on. Right after a start, that includes old ones.
+    /// Subscribes to the commands that this server applies from now on. Right after startup, these include commands
+    /// replayed from the log.
     ///
-    /// From the first subscription on, the server keeps its latest 65,536 commands, or 64 MiB with their answers. A
-    /// subscriber that falls further behind gets a [gap](crate::Event::Gap).
+    /// After the first subscription, the server buffers its latest 65,536 commands, up to 64 MiB including their
+    /// answers. A subscriber that falls further behind receives a [gap](crate::Event::Gap).
     pub fn subscribe(&self) -> Subscription<S> {
         self.0.reader.feed.subscribe(None)
     }
 
-    /// Resumes a [subscription](Service::subscribe) after an index that it has reached, at this server or at another. It
-    /// begins with a gap if the commands since then are not kept.
+    /// Resumes a [subscription](Service::subscribe) after an index that it reached on this or another server. The first
+    /// event is a gap if the commands since then are not buffered.
     pub fn subscribe_after(&self, index: Index) -> Subscription<S> {
         self.0.reader.feed.subscribe(Some(index))
     }
 
-    /// Runs a task each time that this server becomes the leader, once it has applied all that earlier leaders committed.
-    /// The task is dropped when the server learns that it no longer leads. Returns when the server has stopped.
+    /// Runs a task each time this server becomes leader, after it has applied everything that earlier leaders
+    /// committed. The task is dropped when the server learns that it lost leadership. Returns when the server stops.
     ///
-    /// This is no lock: a leader that is cut off or paused runs its task beside the next one for a while.
+    /// This is not a distributed lock: the task of a partitioned or paused leader can overlap with the next leader's.
     pub async fn while_leader<F: Future<Output = ()>>(&self, mut task: impl FnMut() -> F) {
         let mut watch = self.watch();
         while let Some(elected) = watch.until(|it| it.role == Role::Leader).await {
@@ -208,26 +213,28 @@ impl<S: Replicated> Service<S> {
         self.0.options.id.0
     }
 
-    /// Returns the id and the address of each member, by this server's log. Learners are included.
+    /// Returns the id and address of each member, including learners, according to this server's log.
     pub fn members(&self) -> BTreeMap<u64, String> {
         let addresses = self.0.handle.members().addresses(&self.0.options.founders);
         addresses.into_iter().map(|(id, address)| (id.0, address)).collect()
     }
 
-    /// Returns a watch of this server's role, its leader, the members, its applied index, and its own removal.
+    /// Returns a [`Watch`] for this server's role, leader, membership, applied index and removal from the cluster.
     pub fn watch(&self) -> Watch {
         self.0.handle.watch()
     }
 
-    /// Makes this server a member if it is none, and returns when it can serve: it votes, and has applied all that was
-    /// committed before the call. A program can call this after every start. It needs a majority, also at a founder.
-    /// With [discovery](crate::Config::discover), it also removes the former self of a server that has lost its disk.
+    /// Joins the cluster if this server is not yet a member, and waits until it is ready: it is a voter and has applied
+    /// everything committed before the call.
+    ///
+    /// This is safe to call after every start. It requires a quorum, even on an initial member. With
+    /// [discovery](crate::Config::discover), it also removes the previous id of a server that lost its disk.
     ///
     /// # Errors
     ///
-    /// The server [was removed](raft_node::MemberChangeError::WasRemoved), or the others [refuse](CallError::Refused) it.
-    /// Or `patience` has passed: no founder is a member any more, no majority runs, or the state takes longer to arrive.
-    /// Then the call can be repeated.
+    /// Fails if the server [was removed](raft_node::MemberChangeError::WasRemoved) or its peers
+    /// [reject](CallError::Refused) it. Also fails when the timeout `patience` expires, because no initial member
+    /// remains in the cluster, there is no quorum, or catching up takes longer. You can retry after a timeout.
     pub async fn join(&self, patience: Duration) -> Result<(), CallError> {
         let Shared { handle, seat, options, .. } = &*self.0;
         let Options { id, address, founders, .. } = &options.0;
@@ -238,12 +245,13 @@ impl<S: Replicated> Service<S> {
         handle.join(*id, (!founders.contains_key(id)).then_some(address), patience).await
     }
 
-    /// Makes another server a member, and returns when it votes. It has to run, with an empty folder and a new id.
+    /// Adds another server, and waits until it is a voter. The new member must already be running, started with an
+    /// empty data directory and an unused id.
     ///
     /// # Errors
     ///
-    /// The id was used before, or `patience` has passed. After [`CallError::Unknown`] the server may be a learner, until
-    /// it is added again or removed.
+    /// Fails if the id was used before, or the timeout `patience` expires. After [`CallError::Unknown`], the server may
+    /// remain a learner until it is added again or removed.
     pub async fn add_server(
         &self,
         id: u64,
@@ -254,35 +262,36 @@ impl<S: Replicated> Service<S> {
         self.0.handle.add_voter(NodeId(id), address, patience).await
     }
 
-    /// Removes a member for good. It may be this server.
+    /// Permanently removes a member, which may be this server.
     ///
     /// # Errors
     ///
-    /// It is no member, or no majority of the others would answer. Only after [`CallError::Unknown`] may it still be
-    /// removed.
+    /// Fails if `id` is not a member, or the remaining servers would have no reachable quorum. [`CallError::Unknown`]
+    /// is the only error after which the removal may still take effect.
     pub async fn remove_server(&self, id: u64) -> Result<(), CallError> {
         self.0.handle.remove_member(NodeId(id)).await
     }
 
-    /// Takes a snapshot now, and returns its last index when it is on the disk, however long that takes. Servers also
-    /// take snapshots by themselves. The log is shortened afterwards, when no follower needs it. A start before that
-    /// still applies the log.
+    /// Takes a snapshot now, and returns its last index once it is durable. There is no timeout.
+    ///
+    /// Servers also take snapshots automatically. Log compaction happens later, when no follower needs the entries;
+    /// until then, a restart still replays the log.
     ///
     /// # Errors
     ///
-    /// [`CallError::Snapshot`] has the reason why it was not stored.
+    /// Returns [`CallError::Snapshot`], with the reason, if the snapshot was not stored.
     pub async fn snapshot(&self) -> Result<Index, CallError> {
         self.0.handle.snapshot().await
     }
 
-    /// Returns the problems with members that need an operator. The servers compare their states from time to time, and
-    /// one that [differs](Alarm::Differs) answers no query any more.
+    /// Returns the active alarms: problems with members that need an operator. Servers run periodic consistency checks,
+    /// and one that has [diverged](Alarm::Differs) stops serving queries.
     pub async fn alarms(&self) -> Vec<(NodeId, Alarm)> {
         self.0.handle.status().await;
         self.0.handle.alarms()
     }
 
-    /// Returns the node, for its status and for transfers of the leadership.
+    /// Returns the underlying node, for detailed status and leadership transfer.
     pub fn node(&self) -> &NodeHandle {
         &self.0.validating
     }

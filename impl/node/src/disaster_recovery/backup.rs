@@ -25,26 +25,26 @@ const MAGIC: &[u8] = b"checked-raft backup 1\n";
 const MAX_HEADER: u64 = 4096;
 const CHUNK: usize = 256 << 10;
 
-/// The reason why a backup was not written or not restored.
+/// An error from writing or restoring a backup.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// The bytes do not begin as a backup of this release does.
+    /// The input does not start with a backup header that this release recognizes.
     #[error("this is no backup of checked-raft, or it is compressed, or of a later format")]
     NoBackup,
     /// The backup is truncated, too long, or does not match its checksums.
     #[error("the backup is damaged or incomplete; use another copy")]
     Damaged,
-    /// The backup is that of another service. Contains the name of its cluster.
+    /// The backup belongs to another service. Contains its cluster name.
     #[error("the backup is that of {0:?}, and not of this service")]
     Foreign(String),
-    /// A later program has written the backup. Contains the version of its state.
+    /// The backup was written by a newer version of the application. Contains the schema version of its state.
     #[error("the state in the backup has version {0}; restore it with a program of that version")]
     LaterVersion(u32),
-    /// The program's writer or reader has failed.
+    /// The application's writer or reader failed.
     #[error("cannot transfer the backup: {0}")]
     Io(#[from] io::Error),
-    /// The server's own data is in the way, or its disk has failed.
+    /// The server already has data, or its disk failed.
     #[error(transparent)]
     Node(#[from] NodeError),
 }

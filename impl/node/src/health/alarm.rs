@@ -5,44 +5,44 @@ use raft_core::Index;
 use super::space::Space;
 use crate::membership::Address;
 
-/// A problem that a server has noticed about a member.
+/// A problem that a server has detected with a member, and that needs an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Alarm {
-    /// It has come back without entries that it had acknowledged. It may have caught up since.
+    /// The member came back without entries that it had acknowledged. It may have caught up since.
     WentBack,
-    /// Its state at this index is not that of the majority. It serves no clients, and leaves the leadership to others.
+    /// The member's state at this index has diverged from the majority. It stops serving clients and avoids leadership.
     Differs(Index),
-    /// Its state at this index is not that of another server, and no majority agrees on one.
+    /// The member's state at this index differs from another server's, and no majority agrees on a state.
     Disputed(Index),
-    /// This server cannot connect to it at this address.
+    /// This server cannot connect to the member at this address.
     NotReached(String),
-    /// It is refused. Contains where it is.
+    /// The member's connections are rejected. Contains its location.
     Refused(String),
-    /// Another server with its id is refused. That says nothing about the member.
+    /// Another server that uses this member's id was rejected. The member itself may be healthy.
     Stranger {
-        /// Where that server is.
+        /// The location of the rejected server.
         origin: String,
-        /// Why it is refused.
+        /// The reason for the rejection.
         reason: String,
     },
-    /// It is reached at other addresses than the log says.
+    /// The member is reached at addresses other than those recorded in the log.
     Moved(Address),
-    /// No more than twice its reserve is free on its disk.
+    /// The member's free disk space is at most twice its reserve.
     LowSpace(Space),
-    /// Its state machine is so far behind that it takes no entries for now.
+    /// Backpressure: the member's state machine lags so far that the member temporarily accepts no entries.
     Slow,
-    /// Its latest snapshot could not be written, for this reason of its state machine. It tries again, and its log
-    /// grows meanwhile.
+    /// The member's latest snapshot could not be written. Contains the state machine's error. The member retries, and
+    /// its log grows in the meantime.
     SnapshotFailed(String),
-    /// Its state at this index has the same values as that of another server, but a list or a tuple has them in another
-    /// order. It stays in service, because only the program knows whether that matters. Look for a `Vec` that is filled
-    /// from a hash map.
+    /// The member's state at this index has the same values as another server's, but a list or tuple orders them
+    /// differently. The member stays in service, because only the application knows whether the order matters. Look for
+    /// a `Vec` that is filled from a hash map.
     OrderDiffers(Index),
-    /// One of its snapshots is damaged or missing, as this text says. It takes another one, and cannot restart before
-    /// that. The alarm lasts at least ten minutes, because its disk needs a look.
+    /// One of the member's snapshots is corrupt or missing. Contains the details. The member takes a new snapshot, and
+    /// cannot restart until then. The alarm lasts at least ten minutes, because the disk should be inspected.
     SnapshotDamaged(String),
-    /// Its log has reached [`Bounds::log_bytes`](crate::Bounds::log_bytes). As the leader it refuses commands, until a
-    /// snapshot makes room or it is restarted with a higher limit.
+    /// The member's log has reached [`Bounds::log_bytes`](crate::Bounds::log_bytes). As leader, it rejects commands
+    /// until a snapshot allows log compaction, or until it is restarted with a higher limit.
     LogFull,
 }

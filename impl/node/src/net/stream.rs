@@ -22,16 +22,16 @@ pub(super) fn host(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
 }
 
-/// Who is at the other end of a stream that the program has accepted. A greeting of anybody else is refused.
+/// The identity of the remote end of an accepted stream. A handshake that claims another identity is rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Peer {
-    /// The program has authenticated the server with this id.
+    /// The application has authenticated the server with this id.
     Id(u64),
-    /// The program has authenticated the server with this address. A member cannot move to another address then.
+    /// The application has authenticated the server with this address. Members then cannot change their addresses.
     Address(String),
-    /// The other end is believed to be the server that it claims to be. **Whoever can open such a stream can read and
-    /// change the state.** This is for a private network, or after the check of a secret that only servers have.
+    /// The remote end's claimed identity is trusted. **Anyone who can open such a stream can read and modify the
+    /// state.** Use this on a private network, or after verifying a secret that only the servers share.
     Trusted,
 }
 

@@ -8,14 +8,15 @@ use tokio::net::TcpStream;
 
 use super::stream::Stream;
 
-/// Certificates for the connections between servers. Both sides present one, which has to be signed
-/// by an authority that the other side trusts, and has to name the server: `node-1`, `node-2`, .., or its host if it uses
-/// discovery.
+/// The mutual TLS configuration for connections between servers.
+///
+/// Each side presents a certificate signed by a CA that the other trusts. It must be issued for the server's name
+/// (`node-1`, `node-2` and so on) or, with discovery, for its host.
 #[derive(Clone, Debug)]
 pub struct Security {
-    /// For connections that this server dials.
+    /// The configuration for outgoing connections.
     pub dial: Arc<rustls::ClientConfig>,
-    /// For those that it accepts; must demand a client certificate.
+    /// The configuration for incoming connections. It must require a client certificate.
     pub accept: Arc<rustls::ServerConfig>,
 }
 

@@ -17,10 +17,10 @@ use crate::threads::lock::Locked as _;
 
 type Dialling = Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send>>;
 
-/// The program's own connections between servers, such as upgraded HTTP requests or QUIC streams.
+/// Application-provided connections between servers, such as upgraded HTTP requests or QUIC streams.
 ///
-/// A stream has to be reliable and ordered in both directions, like TCP. The greeting, the framing, timeouts and
-/// reconnecting stay with the library. Services with different names can share one transport. Clones are cheap.
+/// A stream must be reliable and ordered in both directions, like TCP. The library handles the handshake, framing,
+/// timeouts and reconnection. Services with different names can share one transport. Clones are cheap.
 #[derive(Clone)]
 pub struct Transport(Arc<Shared>);
 
@@ -43,12 +43,12 @@ impl fmt::Debug for Transport {
 }
 
 impl Transport {
-    /// Creates a transport. `dial` opens a stream to the server at an address, whose program passes its end to
-    /// [`accept`](Transport::accept). It runs on the present tokio runtime, and is cancelled after 3 s.
+    /// Creates a transport. `dial` opens a stream to the server at an address, where the application passes the other
+    /// end to [`accept`](Transport::accept). `dial` runs on the current tokio runtime, and is cancelled after 3 s.
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime. The runtime needs its timers, and has to outlive the services.
+    /// Panics outside a tokio runtime. The runtime must have timers enabled, and must outlive the services.
     pub fn new<F, S>(dial: impl Fn(String) -> F + Send + Sync + 'static) -> Transport
     where
         F: Future<Output = io::Result<S>> + Send + 'static,
@@ -62,10 +62,10 @@ impl Transport {
         Transport(Arc::new(Shared { dial, runtime, places, listeners: Mutex::default() }))
     }
 
-    /// Takes a stream that another server has dialled, and returns at once.
+    /// Accepts an incoming stream from another server, and returns immediately.
     ///
-    /// The stream goes to the service that its greeting names. It is closed if that service does not run, if no greeting
-    /// arrives within 3 s, or if 256 other streams are in their greeting.
+    /// The stream is routed to the service named in its handshake. It is closed if that service is not running, if no
+    /// handshake arrives within 3 s, or if 256 other handshakes are in progress.
     pub fn accept(&self, stream: impl AsyncRead + AsyncWrite + Send + 'static, peer: Peer) {
         self.route(boxed(stream), peer);
     }

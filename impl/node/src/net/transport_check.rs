@@ -27,14 +27,15 @@ const PONGS: u8 = 64;
 type Ends = (Box<dyn Stream>, Box<dyn Stream>);
 
 impl Transport {
-    /// Tests that the streams of this transport behave as the servers need. `address` has to lead to this transport's own
-    /// [`accept`](Transport::accept), through the program's listener and any proxy before it. Services may run meanwhile.
+    /// Tests that this transport's streams meet the library's requirements. `address` must loop back to this
+    /// transport's own [`accept`](Transport::accept), through the application's listener and any proxy in front of it.
+    /// Services can keep running during the test.
     ///
-    /// It sends about 12 MiB. It does not test who else can open a stream, or how the streams behave in a partition.
+    /// The test sends about 12 MiB. It does not cover authentication, or behaviour during a partition.
     ///
     /// # Errors
     ///
-    /// The first requirement that is not met within 10 s, and what happened instead.
+    /// Returns the first requirement that is not met within 10 s, and what happened instead.
     pub async fn check(&self, address: &str) -> io::Result<()> {
         let cluster = format!("check {:x}", rand::random::<u64>());
         let accepted = self.listen(&cluster).ok_or(io::ErrorKind::AddrInUse)?;

@@ -6,17 +6,17 @@ use raft_core::Index;
 
 use crate::threads::lock::Locked as _;
 
-/// The progress of a server that catches up by a snapshot. It first receives all of it, and then restores its state.
+/// The progress of a server that is catching up from a snapshot. It receives the whole snapshot, then restores it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RestoreProgress {
     /// The last index that the snapshot covers.
     pub index: Index,
-    /// The length of the snapshot.
+    /// The size of the snapshot in bytes.
     pub total_bytes: u64,
-    /// The part that has arrived.
+    /// The bytes received so far.
     pub received_bytes: u64,
-    /// The part that the state machine has read.
+    /// The bytes that the state machine has read so far.
     pub restored_bytes: u64,
 }
 
