@@ -93,7 +93,7 @@ async fn reply(service: &Service<Locks>, line: &str) -> Result<String, CallError
         [key, "lock", lock, owner] => (key, Lock { lock: lock.into(), owner: owner.into() }),
         [key, "unlock", lock, owner] => (key, Unlock { lock: lock.into(), owner: owner.into() }),
         ["who", lock] => return Ok(format!("{:?}", service.query(lock.into()).await?)),
-        _ => return Ok("usage: NAME lock|unlock LOCK OWNER, or: who LOCK".into()),
+        _ => return Ok("usage: KEY lock|unlock LOCK OWNER, or: who LOCK".into()),
     };
     Ok(format!("{:?}", service.submit_as(key, command).await?))
 }

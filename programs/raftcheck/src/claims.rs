@@ -5,7 +5,7 @@ pub(crate) const PROVED: &str = "Proved at any size: the algorithm of raft-core 
     The proof is about a model in Lean, and `raftcheck prove` checks it.";
 
 pub(crate) const TESTED: &str = "Tested, not proved: that the Rust equals that model, on 22 million steps \
-    (docs/comparison.md); and that the host keeps what the proof assumes of it (specs/host.md).";
+    (`raftgate compare --all`); and that the host keeps what the proof assumes of it (specs/host.md).";
 
 pub(crate) const TRUSTED: &str = "Trusted: that messages are not forged, and a disk keeps what it has synced; \
     Lean, the compilers and this checker.";

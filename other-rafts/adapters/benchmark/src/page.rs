@@ -146,7 +146,7 @@ Its second table has [48 recent fixes](#recent-fixes), most of them in the host 
 | --- | ---: | ---: |
 | [`raftcheck hunt`](../../docs/hunt.md), in nine seeds of ten | {found} | {hunt:.1} s |
 | plain random steps that look for damage | {found_by_plain} | {plain:.1} s |
-| the five searches of [the guide](../../docs/your-own-raft.md#bounds) | {found_by_searches} | |
+| the five searches of [the guide](../../docs/driver-check.md#bounds) | {found_by_searches} | |
 
 The hunt takes {ratio:.2} of the time of plain steps. It shows the damage of {with_damage} of the {about_safety} bugs about safety.
 

@@ -26,7 +26,7 @@ pub(crate) enum Tier {
     Smoke,
     /// Before a merge, by `.ci/run`; with all tests and linters
     Merge,
-    /// An hour: every night
+    /// An hour: for scheduled runs
     Nightly,
     /// As long as it takes
     Deep,

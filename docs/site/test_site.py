@@ -1,0 +1,43 @@
+"""Tests the manual in Chromium. Run build.py first."""
+
+import shutil
+
+import pytest
+from build import SITE, repository
+from playwright.sync_api import sync_playwright
+
+# A query, and the pages of which one has to be its first result.
+QUERIES = {
+    "idempotency": ["impl/checked-raft/CALLS", "impl/API"],
+    "rollback": ["docs/upgrading", "impl/checked-raft/UPGRADING"],
+    "backup": ["impl/BACKUP", "impl/checked-raft/OPERATING"],
+    "linearizable read": ["impl/checked-raft/CALLS"],
+    "compaction": ["impl/STORAGE", "impl/checked-raft/STORAGE"],
+    "backpressure": ["impl/checked-raft/CALLS"],
+    "TLS": ["impl/TLS"],
+    "Kubernetes": ["impl/KUBERNETES", "impl/checked-raft/OPERATING"],
+    "counterexample": ["docs/notation"],
+    "symmetry": ["specs/any-network"],
+}
+
+
+@pytest.fixture(scope="module")
+def tab():
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=shutil.which("google-chrome") or shutil.which("chromium"))
+        yield browser.new_page(viewport={"width": 400, "height": 800})
+
+
+@pytest.mark.parametrize("query", QUERIES)
+def test_the_first_result_of_a_search_explains_the_term(tab, query):
+    tab.goto(f"{SITE.as_uri()}/index.html?search={query}")
+    first = tab.locator("#mdbook-searchresults a").first.get_attribute("href")
+    assert first.split(".html")[0] in QUERIES[query]
+
+
+def test_no_page_is_wider_than_a_phone(tab):
+    def overflows(page):
+        tab.goto((SITE / page).with_suffix(".html").as_uri())
+        return tab.locator("main").evaluate("main => main.scrollWidth > main.clientWidth")
+
+    assert [page for page in sorted(repository()) if page.suffix == ".md" and overflows(page)] == []
