@@ -2,7 +2,7 @@
 
 use raft_support::text_width::wrapped;
 
-use crate::properties::Property;
+use crate::properties::{Property, PropertySet};
 use crate::run::{Fate, Run};
 use crate::server_state::{EntryState, ServerState};
 use crate::view::View;
@@ -128,6 +128,12 @@ impl EntryBox {
 pub(super) fn box_height(boxes: &[EntryBox]) -> i32 {
     let lines = boxes.iter().map(|entry| entry.lines.len()).max().unwrap_or(0);
     i32::try_from(lines).unwrap_or(0) * BOX_LINE + 4
+}
+
+/// Returns the names of broken properties. A hunt's finding has none: its title names the check.
+pub(super) fn names(broken: PropertySet) -> String {
+    let names: Vec<_> = broken.iter().map(Property::name).collect();
+    if names.is_empty() { "a property".to_owned() } else { names.join(", ") }
 }
 
 /// Returns the steps of a run.

@@ -17,15 +17,13 @@
 
 use std::fmt::Write as _;
 
-use itertools::Itertools as _;
 use raft_core::NodeId;
 use raft_support::text_width::wrapped;
 
 use super::labels::{
-    BOX_EDGE, BOX_LINE, EntryBox, LINE, Label, Row, box_height, length, rows, start,
+    BOX_EDGE, BOX_LINE, EntryBox, LINE, Label, Row, box_height, length, names, rows, start,
 };
 pub use super::labels::{Mark, TextStyle};
-use crate::properties::Property;
 use crate::run::{Fate, Run, Step};
 
 /// The width of the channel where messages wait, on each side of a lifeline.
@@ -231,8 +229,7 @@ impl Picture {
         let mut outcome = format!("{servers} servers, {steps} steps: ");
         match run.violation {
             Some((place, broken)) => {
-                let names = broken.iter().map(Property::name).join(", ");
-                let _ = write!(outcome, "step {} breaks {names}", place + 1);
+                let _ = write!(outcome, "step {} breaks {}", place + 1, names(broken));
             }
             None => outcome.push_str("nothing is broken"),
         }

@@ -2,10 +2,9 @@
 
 use std::fmt::Write as _;
 
-use itertools::Itertools as _;
 use raft_support::printable::printable_line;
 
-use crate::properties::Property;
+use super::labels::names;
 use crate::run::{Fate, Message, Run};
 
 /// Returns the run as a Mermaid sequence diagram. Lost messages end in a cross. Notes say when a
@@ -59,8 +58,7 @@ fn write_marks(out: &mut String, run: &Run, place: usize) {
     let Some((violation, broken)) = run.violation else { return };
     let at = run.steps[place].server;
     if violation == place {
-        let names = broken.iter().map(Property::name).join(", ");
-        let _ = writeln!(out, "    Note over {at}: X breaks {names}");
+        let _ = writeln!(out, "    Note over {at}: X breaks {}", names(broken));
     }
     if run.contradicted == Some(place) {
         let step = violation + 1;

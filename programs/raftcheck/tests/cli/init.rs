@@ -53,7 +53,7 @@ fn the_pages_that_messages_name_are_written_and_those_of_a_project_stay() {
 }
 
 #[test]
-fn the_picture_in_the_readme_is_what_the_program_draws_of_the_starter_that_forgets_its_vote() {
+fn the_picture_in_the_tutorial_is_what_the_program_draws_of_the_starter_that_forgets_its_vote() {
     const RUN: &str = "servers 3\nn1 election timeout\nn2 <- n1 vote?\nn1 <- n2 vote\n\
         n2 CRASH and restart\nn3 election timeout\nn2 <- n3 vote?\nn3 <- n2 vote\n";
     let (folder, _) = folder_with("run.txt", RUN);
