@@ -117,7 +117,8 @@ impl LongRun<'_, '_> {
     /// Replaces a leader. Its successor reaches only one server, or else commits while the former leader has clients.
     fn failover(&mut self, former: u64) -> Result<(), Stop> {
         self.recover_if_rare()?;
-        let Some(leader) = self.walk.replace(former)? else { return Ok(()) };
+        let others = self.walk.cut_off_from(former);
+        let Some(leader) = self.walk.replace(former, others)? else { return Ok(()) };
         for server in self.walk.cluster.ids().filter(|id| *id != leader) {
             self.aside(|run| {
                 run.walk.talk(Group::of([leader, server]), MOST_MESSAGES, None)?;
@@ -126,7 +127,9 @@ impl LongRun<'_, '_> {
         }
         let walk = &mut self.walk;
         walk.propose(leader)?;
-        walk.talk(walk.all_but(former), MOST_MESSAGES, None)?;
+        walk.talk(others, MOST_MESSAGES, None)?;
+        let rest = Group::of(walk.cluster.ids().filter(|id| !others.has(*id)));
+        walk.talk(rest, MOST_MESSAGES, None)?;
         if walk.capabilities.has(Feature::Reads) {
             walk.stale_read(former)?;
         }

@@ -26,8 +26,8 @@ const PLAIN_SHARE: u64 = 10;
 /// The share of the steps that absences have, in percent. In runs for damage they have a third of it.
 const ABSENCE_SHARE: u64 = 45;
 
-/// The share of the steps that overlaps have, in percent, where time passes or the members change. The shares above are
-/// of the other steps.
+/// The share of the steps that overlaps have, in percent, where the members change. Where time passes, they have twice
+/// that. The shares above are of the other steps.
 const OVERLAP_SHARE: u64 = 20;
 
 /// The most clusters that runs for damage keep, for one number of servers and one theme.
@@ -314,11 +314,11 @@ impl Ground {
             let all = if kind == Kind::Overlap { self.steps } else { self.steps_beside_overlaps() };
             self.steps_by_kind[kind as usize] * 100 < all * share
         };
-        let overlaps = self.theme.is_timed || self.theme.members;
+        let overlaps = if self.theme.is_timed { 2 } else { u64::from(self.theme.members) };
         match goal {
             Goal::Cause if lacks(Kind::Plain, PLAIN_SHARE) => Kind::Plain,
             Goal::Cause if lacks(Kind::Absence, ABSENCE_SHARE) => Kind::Absence,
-            Goal::Cause if overlaps && lacks(Kind::Overlap, OVERLAP_SHARE) => Kind::Overlap,
+            Goal::Cause if lacks(Kind::Overlap, overlaps * OVERLAP_SHARE) => Kind::Overlap,
             Goal::Damage if lacks(Kind::Absence, ABSENCE_SHARE / 3) => Kind::Absence,
             _ => Kind::Moves,
         }

@@ -53,9 +53,19 @@ impl Walk<'_, '_> {
         Ok(())
     }
 
-    /// Lets the other servers find a leader, while this one hears nothing. Returns the new one.
-    pub(crate) fn replace(&mut self, leader: u64) -> Result<Option<u64>, Stop> {
-        let others = self.all_but(leader);
+    /// Returns the servers that lose contact with a leader: all others, or as few as one of them takes for a quorum.
+    pub(crate) fn cut_off_from(&mut self, leader: u64) -> Group {
+        let mut others = self.cluster.ids().filter(|id| *id != leader).collect_vec();
+        self.rng.shuffle(&mut others);
+        let is_quorum = |ids: &Vec<u64>| {
+            ids.iter().any(|it| self.cluster.members(*it).has_majority(|id| ids.contains(&id.0)))
+        };
+        let quorum = others.iter().copied().powerset().find(is_quorum);
+        Group::of(quorum.filter(|_| self.rng.bool()).unwrap_or(others))
+    }
+
+    /// Lets other servers find a leader, while this one hears nothing. Returns the new one.
+    pub(crate) fn replace(&mut self, leader: u64, others: Group) -> Result<Option<u64>, Stop> {
         let group = if self.chance(30) { Group::ALL.with_deaf(leader) } else { others };
         for _ in 0..MOST_MESSAGES {
             if self.newest_leader(others).is_some() || !self.deliver(group)? {
@@ -73,7 +83,7 @@ impl Walk<'_, '_> {
         Ok(self.newest_leader(others))
     }
 
-    pub(crate) fn all_but(&self, server: u64) -> Group {
+    fn all_but(&self, server: u64) -> Group {
         Group::of(self.cluster.ids().filter(|id| *id != server))
     }
 
@@ -86,9 +96,16 @@ impl Walk<'_, '_> {
             Activity::Promotion => {
                 self.non_voter(leader).map_or(Ok(()), |id| self.promote(leader, id))
             }
-            Activity::Change => self.change(leader, Some(either)),
+            Activity::Change if self.rng.bool() => self.change(leader, Some(either)),
+            Activity::Change => {
+                let mut members = self.cluster.members(leader).clone();
+                members.voters =
+                    self.cluster.ids().filter(|_| self.rng.bool()).map(NodeId).collect();
+                members.learners.retain(|id| !members.voters.contains(id));
+                self.change_to(leader, &members)
+            }
             Activity::Snapshot => self.give(either, Input::Snapshot),
-            Activity::Election => self.replace(leader).map(drop),
+            Activity::Election => self.replace(leader, self.all_but(leader)).map(drop),
             Activity::Restart => self.give(either, Input::Restart { writes: None }),
             Activity::LateMessage => (0..3).try_for_each(|_| self.deliver_late(None)),
             Activity::SlowJob => {
@@ -102,8 +119,11 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Lets the messages arrive at nobody, at one server, or at all but one.
+    /// Lets the messages arrive at nobody, at one server, or at all but one. They may take some time.
     fn deliver_some(&mut self, leader: u64) -> Result<(), Stop> {
+        if self.is_timed && self.chance(25) {
+            self.pass_time(leader)?;
+        }
         let server = self.other_than(leader);
         let group = match self.rng.u8(..8) {
             0 => Group::ALL.only_to(server),

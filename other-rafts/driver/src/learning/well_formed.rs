@@ -153,7 +153,8 @@ fn check_numbers(output: &Output, view: &View) -> Result<(), String> {
     Ok(())
 }
 
-/// A message that seems to leave after the last write would hide that it does not wait for the disk.
+/// A message that seems to leave after the last write would hide that it does not wait for the disk. Without
+/// `writes`, no crash comes between writes, and `after_writes` has no effect.
 fn check_writes(Output { sent, writes, .. }: &Output) -> Result<(), String> {
     match sent.iter().map(|it| it.after_writes).max() {
         Some(after) if (1..after).contains(writes) => Err(format!(

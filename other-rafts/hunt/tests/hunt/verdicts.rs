@@ -145,7 +145,8 @@ fn a_read_that_nobody_has_asked_for_is_an_error_of_the_driver() {
 fn a_message_after_more_writes_than_there_are_is_an_error_of_the_driver() {
     let input = |it: &mut Hosted, input: &Input, out: &mut Output| {
         it.server.input(input, out);
-        out.sent.iter_mut().for_each(|sent| sent.after_writes += 1);
+        out.writes += 1;
+        out.sent.iter_mut().for_each(|sent| sent.after_writes = 7);
     };
     assert_refused(&Host { input, ..Host::plain() }, "`after_writes`");
 }
