@@ -11,7 +11,7 @@ QUERIES = {
     "idempotency": ["impl/checked-raft/CALLS", "impl/API"],
     "rollback": ["docs/upgrading", "impl/checked-raft/UPGRADING"],
     "backup": ["impl/BACKUP", "impl/checked-raft/OPERATING"],
-    "linearizable read": ["impl/checked-raft/CALLS"],
+    "linearizable read": ["impl/checked-raft/CALLS", "impl/API"],
     "compaction": ["impl/STORAGE", "impl/checked-raft/STORAGE"],
     "backpressure": ["impl/checked-raft/CALLS"],
     "TLS": ["impl/TLS"],
