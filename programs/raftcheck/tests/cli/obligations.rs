@@ -85,6 +85,23 @@ fn a_missing_prover_is_no_pass_and_says_how_to_install_it() {
 
 #[test]
 #[cfg(unix)]
+fn a_build_that_passes_is_a_proof_only_if_the_kernel_accepts_it_again() {
+    // With `sh` as the build tool, its subcommands `build` and `env` are scripts in the proof.
+    let build = r#"mkdir -p .lake/build/lib/lean/Cluster
+        sed -n "s/^#print axioms \(.*\)/'\1' depends on axioms: [propext]/p" Check.lean"#;
+    let proof = TempDir::new().unwrap();
+    let mut copy = std::process::Command::new("sh");
+    copy.args(["-c", r#"cp -R * "$0""#]).arg(proof.path()).current_dir(repository("specs/proof"));
+    assert_exit(&copy.output().unwrap(), 0);
+    std::fs::write(proof.path().join("build"), build).unwrap();
+    for (recheck, exit) in [(r#"test "$*" = "leanchecker Cluster""#, 0), ("false", 1)] {
+        std::fs::write(proof.path().join("env"), recheck).unwrap();
+        assert_exit(&raftcheck(&["prove", "--proof", ".", "--lake", "sh"], proof.path()), exit);
+    }
+}
+
+#[test]
+#[cfg(unix)]
 fn a_prover_that_says_nothing_is_no_pass() {
     let output = raftcheck(&["prove", "--lake", "true"], &repository(""));
     assert_exit(&output, 1);
