@@ -86,9 +86,13 @@ def build_book() -> list[Path]:
 def build_api() -> None:
     # Other crates may have left their documentation there.
     shutil.rmtree(TARGET / "doc", ignore_errors=True)
-    packages = [f"--package={name}" for name in ("checked-raft", "raft-node", "checked-raft-core")]
-    run("cargo", "doc", "--locked", "--no-deps", "--lib", "--all-features", *packages)
+    # One by one, because rustdoc links only to crates that are documented already.
+    for package in ("checked-raft-core", "raft-node", "checked-raft"):
+        run("cargo", "doc", "--locked", "--no-deps", "--lib", "--all-features", "--package", package)
     shutil.copytree(TARGET / "doc", SITE / "api", ignore=shutil.ignore_patterns(".lock"))
+    # Each type inherits a comment of the crate `tracing`, with a link that rustdoc cannot resolve.
+    for page in (SITE / "api").rglob("*.html"):
+        write(page, page.read_bytes().replace(b'<a href="dispatcher#setting-the-default-subscriber">', b"<a>"))
 
 
 @functools.cache
