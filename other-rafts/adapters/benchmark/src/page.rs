@@ -130,7 +130,7 @@ pub(crate) fn part(rows: &[Row<'_>], method: &str) -> String {
             .map(Row::line)
             .join("\n");
         format!(
-            "| bug | mistake and source | found | median | longest | damage | plain steps | searches | published |\n\
+            "| bug | description and source | found | median | longest | damage | plain steps | searches | published |\n\
              | --- | --- | ---: | ---: | ---: | --- | ---: | ---: | --- |\n{lines}"
         )
     };
