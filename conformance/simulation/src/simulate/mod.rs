@@ -14,7 +14,7 @@ pub mod shrink;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_core::{LeaderStability, Limits, NodeId};
+use raft_core::{Bytes, LeaderStability, Limits, NodeId, Payload};
 use raft_kv::command::{Command, Operation};
 use raft_trace::{Action, NodeRecord};
 
@@ -251,17 +251,19 @@ fn recover(
 ) -> Result<(), Failure> {
     let end = cluster.now() + length.recovery;
     let operation = Operation::Put { key: "recovered".into(), value: "yes".into() };
-    let command = Command { request: None, operation }.encode()?;
+    let command = Bytes::from(Command { request: None, operation }.encode()?);
+    let payload = Payload::Command(command.clone());
     while cluster.now() < end {
         let soon = cluster.now() + Duration::from_millis(300);
         // A leader outside the majority may be connected with a majority as well.
-        let mut asked = Vec::new();
         for leader in cluster.leaders() {
-            asked.extend(cluster.propose(leader, command.clone().into()).map(|id| (leader, id)));
+            // One that refuses is asked again in the next round.
+            let _ = cluster.propose(leader, command.clone());
         }
         pass(cluster, clients, soon)?;
-        let committed = |(leader, id)| cluster.has_done(leader, id);
-        if cluster.broken().is_some() || asked.into_iter().any(committed) {
+        // Behind a backlog, a command commits rounds later, when its request may have timed out.
+        let is_committed = cluster.checks().decided.iter().any(|entry| entry.payload == payload);
+        if is_committed || cluster.broken().is_some() {
             return Ok(());
         }
     }

@@ -31,6 +31,12 @@ fn the_same_seed_is_the_same_run() {
 }
 
 #[test]
+fn a_majority_that_commits_behind_a_long_backlog_has_recovered() {
+    // Its leader sends one entry per request, and is about a hundred entries ahead.
+    assert_eq!(run(3_345_711_919, 5, Length::default(), false).broken, None);
+}
+
+#[test]
 #[ignore = "sweep: 20 clusters"]
 fn nothing_is_found_in_clusters_of_three_and_five() {
     let (mut crashes, mut snapshots, mut elections, mut answered) = (0, 0, 0, 0);
