@@ -21,6 +21,8 @@ struct Scene {
     leader: NodeId,
     follower: NodeId,
     longest_latency: Duration,
+    /// How many snapshots the follower has installed. The same one may be offered to it more than once.
+    installed: u32,
 }
 
 impl Scene {
@@ -43,7 +45,7 @@ impl Scene {
             run.pass(SECOND);
         }
         run.cluster.start(follower).unwrap();
-        Scene { run, leader, follower, longest_latency: Duration::ZERO }
+        Scene { run, leader, follower, longest_latency: Duration::ZERO, installed: 0 }
     }
 
     /// Sets the speed of all links and disks, as multiples of the load.
@@ -57,14 +59,16 @@ impl Scene {
     /// Runs the load until the follower has caught up or the time is over, and returns whether it has. No command may fail,
     /// and the leader has to stay.
     fn catches_up_within(&mut self, seconds: u32) -> bool {
-        let Scene { run, leader, follower, longest_latency } = self;
+        let Scene { run, leader, follower, longest_latency, installed } = self;
         let (end, term) = (run.cluster.now() + seconds * SECOND, run.node(*leader).current_term);
         while run.cluster.now() < end {
             let (began, due) = (run.cluster.now(), run.node(*leader).commit_index);
+            let had = run.node(*follower).log.last_index();
             run.call(*leader, &command(0, COMMAND_BYTES, 0)).unwrap();
             let latency = run.cluster.now().saturating_sub(began);
             *longest_latency = latency.max(*longest_latency);
             run.pass((100 * MS).saturating_sub(latency));
+            *installed += u32::from(run.node(*follower).log.base().index > had);
             assert!(run.node(*leader).is_leader() && run.node(*leader).current_term == term);
             if run.node(*follower).last_applied >= due {
                 return true;
@@ -81,7 +85,7 @@ fn a_follower_whose_link_and_disk_are_faster_than_the_load_catches_up_by_one_sna
         let [link, disk] = [(); 2].map(|()| 2 << scene.run.random.random_range(0..4));
         scene.limit(link, disk);
         assert!(scene.catches_up_within(400));
-        assert_eq!(scene.run.cluster.counters.snapshots, 1);
+        assert_eq!(scene.installed, 1);
     }
 }
 
@@ -99,7 +103,7 @@ fn clients_are_slowed_down_if_more_than_a_whole_log_would_arrive_during_the_tran
     let mut scene = Scene::with_state_of(2400, 1);
     scene.limit(50, 2);
     assert!(scene.catches_up_within(400));
-    assert_eq!(scene.run.cluster.counters.snapshots, 1);
+    assert_eq!(scene.installed, 1);
     assert!(scene.longest_latency > 100 * MS, "{:?}", scene.longest_latency);
 }
 

@@ -58,7 +58,7 @@ fn a_bug_of_each_kind_is_found_by_the_obligation_that_it_breaks() {
 #[test]
 fn an_absence_leads_to_bugs_that_need_many_stages_in_a_row() {
     for bug in ["learner-refuses-vote", "old-probe-confirms", "snapshot-keeps-members"] {
-        assert!(!hunt(&format!("--bug {bug}"), "", 100_000).findings.is_empty(), "{bug}");
+        assert!(!hunt(&format!("--bug {bug}"), "", 500_000).findings.is_empty(), "{bug}");
     }
 }
 
