@@ -101,19 +101,24 @@ impl Finding {
 impl Replay {
     /// Returns its findings. Without any, it returns the table of the run, and what was judged.
     pub fn show(&self, style: Style) -> String {
-        let wrap = |text: &str| wrap_to(text, "", style.width) + "\n";
-        let notes = self.notes.iter().cloned().chain(self.tally.in_words());
-        let notes: String = notes.map(|it| wrap(&it)).collect();
-        let is_whole = self.notes.is_empty();
         if !self.findings.is_empty() {
-            let all = self.findings.iter().flat_map(|it| [wrap(&it.headline()), it.show(style)]);
-            return all.chain((!is_whole).then_some(notes)).join("\n");
+            let headline = |it: &Finding| wrap_to(&it.headline(), "", style.width) + "\n";
+            let all = self.findings.iter().flat_map(|it| [headline(it), it.show(style)]);
+            return all.chain((!self.notes.is_empty()).then(|| self.verdict(style))).join("\n");
         }
-        let common = raft_view::run::Run::from(&self.run);
-        let nothing = if is_whole { "nothing" } else { "nothing that was judged" };
-        let result = format!("{notes}{} steps, and {nothing} is broken.\n", common.steps.len());
-        let parts = [start(&common, style), table(&common, &self.replies, style), Some(result)];
+        let run = raft_view::run::Run::from(&self.run);
+        let parts =
+            [start(&run, style), table(&run, &self.replies, style), Some(self.verdict(style))];
         parts.into_iter().flatten().join("\n")
+    }
+
+    /// Returns what was judged and what was skipped and, without findings, that none of it is broken.
+    pub fn verdict(&self, style: Style) -> String {
+        let nothing = if self.notes.is_empty() { "nothing" } else { "nothing that was judged" };
+        let passed = format!("{} steps, and {nothing} is broken.", self.run.steps.len());
+        let notes = self.notes.iter().cloned().chain(self.tally.in_words());
+        let lines = notes.chain(self.findings.is_empty().then_some(passed));
+        lines.map(|line| wrap_to(&line, "", style.width) + "\n").collect()
     }
 }
 

@@ -10,7 +10,7 @@ use raft_cli::text::printable;
 use raft_driver::{Run, Style};
 use raft_hunt::Finding;
 use raft_support::html;
-use raft_support::text_width::WIDTH;
+use raft_support::text_width::{WIDTH, wrap_to};
 use raft_view::diagram::{self, Theme};
 use raft_view::run;
 use raft_view::server_state::ServerState;
@@ -85,6 +85,17 @@ impl<'t> Drawing<'t> {
         let mut drawing = Drawing::of_run(&finding.run, title);
         drawing.run.also_wrong = finding.steps_between();
         Drawing { explanation: finding.explanation(Style::default()), ..drawing }
+    }
+
+    pub(crate) fn of_script(replay: &raft_hunt::Replay) -> Drawing<'t> {
+        let explanation = replay.verdict(Style::default());
+        Drawing { explanation, ..Drawing::of_run(&replay.run, "A script") }
+    }
+
+    /// Adds to the explanation what was not judged, if anything.
+    pub(crate) fn with_caveat(mut self, caveat: Option<&str>) -> Drawing<'t> {
+        self.explanation.extend(caveat.map(|text| wrap_to(text, "", WIDTH)));
+        self
     }
 
     /// Writes the files that were asked for.

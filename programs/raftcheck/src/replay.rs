@@ -92,14 +92,15 @@ fn on_driver(
         ReplayError::Driver(error) => Failure::Driver(error),
         ReplayError::NotPossible { step, reason } => Failure::OtherRun { path, step, reason },
     })?;
-    Drawing::of_run(&run, &trace.name).write(files)?;
+    let drift = || pipe.connect().ok()?.offers().clock?.drift;
+    let caveat = (trace.bounds.reads > 0 && drift().is_some()).then_some(LEASE_IS_NOT_JUDGED);
+    Drawing::of_run(&run, &trace.name).with_caveat(caveat).write(files)?;
     if !trace.name.is_empty() {
         writeln!(out, "{}\n", wrap(&trace.name, ""));
     }
     out.print(&run.show(Style { width: args.table.width(), colours: out.has_colours() }));
-    let drift = || pipe.connect().ok()?.offers().clock?.drift;
-    if trace.bounds.reads > 0 && drift().is_some() {
-        writeln!(out, "{}", wrap(LEASE_IS_NOT_JUDGED, ""));
+    if let Some(caveat) = caveat {
+        writeln!(out, "{}", wrap(caveat, ""));
     }
     Ok(if run.violation.is_some() || run.stuck.is_some() { Exit::Violated } else { Exit::Fine })
 }
@@ -116,14 +117,14 @@ fn by_script(
         .map_err(|error| scripts::failure(args.trace.path(), error))?;
     let style = Style { width: args.table.width(), colours: out.has_colours() };
     let Some(worst) = replay.findings.first() else {
-        Drawing::of_run(&replay.run, "A script").write(files)?;
+        let caveat = replay.is_cut_short.then_some(
+            "INCOMPLETE: the last view hides what its step has done, so no later step and no recovery was \
+            tried. A view has to show each entry before a snapshot replaces it, and the state in which a server stops.",
+        );
+        Drawing::of_script(&replay).with_caveat(caveat).write(files)?;
         out.print(&replay.show(style));
-        if !replay.is_cut_short {
-            return Ok(Exit::Fine);
-        }
-        let reason = "INCOMPLETE: the last view hides what its step has done, so no later step and no recovery was \
-            tried. A view has to show each entry before a snapshot replaces it, and the state in which a server stops.";
-        writeln!(out, "{}", wrap(reason, ""));
+        let Some(caveat) = caveat else { return Ok(Exit::Fine) };
+        writeln!(out, "{}", wrap(caveat, ""));
         return Ok(Exit::Incomplete);
     };
     Drawing::of_finding(worst, &worst.headline()).write(files)?;

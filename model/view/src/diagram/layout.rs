@@ -226,12 +226,10 @@ impl Picture {
             at.y = self.write(title, TextStyle::Title, at) + LINE + GAP;
         }
         let (servers, steps) = (run.start.len(), run.steps.len());
-        let mut outcome = format!("{servers} servers, {steps} steps: ");
-        match run.violation {
-            Some((place, broken)) => {
-                let _ = write!(outcome, "step {} breaks {}", place + 1, names(broken));
-            }
-            None => outcome.push_str("nothing is broken"),
+        let mut outcome = format!("{servers} servers, {steps} steps");
+        // A run does not say what was judged, so a picture never claims that it is correct.
+        if let Some((place, broken)) = run.violation {
+            let _ = write!(outcome, ": step {} breaks {}", place + 1, names(broken));
         }
         if let Some(earlier) = run.contradicted {
             let _ = write!(outcome, ", and contradicts step {}", earlier + 1);

@@ -160,6 +160,16 @@ fn junit_on_standard_output_is_alone_there() {
 }
 
 #[test]
+fn the_page_of_a_replay_says_what_was_not_judged() {
+    let offer = r#""protocol": 1, "host": {"clock": {"election_timeout": 300}}"#;
+    let python = Python::with(r#""protocol": 1"#, offer);
+    python.write("run.txt", "n1 election timeout\n");
+    assert_says(&python.run("replay run.txt --html run.html"), 0, &["not checked"]);
+    let page = python.read("run.html");
+    assert!(page.contains("not checked") && !page.contains("nothing is broken"));
+}
+
+#[test]
 fn a_long_panic_is_cut_short_and_its_picture_is_well_formed() {
     let python = Python::at_heartbeat(r#"raise Exception("\uffff" + "x " * 500_000)"#);
     python.write("run.txt", "n1 election timeout\nn2 <- n1 vote?\nn1 <- n2 vote\n");
