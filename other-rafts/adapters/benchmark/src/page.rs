@@ -53,7 +53,7 @@ impl Summary {
     /// Returns the floors that are not met.
     pub(crate) fn unmet(&self) -> Vec<&'static str> {
         let goals = [
-            (100 * self.found >= 95 * self.bugs, "95 % are found in nine seeds of ten"),
+            (100 * self.found >= 95 * self.bugs, "95 % are found with at least 90% of the seeds"),
             (4 * self.with_damage >= 3 * self.about_safety, "three quarters show their damage"),
             (
                 5.0 * self.means[0] <= self.means[1],
