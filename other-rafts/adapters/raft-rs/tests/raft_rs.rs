@@ -168,8 +168,8 @@ fn a_host_that_applies_twice_is_found() {
 
 #[track_caller]
 fn is_refused_without(field: &'static str, word: &str) {
-    // With more threads, the sample on which the view is tested depends on their order.
-    let options = Options { threads: 1, ..Options::default() };
+    // The size of a sample depends on the machine's load, and the first difference on the order of threads.
+    let options = Options { threads: 1, compare_all: true, ..Options::default() };
     let (driver, bounds) = (Mistake::Hides(field), bounds(1, 1, 0));
     let report = check_with(&driver, &bounds, &options, &Control::default()).unwrap();
     let Some(Obstacle::Forgotten(forgotten)) = &report.obstacle else { panic!("{report}") };
