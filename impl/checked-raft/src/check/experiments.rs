@@ -42,14 +42,22 @@ pub(super) fn narrow<S: Checkable>(
     if steps.iter().any(Step::is_pause) {
         return if passes(&without(Step::is_pause)) { Diagnosis::Clock } else { first };
     }
+    // A state that reads a clock passes whenever a run happens to be fast. A pause rules that out.
+    let is_cured = |steps: &[StepOf<S>]| {
+        passes(steps) && passes(&[&[Step::Alone(Event::Pause)], steps].concat())
+    };
     // A query before the last step must be the cause of the difference, and not the one that shows it.
     let is_query = |step: &StepOf<S>| matches!(step, Step::Query(..));
     if let Some(query) = before.iter().rposition(is_query)
         && passes(&steps[..=query])
-        && passes(&without(is_query))
+        && is_cured(&without(is_query))
     {
         return Diagnosis::QueryWrites;
     }
     let singly: Vec<_> = steps.iter().flat_map(|step| [step.clone(), apply()]).collect();
-    if first == Diagnosis::NotDeterministic && passes(&singly) { Diagnosis::Batches } else { first }
+    if first == Diagnosis::NotDeterministic && is_cured(&singly) {
+        Diagnosis::Batches
+    } else {
+        first
+    }
 }
