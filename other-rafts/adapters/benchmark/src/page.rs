@@ -53,7 +53,7 @@ impl Summary {
     /// Returns the floors that are not met.
     pub(crate) fn unmet(&self) -> Vec<&'static str> {
         let goals = [
-            (100 * self.found >= 95 * self.bugs, "95 % are found with at least 90% of the seeds"),
+            (100 * self.found >= 95 * self.bugs, "95 % are found in nine seeds of ten"),
             (4 * self.with_damage >= 3 * self.about_safety, "three quarters show their damage"),
             (
                 5.0 * self.means[0] <= self.means[1],
@@ -144,7 +144,7 @@ Its second table has [48 recent fixes](#recent-fixes), most of them in the host 
 
 | method | finds, of {bugs} | mean time, a miss as 60 s |
 | --- | ---: | ---: |
-| [`raftcheck hunt`](../../docs/hunt.md), in nine seeds of ten | {found} | {hunt:.1} s |
+| [`raftcheck hunt`](../../docs/hunt.md), with at least 90% of the seeds | {found} | {hunt:.1} s |
 | plain random steps that look for damage | {found_by_plain} | {plain:.1} s |
 | the five searches of [the guide](../../docs/driver-check.md#bounds) | {found_by_searches} | |
 
