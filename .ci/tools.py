@@ -6,7 +6,7 @@
 Most are the builds of conda-forge. Its client is a Python package, so nobody needs to have conda.
 """
 
-import asyncio
+import os
 import pathlib
 import subprocess
 import sys
@@ -21,15 +21,6 @@ FROM_CONDA_FORGE = [
 ]
 
 
-async def install_from_conda_forge(folder):
-    import rattler
-
-    cache = folder / "cache"
-    gateway, system = rattler.Gateway(cache_dir=cache), rattler.VirtualPackage.detect()
-    packages = await rattler.solve(["conda-forge"], FROM_CONDA_FORGE, gateway, virtual_packages=system)
-    await rattler.install(packages, folder, cache_dir=cache, show_progress=False)
-
-
 def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
@@ -40,8 +31,8 @@ def main():
     packages = folder / "python"
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--root-user-action", "ignore"]
     subprocess.run([*pip, "--upgrade", "--only-binary", ":all:", "--target", packages, *FROM_PYPI], check=True)
-    sys.path.insert(0, str(packages))
-    asyncio.run(install_from_conda_forge(folder))
+    conda_forge = [sys.executable, pathlib.Path(__file__).with_name("conda_forge.py"), folder]
+    subprocess.run([*conda_forge, *FROM_CONDA_FORGE], env={**os.environ, "PYTHONPATH": str(packages)}, check=True)
     for program in ["bin/ruff", "go/bin/go", "go/bin/gofmt"]:
         link = folder / "bin" / pathlib.Path(program).name
         link.unlink(missing_ok=True)
