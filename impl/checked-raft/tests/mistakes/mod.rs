@@ -1,6 +1,7 @@
 //! Mistakes in states: each is found, in a short run, and is told as what it is.
 
 mod in_memory;
+mod load;
 pub(crate) mod on_disk;
 mod order;
 mod sizes;
