@@ -42,7 +42,38 @@ pub(crate) fn paragraphs(text: &str) -> Vec<Paragraph> {
         }
     }
     all.push(open);
+    without_recovery_attempts(all)
+}
+
+/// Drops the attempt to recover with which a report may end: a title, a table and the last states. Its table is no
+/// script, because it may be abridged, and a replay makes its own attempt.
+fn without_recovery_attempts(mut all: Vec<Paragraph>) -> Vec<Paragraph> {
+    let text = |it: &Paragraph| it.statements.iter().map(|it| &it.text).join(" ");
+    let is_attempt = |(title, table, end): (&Paragraph, &Paragraph, &Paragraph)| {
+        text(title).starts_with("From there on, ")
+            && table.has_table
+            && text(end).starts_with("At its end: ")
+    };
+    let places = all.iter().tuple_windows().positions(is_attempt).collect_vec();
+    for place in places {
+        all[place..place + 2].fill_with(Paragraph::default);
+        // Steps may follow without a blank line, so only the lines of the list of servers are dropped.
+        let (mut list, lines) = (String::new(), &mut all[place + 2].statements);
+        let continues = |it: &&Statement| {
+            let last = list.rsplit(", n").next().unwrap_or_default();
+            let is_open = !last.contains(']') || last.ends_with(',');
+            list.extend([" ", &it.text]);
+            is_open || begins_with_index(&it.text)
+        };
+        let length = lines.iter().take_while(continues).count();
+        lines.drain(..length);
+    }
     all
+}
+
+/// Returns whether a line begins with what follows a server's log, such as `c2`.
+fn begins_with_index(line: &str) -> bool {
+    matches!(line.as_bytes(), [b'c' | b'a' | b'w', b'0'..=b'9', ..])
 }
 
 /// Returns a row of a table without its mark and its number. The rest of a wrapped row can begin with a number too,

@@ -101,6 +101,19 @@ fn a_follower_that_catches_up_only_by_a_command_is_found() {
 }
 
 #[test]
+fn a_report_with_an_attempt_to_recover_is_a_script_that_can_be_continued() {
+    let finding = finds(Flaw::NoRepairWithoutCommand, "can-recover: only by a command");
+    for width in 40..=100 {
+        let shown = finding.show(raft_driver::Style { width, colours: false });
+        assert!(shown.contains("From there on"), "{shown}");
+        let steps = |more: &str| Script::parse(&format!("{shown}{more}")).map(|it| it.steps());
+        assert_eq!(steps(""), Ok(finding.script.steps()), "{shown}");
+        assert_eq!(steps("n1 heartbeat"), Ok(finding.script.steps() + 1), "{shown}");
+        assert!(steps("n1 dances").is_err(), "{shown}");
+    }
+}
+
+#[test]
 fn a_lease_is_judged_only_while_the_clocks_keep_to_the_drift() {
     let is_found = |wait_of_n1: u64| {
         let script = format!(
