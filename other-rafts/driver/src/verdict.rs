@@ -127,6 +127,12 @@ impl Evidence<'_> {
             "The view was tested on {part} {} pairs of a path and a next input, without a difference.",
             count(all as u64)
         )];
+        if tried < all {
+            notes.push(
+                "A sample can miss state that the view omits. `check --compare-all` tests every pair."
+                    .to_owned(),
+            );
+        }
         if self.bounds.recovery == Recovery::Sample && self.recoveries > 0 {
             notes.push(format!("Recovery was tried from a sample of {} states.", self.recoveries));
         }

@@ -116,6 +116,10 @@ impl Raft for Mistake {
     type Server = Mistaken;
 
     fn start(&self, id: u64, servers: &[u64]) -> Mistaken {
+        if let Mistake::Hides(_) = self {
+            // As on a busy machine, the view is tested on the smallest sample.
+            std::thread::sleep(std::time::Duration::from_micros(500));
+        }
         Mistaken(RaftRs::default().start(id, servers), *self)
     }
 }
@@ -168,8 +172,8 @@ fn a_host_that_applies_twice_is_found() {
 
 #[track_caller]
 fn is_refused_without(field: &'static str, word: &str) {
-    // The size of a sample depends on the machine's load, and the first difference on the order of threads.
-    let options = Options { threads: 1, compare_all: true, ..Options::default() };
+    // The first difference depends on the order of threads.
+    let options = Options { threads: 1, ..Options::default() };
     let (driver, bounds) = (Mistake::Hides(field), bounds(1, 1, 0));
     let report = check_with(&driver, &bounds, &options, &Control::default()).unwrap();
     let Some(Obstacle::Forgotten(forgotten)) = &report.obstacle else { panic!("{report}") };

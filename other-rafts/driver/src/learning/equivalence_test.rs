@@ -16,6 +16,9 @@ use crate::learning::automaton::{Automaton, Problem};
 use crate::learning::event::{Cause, Event, Path};
 use crate::learning::transitions::{Row, StateId, Table, Transition};
 
+/// The most self-loops in one chain. In a long chain, one is likely to undo the hidden effect of another.
+const LONGEST_CHAIN: usize = 16;
+
 /// How much of the automaton a test has covered.
 #[derive(Clone, Copy)]
 pub(crate) struct Coverage {
@@ -42,6 +45,17 @@ type Pair = (Arrival, Event);
 struct Junction {
     arrivals: BTreeSet<(Arrival, u64)>,
     departures: BTreeSet<(Event, u64)>,
+}
+
+impl Junction {
+    /// Returns the events that lead from its state to itself, without restarts, which would erase forgotten state.
+    fn self_loops(&self, state: StateId) -> Vec<Event> {
+        let event = |(arrival, _): &(Arrival, u64)| match *arrival {
+            Arrival::Step(from, event) if from == state && !event.restarts() => Some(event),
+            _ => None,
+        };
+        self.arrivals.iter().filter_map(event).collect()
+    }
 }
 
 /// Tests a stratified sample of about `most` pairs. Each kind of pair gets the same share, so that rare kinds are
@@ -72,6 +86,35 @@ pub(crate) fn test_pairs(
     let running = chosen.par_iter().enumerate().filter(|_| control.stopped().is_none());
     let tried = running.map(|(n, pair)| try_pair(automaton, *pair, n % renamings).map(|()| 1));
     Ok(Coverage { tried: tried.sum::<Result<usize, Problem>>()?, all })
+}
+
+/// Tests the pairs that begin with a self-loop, in at most `most` groups.
+///
+/// An input that changes only forgotten state looks like a self-loop. So does every ignored message, and a sample
+/// misses the one among the many. Self-loops can be chained, so that one request tries many of them before an event.
+/// Only a pair that fails by itself is reported.
+pub(crate) fn test_self_loops(
+    automaton: &Automaton<'_, '_>,
+    most: usize,
+    control: &Control,
+) -> Result<(), Problem> {
+    let junctions = junctions(&automaton.table);
+    let loops: Vec<_> = junctions.iter().map(|(state, it)| it.self_loops(*state)).collect();
+    let groups = junctions.iter().zip(&loops).flat_map(|((state, junction), loops)| {
+        let all = itertools::iproduct!(loops.chunks(LONGEST_CHAIN), &junction.departures);
+        all.map(|(chain, (event, _))| (*state, chain, *event))
+    });
+    let stride = groups.clone().count().div_ceil(most).max(1);
+    let chosen: Vec<_> = groups.step_by(stride).collect();
+    let running = chosen.into_par_iter().filter(|_| control.stopped().is_none());
+    running.try_for_each(|(state, chain, event)| {
+        let first = automaton.table.state(state).path.clone();
+        let path = chain.iter().fold(first, |path, event| path.then(*event));
+        if agrees(automaton, state, &path, event)? {
+            return Ok(());
+        }
+        chain.iter().try_for_each(|it| try_pair(automaton, (Arrival::Step(state, *it), event), 0))
+    })
 }
 
 /// Returns the largest quota for each kind with which the sample has at most `most` pairs. It is at least one.

@@ -20,7 +20,7 @@ use crate::bounds::Recovery;
 use crate::interface::driver::DriverError;
 use crate::interface::input::Input;
 use crate::learning::automaton::{Automaton, Problem};
-use crate::learning::equivalence_test::{Coverage, test_pairs, verify};
+use crate::learning::equivalence_test::{Coverage, test_pairs, test_self_loops, verify};
 use crate::learning::event::{Event, Path};
 use crate::learning::transitions::StateId;
 use crate::replay::{ReplayError, play};
@@ -185,8 +185,8 @@ impl Search<'_, '_, '_> {
         }
     }
 
-    /// Tests a sample of a fixed size. Tests a larger one if the time allows at least twice as many pairs. The
-    /// allowance is a quarter of the time that the search took.
+    /// Tests a sample of a fixed size, and the self-loops. Tests a larger sample if the time allows at least twice as
+    /// many pairs. The allowance is a quarter of the time that the search took.
     fn final_test(&self, searched: Duration) -> Result<Coverage, Problem> {
         let share = if self.options.compare_all {
             usize::MAX
@@ -197,7 +197,11 @@ impl Search<'_, '_, '_> {
         let first = test_pairs(self.automaton, share, self.control)?;
         let times =
             LEAST_TEST_TIME.max(searched / 4).as_micros() / started.elapsed().as_micros().max(1);
-        if first.tried == first.all || times < 2 {
+        if first.tried == first.all {
+            return Ok(first);
+        }
+        test_self_loops(self.automaton, LEAST_PAIRS, self.control)?;
+        if times < 2 {
             return Ok(first);
         }
         let more = share.saturating_mul(usize::try_from(times).unwrap_or(usize::MAX));
