@@ -60,8 +60,8 @@ fn without_recovery_attempts(mut all: Vec<Paragraph>) -> Vec<Paragraph> {
         // Steps may follow without a blank line, so only the lines of the list of servers are dropped.
         let (mut list, lines) = (String::new(), &mut all[place + 2].statements);
         let continues = |it: &&Statement| {
-            let last = list.rsplit(", n").next().unwrap_or_default();
-            let is_open = !last.contains(']') || last.ends_with(',');
+            let server = list.rsplit(", n").next().unwrap_or_default();
+            let is_open = !server.contains(']') || server.ends_with(',');
             list.extend([" ", &it.text]);
             is_open || begins_with_index(&it.text)
         };
