@@ -66,7 +66,7 @@ fn a_reader_that_goes_away_is_no_error() {
 mod full_device {
     use std::fs::File;
     use std::io::{Read as _, Write as _};
-    use std::net::{TcpListener, TcpStream};
+    use std::net::TcpStream;
     use std::time::{Duration, Instant};
 
     use super::*;
@@ -99,11 +99,8 @@ mod full_device {
     /// them.
     #[test]
     fn a_server_whose_log_cannot_be_written_goes_on() {
-        let port = || {
-            let socket = TcpListener::bind("127.0.0.1:0").expect("a port");
-            socket.local_addr().expect("an address").port()
-        };
-        let (peer, client) = (port(), port());
+        let ports = raft_testing::Ports::reserve();
+        let (peer, client) = (ports.at(0), ports.at(1));
         let directory = tempfile::tempdir().expect("a directory");
         let config = directory.path().join("one.toml");
         let members = format!(

@@ -7,7 +7,7 @@ mod ports;
 mod process;
 
 pub use files::{corpus, json, parse_json, repository};
-pub use ports::Ports;
+pub use ports::{Ports, is_port_free};
 pub use process::{PATIENCE, assert_exit, end_with, stderr, stdout, wait_for};
 
 /// Chooses the size of a sweep: `small` for plain `cargo test`, and `full` for a run that includes the ignored

@@ -1,6 +1,8 @@
 //! Ports on loopback for the servers of a test.
 
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
+
+use socket2::{Domain, Socket, Type};
 
 use crate::process::wait_for;
 
@@ -30,8 +32,7 @@ impl Ports {
             let first = Ports::ALL.start + block * Ports::COUNT;
             let held = TcpListener::bind(("127.0.0.1", first)).ok()?;
             let ports = Ports { first, _held: held };
-            let is_free = |number| TcpListener::bind(("127.0.0.1", ports.at(number))).is_ok();
-            (0..Ports::COUNT - 1).all(is_free).then_some(ports)
+            (0..Ports::COUNT - 1).all(|number| is_port_free(ports.at(number))).then_some(ports)
         };
         wait_for("free ports", || blocks.clone().find_map(take))
     }
@@ -46,4 +47,14 @@ impl Ports {
     pub fn several(&self, first: u16, count: u16) -> Vec<u16> {
         (first..first + count).map(|number| self.at(number)).collect()
     }
+}
+
+/// Returns whether a server could listen on a port.
+///
+/// The probe binds, and does not listen. A child process that another test is starting has a copy of every socket
+/// until its `exec`, and the copy of a listener would keep the port taken.
+pub fn is_port_free(port: u16) -> bool {
+    let probe = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+    probe.set_reuse_address(true).expect("a socket has this option");
+    probe.bind(&SocketAddr::from(([127, 0, 0, 1], port)).into()).is_ok()
 }

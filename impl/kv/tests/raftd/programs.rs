@@ -29,10 +29,12 @@ fn a_program_says_its_name_and_version() {
 
 #[test]
 fn dev_says_once_that_a_port_is_taken() {
-    let (directory, ports) = (tempfile::tempdir().unwrap(), Ports::reserve());
+    let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
-    let base = |number| ports.at(number).to_string();
     let arguments = |taken: u16| {
+        // The child of another test may still have the listener of the case before.
+        let ports = Ports::reserve();
+        let base = |number| ports.at(number).to_string();
         let taken = TcpListener::bind(("127.0.0.1", ports.at(taken))).unwrap();
         let (client, peer, health) = (base(0), base(3), base(6));
         let options = ["--client-port", &client, "--peer-port", &peer, "--health-port", &health];

@@ -1,8 +1,6 @@
 //! The job of `specs/scale/kubernetes.yaml`, with processes on this machine in place of its pods.
 
-use std::net::TcpListener;
-
-use raft_testing::assert_exit;
+use raft_testing::{Ports, assert_exit};
 
 use crate::support::{counts, folder_with, raftcheck, start};
 
@@ -22,11 +20,9 @@ fn command() -> Vec<&'static str> {
 fn the_pods_of_the_job_explore_together() {
     let names: Vec<&str> = JOB.lines().filter(|line| line.ends_with(".raftcheck:7400")).collect();
     assert!(names.len() > 1 && JOB.contains(&format!("completions: {}\n", names.len())));
-    let ports = names.iter().map(|_| TcpListener::bind("127.0.0.1:0").expect("there is a port"));
-    let ports: Vec<TcpListener> = ports.collect();
-    let address = |port: &TcpListener| format!("{}\n", port.local_addr().expect("it is bound"));
-    let hosts: String = ports.iter().map(address).collect();
-    drop(ports);
+    let ports = Ports::reserve();
+    let address = |number| format!("127.0.0.1:{}\n", ports.at(number));
+    let hosts: String = (0..).take(names.len()).map(address).collect();
     let (folder, _) = folder_with("hosts", &hosts);
     let folder = folder.path();
     let pod = |index: usize| {

@@ -1,7 +1,6 @@
 //! Some servers, and the links between them.
 
 use std::collections::BTreeMap;
-use std::net::TcpListener;
 use std::path::Path;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -356,7 +355,7 @@ fn free_ports(count: usize) -> Vec<u16> {
     static NEXT: LazyLock<AtomicU16> =
         LazyLock::new(|| AtomicU16::new(first_port(std::process::id())));
     let ports = std::iter::repeat_with(|| PORTS.0 + NEXT.fetch_add(1, Ordering::Relaxed) % PORTS.1);
-    let free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
+    let free = |port: &u16| raft_testing::is_port_free(*port);
     ports.take(PORTS.1.into()).filter(free).take(count).collect()
 }
 
