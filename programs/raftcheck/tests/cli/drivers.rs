@@ -246,7 +246,13 @@ fn wrong_bounds_and_options_without_effect_are_refused() {
 fn a_search_goes_on_from_its_checkpoint_to_the_same_result() {
     let python = Python::correct();
     assert_exit(&python.check("--json whole.json"), 0);
-    assert_says(&python.check("--checkpoint saved --memory-limit 1KB"), 6, &["memory limit"]);
+    // The limit is reached at once. On a busy machine, the search may end before the driver has started.
+    raft_testing::wait_for("a stop after the driver's start", || {
+        let _ = std::fs::remove_dir_all(python.path().join("saved"));
+        let output = python.check("--checkpoint saved --memory-limit 1KB");
+        assert_says(&output, 6, &["memory limit"]);
+        (!stdout(&output).contains("was waiting for the driver")).then_some(())
+    });
     assert_exit(&python.check("--resume saved --servers 2"), 2);
     assert_exit(&python.check("--resume saved --json resumed.json"), 0);
     let tested = |name| json(&python.path().join(name))["properties_tested"].clone();
