@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Runs three servers of a `checked_raft::Service`, with a state in memory and with one on a disk.
+"""Runs three servers of a `checked_raft::Service`, with a state in memory and on a disk, with fixed ids and discovery.
 
     release/service.py build SOURCES DIR      builds release/service against a release, as DIR/debug/service
-    release/service.py data SERVER ARCHIVE    writes the data that later releases have to open
+    release/service.py data SERVER ARCHIVE    writes the data and backups that later releases have to open
     release/service.py rolling OLD NEW        upgrades one server at a time under load, and rolls back
 
 An upgrade fails if an acknowledged command is lost, if one is applied twice, or if a server raises an alarm.
+With discovery, wiped servers of both releases also have to rejoin the mixed cluster.
 """
 
 import concurrent.futures
@@ -26,7 +27,10 @@ from typing import Any
 from cluster import FOUNDERS, free_ports, wait_for
 
 HERE = pathlib.Path(__file__).resolve().parent
-KINDS = ("memory", "disk")
+KINDS = ("memory", "disk", "memory-discovery", "disk-discovery")
+
+# From this number on, some commands have values in the extended encoding. See service/ledger.rs.
+FIRST_EXTENDED = 156
 
 # No restart explains these errors, so a retry must not hide them.
 FATAL = ("Changed", "Differs", "State(")
@@ -47,30 +51,49 @@ def build(sources: pathlib.Path, directory: pathlib.Path) -> None:
 
 
 class Servers:
-    """The processes of one service on 127.0.0.1."""
+    """The processes of one service on 127.0.0.1. They are numbered from 1, whatever their ids are."""
 
     def __init__(self, kind: str, directory: pathlib.Path) -> None:
         self.kind, self.directory = kind, directory
         self.port = wait_for("free ports", free_ports)
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self.binaries: dict[int, str] = {}
-        self.unused_numbers = itertools.count()
+        self.ids: dict[int, int] = {}
+        # The servers whose running process has replaced a previous id.
+        self.replacements: set[int] = set()
+        self.uses_discovery = kind.endswith("-discovery")
+        self.unused_numbers = itertools.count(FIRST_EXTENDED)
 
     def close(self) -> None:
         for process in self.processes.values():
             process.kill()
             process.communicate()
+        self.processes.clear()
 
     def start(self, binary: str, *servers: int) -> None:
         for server in servers:
             command = [binary, self.kind, str(server), str(self.port), f"{self.directory}/{server}"]
             self.processes[server], self.binaries[server] = subprocess.Popen(command, stdin=subprocess.PIPE), binary
         for server in servers:
+            joined = self.done(server, "join")
+            assert self.ids.setdefault(server, joined) == joined, f"server {server} has changed its id"
             self.done(server, "numbers")
 
     def stop(self, server: int) -> None:
         self.processes[server].communicate(timeout=30)
         assert self.processes.pop(server).returncode == 0, f"server {server} has failed"
+        self.replacements.discard(server)
+
+    def wipe(self, server: int) -> None:
+        """Restarts a server without its data, and waits until it has replaced its previous id."""
+        self.stop(server)
+        shutil.rmtree(self.directory / str(server))
+        previous = self.ids.pop(server)
+        self.start(self.binaries[server], server)
+        self.replacements.add(server)
+        members = sorted(self.ids.values())
+        assert previous not in members, f"server {server} has reused its id"
+        wait_for(f"the members {members}", lambda: all(self.done(it, "members") == members for it in FOUNDERS))
 
     def ask(self, server: int, request: str) -> str:
         """Returns the reply, which begins with `error` if there is none."""
@@ -101,11 +124,17 @@ class Servers:
 
     def elect(self, server: int) -> None:
         def leads() -> bool:
-            if (leader := self.done(server, "leader")) not in (0, server):
-                self.ask(leader, f"transfer {server}")
-            return bool(leader == server)
+            leader = {member: number for number, member in self.ids.items()}.get(self.done(server, "leader"))
+            if leader and leader != server:
+                self.ask(leader, f"transfer {self.ids[server]}")
+            return leader == server
 
         wait_for(f"server {server} as the leader", leads)
+
+    def is_transient(self, server: int, alarm: str) -> bool:
+        """Returns whether a restart or a wipe explains an alarm. Such an alarm has to end by itself."""
+        # A replacement refuses the peers that still dial its previous id, and reports that for 5 s.
+        return "NotReached" in alarm or ("Refused" in alarm and server in self.replacements)
 
     def compare(self, leader: int) -> bool:
         """Runs a consistency check. Returns whether all servers had a digest, and the same one."""
@@ -117,34 +146,39 @@ class Servers:
 
         def has_no_alarms() -> bool:
             alarms = [(server, alarm) for server in FOUNDERS for alarm in self.done(server, "alarms")]
-            # This one is true while a server restarts, and has to end by itself.
-            assert all("NotReached" in alarm for _, alarm in alarms), f"alarms: {alarms}"
+            assert all(self.is_transient(*it) for it in alarms), f"alarms: {alarms}"
             return not alarms
 
         self.elect(leader)
         self.done(leader, "compare")
         found = set(wait_for("a consistency check", digests))
-        wait_for("the end of the alarm NotReached", has_no_alarms)
+        wait_for("the end of the transient alarms", has_no_alarms)
         return len(found) == 1 and found != {"Missing"}
 
 
 def write_data(servers: Servers) -> None:
     """Leaves commands in snapshots and in the logs, and a file of requests with the replies that they have to get."""
     latest = {}
-    for number in range(156):
+    for position, number in enumerate(itertools.islice(servers.unused_numbers, 156)):
         name = [[], [f"order-{number}"], [f"till-{number // 9}", str(number)]][number % 3]
         request = " ".join(["submit", str(number), *name])
-        assert servers.done(FOUNDERS[number // 3 % 3], request) == number
+        assert servers.done(FOUNDERS[number // 3 % 3], request) == position
         if name:
-            latest[name[0]] = f"{request} => {number}\n"
+            latest[name[0]] = f"{request} => {position}\n"
         # Each server has another part in its snapshot.
-        if server := {40: 1, 80: 2, 110: 3}.get(number):
+        if server := {40: 1, 80: 2, 110: 3}.get(position):
             servers.compact(server)
+        # The replacement is in the log of server 1, and in the snapshots of the others.
+        if position == 60 and servers.uses_discovery:
+            servers.wipe(2)
     [numbers] = {servers.ask(server, "numbers") for server in FOUNDERS}
     (servers.directory / "numbers.txt").write_text(numbers)
     (servers.directory / "answers.txt").write_text("".join(latest.values()))
+    members = [f"{servers.ids[server]} {servers.done(server, 'address')}\n" for server in FOUNDERS]
+    (servers.directory / "members.txt").write_text("".join(members))
     # The other two are killed.
     servers.stop(3)
+    servers.close()
 
 
 def data(binary: str, archive: str) -> None:
@@ -153,7 +187,12 @@ def data(binary: str, archive: str) -> None:
             with contextlib.closing(Servers(kind, pathlib.Path(home, kind))) as servers:
                 servers.start(binary, *FOUNDERS)
                 write_data(servers)
-            tar.add(servers.directory, kind)
+                tar.add(servers.directory, kind)
+                # A backup takes a snapshot, so it is made after the logs are archived.
+                servers.start(binary, *FOUNDERS)
+                backup = servers.directory / "backup"
+                backup.write_bytes(bytes(servers.done(1, "backup")))
+                tar.add(backup, f"{kind}/backup")
 
 
 @contextlib.contextmanager
@@ -199,6 +238,14 @@ def lead_in_turn(servers: Servers) -> Iterator[bool]:
         yield servers.compare(leader)
 
 
+def wipe_in_turn(servers: Servers) -> Iterator[bool]:
+    """Wipes a server of each release under a leader of the other release. Yields the results of consistency checks."""
+    for server, leader in itertools.permutations([FOUNDERS[0], FOUNDERS[-1]]):
+        servers.elect(leader)
+        servers.wipe(server)
+        yield servers.compare(leader)
+
+
 def outrun(servers: Servers, leader: int) -> None:
     """Waits for entries that a stopped server lacks, and removes them from the log."""
     count = len(servers.done(leader, "numbers"))
@@ -216,6 +263,8 @@ def replace_all(servers: Servers, binary: str) -> str:
             servers.start(binary, server)
             if server != FOUNDERS[-1]:
                 mixed += lead_in_turn(servers)
+                if servers.uses_discovery:
+                    mixed += wipe_in_turn(servers)
     wait_for("equal digests", lambda: servers.compare(FOUNDERS[0]))
     return (
         f"{len(positions)} commands, none lost or applied twice; no alarm in {len(mixed)} consistency checks of mixed "

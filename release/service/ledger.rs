@@ -16,11 +16,16 @@ use checked_raft::{Replicated, State, decode, encode};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(clippy::option_option, reason = "the encoding has to tell the levels apart")]
 pub(crate) enum Shape {
     Unit,
     Newtype(String),
     Tuple(bool, char, ()),
-    Struct { some: Option<u16>, none: Option<String>, twice: Option<Box<Option<u8>>> },
+    Struct {
+        some: Option<u16>,
+        none: Option<String>,
+        twice: Option<Box<Option<u8>>>,
+    },
     Integers(i8, i32, i64, u64, [i128; 2], [u128; 2]),
     Floats(Vec<f32>, Vec<f64>),
     Bytes(CString, Vec<u8>),
@@ -30,6 +35,8 @@ pub(crate) enum Shape {
     Structs(Marker, Option<Marker>, Meters, Pair),
     Tagged(Vec<Tagged>),
     Nested(Vec<Option<Shape>>),
+    /// `Some` of values that begin with nil, which need the extension of MessagePack that 0.2.0 introduced.
+    Extended(Option<()>, Vec<Option<Option<Option<u8>>>>),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -61,9 +68,16 @@ pub(crate) enum Untagged {
 
 const SHAPES: u64 = 13;
 
+/// The archive of 0.1.3, which cannot store [`Shape::Extended`], has the numbers below this one.
+const FIRST_EXTENDED: u64 = 156;
+
 impl Shape {
     /// Returns the value that belongs to a number.
     pub(crate) fn of(number: u64) -> Shape {
+        if number >= FIRST_EXTENDED && number.is_multiple_of(5) {
+            let levels = vec![None, Some(None), Some(Some(None)), Some(Some(Some(0xc1)))];
+            return Shape::Extended(Some(()), levels);
+        }
         let text = format!("größe {number}");
         match number % SHAPES {
             0 => Shape::Unit,

@@ -1,8 +1,9 @@
 //! One of three servers of a `checked_raft::Service`, for `release/service.py`. It compiles against every release from
-//! `fe3d2209` on.
+//! `a2401177` on.
 //!
-//! The arguments are `memory|disk ID PORT DIRECTORY`. It takes one request per connection at `PORT + ID` of 127.0.0.1,
-//! and stops when its standard input ends.
+//! The arguments are `KIND NUMBER PORT DIRECTORY`. `KIND` is `memory` or `disk`, and then `NUMBER` is the server's id;
+//! with the suffix `-discovery`, the server generates its id. It takes one request per connection at `PORT + NUMBER` of
+//! 127.0.0.1, and stops when its standard input ends.
 
 pub(crate) mod ledger;
 
@@ -10,6 +11,7 @@ use std::error::Error;
 use std::fmt::Debug;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
+use std::time::Duration;
 
 use checked_raft::{Config, NodeId, Replicated, Service, block_on};
 use ledger::{InMemory, Ledger, Numbered, OnDisk, Shape};
@@ -24,16 +26,20 @@ impl AnyLedger for InMemory {}
 impl AnyLedger for OnDisk {}
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let [_, kind, id, port, directory] = &std::env::args().collect::<Vec<_>>()[..] else {
-        return Err("the arguments are memory|disk ID PORT DIRECTORY".into());
+    let [_, kind, number, port, directory] = &std::env::args().collect::<Vec<_>>()[..] else {
+        return Err("the arguments are KIND NUMBER PORT DIRECTORY".into());
     };
-    let (id, port): (u64, u64) = (id.parse()?, port.parse()?);
-    let members = [1, 2, 3].map(|id| (id, format!("127.0.0.1:{}", port + 10 + id)));
+    let (number, port): (u64, u64) = (number.parse()?, port.parse()?);
+    let address = |number: u64| format!("127.0.0.1:{}", port + 10 + number);
+    let config = if kind.ends_with("-discovery") {
+        Config::discover("test", address(number), directory, [1, 2, 3].map(address))
+    } else {
+        Config::new("test", number, directory, [1, 2, 3].map(|id| (id, address(id))))
+    };
     // A server that was down during a snapshot then needs that snapshot.
-    let config =
-        Config::new("test", id, directory, members).tune(|it| it.bounds.compaction_patience = 0);
-    let clients = TcpListener::bind(format!("127.0.0.1:{}", port + id))?;
-    if kind == "disk" {
+    let config = config.tune(|it| it.bounds.compaction_patience = 0);
+    let clients = TcpListener::bind(format!("127.0.0.1:{}", port + number))?;
+    if kind.starts_with("disk") {
         serve::<OnDisk>(config, clients)
     } else {
         serve::<InMemory>(config, clients)
@@ -87,6 +93,13 @@ async fn perform<S: AnyLedger>(
             same(&ledger, &expected)?;
             format!("{:?}", ledger.numbers)
         }
+        ["join"] => {
+            service.join(Duration::from_secs(20)).await?;
+            service.id().to_string()
+        }
+        ["members"] => format!("{:?}", service.members().keys()),
+        ["address"] => format!("{:?}", service.members().get(&service.id()).ok_or("not a member")?),
+        ["backup"] => format!("{:?}", service.backup(Vec::new()).await?.1),
         ["snapshot"] => service.snapshot().await?.0.to_string(),
         ["compacted"] => node.status().await.ok_or("stopped")?.snapshot_index.0.to_string(),
         ["leader"] => service.watch().now().leader.map_or(0, |id| id.0).to_string(),

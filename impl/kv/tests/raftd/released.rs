@@ -133,6 +133,11 @@ fn the_data_of_the_fifth_release_opens_whole() {
 }
 
 #[test]
+fn the_data_of_the_sixth_release_opens_whole() {
+    opens_whole("a2401177");
+}
+
+#[test]
 fn a_server_names_the_versions_of_the_members_that_run() {
     let mut cluster = Cluster::started("");
     let names = |cluster: &Cluster, members: &str| {
