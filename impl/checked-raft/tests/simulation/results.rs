@@ -163,3 +163,29 @@ fn a_late_copy_of_a_refused_change_has_no_effect_also_after_a_restart_of_the_lea
     }
     assert!(refusals >= 4, "{refusals}");
 }
+
+#[test]
+fn a_non_member_reports_no_refusal_of_a_change_that_a_restarted_contact_takes_again() {
+    let mut late_promotions = 0;
+    for seed in 0..12 {
+        let mut run = Run::new(Options { founders: VOTERS, ..Options::new(NEW.0, seed) });
+        let (contact, usual) = (NodeId(1), run.cluster.network.clone());
+        run.cluster.network.duplication = 1000;
+        run.cluster.network.holdup = (500, Span(3 * SECOND, 3 * SECOND));
+        let call = run.begin(NEW, &Effect::Promoted.call());
+        run.cluster.network = usual;
+        // The leader refuses the promotion, because the server is not a member yet.
+        let result = run.result(call);
+        run.cluster.crash(contact, Survives::All).unwrap();
+        run.cluster.start(contact).unwrap();
+        run.pass(SECOND);
+        run.cluster.transfer(Some(contact));
+        run.call(contact, &Effect::Added { address: "new".to_owned() }.call()).unwrap();
+        run.pass(4 * SECOND);
+        if run.effects().contains(&Effect::Promoted) {
+            late_promotions += 1;
+            assert_eq!(result, Err(CallError::Unknown));
+        }
+    }
+    assert!(late_promotions >= 4, "{late_promotions}");
+}

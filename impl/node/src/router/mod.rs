@@ -34,7 +34,7 @@ use in_flight::InFlight;
 use leader::{CallId, Served};
 use open_call::{Caller, OpenCall, Pending, Work};
 use snapshot_calls::SnapshotCalls;
-use tickets::{TakenTickets, is_ticket, ticket};
+use tickets::{TakenTickets, expires, is_ticket, ticket};
 
 /// The pause after a refusal, and between two looks for a leader.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -334,7 +334,7 @@ impl<T> Router<T> {
         match &outcome {
             Outcome::Changed(_) => {
                 self.tickets.remove(&sent_as);
-                call.refused += u32::from(outcome.is_refusal());
+                call.refused += u32::from(outcome.is_refusal() && expires(sent_as));
             }
             // The probe was one for an earlier attempt.
             Outcome::ReadIndex(_) if !call.is_read() && !pending.is_some_and(|it| it.is_probed) => {

@@ -47,8 +47,8 @@ pub(super) struct OpenCall<T> {
     /// The time of the next attempt, if one is planned.
     pub(super) due: Option<Duration>,
     pub(super) attempts: u32,
-    /// The attempts that are known to have no effect. Without a [ticket](super::tickets), a refusal of another server
-    /// proves nothing, because the network may have repeated the attempt.
+    /// The attempts that are known to have no effect. Without a [ticket](super::tickets) that expires, a refusal of
+    /// another server proves nothing, because the network may have repeated the attempt.
     pub(super) refused: u32,
     /// The latest attempt, while another server owes its outcome.
     pub(super) pending: Option<Pending>,

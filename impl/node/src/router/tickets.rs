@@ -3,6 +3,10 @@
 //! A change has no session, so a late copy of a refused attempt could succeed. Therefore each attempt travels under a
 //! number of its own, its *ticket*, and is taken at most once. A ticket names the leader's term, because a restart
 //! forgets which ones were taken. To earlier releases it is the number of a call like any other.
+//!
+//! A server that is not a member knows no leader, and sends its contacts tickets that name term 0. Those are valid in
+//! every term, so a contact that has restarted takes a late copy again. The refusal of such a ticket is not final, and
+//! the sender reports an unknown outcome.
 
 use std::collections::VecDeque;
 
@@ -21,6 +25,11 @@ pub(super) fn ticket(term: Term, count: u32) -> u64 {
 
 pub(super) fn is_ticket(number: u64) -> bool {
     number >= IS_TICKET
+}
+
+/// Returns whether a ticket expires with a leader's term, so that no copy of it is taken after a restart.
+pub(super) fn expires(number: u64) -> bool {
+    number > ticket(Term::ZERO, u32::MAX)
 }
 
 /// The latest ticket that was taken from each server and session.
