@@ -133,7 +133,7 @@ class Servers:
 
     def is_transient(self, server: int, alarm: str) -> bool:
         """Returns whether a restart or a wipe explains an alarm. Such an alarm has to end by itself."""
-        # A replacement refuses the peers that still dial its previous id, and reports that for 5 s.
+        # In 0.2.0, a replacement refuses the peers that still dial its previous id, and reports that for 5 s.
         return "NotReached" in alarm or ("Refused" in alarm and server in self.replacements)
 
     def compare(self, leader: int) -> bool:

@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use raft_core::NodeId;
+use raft_node::lifecycle::Mode;
 use raft_node::protocol::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME, MAX_VOTERS};
-use raft_node::{NodeError, Options, Transport};
+use raft_node::{Network, NodeError, Options, Transport};
 
 /// Comes before the name of a service in that of its cluster. So a node without sessions neither opens its data nor
 /// talks to its servers.
@@ -20,9 +21,10 @@ pub struct Config {
     listen: Option<SocketAddr>,
     folder: PathBuf,
     pub(crate) creates_data: bool,
-    pub(crate) transport: Option<Transport>,
+    transport: Option<Transport>,
     /// With seeds, discovery replaces the id and the founders in `options`.
     pub(crate) seeds: Option<BTreeSet<String>>,
+    bootstrap: Mode,
     pub(crate) discovery_timeout: Duration,
 }
 
@@ -50,6 +52,7 @@ impl Config {
             creates_data: true,
             transport: None,
             seeds: None,
+            bootstrap: Mode::Automatic,
             discovery_timeout: Duration::from_mins(5),
         }
     }
@@ -57,10 +60,11 @@ impl Config {
     /// Creates the configuration for a server that generates its own id and discovers its cluster through `seeds`.
     /// Peers reach it at `address`. Use the same configuration for every start:
     ///
-    /// - If the data directory `folder` contains data, the server resumes from it and skips discovery.
+    /// - If the data directory `folder` contains data, the server resumes from it. It keeps asking the seeds, to notice a
+    ///   second cluster.
     /// - Otherwise it joins the cluster of any seed that knows a leader, replacing a member that had the same address.
     /// - If `address` is one of the seeds, the seeds are the initial members. They bootstrap the cluster once all of
-    ///   them respond, have no data, and have the same seed list.
+    ///   them respond, have no data, and have the same seed list. See also [`manual_bootstrap`](Config::manual_bootstrap).
     ///
     /// Call [`Service::join`](crate::Service::join) after every start.
     pub fn discover(
@@ -71,6 +75,15 @@ impl Config {
     ) -> Config {
         let seeds = Some(seeds.into_iter().map(Into::into).collect());
         Config { seeds, ..Config::new(name, 0, folder, [(0, address)]) }
+    }
+
+    /// Makes a server that uses [discovery](Config::discover) bootstrap a cluster only when
+    /// [`Service::bootstrap`](crate::Service::bootstrap) requests it. Joining and replacement stay automatic.
+    ///
+    /// Use this in production. Seeds that have all lost their disks look exactly like a first start, so by default they
+    /// can create a second, empty cluster.
+    pub fn manual_bootstrap(self) -> Config {
+        Config { bootstrap: Mode::OnRequest, ..self }
     }
 
     /// Sets how long a server without data tries to [discover](Config::discover) its cluster before startup fails. The
@@ -143,11 +156,24 @@ impl Config {
         Ok(Options { cluster: format!("{PREFIX}{cluster}"), listen, ..self.options.clone() })
     }
 
+    pub(crate) fn network(&self) -> Network {
+        Network {
+            transport: self.transport.clone(),
+            mode: if self.seeds.is_some() { self.bootstrap } else { Mode::FixedIds },
+            seeds: self.seeds.clone().unwrap_or_default(),
+            seat: None,
+        }
+    }
+
     /// Says what is wrong with the addresses, or with the way to them.
     fn complaint(&self) -> Option<String> {
         let Options { founders, address, security, .. } = &self.options;
         if self.seeds.as_ref().is_some_and(|it| !(1..=MAX_VOTERS).contains(&it.len())) {
             return Some(format!("discovery needs 1 to {MAX_VOTERS} seeds"));
+        }
+        if self.seeds.is_none() && self.bootstrap == Mode::OnRequest {
+            let why = "`manual_bootstrap` needs `Config::discover`; with fixed ids, use `existing_data_only`";
+            return Some(why.to_owned());
         }
         if security.is_some() && self.transport.is_some() {
             let why = "`Config::tls` is for a port of its own; a `Transport` brings its own TLS";

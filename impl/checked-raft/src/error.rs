@@ -1,6 +1,6 @@
 //! The error of the calls that concern a server as a whole.
 
-use raft_node::discovery::SearchError;
+use raft_node::discovery::LifecycleError;
 use raft_node::{BackupError, CallError, NodeError};
 
 /// An error from opening, backing up, restoring or recovering a server.
@@ -19,6 +19,9 @@ pub enum ServiceError {
     /// A backup was rejected, or could not be read or written.
     #[error(transparent)]
     Backup(BackupError),
+    /// A bootstrap, restore, recovery or move could cause a split brain. Contains the reason and the remedy.
+    #[error("{0}. Nothing was changed")]
+    Refused(String),
 }
 
 impl From<BackupError> for ServiceError {
@@ -31,10 +34,11 @@ impl From<BackupError> for ServiceError {
 }
 
 impl ServiceError {
-    pub(crate) fn of_search(error: SearchError) -> ServiceError {
+    pub(crate) fn of_lifecycle(error: LifecycleError) -> ServiceError {
         match error {
-            SearchError::Node(error) => ServiceError::Node(error),
-            SearchError::GaveUp(obstacle) => ServiceError::NoCluster(obstacle.to_string()),
+            LifecycleError::Node(error) => ServiceError::Node(error),
+            LifecycleError::GaveUp(obstacle) => ServiceError::NoCluster(obstacle.to_string()),
+            LifecycleError::Refused(refusal) => ServiceError::Refused(refusal.to_string()),
         }
     }
 }

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use raft_node::discovery::{Seat, find_seat, seat_file};
+use raft_node::discovery::{find_seat, seat_file};
+use raft_node::lifecycle::Seat;
 use raft_node::storage::directory::{Directory, OsDirectory};
 use raft_node::{Network, NodeError, Options, RunningNode, large_stack};
 
@@ -14,8 +15,7 @@ use crate::error::ServiceError;
 /// The options of a server, with its true id and founders.
 pub(crate) struct Identity {
     pub(crate) options: Options,
-    /// The result of discovery, if the server uses that.
-    pub(crate) seat: Option<Seat>,
+    pub(crate) network: Network,
 }
 
 impl Identity {
@@ -30,16 +30,15 @@ impl Identity {
             stored => return Ok(stored?),
         }
         let (options, began) = (config.options()?, Instant::now());
-        let Some(seeds) = &config.seeds else {
+        if config.seeds.is_none() {
             RunningNode::create_data(&options)?;
-            return Ok(Identity::new(options, None));
-        };
-        let network = Network { transport: config.transport.clone(), contacts: Some([].into()) };
+            return Ok(Identity::new(config, options, None));
+        }
         let gives_up = || is_cancelled() || began.elapsed() >= config.discovery_timeout;
         // On another thread, because this one may belong to a runtime.
-        let found = large_stack::run(|| find_seat(&options, &network, seeds, &gives_up));
+        let found = large_stack::run(|| find_seat(&options, &config.network(), &gives_up));
         let found = found.map_err(|error| NodeError::File { path: "thread".into(), error })?;
-        Ok(Identity::new(options, Some(found.map_err(ServiceError::of_search)?)))
+        Ok(Identity::new(config, options, Some(found.map_err(ServiceError::of_lifecycle)?)))
     }
 
     /// Returns the identity of a server that has data.
@@ -47,7 +46,7 @@ impl Identity {
         let options = config.options()?;
         let has_seat = config.seeds.is_some() && options.data.is_dir();
         let seat = has_seat.then(|| seat_file::taken(&*directory(&options.data)?)).transpose()?;
-        let identity = Identity::new(options, seat);
+        let identity = Identity::new(config, options, seat);
         RunningNode::check_identity(&identity.options).map(|()| identity)
     }
 
@@ -59,14 +58,14 @@ impl Identity {
             return Err(NodeError::Config(why.to_owned()));
         }
         let seat = config.seeds.as_ref().map(|_| seat_file::sole_founder(&options.address));
-        Ok(Identity::new(options, seat))
+        Ok(Identity::new(config, options, seat))
     }
 
-    fn new(mut options: Options, seat: Option<Seat>) -> Identity {
+    fn new(config: &Config, mut options: Options, seat: Option<Seat>) -> Identity {
         if let Some(seat) = &seat {
             (options.id, options.founders) = (seat.id, seat.founders.clone());
         }
-        Identity { options, seat }
+        Identity { options, network: Network { seat, ..config.network() } }
     }
 }
 

@@ -66,7 +66,7 @@
 //! | follow a change feed | [`Service::subscribe`] |
 //! | pass application handles to the state | [`StateWithContext`], [`OpenWith`] |
 //! | share the application's port | [`Transport`] |
-//! | bootstrap from seed addresses | [`Config::discover`] |
+//! | bootstrap from seed addresses | [`Config::discover`], [`Config::manual_bootstrap`] |
 //! | change the membership | [`Service::join`], [`Service::add_server`], [`Service::remove_server`] |
 //! | monitor a server | [`Service::watch`], [`Service::alarms`] |
 //! | back up, restore, or recover from quorum loss | [`Service::backup`], [`Service::restore`], [`Service::recover`] |

@@ -142,6 +142,9 @@ pub enum CallError {
     /// This server cannot join, because its peers reject its connections. Contains one peer's reason.
     #[error("the other servers refuse this one: {0}")]
     Refused(String),
+    /// This server rejects all requests: see [`Alarm::Fenced`](crate::Alarm::Fenced). Contains the reason and the remedy.
+    #[error("this server is fenced: {0}")]
+    Fenced(String),
 }
 
 impl CallError {

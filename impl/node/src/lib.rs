@@ -8,7 +8,7 @@
 //! | module | content | must not |
 //! | --- | --- | --- |
 //! | `disaster_recovery` | a new cluster from a backup, or from one surviving server | lose data when it is interrupted |
-//! | `discovery` | an id and a cluster for an empty disk, from addresses alone | found a cluster because nobody answers |
+//! | `discovery` | the inquiries and files of a server that does not run yet | decide anything itself |
 //! | `runtime` | [`RunningNode`]: the event loop and its worker threads | stop answering while a disk hangs |
 //! | `options`, [`startup`], `error` | [`Options`], opening the data, [`NodeError`] | start with another server's data |
 //! | `net` | connections between servers: TCP, TLS, or the program's [`Transport`] | store anything of an unverified peer |
@@ -17,6 +17,7 @@
 //! | [`replica`] | all decisions: timers, requests, flow control, compaction | use a thread, a socket or a clock |
 //! | [`applier`], [`metrics`] | running the state machine's tasks; the metrics | apply entries out of order |
 //! | `handle`, `call`, `overview` | [`NodeHandle`]: what the embedding program asks and watches | |
+//! | `lifecycle` | the decisions about bootstrap, joining, moves, restore and recovery | use a file, a socket or a clock |
 //! | `health` | health reports, free space, consistency checks, alarms | affect safety |
 //! | `membership` | members, their addresses, and requests to change them | use an id twice |
 //! | [`protocol`] | the frames between servers, their flow control, and the transfer of snapshots | trust received bytes |
@@ -147,6 +148,8 @@ mod handle;
 mod health;
 #[doc(hidden)]
 pub mod large_stack;
+#[doc(hidden)]
+pub mod lifecycle;
 mod membership;
 pub mod metrics;
 mod net;

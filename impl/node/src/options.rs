@@ -1,14 +1,15 @@
 //! The configuration of a server.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use raft_core::{LeaderStability, Limits, NodeId};
 
+use crate::lifecycle::{Member, Mode, NodeView, Record, Seat, Settings};
 use crate::net::{Connector, Naming, Security, Transport};
-use crate::protocol::inquiry::Addresses;
 use crate::protocol::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
 use crate::replica::Bounds;
 use crate::replica::timers::Timing;
@@ -54,13 +55,38 @@ pub struct Options {
 pub struct Network {
     /// The streams of the program, in the place of [`Options::listen`] and [`Options::security`].
     pub transport: Option<Transport>,
-    /// The servers that it asks to add it, if it uses discovery. Otherwise it asks the founders.
-    pub contacts: Option<Addresses>,
+    /// How its cluster is created.
+    pub mode: Mode,
+    /// The addresses at which it looks for its cluster, if it uses discovery.
+    pub seeds: BTreeSet<String>,
+    /// The result of discovery, once there is one.
+    pub seat: Option<Seat>,
 }
 
 impl Network {
+    pub(crate) fn settings(&self, options: &Options) -> Settings {
+        let (address, seeds) = (options.address.clone(), self.seeds.clone());
+        Settings { address, seeds, mode: self.mode, without: BTreeSet::new() }
+    }
+
+    /// Returns the lifecycle of a server that starts with its data.
+    pub(crate) fn member(
+        &self,
+        options: &Options,
+        record: Option<Record>,
+        node: &NodeView,
+    ) -> Member {
+        let seat = self.seat.clone().unwrap_or_else(|| Seat {
+            id: options.id,
+            first_address: options.address.clone(),
+            founders: options.founders.clone(),
+            contacts: BTreeMap::new(),
+        });
+        Member::new(Arc::new(self.settings(options)), Arc::new(seat), record, node)
+    }
+
     pub(crate) fn connector(&self, options: &Options) -> Connector {
-        let naming = if self.contacts.is_some() { Naming::Host } else { Naming::Id };
+        let naming = if self.mode == Mode::FixedIds { Naming::Id } else { Naming::Host };
         self.transport
             .clone()
             .map_or_else(|| Connector::Tcp(options.security.clone(), naming), Connector::Program)

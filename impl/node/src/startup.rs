@@ -60,9 +60,13 @@ pub struct Started {
 /// Returns whether there is data of a server in a directory. An interrupted [`create`] counts: the next
 /// [`start`] completes it.
 pub(crate) fn has_data(directory: &dyn Directory) -> Result<bool, NodeError> {
-    let files =
-        [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE, SNAPSHOT_DIRECTORY, UNFINISHED_FILE];
-    let mut names = files.into_iter();
+    let is_unfinished = directory.contains(UNFINISHED_FILE);
+    Ok(is_unfinished.map_err(NodeError::file(directory.path("")))?
+        || has_log_or_snapshots(directory)?)
+}
+
+pub(crate) fn has_log_or_snapshots(directory: &dyn Directory) -> Result<bool, NodeError> {
+    let mut names = [LOG_FILES[0], LOG_FILES[1], ACKNOWLEDGED_FILE, SNAPSHOT_DIRECTORY].into_iter();
     let found = names.try_fold(false, |found, name| Ok(found || directory.contains(name)?));
     found.map_err(NodeError::file(directory.path("")))
 }

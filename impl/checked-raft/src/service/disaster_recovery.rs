@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::time::SystemTime;
 
 use raft_core::{Index, LogPosition};
+use raft_node::discovery::operations;
 use raft_node::{
     NodeError, Options, RunningNode, backup, first_index_at, recover_with_gap_at_start,
 };
@@ -48,22 +49,31 @@ impl<S: Replicated> Service<S> {
     /// # Errors
     ///
     /// Fails if the data directory has data, the configuration lists other initial members, or the backup is corrupt,
-    /// belongs to another service or has a newer version. Nothing is overwritten, and you can retry.
+    /// belongs to another service or has a newer version. It is [refused](ServiceError::Refused) in the same cases as
+    /// a [recovery](Service::recover). Nothing is overwritten, and you can retry.
     pub async fn restore(
         config: Config,
         mut backup: impl Read + Send + 'static,
     ) -> Result<Index, ServiceError> {
         in_background(move |_| {
-            let Identity { options, seat } = Identity::for_restore(&config)?;
+            let Identity { options, network } = Identity::for_restore(&config)?;
             let (startup, path) = (options.startup()?, config.state_folder());
             if path.read_dir().is_ok_and(|mut files| files.next().is_some()) {
                 return Err(NodeError::DataExists { path }.into());
+            }
+            // A directory with data has its own error, on which a restore at every start may rely.
+            if matches!(
+                Identity::stored(&config),
+                Err(NodeError::NoData { .. } | NodeError::UnfinishedData { .. })
+            ) {
+                operations::permit_restore(&options, &network)
+                    .map_err(ServiceError::of_lifecycle)?;
             }
             let data = directory(&options.data)?;
             Ok(backup::restore(
                 &data,
                 &startup,
-                seat.as_ref(),
+                network.seat.as_ref(),
                 S::VERSION,
                 &mut backup,
                 behind_gap,
@@ -90,20 +100,21 @@ impl<S: Replicated> Service<S> {
     /// later.
     ///
     /// Acknowledged commands that this server lacks are lost, and every command in its log takes effect. Never restart
-    /// the other members with their old data: a quorum of them would form a second cluster (split brain).
+    /// the other members with their old data: they are fenced only once they reach the recovered cluster, and until then
+    /// a quorum of them takes writes (split brain).
     ///
     /// # Errors
     ///
-    /// Fails if the data is missing, locked or corrupt. You can retry.
+    /// Fails if the data is missing, locked or corrupt. Returns [`ServiceError::Refused`] if a seed or member still has a
+    /// leader, or if this server is not among its seeds and they [bootstrap automatically](Config::manual_bootstrap). You
+    /// can retry.
     pub async fn recover(config: Config) -> Result<LogPosition, ServiceError> {
         in_background(move |_| {
-            let options = Identity::stored(&config)?.options;
-            Ok(recover_with_gap_at_start(
-                &directory(&options.data)?,
-                &options.startup()?,
-                behind_gap,
-            )?
-            .last)
+            let Identity { options, network } = Identity::stored(&config)?;
+            let (data, startup) = (directory(&options.data)?, options.startup()?);
+            let rewrite_log = || recover_with_gap_at_start(&data, &startup, behind_gap);
+            let recovery = operations::recover(&options, &network, rewrite_log);
+            Ok(recovery.map_err(ServiceError::of_lifecycle)?.last)
         })
         .await
     }

@@ -2,10 +2,12 @@
 
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
 
 use raft_node::applier::ApplyError;
+use raft_node::discovery::operations;
 use raft_node::storage::directory::Directory;
-use raft_node::{CallError, Network, NodeError, Release, RunningNode};
+use raft_node::{CallError, NodeError, Release, RunningNode};
 
 use super::background::in_background;
 use super::{Service, Shared};
@@ -57,14 +59,50 @@ impl<S: Replicated> Service<S> {
         in_background(move |is_cancelled| Service::launch(&config, is_cancelled, open)).await
     }
 
+    /// Creates the cluster of servers that use [`Config::manual_bootstrap`]. Call it once in the life of a cluster, while
+    /// all seeds wait in [`open`](Service::open), and never as part of a server's startup.
+    ///
+    /// The request travels over the network, so any process with any server's configuration can make it. It does not touch
+    /// that server's directory or port.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`ServiceError::Refused`] if a server already has data, and [`ServiceError::NoCluster`] if the seeds have
+    /// not bootstrapped within the [timeout](Config::discovery_timeout). You can retry.
+    pub async fn bootstrap(config: Config) -> Result<(), ServiceError> {
+        in_background(move |is_cancelled| {
+            let (config, began) = (config.manual_bootstrap(), Instant::now());
+            let gives_up = || is_cancelled() || began.elapsed() >= config.discovery_timeout;
+            operations::bootstrap(&config.options()?, &config.network(), &gives_up)
+                .map_err(ServiceError::of_lifecycle)
+        })
+        .await
+    }
+
+    /// Declares that a stopped server's directory was moved, not copied, to the address in `config`.
+    ///
+    /// With discovery, call this at one seed when all servers get new addresses at once, because that looks exactly like
+    /// a copy of the whole cluster. Never call it for a copy: use [`restore`](Service::restore) to clone a cluster.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`ServiceError::Refused`] if the directory is fenced or its original answers. Also fails if the data is
+    /// missing, locked or corrupt.
+    pub async fn confirm_move(config: Config) -> Result<(), ServiceError> {
+        in_background(move |_| {
+            let Identity { options, network } = Identity::stored(&config)?;
+            operations::confirm_move(&options, &network).map_err(ServiceError::of_lifecycle)
+        })
+        .await
+    }
+
     fn launch(
         config: &Config,
         is_cancelled: &(dyn Fn() -> bool + Sync),
         open: impl FnOnce(Arc<dyn Directory>) -> Opened<S>,
     ) -> Result<Service<S>, ServiceError> {
-        let Identity { options, seat } = Identity::for_start(config, is_cancelled)?;
-        let contacts = seat.as_ref().map(|seat| seat.contacts.clone());
-        let network = Network { transport: config.transport.clone(), contacts };
+        let Identity { options, network } = Identity::for_start(config, is_cancelled)?;
+        let uses_discovery = network.seat.is_some();
         let (node, reader) = RunningNode::open_with_sessions(options.clone(), network, || {
             let (machine, reader) =
                 open(directory(&config.state_folder())?).map_err(ApplyError::StateMachine)?;
@@ -81,7 +119,15 @@ impl<S: Replicated> Service<S> {
             encode_command(command).map(drop)
         });
         let options = AssertUnwindSafe(options);
-        Ok(Service(Arc::new(Shared { options, seat, handle, validating, watch, node, reader })))
+        Ok(Service(Arc::new(Shared {
+            options,
+            uses_discovery,
+            handle,
+            validating,
+            watch,
+            node,
+            reader,
+        })))
     }
 
     /// The async version of [`wait`](Service::wait).

@@ -11,7 +11,6 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Index, NodeId};
-use raft_node::discovery::Seat;
 use raft_node::{Address, Alarm, CallError, Name, NodeHandle, Options, Role, RunningNode, Watch};
 
 use crate::encoding::{decode_known_fields, encode_command};
@@ -29,8 +28,7 @@ pub struct Service<S: Replicated>(Arc<Shared<S>>);
 struct Shared<S: Replicated> {
     /// They are only read. Their certificates would keep a service out of `catch_unwind`.
     options: AssertUnwindSafe<Options>,
-    /// The result of discovery, if the server uses that.
-    seat: Option<Seat>,
+    uses_discovery: bool,
     handle: NodeHandle,
     /// The same for the program, which could give it any bytes as a command.
     validating: NodeHandle,
@@ -232,14 +230,14 @@ impl<S: Replicated> Service<S> {
     ///
     /// # Errors
     ///
-    /// Fails if the server [was removed](raft_node::MemberChangeError::WasRemoved) or its peers
+    /// Fails if the server [was removed](raft_node::MemberChangeError::WasRemoved), is [fenced](CallError::Fenced), or its peers
     /// [reject](CallError::Refused) it. Also fails when the timeout `patience` expires, because no initial member
     /// remains in the cluster, there is no quorum, or catching up takes longer. You can retry after a timeout.
     pub async fn join(&self, patience: Duration) -> Result<(), CallError> {
-        let Shared { handle, seat, options, .. } = &*self.0;
+        let Shared { handle, uses_discovery, options, .. } = &*self.0;
         let Options { id, address, founders, .. } = &options.0;
-        if let Some(seat) = seat {
-            return handle.take_seat(seat, address, patience).await;
+        if *uses_discovery {
+            return handle.take_seat(*id, patience).await;
         }
         let address = Address { peer: address.clone(), client: String::new() };
         handle.join(*id, (!founders.contains_key(id)).then_some(address), patience).await

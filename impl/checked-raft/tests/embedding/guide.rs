@@ -62,3 +62,16 @@ async fn the_calls_of_the_pages_work_together() -> Result<(), Box<dyn std::error
     assert_eq!(Service::<Sum>::open(config).await?.query_stale(())?, 7);
     Ok(())
 }
+
+#[tokio::test]
+async fn the_manual_bootstrap_of_the_page_creates_a_cluster()
+-> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::of(1);
+    let (address, seeds, directory) =
+        (site.address(1), [site.address(1)], site.home.path().join("data"));
+    let config = Config::discover("sums", address, &directory, seeds).manual_bootstrap();
+    let server = tokio::spawn(super::pipes::joined(config.clone()));
+    Service::<Sum>::bootstrap(config).await?;
+    assert_eq!(server.await?.submit(7).await?, 7);
+    Ok(())
+}

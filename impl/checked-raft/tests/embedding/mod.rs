@@ -9,5 +9,6 @@ mod example;
 mod feed;
 mod guide;
 mod pipes;
+mod split_brain;
 mod sqlite;
 mod streams;

@@ -1,9 +1,10 @@
 //! Simulated servers behind fixed addresses, which find their cluster and join it as those of a service do.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use checked_raft::node::discovery::{Newcomer, Seat};
-use checked_raft::node::protocol::inquiry::Addresses;
+use checked_raft::node::lifecycle::{JoinStep, Member, Mode, Newcomer, NodeView, Seat, Settings};
+use checked_raft::node::protocol::inquiry::{Addresses, Answer};
 use checked_raft::node::{Call, Members};
 use checked_raft::{NodeId, encode};
 use raft_testbed::application::ExchangeId;
@@ -19,7 +20,7 @@ const IDS: u64 = 14;
 /// The server at one address, which is its place in the fleet.
 pub(super) struct Pod {
     pub(super) id: NodeId,
-    seat: Option<Seat>,
+    member: Option<Member>,
     asking: Option<ExchangeId>,
 }
 
@@ -35,6 +36,11 @@ pub(super) fn named(number: u64) -> Call {
     Call::IndexedCommand(Some(number.to_string().into()), encode(&(number, "", 0)).unwrap())
 }
 
+fn settings(place: u64, size: u64) -> Arc<Settings> {
+    let (address, seeds) = (place.to_string(), (0..size).map(|it| it.to_string()).collect());
+    Arc::new(Settings { address, seeds, mode: Mode::OnRequest, without: [].into() })
+}
+
 impl Fleet {
     pub(super) fn new(founders: u64, size: u64, seed: u64) -> Fleet {
         let mut options =
@@ -46,14 +52,17 @@ impl Fleet {
         }
         let founders: Addresses =
             (1..=founders).map(|id| (NodeId(id), (id - 1).to_string())).collect();
-        let pod = |id| {
+        let pod = |id: NodeId| {
             let seat = |first_address| Seat {
                 id,
                 first_address,
                 founders: founders.clone(),
                 contacts: [].into(),
             };
-            Pod { id, seat: founders.get(&id).cloned().map(seat), asking: None }
+            let start = |seat| {
+                Member::new(settings(id.0 - 1, size), Arc::new(seat), None, &NodeView::default())
+            };
+            Pod { id, member: founders.get(&id).cloned().map(seat).map(start), asking: None }
         };
         let (pods, spare_ids) =
             ((1..=size).map(NodeId).map(pod).collect(), (size + 1..=IDS).map(NodeId).collect());
@@ -62,7 +71,7 @@ impl Fleet {
 
     pub(super) fn wipe(&mut self, place: usize) {
         self.crash(place);
-        self.pods[place] = Pod { id: self.spare_ids.pop().unwrap(), seat: None, asking: None };
+        self.pods[place] = Pod { id: self.spare_ids.pop().unwrap(), member: None, asking: None };
     }
 
     pub(super) fn crash(&mut self, place: usize) {
@@ -92,7 +101,7 @@ impl Fleet {
         let cluster = &mut self.run.cluster;
         cluster.network.heal();
         (cluster.network.loss, cluster.network.holdup.0) = (0, 0);
-        for pod in self.pods.iter().filter(|it| it.seat.is_some()) {
+        for pod in self.pods.iter().filter(|it| it.member.is_some()) {
             cluster.start(pod.id).unwrap();
         }
     }
@@ -100,47 +109,65 @@ impl Fleet {
     /// Lets 50 ms pass, in which each server takes its next step.
     pub(super) fn turn(&mut self) {
         for place in 0..self.pods.len() {
-            let Pod { id, seat, asking } = &self.pods[place];
-            let Some(seat) = seat else {
-                self.discover(place);
-                continue;
-            };
-            if self.run.cluster.is_up(*id)
-                && asking.is_none_or(|it| self.run.results.contains_key(&it))
-            {
-                let change = seat.next_change(&place.to_string(), &Members::of(self.run.node(*id)));
-                self.pods[place].asking =
-                    change.map(|it| self.run.begin(*id, &Call::ChangeMember(it)));
+            match (self.pods[place].member.clone(), self.view(place)) {
+                (None, _) => self.discover(place),
+                (Some(member), Some(node)) => self.join(place, member, &node),
+                (Some(_), None) => {}
             }
         }
         self.run.pass(50 * MS);
     }
 
-    fn discover(&mut self, place: usize) {
-        let (id, cluster) = (self.pods[place].id, &mut self.run.cluster);
-        let answer = |pod: &Pod| {
-            let running =
-                cluster.running(pod.id).filter(|_| cluster.network.connects(id, pod.id))?;
-            let node = running.replica.stepper().node();
-            Some(Members::of(node).standing(
-                pod.id,
-                &pod.seat.as_ref()?.founders,
-                node.known_leader().is_some(),
-            ))
-        };
-        let seeds: BTreeSet<_> = (0..self.pods.len()).map(|it| it.to_string()).collect();
-        let answers = seeds
-            .iter()
-            .cloned()
-            .zip(self.pods.iter().map(|it| answer(it).ok_or_else(String::new)))
-            .collect();
-        if let Ok(seat) =
-            (Newcomer { id, address: place.to_string(), seeds }).decide(&[].into(), &answers)
-        {
-            cluster.application.0.insert(id, seat.contacts.keys().copied().collect());
-            cluster.start(id).unwrap();
-            self.pods[place].seat = Some(seat);
+    fn view(&self, place: usize) -> Option<NodeView> {
+        let node = self.run.cluster.running(self.pods[place].id)?.replica.stepper().node();
+        let (members, last, has_leader) =
+            (Members::of(node), node.log.last(), node.known_leader().is_some());
+        Some(NodeView { members, last, has_leader, ..NodeView::default() })
+    }
+
+    fn answer(&self, from: usize, address: &str) -> Answer {
+        let to: usize = address.parse().unwrap();
+        let connects = self.run.cluster.network.connects(self.pods[from].id, self.pods[to].id);
+        match (&self.pods[to].member, self.view(to)) {
+            (Some(member), Some(node)) if connects => member.answer(&node),
+            _ => Answer::Silent(String::new()),
         }
+    }
+
+    fn discover(&mut self, place: usize) {
+        let (id, settings) = (self.pods[place].id, settings(place as u64, self.pods.len() as u64));
+        let mut newcomer = Newcomer::new(settings.clone(), id);
+        newcomer.begin_round();
+        for address in newcomer.unanswered().clone() {
+            newcomer.receive(&address, self.answer(place, &address));
+        }
+        if let Ok(seat) = newcomer.end_round(true) {
+            self.run.cluster.application.0.insert(id, seat.contacts.keys().copied().collect());
+            self.run.cluster.start(id).unwrap();
+            self.pods[place].member =
+                Some(Member::new(settings, seat.into(), None, &NodeView::default()));
+        }
+    }
+
+    fn join(&mut self, place: usize, mut member: Member, node: &NodeView) {
+        member.begin_round(node, |_| false);
+        for address in member.unanswered().clone() {
+            let answer = self.answer(place, &address);
+            // Unlike the model, this has logs with uncommitted entries and joint configurations.
+            if let Answer::Member(report) = &answer {
+                assert_eq!(member.alarm(node, &report.profile), None);
+            }
+            member.receive(node, &address, answer);
+        }
+        member.end_round(node);
+        assert_eq!(member.obstacle(), None);
+        let pod = &mut self.pods[place];
+        if let JoinStep::Request(change) = member.join_step(&node.members)
+            && pod.asking.is_none_or(|it| self.run.results.contains_key(&it))
+        {
+            pod.asking = Some(self.run.begin(pod.id, &Call::ChangeMember(change)));
+        }
+        pod.member = Some(member);
     }
 
     /// Returns whether all servers know that exactly they are the voters.

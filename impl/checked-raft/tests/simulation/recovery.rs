@@ -116,7 +116,15 @@ fn a_restore_is_whole_or_does_not_start_and_a_cluster_grows_from_it() {
         assert!(matches!(restore(&disk, 0), Err(BackupError::LaterVersion(1))));
         for left in interrupted(&disk, seed, || assert!(restore(&disk, 1).is_ok())) {
             match start(&left, &startup) {
-                Err(NodeError::NoData { .. }) => assert!(restore(&left, 1).is_ok()),
+                // It would start empty, which is right only if the restore has not begun.
+                Err(NodeError::NoData { .. }) => {
+                    assert!(data(&left).list().unwrap().iter().all(|it| it == "seat-lock"));
+                }
+                Err(NodeError::UnfinishedData { .. })
+                    if !data(&left).contains("snapshots").unwrap() =>
+                {
+                    assert!(restore(&left, 1).is_ok());
+                }
                 Err(NodeError::UnfinishedData { .. }) => {}
                 started => assert_eq!(started.unwrap().1, journal),
             }

@@ -83,6 +83,10 @@ pub enum AlarmKind {
     SnapshotDamaged,
     /// Its log has reached its limit.
     LogFull,
+    /// It belongs to another cluster with this name.
+    SplitBrain,
+    /// It takes no part in its cluster, because it could cause a split brain.
+    Fenced,
 }
 
 // `#[serde(other)]` has to be on the last variant, so each new kind would change the released number of `Other`.
@@ -100,6 +104,8 @@ impl<'de> Deserialize<'de> for AlarmKind {
             "snapshot_failed" => AlarmKind::SnapshotFailed,
             "snapshot_damaged" => AlarmKind::SnapshotDamaged,
             "log_full" => AlarmKind::LogFull,
+            "split_brain" => AlarmKind::SplitBrain,
+            "fenced" => AlarmKind::Fenced,
             _ => AlarmKind::Other,
         })
     }

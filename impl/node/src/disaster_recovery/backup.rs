@@ -11,8 +11,9 @@ use raft_core::Index;
 use serde::{Deserialize, Serialize};
 
 use super::restore::{Stored, begin_log};
-use crate::discovery::{Seat, seat_file};
+use crate::discovery::seat_file;
 use crate::error::NodeError;
+use crate::lifecycle::Seat;
 use crate::startup::{self, Startup};
 use crate::storage::directory::Directory;
 use crate::storage::index_gap::{self, Renumbered};
@@ -105,8 +106,8 @@ fn open_latest(
 ///
 /// # Errors
 ///
-/// There is data already, or the backup is refused: then the directory has no more data than before. After a failure of
-/// the disk, the server does not start until the directory is removed.
+/// There is data already, or the backup is refused: then the directory has no more data than before. After a crash or a
+/// failure of the disk, the server does not start until a restore succeeds or the directory is removed.
 pub fn restore(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
@@ -116,7 +117,35 @@ pub fn restore(
     first_index: fn(Index) -> Index,
 ) -> Result<Index, BackupError> {
     let _lock = seat_file::lock(&**directory)?;
-    startup::refuse_existing(&**directory)?;
+    refuse_log(&**directory)?;
+    let io = |error| NodeError::File { path: directory.path(UNFINISHED_FILE), error };
+    let is_retry = directory.contains(UNFINISHED_FILE).map_err(io)?;
+    // First of all, because a server that found no trace of an interrupted restore would start empty.
+    directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
+    let restored = unpack(directory, startup, seat, version, backup, first_index);
+    let is_disk_failure = |error: &BackupError| matches!(error, BackupError::Node(it) if !matches!(it, NodeError::DataExists { .. }));
+    if !is_retry && restored.as_ref().is_err_and(|error| !is_disk_failure(error)) {
+        directory.remove(UNFINISHED_FILE).and_then(|()| directory.sync()).map_err(io)?;
+    }
+    restored
+}
+
+/// Refuses a directory that has more than an interrupted copy of a backup.
+fn refuse_log(directory: &dyn Directory) -> Result<(), NodeError> {
+    if startup::has_log_or_snapshots(directory)? {
+        return Err(NodeError::DataExists { path: directory.path("") });
+    }
+    Ok(())
+}
+
+fn unpack(
+    directory: &Arc<dyn Directory>,
+    startup: &Startup,
+    seat: Option<&Seat>,
+    version: u32,
+    backup: &mut dyn Read,
+    first_index: fn(Index) -> Index,
+) -> Result<Index, BackupError> {
     let header = read_header(backup)?;
     if header.cluster != startup.identity.cluster {
         return Err(BackupError::Foreign(header.cluster));
@@ -174,9 +203,8 @@ fn create(
     first: Index,
 ) -> Result<(), NodeError> {
     let io = |error| NodeError::File { path: directory.path(""), error };
-    // A server may have been started during the copy.
-    startup::refuse_existing(&**directory)?;
-    directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
+    // A server may have been started just before the restore.
+    refuse_log(&**directory)?;
     seat.map_or(Ok(()), |seat| seat_file::mark_taken(&**directory, seat))?;
     let (snapshots, term) =
         (SnapshotStore::inside(directory, u64::MAX).map_err(io)?, staged.name.last_included.term);

@@ -19,7 +19,7 @@ use raft_core::{
 
 use crate::applier::Applier;
 use crate::error::NodeError;
-use crate::membership::AddressBook;
+use crate::lifecycle::offline::recovered_membership;
 use crate::startup::{self, open_log};
 use crate::state_machine::{SnapshotView, StateMachine};
 use crate::storage::directory::Directory;
@@ -67,13 +67,7 @@ pub(crate) fn recover(
     let (mut store, state) = open_log(directory, identity, seed, Sizes::default())?;
     let last = state.log.last();
     let members = config.membership_at(&state.log, last.index);
-    let mut book = AddressBook::of(&members);
-    book.removed.extend(members.members());
-    // It may have been removed, or was about to be.
-    book.removed.remove(&identity.node);
-    book.addresses.retain(|id, _| *id == identity.node);
-    let context = book.encode();
-    let membership = Membership { context, ..Membership::of_voters([identity.node].into()) };
+    let membership = recovered_membership(identity.node, &members, seed | 1 << 63);
     let (term, alone) = (state.current_term.next(), Arc::new(membership.clone()));
     let io = |error| NodeError::File { path: directory.path(""), error };
     let log = match mode {
@@ -121,6 +115,7 @@ mod tests {
     use raft_core::{LeaderStability, Limits, NodeId, Term};
 
     use super::*;
+    use crate::membership::AddressBook;
     use crate::storage::directory::OsDirectory;
 
     /// The others would refuse it, and so would every server that joins it.

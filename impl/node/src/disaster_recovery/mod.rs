@@ -5,13 +5,15 @@ mod force_new_cluster;
 mod gap_agreement;
 mod restore;
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use raft_core::Index;
 
+use crate::discovery::{LifecycleError, operations};
 use crate::error::NodeError;
-use crate::options::Options;
+use crate::options::{Network, Options};
 use crate::runtime::running_node::{
     RunningNode, check, config, directory, existing_directory, identity,
 };
@@ -57,7 +59,8 @@ impl RunningNode {
     ///
     /// # Errors
     ///
-    /// The options are invalid, or the data is in use, belongs to another server, or is damaged.
+    /// The options are invalid, or the data is in use, belongs to another server, or is damaged. Or another member
+    /// still has a leader.
     pub fn recover(options: &Options, perform: bool) -> Result<Recovery, NodeError> {
         recover(options, if perform { Mode::NextIndex } else { Mode::Look })
     }
@@ -108,11 +111,15 @@ fn create_from(
 fn recover(options: &Options, mode: Mode) -> Result<Recovery, NodeError> {
     check(options)?;
     let directory = existing_directory(options)?;
-    force_new_cluster::recover(
-        &directory,
-        &identity(options),
-        &config(options),
-        rand::random(),
-        mode,
-    )
+    let (identity, config, only_looks) =
+        (identity(options), config(options), matches!(mode, Mode::Look));
+    let recover =
+        || force_new_cluster::recover(&directory, &identity, &config, rand::random(), mode);
+    if only_looks {
+        return recover();
+    }
+    operations::recover(options, &Network::default(), recover).map_err(|error| match error {
+        LifecycleError::Node(error) => error,
+        refusal => NodeError::File { path: options.data.clone(), error: io::Error::other(refusal) },
+    })
 }

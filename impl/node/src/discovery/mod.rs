@@ -1,11 +1,10 @@
-//! Discovery: how a server with an empty disk gets an id and finds its cluster, from addresses alone.
-//!
-//! `specs/host.md` says why this keeps the assumptions of the proof.
+//! Executes the [lifecycle](crate::lifecycle) where no node runs: the search of a server with an empty disk for its
+//! cluster, and the offline operations.
 
-mod decision;
+mod error;
+pub mod operations;
 mod search;
 pub mod seat_file;
 
-pub use crate::membership::Seat;
-pub use decision::{Answers, Newcomer, Obstacle};
-pub use search::{SearchError, find_seat};
+pub use error::LifecycleError;
+pub use search::find_seat;

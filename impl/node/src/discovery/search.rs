@@ -1,43 +1,26 @@
 //! The rounds of inquiries of a server with an empty disk, and its answers to the inquiries of others.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use tokio::task::JoinSet;
+use tokio::runtime::Runtime;
 use tracing::{info, warn};
 
-use super::decision::{Answers, Newcomer, Obstacle};
+use super::error::LifecycleError;
 use super::seat_file::{self, Stored};
 use crate::error::NodeError;
-use crate::membership::Seat;
-use crate::net::{Connector, Incoming, NetError, Opening, printable};
+use crate::lifecycle::{Newcomer, Obstacle, Seat};
+use crate::net::{Connector, Incoming, Inquirer, LISTENING, NetError, Opening};
 use crate::options::{Network, Options};
-use crate::protocol::inquiry::{Inquiry, Standing};
-use crate::protocol::wire::MAX_VOTERS;
+use crate::protocol::inquiry::{Inquiry, Sender, is_address};
 use crate::runtime::running_node::{check, directory};
 use crate::threads::lock::Locked as _;
 
 /// The pause between two rounds.
-const PAUSE: Duration = Duration::from_millis(100);
-
-/// The time for which a server listens before it founds a cluster. If all initial members have lost their disks, the
-/// members that joined later still dial them, at least twice a second.
-const LISTENING: Duration = Duration::from_secs(1);
+pub(super) const PAUSE: Duration = Duration::from_millis(100);
 
 /// The time before each warning. While servers start and elect a leader, obstacles are normal.
 const WARNING: Duration = Duration::from_secs(5);
-
-/// The reason why a server has no seat.
-#[derive(Debug, thiserror::Error)]
-pub enum SearchError {
-    /// Its options, its disk or its port are at fault.
-    #[error(transparent)]
-    Node(#[from] NodeError),
-    /// It has given up, at this obstacle.
-    #[error(transparent)]
-    GaveUp(Obstacle),
-}
 
 /// Returns the stored seat of a server. With an empty disk, it blocks until it has found one, or `gives_up`. The id and
 /// the founders in `options` do not count. Must not be called on an asynchronous runtime.
@@ -48,9 +31,8 @@ pub enum SearchError {
 pub fn find_seat(
     options: &Options,
     network: &Network,
-    seeds: &BTreeSet<String>,
     gives_up: &dyn Fn() -> bool,
-) -> Result<Seat, SearchError> {
+) -> Result<Seat, LifecycleError> {
     check(options)?;
     let directory = directory(options)?;
     let _lock = seat_file::lock(&*directory)?;
@@ -59,74 +41,83 @@ pub fn find_seat(
         Stored::Id(id) => id,
     };
     let search = Arc::new(Search {
-        newcomer: Newcomer { id, address: options.address.clone(), seeds: seeds.clone() },
-        inquiry: Inquiry { cluster: options.cluster.clone() },
+        newcomer: Mutex::new(Newcomer::new(Arc::new(network.settings(options)), id)),
+        cluster: options.cluster.clone(),
         connector: network.connector(options),
-        addresses: Mutex::new(seeds.clone()),
     });
     let (port, address) = search.connector.listen(&options.cluster, options.listen)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let seat = runtime.map_err(NodeError::file("runtime"))?.block_on(async {
+    let seat = runtime()?.block_on(async {
         let answering = search.clone();
         let listening = port.serve(move |incoming| answering.clone().answer(incoming));
         tokio::spawn(listening.map_err(|error| NodeError::Listen { address, error })?);
-        search.run(gives_up).await.map_err(SearchError::GaveUp)
+        search.run(gives_up).await.map_err(LifecycleError::GaveUp)
     })?;
     info!(%id, is_founder = seat.founders.contains_key(&id), "this server has found its cluster");
     Ok(seat_file::take(&directory, &options.cluster, seat, rand::random())?)
 }
 
+pub(super) fn runtime() -> Result<Runtime, NodeError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(NodeError::file("runtime"))
+}
+
 struct Search {
-    newcomer: Newcomer,
-    inquiry: Inquiry,
+    newcomer: Mutex<Newcomer>,
+    cluster: String,
     connector: Connector,
-    /// The seeds, and the servers that have greeted this one's former self.
-    addresses: Mutex<BTreeSet<String>>,
 }
 
 impl Search {
-    async fn run(self: &Arc<Self>, gives_up: &dyn Fn() -> bool) -> Result<Seat, Obstacle> {
+    async fn run(&self, gives_up: &dyn Fn() -> bool) -> Result<Seat, Obstacle> {
         let began = Instant::now();
-        let (mut next_warning, mut earlier) = (began + WARNING, Answers::new());
+        let mut next_warning = began + WARNING;
         loop {
-            let (has_listened, answers) = (began.elapsed() >= LISTENING, self.ask_all().await);
-            let founds =
-                || answers.values().flatten().all(|it| matches!(it, Standing::Empty { .. }));
-            match self.newcomer.decide(&earlier, &answers) {
-                Ok(seat) if has_listened || !founds() => return Ok(seat),
+            let has_listened = began.elapsed() >= LISTENING;
+            match self.round(has_listened).await {
+                Ok(seat) => return Ok(seat),
+                // A short timeout does not cut the listening short.
+                Err(Obstacle::Unconfirmed) if !has_listened => {}
                 Err(obstacle) if gives_up() => return Err(obstacle),
                 Err(obstacle) if Instant::now() >= next_warning => {
                     warn!(%obstacle, "this server has no data, and waits for its cluster");
                     next_warning = Instant::now() + WARNING;
                 }
-                _ => {}
+                Err(_) => {}
             }
-            earlier = answers;
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    async fn ask_all(self: &Arc<Self>) -> Answers {
-        let (addresses, mut asked) = (self.addresses.locked().clone(), JoinSet::new());
-        for address in addresses.into_iter().filter(|it| *it != self.newcomer.address) {
-            let search = self.clone();
-            asked.spawn(async move {
-                let answer = search.connector.inquire(&address, &search.inquiry).await;
-                (address, answer.map_err(|error| printable(&error.to_string())))
-            });
+    async fn round(&self, has_listened: bool) -> Result<Seat, Obstacle> {
+        let confirms = self.newcomer.locked().seeks_confirmation();
+        let sender = if confirms { Sender::Confirming } else { Sender::Anonymous };
+        let mut inquirer =
+            Inquirer::new(&self.connector, Inquiry { cluster: self.cluster.clone(), sender });
+        self.newcomer.locked().begin_round();
+        loop {
+            inquirer.ask(self.newcomer.locked().unanswered(), |_| None);
+            match inquirer.next().await {
+                Some((address, answer)) => self.newcomer.locked().receive(&address, answer),
+                None => return self.newcomer.locked().end_round(has_listened),
+            }
         }
-        asked.join_all().await.into_iter().collect()
     }
 
     async fn answer(self: Arc<Self>, incoming: Incoming) -> Result<(), NetError> {
-        let Opening::Hello(hello) = &incoming.opening else {
-            return incoming.answer(&self.inquiry.cluster, &self.newcomer.standing()).await;
-        };
-        // It gets no answer: for a member, this server is still down.
-        let mut addresses = self.addresses.locked();
-        if hello.cluster == self.inquiry.cluster && addresses.len() < 2 * MAX_VOTERS {
-            addresses.insert(hello.address.clone());
+        if let Opening::Hello(hello) = &incoming.opening {
+            if hello.cluster == self.cluster && is_address(&hello.address) {
+                self.newcomer.locked().contacted_by(&hello.address);
+            }
+            // It gets no answer: for a member, this server is still down.
+            return Ok(());
         }
-        Ok(())
+        match incoming.sender(&self.cluster) {
+            Sender::Member(member) => self.newcomer.locked().contacted_by(&member.address),
+            Sender::Bootstrap(founders) => self.newcomer.locked().request_bootstrap(founders),
+            Sender::Confirming => self.newcomer.locked().confirm(),
+            Sender::Anonymous => {}
+        }
+        let answer = self.newcomer.locked().answer();
+        incoming.answer(&self.cluster, &answer).await
     }
 }

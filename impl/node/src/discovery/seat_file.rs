@@ -7,10 +7,10 @@ use raft_core::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::error::NodeError;
-use crate::membership::Seat;
+use crate::lifecycle::Seat;
 use crate::startup;
 use crate::storage::checksummed;
-use crate::storage::directory::{Directory, File, read_small_file, replace_file};
+use crate::storage::directory::{Directory, File};
 use crate::storage::log_store::Identity;
 
 const FILE: &str = "seat";
@@ -44,8 +44,7 @@ fn drawn_id(random: u64) -> NodeId {
 
 /// Returns a seat with a new id, for the only founder of a restored cluster.
 pub fn sole_founder(address: &str) -> Seat {
-    let (id, first_address) = (drawn_id(rand::random()), address.to_owned());
-    Seat { id, founders: [(id, first_address.clone())].into(), first_address, contacts: [].into() }
+    Seat::of_sole_founder(drawn_id(rand::random()), address)
 }
 
 /// Reads the file, and completes a step that was interrupted. An empty disk gets the id of `random`.
@@ -126,19 +125,11 @@ fn without_seat(directory: &dyn Directory) -> NodeError {
 }
 
 fn read(directory: &dyn Directory) -> Result<Option<Stage>, NodeError> {
-    let stage = || {
-        if !directory.contains(FILE)? {
-            return Ok(None);
-        }
-        // The process that has renamed the file may have been killed before its sync.
-        directory.sync()?;
-        let if_damaged = "damaged. To replace this server, start it with an empty directory";
-        checksummed::read(&mut &*read_small_file(directory, FILE)?, if_damaged).map(Some)
-    };
-    stage().map_err(NodeError::file(directory.path(FILE)))
+    let if_damaged = "damaged. To replace this server, start it with an empty directory";
+    checksummed::read_file(directory, FILE, if_damaged)
+        .map_err(NodeError::file(directory.path(FILE)))
 }
 
 fn write(directory: &dyn Directory, stage: &Stage) -> Result<(), NodeError> {
-    let written = checksummed::encode(stage).and_then(|bytes| replace_file(directory, FILE, bytes));
-    written.map_err(NodeError::file(directory.path(FILE)))
+    checksummed::write_file(directory, FILE, stage).map_err(NodeError::file(directory.path(FILE)))
 }

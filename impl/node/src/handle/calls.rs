@@ -8,6 +8,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{NodeHandle, ProposeError};
 use crate::call::{Call, CallError, Name, Reply};
+use crate::lifecycle::Member;
 use crate::membership::MemberChange;
 use crate::overview::{Overview, Role, Watch};
 
@@ -23,8 +24,8 @@ pub(crate) const TICK: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug)]
 pub(crate) struct Refusal {
     pub(crate) reason: String,
-    /// Otherwise some of them are not reached.
-    pub(crate) is_by_all: bool,
+    /// Otherwise some of them are not reached, or this server may dial outdated addresses.
+    pub(crate) is_final: bool,
 }
 
 /// Says why the state machine could not read a command.
@@ -37,6 +38,7 @@ pub(crate) struct Routing {
     pub(crate) watch: Watch,
     /// Is sent at each tick. A handle runs on any executor, so it has no other timer.
     pub(crate) ticked: watch::Receiver<Option<Refusal>>,
+    pub(crate) member: Option<watch::Receiver<Member>>,
     pub(crate) has_sessions: bool,
     pub(crate) validate: Option<Validate>,
 }
@@ -46,7 +48,7 @@ impl Default for Routing {
     fn default() -> Routing {
         let watch = Watch(watch::channel(Overview::default()).1);
         let (calls, ticked) = (mpsc::channel(1).0, watch::channel(None).1);
-        Routing { calls, watch, ticked, has_sessions: false, validate: None }
+        Routing { calls, watch, ticked, member: None, has_sessions: false, validate: None }
     }
 }
 

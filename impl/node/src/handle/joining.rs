@@ -6,7 +6,8 @@ use raft_core::NodeId;
 
 use super::NodeHandle;
 use crate::call::CallError;
-use crate::membership::{Address, MemberChange, MemberChangeError, Seat};
+use crate::lifecycle::{Fence, JoinStep, Member};
+use crate::membership::{Address, MemberChange, MemberChangeError};
 
 /// The time that a join waits for the state even without patience: enough for an election.
 const LEAST_PATIENCE: Duration = Duration::from_secs(1);
@@ -87,28 +88,31 @@ impl NodeHandle {
     ///
     /// As for `join`.
     #[doc(hidden)]
-    pub async fn take_seat(
-        &self,
-        seat: &Seat,
-        address: &str,
-        patience: Duration,
-    ) -> Result<(), CallError> {
-        let gives_up = self.gives_up_joining(seat.id, patience);
-        let (next, mut may_have_effect) = (|| seat.next_change(address, &self.members()), false);
+    pub async fn take_seat(&self, own: NodeId, patience: Duration) -> Result<(), CallError> {
+        let (gives_up, mut may_have_effect) = (self.gives_up_joining(own, patience), false);
+        let next = || self.member().map_or(JoinStep::Wait, |it| it.join_step(&self.members()));
         let changes = async {
             loop {
-                let Some(change) = next() else {
-                    // Its log may have been out of date.
-                    self.catch_up(gives_up).await?;
-                    if next().is_none() {
-                        return Ok(());
+                let change = match next() {
+                    JoinStep::Request(change) => change,
+                    JoinStep::Wait if gives_up() => return Err(CallError::Unavailable),
+                    JoinStep::Wait => {
+                        self.next_tick().await?;
+                        continue;
                     }
-                    continue;
+                    JoinStep::Done => {
+                        // Its log may have been out of date.
+                        self.catch_up(gives_up).await?;
+                        if next() == JoinStep::Done {
+                            return Ok(());
+                        }
+                        continue;
+                    }
                 };
                 let result = self.call_for_change(change.clone()).await;
                 may_have_effect |= matches!(result, Ok(()) | Err(CallError::Unknown));
                 // The change may be done, and not yet in this server's log.
-                if next() == Some(change) {
+                if next() == JoinStep::Request(change) {
                     if gives_up() || result == Err(CallError::Members(MemberChangeError::TooMany)) {
                         return result.and(Err(CallError::Unknown));
                     }
@@ -116,7 +120,7 @@ impl NodeHandle {
                 }
             }
         };
-        let joined = self.conclude_join(seat.id, changes).await;
+        let joined = self.conclude_join(own, changes).await;
         joined.map_err(|error| {
             if may_have_effect && !matches!(error, CallError::Refused(_)) {
                 error.after_doubt()
@@ -132,7 +136,8 @@ impl NodeHandle {
         move || {
             began.elapsed() >= patience.max(LEAST_PATIENCE)
                 || self.members().have_removed(own)
-                || self.routing.ticked.borrow().as_ref().is_some_and(|it| it.is_by_all)
+                || self.routing.ticked.borrow().as_ref().is_some_and(|it| it.is_final)
+                || self.fence().is_some_and(|it| it.is_permanent())
         }
     }
 
@@ -142,16 +147,30 @@ impl NodeHandle {
         own: NodeId,
         join: impl Future<Output = Result<(), CallError>>,
     ) -> Result<(), CallError> {
-        let (was_member, is_removed) = (self.is_member(own), || self.members().have_removed(own));
+        let was_member = self.is_member(own);
+        let is_removed = || {
+            self.members().have_removed(own) || matches!(self.fence(), Some(Fence::Superseded(_)))
+        };
         let joined = if is_removed() { Ok(()) } else { join.await };
         let refusal = self.routing.ticked.borrow().clone();
         match (joined, refusal) {
             _ if is_removed() => Err(CallError::Members(MemberChangeError::WasRemoved(own))),
+            (Err(_), _) if let Some(reason) = self.member().and_then(|it| it.obstacle()) => {
+                Err(CallError::Fenced(reason))
+            }
             (Err(_), Some(it)) if was_member == self.is_member(own) => {
                 Err(CallError::Refused(it.reason))
             }
             (joined, _) => joined,
         }
+    }
+
+    fn member(&self) -> Option<Member> {
+        Some(self.routing.member.as_ref()?.borrow().clone())
+    }
+
+    fn fence(&self) -> Option<Fence> {
+        self.member()?.record().fence.clone()
     }
 
     fn is_member(&self, server: NodeId) -> bool {

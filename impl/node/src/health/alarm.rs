@@ -19,7 +19,7 @@ pub enum Alarm {
     NotReached(String),
     /// The member's connections are rejected. Contains its location.
     Refused(String),
-    /// Another server that uses this member's id was rejected. The member itself may be healthy.
+    /// Another server that uses this id was rejected or is fenced. A member with the id may be healthy.
     Stranger {
         /// The location of the rejected server.
         origin: String,
@@ -45,4 +45,10 @@ pub enum Alarm {
     /// The member's log has reached [`Bounds::log_bytes`](crate::Bounds::log_bytes). As leader, it rejects commands
     /// until a snapshot allows log compaction, or until it is restarted with a higher limit.
     LogFull,
+    /// The server at this address belongs to another cluster with this name, or runs on a copy of this server's
+    /// directory. Both sides may be acknowledging writes. Decide which to keep, and stop the other.
+    SplitBrain(String),
+    /// This server takes no part in its cluster and rejects requests, because it could otherwise cause a split brain.
+    /// Contains the reason and the remedy.
+    Fenced(String),
 }

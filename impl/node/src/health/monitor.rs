@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use raft_core::{Index, Membership, NodeId};
+use raft_core::{Index, LogPosition, Membership, NodeId};
 
 use super::alarm::Alarm;
 use super::consistency_check::{Comparison, ComparisonId, Digest};
@@ -53,6 +53,8 @@ pub(crate) struct Monitor {
     pub(crate) moved: BTreeMap<NodeId, Address>,
     /// This server, if another one has told it that it was removed.
     pub(crate) removed: Option<NodeId>,
+    /// The last entry of this server's log.
+    pub(crate) last_entry: LogPosition,
     /// The alarms of the latest status.
     pub(crate) alarms: Vec<(NodeId, Alarm)>,
     /// The health of other servers that the replica has not been given yet.
@@ -144,6 +146,13 @@ impl Monitor {
 
     pub(crate) fn is_connected(&self, server: NodeId) -> bool {
         self.connected(server).is_some()
+    }
+
+    /// Returns whether a server is connected and reporting, and is not known to be at another address than its usual one.
+    pub(crate) fn is_in_contact(&self, server: NodeId) -> bool {
+        self.is_connected(server)
+            && (!self.wants_reports(server) || self.report(server).is_some())
+            && !self.own.reached.contains_key(&server)
     }
 
     pub(crate) fn wants_reports(&self, server: NodeId) -> bool {

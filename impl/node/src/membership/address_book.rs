@@ -8,14 +8,20 @@
 //! An id is used once. A server whose data is gone has forgotten its votes and its acknowledgements, and
 //! could elect a second leader together with servers that do not know yet that they were removed. So the
 //! book names the servers that were removed.
+//!
+//! Each recovery leaves an empty address under a random number that is no member's id. These numbers tell a recovered
+//! cluster from its predecessor. Earlier releases reject a book with another field, but they carry such an entry along.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft_core::{Bytes, Membership, NodeId};
 use serde::{Deserialize, Serialize};
 
+/// The number of recoveries that a book remembers, so that their names fit into an inquiry.
+const MAX_RECOVERIES: usize = 128;
+
 /// The addresses of a server.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Address {
     /// Where the other servers reach it, `host:port`.
     pub peer: String,
@@ -26,7 +32,7 @@ pub struct Address {
 /// What a configuration says about servers besides who votes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressBook {
-    /// The members that joined later, or that have moved.
+    /// The members that joined later, or that have moved. An entry without a member marks a recovery.
     pub addresses: BTreeMap<NodeId, Address>,
     /// The servers that were members.
     pub removed: BTreeSet<NodeId>,
@@ -50,6 +56,21 @@ impl AddressBook {
                 _ => None,
             },
         }
+    }
+
+    /// Returns the names of the recoveries in the book of a configuration.
+    pub(crate) fn recoveries(&self, membership: &Membership) -> BTreeSet<u64> {
+        let unaddressed = self.addresses.iter().filter(|(_, address)| address.peer.is_empty());
+        unaddressed
+            .filter(|(id, _)| !membership.members().contains(id))
+            .map(|(id, _)| id.0)
+            .collect()
+    }
+
+    pub(crate) fn note_recoveries(&mut self, earlier: &BTreeSet<u64>, latest: u64) {
+        let names = earlier.iter().copied().take(MAX_RECOVERIES - 1).chain([latest]);
+        let nowhere = Address { peer: String::new(), client: String::new() };
+        self.addresses.extend(names.map(|name| (NodeId(name), nowhere.clone())));
     }
 
     /// Returns the book as the context of a configuration.

@@ -12,7 +12,7 @@ use super::address_book::{Address, AddressBook};
 use crate::protocol::wire::{MAX_ADDRESS, MAX_VOTERS};
 
 /// A change of one member.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum MemberChange {
     /// A server receives the log from now on, and does not vote yet (a *learner*). If it is a member already,
     /// only its addresses change.

@@ -1,11 +1,12 @@
 //! The members of the cluster as this server knows them, for the tasks that do not own the node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use raft_core::{Membership, Node, NodeId};
 
 use super::address_book::{Address, AddressBook};
-use crate::protocol::inquiry::{Addresses, Standing};
+use crate::protocol::inquiry::Addresses;
 
 /// The latest configuration in the log of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,12 +45,9 @@ impl Members {
         self.membership.members().into_iter().filter_map(|id| Some((id, address(id)?))).collect()
     }
 
-    /// Returns what server `own` answers to one that looks for the cluster.
-    #[doc(hidden)]
-    pub fn standing(&self, own: NodeId, founders: &Addresses, has_leader: bool) -> Standing {
-        let members =
-            Some(self.addresses(founders)).filter(|it| has_leader && it.contains_key(&own));
-        Standing::InCluster { founders: founders.clone(), members: members.unwrap_or_default() }
+    /// Returns the names of the recoveries that led to this cluster.
+    pub(crate) fn recoveries(&self) -> BTreeSet<u64> {
+        self.book.recoveries(&self.membership)
     }
 
     /// Returns whether a server was removed for good. While a change is not complete, the cluster may still

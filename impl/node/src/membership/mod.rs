@@ -7,11 +7,9 @@ mod address_book;
 mod member_change;
 mod members;
 mod queued_change;
-mod seat;
 mod voter_check;
 
 pub use address_book::{Address, AddressBook};
 pub use member_change::{MemberChange, MemberChangeError};
 pub use members::Members;
 pub(crate) use queued_change::QueuedChange;
-pub use seat::Seat;

@@ -14,7 +14,7 @@ use super::stream::{Naming, Peer, Stream, certificate_name, host};
 use super::transport::Transport;
 use super::{Connection, GREETING, NetError, Security};
 use crate::error::NodeError;
-use crate::protocol::inquiry::{self, Inquiry, MAX_ANSWER, Standing};
+use crate::protocol::inquiry::{Answer, Inquiry, MAX_ANSWER};
 use crate::protocol::wire::{Frame, WireError};
 
 /// The time for which sent bytes may stay unacknowledged before the connection counts as broken.
@@ -60,14 +60,15 @@ impl Connector {
     pub(crate) async fn inquire(
         &self,
         address: &str,
+        expected: Option<NodeId>,
         inquiry: &Inquiry,
-    ) -> Result<Standing, NetError> {
+    ) -> Result<Answer, NetError> {
         let asking = async {
-            let mut connection = Connection::new(self.connect(address, None).await?);
-            connection.send_other(|out| inquiry::encode(inquiry, out)).await?;
+            let mut connection = Connection::new(self.connect(address, expected).await?);
+            connection.send_other(|out| inquiry.encode(out)).await?;
             match connection.receive(MAX_ANSWER).await {
                 Err(error @ NetError::Wire(WireError::Body)) => {
-                    inquiry::decode(&connection.buffer).ok_or(error)
+                    Answer::decode(&connection.buffer, address).ok_or(error)
                 }
                 Ok(Frame::Refused(why)) => Err(NetError::Refused(why)),
                 other => Err(other.err().unwrap_or(NetError::OutOfTurn)),

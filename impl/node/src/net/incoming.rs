@@ -10,7 +10,7 @@ use super::stream::{Naming, Peer, Stream};
 use super::tls::Certificate;
 use super::{Connection, GREETING, MAX_GREETING, NetError};
 use crate::metrics::rejected_frame;
-use crate::protocol::inquiry::{self, Inquiry, Standing};
+use crate::protocol::inquiry::{Answer, Inquiry, Sender};
 use crate::protocol::wire::{Frame, Hello, WireError};
 
 /// The maximum number of connections that may be in their greeting at once. Further connections are closed.
@@ -31,7 +31,8 @@ pub(crate) enum Opening {
 
 impl Opening {
     pub(crate) fn cluster(&self) -> &str {
-        let (Opening::Hello(Hello { cluster, .. }) | Opening::Inquiry(Inquiry { cluster })) = self;
+        let (Opening::Hello(Hello { cluster, .. }) | Opening::Inquiry(Inquiry { cluster, .. })) =
+            self;
         cluster
     }
 }
@@ -57,7 +58,7 @@ impl Incoming {
             Ok(Frame::Hello(hello)) => Opening::Hello(hello),
             Ok(_) => return Err(NetError::OutOfTurn),
             Err(error @ NetError::Wire(WireError::Body)) => {
-                Opening::Inquiry(inquiry::decode(&connection.buffer).ok_or(error)?)
+                Opening::Inquiry(Inquiry::decode(&connection.buffer).ok_or(error)?)
             }
             Err(error @ NetError::Wire(WireError::Version(_))) => {
                 // A server of this version reads the reason. A server of another version sees in the
@@ -72,14 +73,19 @@ impl Incoming {
         Ok(Incoming { opening, connection, credentials, ip, _place: place })
     }
 
+    /// Returns who has sent an inquiry to `cluster`. With TLS, only the holder of a certificate is believed.
+    pub(crate) fn sender(&self, cluster: &str) -> Sender {
+        let is_believed = !matches!(self.credentials, Credentials::Tls(None, _));
+        match &self.opening {
+            Opening::Inquiry(it) if is_believed && it.cluster == cluster => it.sender.clone(),
+            _ => Sender::Anonymous,
+        }
+    }
+
     /// Answers an inquiry, as a server of `cluster`.
-    pub(crate) async fn answer(
-        mut self,
-        cluster: &str,
-        standing: &Standing,
-    ) -> Result<(), NetError> {
+    pub(crate) async fn answer(mut self, cluster: &str, answer: &Answer) -> Result<(), NetError> {
         if self.opening.cluster() == cluster {
-            self.connection.send_other(|out| inquiry::encode(standing, out)).await?;
+            self.connection.send_other(|out| answer.encode(out)).await?;
         } else {
             self.connection.refuse(format!("this is {cluster:?}"), false).await?;
         }

@@ -77,6 +77,10 @@ impl KnownPeers {
         self.known.locked().disks.get(&server).copied()
     }
 
+    pub(crate) fn disks(&self) -> BTreeMap<NodeId, u64> {
+        self.known.locked().disks.clone()
+    }
+
     /// Returns the address at which a server says that others reach it.
     pub(crate) fn address(&self, server: NodeId) -> Option<String> {
         self.known.locked().addresses.get(&server).cloned()

@@ -4,7 +4,7 @@
 //! The certificate, or the peer that the program has named, is compared with the claimed id before any other claim is
 //! checked. The disk in the greeting is stored last, after all other checks have succeeded.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
@@ -18,19 +18,22 @@ use tracing::{info, warn};
 use super::incoming::{Credentials, Incoming, Opening};
 use super::refusals::Origin;
 use super::stream::{Naming, certificate_name, host};
-use super::{By, Connection, KnownPeers, NetError, Peer, Reception, Refusals, blocking};
+use super::{
+    By, Connection, KnownPeers, NetError, Peer, Reception, Refusals, SharedLifecycle, blocking,
+};
 use crate::health::{HealthReport, SharedMonitor, WANTS_REPORTS};
+use crate::lifecycle::Participation;
+use crate::lifecycle::handshake::{Mismatch, verdict};
 use crate::membership::Members;
 use crate::metrics::{OpenConnection, rejected_frame};
-use crate::overview::Watch;
 use crate::protocol::flow_control::{PING, Reassembly};
 use crate::protocol::forwarded::Forwarded;
-use crate::protocol::inquiry::Addresses;
+use crate::protocol::inquiry::{Addresses, Sender};
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
 use crate::protocol::wire::{Frame, Hello, Purpose, WireError};
 use crate::storage::GAP_AGREEMENT;
-use crate::storage::log_store::{Identity, ids};
-use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
+use crate::storage::log_store::Identity;
+use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
 
@@ -39,7 +42,7 @@ use crate::threads::panic_supervisor::Supervisor;
 pub(crate) struct Listener {
     pub(crate) identity: Identity,
     pub(crate) founders: Addresses,
-    pub(crate) watch: Watch,
+    pub(crate) lifecycle: Arc<SharedLifecycle>,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) reception: Reception,
     pub(crate) inbox: mpsc::Sender<FromPeer>,
@@ -59,30 +62,8 @@ pub(crate) enum GreetingError {
     Certificate(NodeId),
     #[error("the stream is authenticated as {peer:?}, which is not {from}")]
     OtherPeer { peer: Peer, from: NodeId },
-    #[error("this is cluster \"{here}\", not \"{there}\"")]
-    OtherCluster { here: String, there: String },
-    #[error("this is {here}, not {wanted}; check the addresses")]
-    WrongAddress { here: NodeId, wanted: NodeId },
-    #[error("there is another {0}: two servers have one id")]
-    SameId(NodeId),
-    #[error("the founding members differ: {from} has {}, {here} has {}", ids(theirs), ids(ours))]
-    OtherFounders { from: NodeId, theirs: BTreeSet<NodeId>, here: NodeId, ours: BTreeSet<NodeId> },
-    #[error(
-        "the founding members began with different backups: {from} with {}, {here} with {}. All of them \
-         need the same one",
-        or_none(*theirs), or_none(*ours)
-    )]
-    OtherBackup {
-        from: NodeId,
-        theirs: Option<SnapshotName>,
-        here: NodeId,
-        ours: Option<SnapshotName>,
-    },
-    #[error(
-        "{0} was removed from the cluster. Stop it. To use its machine again, give the server an id that \
-         no server has had, and an empty data directory"
-    )]
-    Removed(NodeId),
+    #[error(transparent)]
+    Mismatch(#[from] Mismatch),
     #[error(
         "{0} has been here with another data directory: either two servers have one id, or {0} has \
          lost its data, and then it could vote twice. Replace it by a server with a new id"
@@ -97,12 +78,7 @@ impl GreetingError {
     pub(super) fn label(&self) -> &'static str {
         match self {
             GreetingError::Certificate(_) | GreetingError::OtherPeer { .. } => "certificate",
-            GreetingError::OtherCluster { .. } => "other_cluster",
-            GreetingError::WrongAddress { .. } => "wrong_address",
-            GreetingError::SameId(_) => "same_id",
-            GreetingError::OtherFounders { .. } => "other_founders",
-            GreetingError::OtherBackup { .. } => "other_backup",
-            GreetingError::Removed(_) => "removed",
+            GreetingError::Mismatch(mismatch) => mismatch.label(),
             GreetingError::OtherDisk(_) => "other_disk",
             GreetingError::NotStored { .. } => "not_stored",
         }
@@ -110,23 +86,54 @@ impl GreetingError {
 }
 
 impl Listener {
+    pub(crate) fn new(
+        lifecycle: &Arc<SharedLifecycle>,
+        founders: &Addresses,
+        snapshots: &SnapshotStore,
+        inbox: mpsc::Sender<FromPeer>,
+        refusals: &Arc<Refusals>,
+        supervisor: &Supervisor,
+    ) -> Arc<Listener> {
+        Arc::new(Listener {
+            identity: lifecycle.identity.clone(),
+            founders: founders.clone(),
+            lifecycle: lifecycle.clone(),
+            snapshots: snapshots.clone(),
+            reception: Reception::default(),
+            inbox,
+            refusals: refusals.clone(),
+            live: Mutex::default(),
+            known_peers: lifecycle.known_peers.clone(),
+            members: lifecycle.members.clone(),
+            monitor: lifecycle.monitor.clone(),
+            supervisor: supervisor.clone(),
+        })
+    }
+
     /// Answers the first frame of a connection, and serves it if that is the greeting of a server of this cluster.
     pub(crate) async fn greet(self: Arc<Self>, incoming: Incoming) -> Result<(), NetError> {
         let Incoming { opening: Opening::Hello(hello), mut connection, credentials, ip, .. } =
             incoming
         else {
-            let has_leader = self.watch.now().leader.is_some();
-            let standing =
-                self.members.borrow().standing(self.identity.node, &self.founders, has_leader);
-            return incoming.answer(&self.identity.cluster, &standing).await;
+            if let Sender::Member(profile) = incoming.sender(&self.identity.cluster) {
+                self.lifecycle.saw(&profile);
+            }
+            let node = self.lifecycle.node();
+            let answer = self.lifecycle.member.borrow().answer(&node);
+            return incoming.answer(&self.identity.cluster, &answer).await;
         };
+        if self.lifecycle.member.borrow().participation() == Participation::None {
+            // It gets no answer: for a member, this server is down.
+            return Ok(());
+        }
         // The first greeting of a server is written to the disk.
         let (listener, claimed) = (self.clone(), hello.clone());
         let examined = blocking(move || listener.examine(ip, &claimed, &credentials));
         if let Err(objection) = examined.await? {
             let (why, ip) = (objection.to_string(), ip.map(tracing::field::display));
             warn!(from = %hello.from, address = hello.address, ip, why, "a server was refused");
-            connection.refuse(why, matches!(objection, GreetingError::Removed(_))).await?;
+            let is_removed = matches!(objection, GreetingError::Mismatch(Mismatch::Removed(_)));
+            connection.refuse(why, is_removed).await?;
             return Err(objection.into());
         }
         connection.send(&Frame::Welcome).await?;
@@ -167,12 +174,17 @@ impl Listener {
     ) -> Result<(), GreetingError> {
         self.authenticate(hello, credentials)?;
         let (here, from) = (self.identity.node, hello.from);
-        let examined = self.belongs(hello).and_then(|()| match self.known_peers.store(hello) {
+        let belongs = verdict(&self.identity, &self.members.borrow(), hello).map_err(Into::into);
+        let examined = belongs.and_then(|()| match self.known_peers.store(hello) {
             Ok(true) => Ok(()),
             Ok(false) => Err(GreetingError::OtherDisk(from)),
             Err(error) => Err(GreetingError::NotStored { here, from, why: error.to_string() }),
         });
+        // With discovery, members keep dialling the server that was at this address until it is replaced.
+        let is_for_predecessor =
+            hello.to != here && self.lifecycle.member.borrow().uses_discovery();
         if let Err(objection) = &examined
+            && !is_for_predecessor
             && self.members.borrow().membership.members().contains(&hello.from)
         {
             self.monitor.lock().refused_backups.extend(hello.backup.map(|name| (from, name)));
@@ -186,38 +198,6 @@ impl Listener {
                 .note_origin(from, Origin { address: hello.address.clone(), ip, disk: hello.disk });
         }
         examined
-    }
-
-    /// Checks that the sender is another server of this cluster, and wants to reach this server. It need not be
-    /// a member as far as this server knows: it may have joined, or may lead, before this server learns of it
-    /// (paper, section 6).
-    fn belongs(&self, hello: &Hello) -> Result<(), GreetingError> {
-        let Identity { cluster, node: here, founders, backup, .. } = &self.identity;
-        let from = hello.from;
-        if hello.cluster != *cluster {
-            let (here, there) = (cluster.clone(), hello.cluster.clone());
-            return Err(GreetingError::OtherCluster { here, there });
-        }
-        if hello.to != *here {
-            return Err(GreetingError::WrongAddress { here: *here, wanted: hello.to });
-        }
-        if from == *here {
-            return Err(GreetingError::SameId(from));
-        }
-        if hello.founders != *founders {
-            let (theirs, ours) = (hello.founders.clone(), founders.clone());
-            return Err(GreetingError::OtherFounders { from, theirs, here: *here, ours });
-        }
-        if self.members.borrow().have_removed(from) {
-            return Err(GreetingError::Removed(from));
-        }
-        // A server that joins begins empty, and gets the state of the others.
-        let are_founders = founders.contains(&from) && founders.contains(here);
-        if are_founders && hello.backup != *backup {
-            let (theirs, ours) = (hello.backup, *backup);
-            return Err(GreetingError::OtherBackup { from, theirs, here: *here, ours });
-        }
-        Ok(())
     }
 
     /// Serves a connection whose greeting was accepted. It replaces the earlier connection of that
@@ -258,9 +238,12 @@ impl Listener {
     async fn messages(&self, connection: Connection, from: NodeId) -> Result<(), NetError> {
         let mut members = self.members.clone();
         let removed = async { members.wait_for(|it| it.have_removed(from)).await.is_ok() };
+        let mut member = self.lifecycle.member.subscribe();
+        let fenced = async { member.wait_for(|it| it.record().fence.is_some()).await.is_ok() };
         tokio::select! {
             biased;
-            true = removed => Err(GreetingError::Removed(from).into()),
+            true = removed => Err(GreetingError::from(Mismatch::Removed(from)).into()),
+            true = fenced => Ok(()),
             end = self.pass_on(connection, from) => end,
         }
     }
@@ -297,10 +280,6 @@ impl Listener {
             }
         }
     }
-}
-
-fn or_none(backup: Option<SnapshotName>) -> String {
-    backup.map_or_else(|| "none".to_owned(), |name| name.to_string())
 }
 
 fn rejected(reason: &'static str) {

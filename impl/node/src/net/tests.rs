@@ -16,10 +16,12 @@ use tokio::sync::{mpsc, watch};
 
 use super::{
     By, Connection, Connector, Dialler, KnownPeers, Listener, MAX_GREETING, Naming, NetError, Peer,
-    Refusals, Security, Transport, certificate_name,
+    Refusals, Security, SharedLifecycle, Transport, certificate_name,
 };
 use crate::health::{SharedMonitor, WANTS_REPORTS};
+use crate::lifecycle::NodeView;
 use crate::membership::{AddressBook, Members};
+use crate::options::{Network, Options};
 use crate::overview::{Overview, Watch};
 use crate::protocol::flow_control::PING;
 use crate::protocol::peer_message::FromPeer;
@@ -104,28 +106,28 @@ impl One {
             watch::channel(Members { membership: membership.into(), ..Members::default() });
         let peers = OsDirectory::at(directory.path()).unwrap();
         let known_peers = Arc::new(KnownPeers::open(peers).unwrap());
-        let listener = Listener {
-            identity: Identity {
-                cluster: "test".to_owned(),
-                node: ONE,
-                founders,
-                backup: None,
-                disk: 1,
-            },
-            founders: [(THREE, "host:3".to_owned())].into(),
-            watch: Watch(watch::channel(Overview::default()).1),
-            snapshots: SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX),
-            inbox: sender,
-            refusals: refusals.clone(),
-            live: std::sync::Mutex::default(),
-            reception: super::Reception::default(),
-            known_peers: known_peers.clone(),
+        let cluster = "test".to_owned();
+        let options = Options::new(&cluster, ONE, [].into(), ([127, 0, 0, 1], 0).into(), "".into());
+        let identity = Identity { cluster, node: ONE, founders, backup: None, disk: 1 };
+        let lifecycle = Arc::new(SharedLifecycle {
+            member: watch::Sender::new(Network::default().member(
+                &options,
+                None,
+                &NodeView::default(),
+            )),
+            identity,
             members: known,
+            watch: Watch(watch::channel(Overview::default()).1),
             monitor: SharedMonitor::default(),
-            supervisor: Supervisor::new().0,
-        };
+            known_peers: known_peers.clone(),
+            seen: std::sync::Mutex::default(),
+        });
+        let founders = [(THREE, "host:3".to_owned())].into();
+        let snapshots = SnapshotStore::new(OsDirectory::at(directory.path()).unwrap(), u64::MAX);
+        let supervisor = Supervisor::new().0;
+        let listener =
+            Listener::new(&lifecycle, &founders, &snapshots, sender, &refusals, &supervisor);
         let (port, address) = connector.listen("test", "127.0.0.1:0".parse().unwrap()).unwrap();
-        let listener = Arc::new(listener);
         tokio::spawn(port.serve(move |it| listener.clone().greet(it)).unwrap());
         One { address, refusals, known_peers, members, inbox, directory }
     }
@@ -184,8 +186,8 @@ async fn with_discovery_a_certificate_names_the_host_of_a_server() {
     let authority = Authority::new();
     let of = |name| Connector::Tcp(Some(authority.security_of(name)), Naming::Host);
     let one = One::listens_on(tempfile::tempdir().unwrap(), &of("127.0.0.1"));
-    let inquiry = crate::protocol::inquiry::Inquiry { cluster: "test".to_owned() };
-    assert!(of("host").inquire(&one.address.to_string(), &inquiry).await.is_ok());
+    let inquiry = crate::protocol::inquiry::Inquiry::anonymous("test");
+    assert!(of("host").inquire(&one.address.to_string(), None, &inquiry).await.is_ok());
     let elsewhere = Hello { address: "other:3".to_owned(), ..hello(THREE, 99) };
     for (name, hello) in
         [("other", hello(THREE, 99)), ("other", elsewhere), ("host", hello(THREE, 3))]

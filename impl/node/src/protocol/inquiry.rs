@@ -1,57 +1,238 @@
-//! The question by which a server without data looks for its cluster, and the answer.
+//! The question by which a server learns who runs at an address, and the answer.
 //!
-//! An inquiry takes the place of the greeting, and the connection ends after the answer. Earlier releases end it at once.
+//! An inquiry takes the place of the handshake, and the connection ends after the answer. Releases before 0.2.0 end it at
+//! once. Both frames begin with what 0.2.0 sends, and that release ignores the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft_core::NodeId;
-use serde::de::DeserializeOwned;
+use raft_core::{LogPosition, NodeId};
 use serde::{Deserialize, Serialize};
 
-use super::wire;
+use super::wire::{self, MAX_ADDRESS};
+use crate::storage::index_gap;
 
 /// The first byte of both bodies. No [`Frame`](wire::Frame) begins with it.
 const TAG: u8 = 0x7b;
 
-/// The maximum length of the body of an answer, in bytes. It has two lists of addresses.
+/// The maximum length of the body of an answer, in bytes. It has up to three lists of addresses.
 pub(crate) const MAX_ANSWER: usize = 32 << 10;
 
 /// Servers, each with the address at which the others reach it.
 pub type Addresses = BTreeMap<NodeId, String>;
 
-/// Asks a server for its [`Standing`].
-#[derive(Clone, Debug, Serialize, Deserialize)]
+/// Asks a server of the cluster of this name for its [`Answer`].
+#[derive(Clone, Debug)]
 pub(crate) struct Inquiry {
     pub(crate) cluster: String,
+    pub(crate) sender: Sender,
 }
 
-/// Whether a server belongs to a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Standing {
-    /// It has no log, and looks for the cluster too.
+/// Who sends an inquiry.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) enum Sender {
+    /// An empty server, or an offline operation.
+    #[default]
+    Anonymous,
+    Member(Profile),
+    /// An operator who requests the bootstrap of a cluster with these initial members.
+    Bootstrap(BTreeSet<NodeId>),
+    /// The first seed, which bootstraps a cluster if all answers are as before.
+    Confirming,
+}
+
+/// The outcome of an inquiry.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Answer {
+    /// There was no answer, for this reason.
+    Silent(String),
+    /// The server has no log.
+    Empty(EmptyServer),
+    /// The server has a log.
+    Member(Report),
+}
+
+/// The answer of a server that looks for its cluster too.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct EmptyServer {
+    pub(crate) id: NodeId,
+    pub(crate) address: String,
+    pub(crate) seeds: BTreeSet<String>,
+    /// Whether it bootstraps only on request.
+    pub(crate) awaits_request: bool,
+    /// The servers with data that have contacted it.
+    pub(crate) callers: BTreeSet<String>,
+}
+
+/// The answer of a server with data.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Report {
+    /// Who it is.
+    pub profile: Profile,
+    /// The initial members. They travel in the [`Summary`].
+    #[serde(skip)]
+    pub(crate) founders: Addresses,
+    /// The members in its log, including the learners. Until it is one of them, also its contacts.
+    pub(crate) members: Addresses,
+    pub(crate) learners: BTreeSet<NodeId>,
+}
+
+/// The identity of a server with data, and that of its cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Profile {
+    /// Unknown if it runs release 0.2.0.
+    pub(crate) id: Option<NodeId>,
+    pub(crate) disk: u64,
+    /// Its address, by its own configuration.
+    pub(crate) address: String,
+    pub(crate) founders: BTreeSet<NodeId>,
+    /// The recoveries that led to its cluster. Unknown until its own log has it as a member.
+    pub(crate) recoveries: Option<BTreeSet<u64>>,
+    pub(crate) last: LogPosition,
+    pub(crate) status: Status,
+}
+
+/// What a server with data is doing. Variants keep their order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Status {
+    Fenced,
+    /// It is at a new address, and takes no part in Raft yet.
+    Moving,
+    /// It was restored or recovered, and will lead unless it finds a rival.
+    Claiming,
+    /// It knows no leader, or does not vote.
+    Leaderless,
+    WithLeader,
+}
+
+impl Profile {
+    pub(crate) fn has_leader(&self) -> bool {
+        self.status == Status::WithLeader
+    }
+
+    /// Returns false if the two servers are known to be in different clusters.
+    pub(crate) fn shares_cluster(&self, other: &Profile) -> bool {
+        let both = self.recoveries.as_ref().zip(other.recoveries.as_ref());
+        // A restore with fixed ids can keep the initial members, but it leaves a gap.
+        let is_continuous = !index_gap::separates(self.last.index, other.last.index);
+        self.founders == other.founders && both.is_none_or(|(a, b)| a == b && is_continuous)
+    }
+
+    /// Returns whether the two servers run on copies of one directory.
+    pub(crate) fn is_twin_of(&self, other: &Profile) -> bool {
+        (self.id, self.disk) == (other.id, other.disk)
+            && self.address != other.address
+            && self.shares_cluster(other)
+    }
+
+    /// Returns whether the two servers could acknowledge writes that the other never sees.
+    pub(crate) fn conflicts_with(&self, other: &Profile) -> bool {
+        !self.shares_cluster(other) || self.is_twin_of(other)
+    }
+
+    /// Returns whether this server takes part in a cluster that was recovered from that of the other.
+    pub(crate) fn supersedes(&self, other: &Profile) -> bool {
+        let both = self.recoveries.as_ref().zip(other.recoveries.as_ref());
+        // A restore with fixed ids, or a recovery by release 0.2.0, forgets the recoveries before it.
+        let is_older = self.last.index < other.last.index
+            && index_gap::separates(self.last.index, other.last.index);
+        matches!(self.status, Status::Leaderless | Status::WithLeader)
+            && !is_older
+            && self.founders == other.founders
+            && both.is_some_and(|(own, theirs)| own != theirs && own.is_superset(theirs))
+    }
+}
+
+/// The answer of release 0.2.0.
+#[derive(Serialize, Deserialize)]
+enum Summary {
     Empty {
-        /// The id that it has drawn and stored.
         id: NodeId,
-        /// Its address, by its own configuration.
         address: String,
-        /// The seeds in its configuration.
         seeds: BTreeSet<String>,
     },
-    /// It has a log.
+    /// It names its `members` only if it has a leader.
     InCluster {
-        /// The founders, which tell one cluster from another.
         founders: Addresses,
-        /// The members in its log, if it is one of them and knows a leader. Otherwise none.
         members: Addresses,
     },
 }
 
-/// Appends an inquiry or its answer to `out`, as a frame.
-pub(crate) fn encode(value: &impl Serialize, out: &mut Vec<u8>) {
-    wire::encode_body(&(TAG, value), out);
+impl Inquiry {
+    pub(crate) fn anonymous(cluster: &str) -> Inquiry {
+        Inquiry { cluster: cluster.to_owned(), sender: Sender::Anonymous }
+    }
+
+    /// Appends the inquiry to `out`, as a frame.
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        wire::encode_body(&(TAG, &self.cluster, &self.sender), out);
+    }
+
+    /// Reads the body of a frame. Later releases may add fields at the end.
+    pub(crate) fn decode(body: &[u8]) -> Option<Inquiry> {
+        let (cluster, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        match postcard::from_bytes(rest).unwrap_or_default() {
+            Sender::Member(profile) if !is_address(&profile.address) => None,
+            sender => Some(Inquiry { cluster, sender }),
+        }
+    }
 }
 
-/// Reads the body of a frame. Later releases may add fields at the end.
-pub(crate) fn decode<T: DeserializeOwned>(body: &[u8]) -> Option<T> {
-    postcard::from_bytes(body.strip_prefix(&[TAG])?).ok()
+impl Answer {
+    /// Returns the servers with data to which an empty server refers.
+    pub(crate) fn callers(&self) -> impl Iterator<Item = &String> {
+        let empty = if let Answer::Empty(empty) = self { Some(empty) } else { None };
+        empty.into_iter().flat_map(|empty| &empty.callers)
+    }
+
+    /// Appends the answer to `out`, as a frame.
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        let summary = match self.clone() {
+            Answer::Silent(_) => return,
+            Answer::Empty(EmptyServer { id, address, seeds, .. }) => {
+                Summary::Empty { id, address, seeds }
+            }
+            Answer::Member(Report { profile, founders, members, .. }) => {
+                let members = if profile.has_leader() { members } else { Addresses::new() };
+                Summary::InCluster { founders, members }
+            }
+        };
+        wire::encode_body(&(TAG, summary, self), out);
+    }
+
+    /// Reads the body of a frame from the address that was `asked`. Later releases may add fields at the end.
+    pub(crate) fn decode(body: &[u8], asked: &str) -> Option<Answer> {
+        let (summary, rest) = postcard::take_from_bytes(body.strip_prefix(&[TAG])?).ok()?;
+        match (summary, postcard::from_bytes(rest)) {
+            (Summary::InCluster { founders, .. }, Ok(Answer::Member(report))) => {
+                is_address(&report.profile.address)
+                    .then_some(Answer::Member(Report { founders, ..report }))
+            }
+            (Summary::Empty { .. }, Ok(answer @ Answer::Empty(_))) => Some(answer),
+            (Summary::Empty { id, address, seeds }, _) => {
+                let (awaits_request, callers) = Default::default();
+                Some(Answer::Empty(EmptyServer { id, address, seeds, awaits_request, callers }))
+            }
+            (Summary::InCluster { founders, members }, _) => {
+                let profile = Profile {
+                    id: None,
+                    disk: 0,
+                    address: asked.to_owned(),
+                    founders: founders.keys().copied().collect(),
+                    recoveries: None,
+                    last: LogPosition::default(),
+                    status: if members.is_empty() {
+                        Status::Leaderless
+                    } else {
+                        Status::WithLeader
+                    },
+                };
+                Some(Answer::Member(Report { profile, founders, members, learners: [].into() }))
+            }
+        }
+    }
+}
+
+/// Returns whether text from another server can be stored and printed as an address.
+pub(crate) fn is_address(text: &str) -> bool {
+    text.len() <= MAX_ADDRESS && !text.contains(char::is_control)
 }

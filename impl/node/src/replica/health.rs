@@ -119,6 +119,11 @@ impl Replica {
         self.differs = differs;
     }
 
+    /// Says whether an election timeout may start an election.
+    pub(crate) fn allow_elections(&mut self, may_campaign: bool) {
+        self.may_campaign = may_campaign;
+    }
+
     pub(crate) fn differs(&self) -> bool {
         self.differs
     }

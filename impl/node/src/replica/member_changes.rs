@@ -97,8 +97,11 @@ impl Replica {
             error => error,
         });
         let Some(wanted) = wanted? else { return Ok(()) };
-        // The next leader can tell whether this server is reached at its new address.
-        let moves = change.new_address(&node.membership).is_some_and(|(id, _)| id == node.id());
+        // The next leader can tell whether this server is reached at its new address. If that is known, it stays: two
+        // servers that have both moved would pass the leadership back and forth.
+        let moves = change
+            .new_address(&node.membership)
+            .is_some_and(|(id, at)| id == node.id() && self.reached_at.as_deref() != Some(at));
         if moves || !wanted.voters.contains(&node.id()) {
             self.transfer(now, None);
             if self.pending_transfer.is_some() {

@@ -150,6 +150,9 @@ pub struct Replica {
     space: Option<(Space, Index)>,
     /// Whether the state is not that of the majority.
     differs: bool,
+    may_campaign: bool,
+    /// The address at which another server reaches this one, if the log has another.
+    pub(crate) reached_at: Option<String>,
     /// The last index of the log at each housekeeping of about the last second.
     log_ends: VecDeque<(Duration, Index)>,
     /// The time at which the write that the disk is working on was begun.
@@ -236,6 +239,8 @@ impl Replica {
             backlog: Backlog::default(),
             space: None,
             differs: false,
+            may_campaign: true,
+            reached_at: None,
             log_ends: VecDeque::new(),
             writing_since: None,
             catching_up: BTreeMap::new(),
@@ -466,7 +471,7 @@ impl Replica {
         self.begin_reads(now);
         let random = self.random.random();
         while let Some(timer) = self.timers.expire(now, self.stepper.node(), random) {
-            if timer != Timer::Election || !self.passes_over() {
+            if timer != Timer::Election || (self.may_campaign && !self.passes_over()) {
                 self.input(now, timer.input());
             }
         }

@@ -4,7 +4,9 @@ mod busy_poll;
 mod disk_maintenance;
 mod event_loop;
 mod follower_batching;
+mod inquiries;
 mod node_thread;
+pub(crate) mod record_file;
 pub(crate) mod running_node;
 #[cfg(test)]
 mod schedules;

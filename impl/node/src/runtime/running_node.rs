@@ -9,15 +9,18 @@ use tokio::sync::{mpsc, watch};
 
 use super::disk_maintenance::DiskMaintenance;
 use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
+use super::inquiries::Inquiries;
 use super::node_thread::NodeThread;
+use super::record_file;
 use super::trace_log::TraceLog;
 use super::workers::{Disk, Machine};
 use crate::error::NodeError;
 use crate::handle::{NodeHandle, Routing};
 use crate::health::{StoredAlarms, stored_alarms};
 use crate::large_stack;
+use crate::lifecycle::NodeView;
 use crate::membership::Members;
-use crate::net::{DialContext, KnownPeers, Listener, Reception, Refusals};
+use crate::net::{DialContext, KnownPeers, Listener, Refusals, SharedLifecycle};
 use crate::options::{Network, Options};
 use crate::overview::{Overview, Watch};
 use crate::sessions::REMEMBERED;
@@ -176,9 +179,21 @@ impl RunningNode {
         let (overview, watch) = watch::channel(Overview::of(&node));
         let mut handle = NodeHandle::new(requests.clone(), known_members.clone());
         let (ticks, ticked) = watch::channel(None);
-        handle.routing =
-            Routing { calls, watch: Watch(watch), ticked, has_sessions, validate: None };
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
+        let stored = record_file::read(&**directory)?;
+        let view = NodeView::at_rest(&identity, Members::of(&node), node.log.last());
+        let lifecycle = Arc::new(SharedLifecycle {
+            member: watch::Sender::new(network.member(&options, stored.clone(), &view)),
+            identity,
+            members: known_members,
+            watch: Watch(watch.clone()),
+            monitor: monitor.clone(),
+            known_peers,
+            seen: Mutex::default(),
+        });
+        let member = Some(lifecycle.member.subscribe());
+        handle.routing =
+            Routing { calls, watch: Watch(watch), ticked, member, has_sessions, validate: None };
         monitor.lock().stored_alarms = StoredAlarms::read(&**directory)
             .map_err(NodeError::file(directory.path(stored_alarms::FILE)))?;
         let data = directory.clone();
@@ -192,41 +207,30 @@ impl RunningNode {
             let (events, from_workers) = mpsc::channel(16);
             let (supervisor, panics) = Supervisor::new();
             let refusals = Arc::new(Refusals::default());
-            let listener = Arc::new(Listener {
-                identity: identity.clone(),
-                founders: options.founders.clone(),
-                watch: Watch(overview.subscribe()),
-                snapshots: snapshots.clone(),
-                inbox,
-                refusals: refusals.clone(),
-                live: std::sync::Mutex::default(),
-                reception: Reception::default(),
-                known_peers: known_peers.clone(),
-                members: known_members,
-                monitor: monitor.clone(),
-                supervisor: supervisor.clone(),
-            });
+            let (founders, store) = (&options.founders, &snapshots);
+            let listener =
+                Listener::new(&lifecycle, founders, store, inbox, &refusals, &supervisor);
             let listening = port.serve(move |incoming| listener.clone().greet(incoming));
             supervisor.task(
                 "raft-listener",
                 listening.map_err(|error| NodeError::Listen { address, error })?,
             );
+            let inquiries = Inquiries::new(&lifecycle, &connector, &data, stored);
+            supervisor.task("raft-inquiries", inquiries.run());
             let disk = Disk::start(log, &supervisor, events.clone());
             let machine = Machine::start(applier, &supervisor, events.clone());
             let maintenance =
                 DiskMaintenance::start(data, snapshots.clone(), monitor.clone(), &supervisor);
             let workers = Workers { disk, machine, maintenance, snapshots, supervisor, events };
-            let dial_context =
-                DialContext { identity, address: options.address.clone(), connector, refusals };
+            let (identity, address) = (lifecycle.identity.clone(), options.address.clone());
             let others = OtherServers {
-                dial_context,
-                known_peers,
+                dial_context: DialContext { identity, address, connector, refusals },
+                lifecycle,
                 members,
                 overview,
                 ticks,
-                monitor,
                 stores_moves: has_sessions,
-                contacts: network.contacts,
+                contacts: network.seat.map(|seat| seat.contacts),
             };
             let event_loop = EventLoop::new(&options, node, others, workers, trace);
             let inboxes = Inboxes {
@@ -256,7 +260,7 @@ impl RunningNode {
 }
 
 /// Returns the parameters of a start, if the data belong to this server.
-fn checked_startup(
+pub(crate) fn checked_startup(
     directory: &Arc<dyn Directory>,
     options: &Options,
 ) -> Result<Startup, NodeError> {

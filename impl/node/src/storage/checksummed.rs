@@ -6,6 +6,8 @@ use std::io::{self, Read};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::directory::{Directory, read_small_file, replace_file};
+
 const FORMAT: u8 = 1;
 
 pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
@@ -30,4 +32,27 @@ pub(crate) fn read<T: DeserializeOwned>(data: &mut dyn Read, if_damaged: &str) -
         return Err(damaged());
     }
     postcard::from_bytes(&body).map_err(|_| damaged())
+}
+
+/// Reads the value in a small file, if the file exists.
+pub(crate) fn read_file<T: DeserializeOwned>(
+    directory: &dyn Directory,
+    name: &str,
+    if_damaged: &str,
+) -> io::Result<Option<T>> {
+    if !directory.contains(name)? {
+        return Ok(None);
+    }
+    // The process that has renamed the file may have been killed before its sync.
+    directory.sync()?;
+    read(&mut &*read_small_file(directory, name)?, if_damaged).map(Some)
+}
+
+/// Replaces the value in a file, atomically and durably.
+pub(crate) fn write_file(
+    directory: &dyn Directory,
+    name: &str,
+    value: &impl Serialize,
+) -> io::Result<()> {
+    replace_file(directory, name, encode(value)?)
 }

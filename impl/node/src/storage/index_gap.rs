@@ -12,7 +12,7 @@ use std::time::{Duration, SystemTime};
 use raft_core::{Index, Log, Message};
 
 use super::checksummed;
-use super::directory::{Directory, read_small_file, replace_file};
+use super::directory::Directory;
 use super::snapshot_store::SnapshotName;
 use crate::state_machine::{SnapshotView, StateMachineError};
 
@@ -61,16 +61,12 @@ impl SnapshotView for Renumbered {
 
 /// Notes durably that the next start has to continue the log at this index.
 pub(crate) fn set_pending(directory: &dyn Directory, first: Index) -> io::Result<()> {
-    replace_file(directory, PENDING_FILE, checksummed::encode(&first)?)
+    checksummed::write_file(directory, PENDING_FILE, &first)
 }
 
 pub(crate) fn pending(directory: &dyn Directory) -> io::Result<Option<Index>> {
-    if !directory.contains(PENDING_FILE)? {
-        return Ok(None);
-    }
-    let bytes = read_small_file(directory, PENDING_FILE)?;
-    checksummed::read(&mut &*bytes, "the file `pending-gap` is damaged; repeat the recovery")
-        .map(Some)
+    let if_damaged = "the file `pending-gap` is damaged; repeat the recovery";
+    checksummed::read_file(directory, PENDING_FILE, if_damaged)
 }
 
 pub(crate) fn clear_pending(directory: &dyn Directory) -> io::Result<()> {
@@ -99,6 +95,11 @@ pub(crate) fn is_foreign(message: &Message, log: &Log, backup: Option<SnapshotNa
     let last = log.last_index();
     backup.is_some_and(|first| index < first.last_included.index)
         || (last > Index::ZERO && index.0.abs_diff(last.0) > GAP / 2)
+}
+
+/// Returns whether there is a gap between two logs that end at these indexes. An empty log belongs to no history yet.
+pub(crate) fn separates(one: Index, other: Index) -> bool {
+    one.min(other) > Index::ZERO && one.0.abs_diff(other.0) > GAP / 2
 }
 
 /// Notes durably that a new history begins in a data directory.

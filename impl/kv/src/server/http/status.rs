@@ -144,6 +144,14 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
                 "The log of {id} is full. As leader it refuses writes until its next snapshot."
             ),
         ),
+        Alarm::SplitBrain(address) => (
+            AlarmKind::SplitBrain,
+            format!(
+                "The server at {address} belongs to another cluster with this name, and both may be taking \
+             writes. Decide which cluster to keep, and stop the other."
+            ),
+        ),
+        Alarm::Fenced(reason) => (AlarmKind::Fenced, format!("{id} is fenced: {reason}.")),
         _ => return None,
     };
     Some(api::Alarm { server: id.0, kind, message })

@@ -1,5 +1,6 @@
 //! The task that runs the replica: it drains its inboxes, and executes the effects of the replica.
 
+mod fencing;
 mod monitoring;
 mod peers;
 mod requests;
@@ -23,8 +24,9 @@ use super::workers::{self, Disk, Machine, MachineJob, WorkerEvent};
 use crate::error::NodeError;
 use crate::handle::{Caller, PendingCall, Refusal, Request};
 use crate::health::SharedMonitor;
+use crate::lifecycle::{Fence, Member, Participation};
 use crate::membership::Members;
-use crate::net::{DialContext, Dialler, KnownPeers, Link, SnapshotLink};
+use crate::net::{DialContext, Dialler, KnownPeers, Link, SharedLifecycle, SnapshotLink};
 use crate::node_stepper::Task;
 use crate::options::Options;
 use crate::overview::Overview;
@@ -62,14 +64,13 @@ struct Peer {
 /// What the event loop and the listener know of the other servers.
 pub(crate) struct OtherServers {
     pub(crate) dial_context: DialContext,
-    pub(crate) known_peers: Arc<KnownPeers>,
+    pub(crate) lifecycle: Arc<SharedLifecycle>,
     pub(crate) members: watch::Sender<Members>,
     pub(crate) overview: watch::Sender<Overview>,
     pub(crate) ticks: watch::Sender<Option<Refusal>>,
-    pub(crate) monitor: SharedMonitor,
     /// Whether a leader stores the new address of a member by itself. Otherwise that is left to an operator.
     pub(crate) stores_moves: bool,
-    /// As in [`Network`](crate::options::Network).
+    /// The servers that it asks to add it, if it uses discovery. Otherwise it asks the founders.
     pub(crate) contacts: Option<Addresses>,
 }
 
@@ -106,6 +107,11 @@ pub(crate) struct EventLoop {
     founders: Addresses,
     contacts: Option<Addresses>,
     known_peers: Arc<KnownPeers>,
+    lifecycle: Arc<SharedLifecycle>,
+    /// The lifecycle's decisions, and the latest of them that are in force.
+    decisions: watch::Receiver<Member>,
+    participation: Participation,
+    fence: Option<Fence>,
     /// The members, for the listener and for the handles.
     members: watch::Sender<Members>,
     overview: watch::Sender<Overview>,
@@ -141,7 +147,8 @@ impl EventLoop {
         workers: Workers,
         trace: Option<Arc<Mutex<TraceLog>>>,
     ) -> EventLoop {
-        let OtherServers { dial_context, known_peers, members, overview, monitor, .. } = others;
+        let OtherServers { dial_context, lifecycle, members, overview, .. } = others;
+        let monitor = lifecycle.monitor.clone();
         monitor.lock().own.takes_calls = true;
         monitor.lock().own.start = rand::random();
         monitor.lock().own.started_with = node.log.last_index();
@@ -162,7 +169,11 @@ impl EventLoop {
             dial_context,
             founders: options.founders.clone(),
             contacts: others.contacts,
-            known_peers,
+            known_peers: lifecycle.known_peers.clone(),
+            decisions: lifecycle.member.subscribe(),
+            lifecycle,
+            participation: Participation::None,
+            fence: None,
             members,
             overview,
             monitor,
@@ -181,7 +192,7 @@ impl EventLoop {
             inline_job: None,
             inline_jobs: Arc::default(),
         };
-        event_loop.connect_members();
+        event_loop.enforce_decisions();
         event_loop.monitor();
         event_loop
     }
@@ -311,6 +322,9 @@ impl EventLoop {
     }
 
     fn receive(&mut self, arrived: FromPeer) {
+        if !self.admits(&arrived) {
+            return;
+        }
         let now = self.now();
         match arrived {
             FromPeer::Message(from, message) => self.receive_message(now, from, message),
@@ -384,6 +398,7 @@ impl EventLoop {
     /// Advances the replica, and executes its effects for the network, the disk, the state machine
     /// and the clients.
     fn advance(&mut self) -> Result<(), NodeError> {
+        self.follow_lifecycle();
         self.waiting.forget_abandoned_reads(&mut self.replica);
         self.waiting.forget_abandoned_changes(&mut self.replica);
         let sending = self.peers.values().any(|peer| peer.snapshot.is_receiving());

@@ -8,9 +8,10 @@ use raft_core::NodeId;
 use super::EventLoop;
 use crate::handle::{NodeStatus, PeerStatus, Refusal, Replication, TICK};
 use crate::health::{Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, consistency_check};
+use crate::lifecycle::Fence;
 use crate::membership::{Address, MemberChange};
 use crate::net::{By, DialContext};
-use crate::overview::Overview;
+use crate::overview::{Overview, Role};
 use crate::state_machine::SnapshotView;
 use crate::threads::lock::Locked as _;
 
@@ -24,9 +25,16 @@ impl EventLoop {
     /// Does what is due. This comes before the effects of the replica: a leader names the index of a comparison
     /// before it sends later entries, and a follower heeds it before it applies them.
     pub(super) fn monitor(&mut self) {
-        let shared = self.monitor.clone();
-        let monitor = &mut *shared.lock();
+        let (shared, next_report) = (self.monitor.clone(), self.next_report);
+        self.update(&mut shared.lock());
+        if self.next_report != next_report {
+            self.ticks.send_replace(self.refusal());
+        }
+    }
+
+    fn update(&mut self, monitor: &mut Monitor) {
         let now = self.now();
+        monitor.last_entry = self.replica.stepper().node().log.last();
         self.exchange_health(now, monitor);
         if std::mem::take(&mut monitor.wants_sync) {
             self.workers.machine.sync_anyway();
@@ -53,8 +61,8 @@ impl EventLoop {
         self.follow_moves(monitor);
         self.store_new_address(now, monitor);
         let DialContext { identity, refusals, .. } = &self.dial_context;
-        monitor.removed = refusals.is_removed().then_some(identity.node);
-        self.ticks.send_replace(self.refusal());
+        let is_superseded = matches!(self.fence, Some(Fence::Superseded(_)));
+        monitor.removed = (refusals.is_removed() || is_superseded).then_some(identity.node);
         monitor.own.restores = self.replica.restores();
         for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.wants_reports(**id)) {
             peer.link.send_report(monitor.own.clone());
@@ -88,8 +96,11 @@ impl EventLoop {
         let node = self.replica.stepper().node();
         let is_removed = monitor.removed.is_some() || self.members.borrow().have_removed(node.id());
         let restore = self.replica.restore_progress();
-        let new =
+        let mut new =
             Overview { is_removed, restore, differs: self.replica.differs(), ..Overview::of(node) };
+        if self.fence.is_some() {
+            (new.role, new.leader) = (Role::Follower, None);
+        }
         self.overview.send_if_modified(|shown| {
             let is_news = *shown != new;
             *shown = new;
@@ -162,7 +173,7 @@ impl EventLoop {
     }
 
     /// Tells the diallers where else to look for their servers, and notes who was found elsewhere.
-    fn follow_moves(&self, monitor: &mut Monitor) {
+    fn follow_moves(&mut self, monitor: &mut Monitor) {
         let members = self.members.borrow();
         let reached_by_others = |id: NodeId| {
             self.peers.keys().find_map(|other| monitor.report(*other)?.reached.get(&id).cloned())
@@ -174,6 +185,7 @@ impl EventLoop {
             if members.address(*id).is_some() || !is_configured {
                 others.extend([
                     self.known_peers.address(*id),
+                    self.decisions.borrow().found_elsewhere(*id).cloned(),
                     self.founders.get(id).cloned(),
                     reached_by_others(*id),
                 ]);
@@ -183,6 +195,7 @@ impl EventLoop {
             *peer.dialler.fallbacks.offered.locked() = others.into_iter().flatten().collect();
         }
         let own = self.dial_context.identity.node;
+        self.replica.reached_at = reached_by_others(own);
         let own =
             reached_by_others(own).map(|peer| (own, peer, monitor.own.client_address.clone()));
         let reached = || {
@@ -209,7 +222,6 @@ impl EventLoop {
         let others = others.filter(|(id, at)| self.known_peers.address(**id).as_ref() == Some(at));
         let reports = self.peers.keys().filter_map(|id| monitor.report(*id));
         let itself = reports.filter_map(|report| report.reached.get_key_value(&identity.node));
-        // This server comes last, because it transfers the leadership for that.
         let change =
             others.chain(itself.filter(|(_, at)| *at == own)).find_map(|(&server, peer)| {
                 let stored =
@@ -231,8 +243,8 @@ impl EventLoop {
         let reason = |id: &NodeId| self.dial_context.refusals.lately(*id, By::Them, Instant::now());
         let reasons: Vec<String> = self.peers.keys().filter_map(reason).collect();
         let refusal = Refusal {
-            is_by_all: reasons.len() == self.peers.len(),
-            reason: reasons.into_iter().next()?,
+            reason: reasons.first()?.clone(),
+            is_final: reasons.len() == self.peers.len() && !self.lifecycle.may_be_outdated(),
         };
         self.peers.values().all(|peer| peer.link.fails()).then_some(refusal)
     }
@@ -240,6 +252,10 @@ impl EventLoop {
     /// Returns the status, and leaves its alarms in the monitor.
     pub(super) fn status(&self) -> NodeStatus {
         let mut status = self.replica.status(self.now());
+        if self.fence.is_some() {
+            (status.role, status.leader) = ("follower", None);
+        }
+        let of_lifecycle = self.lifecycle.alarms();
         let mut monitor = self.monitor.lock();
         let due = self.replica.due_index().min(status.commit_index);
         let mut alarms = Vec::from_iter(monitor.stored_alarms.differing.clone());
@@ -271,6 +287,7 @@ impl EventLoop {
                 by_answers => by_answers,
             });
         }
+        alarms.extend(of_lifecycle);
         monitor.alarms = alarms;
         status
     }

@@ -6,6 +6,7 @@ use raft_core::NodeId;
 
 use super::{EventLoop, Peer, Workers};
 use crate::error::NodeError;
+use crate::lifecycle::Participation;
 use crate::membership::{AddressBook, Members};
 use crate::net::{Dialler, Link, SnapshotLink};
 use crate::protocol::peer_message::PeerMessage;
@@ -33,9 +34,9 @@ impl EventLoop {
     }
 
     /// Returns the connections to a server, which are opened if there are none yet. Returns none if this
-    /// server knows no address of the other one.
+    /// server knows no address of the other one, or takes no part in Raft.
     pub(super) fn peer(&mut self, id: NodeId) -> Option<&Peer> {
-        if !self.peers.contains_key(&id) {
+        if !self.peers.contains_key(&id) && self.participation != Participation::None {
             let joined = self.members.borrow().address(id).map(|address| address.peer.clone());
             let address = joined
                 .or_else(|| self.contacts.as_ref()?.get(&id).cloned())

@@ -4,12 +4,23 @@ use std::time::Duration;
 
 use super::EventLoop;
 use crate::call::{Call, CallError};
-use crate::handle::{PendingCall, Request};
+use crate::handle::{PendingCall, ProposeError, ReadError, Request};
+use crate::membership::MemberChangeError;
 
 impl EventLoop {
     pub(super) fn request(&mut self, request: Request) {
         let now = self.now();
         match request {
+            // A fenced leader that votes alone would need no message to commit.
+            Request::Propose(_, answer) if self.fence.is_some() => {
+                let _ = answer.send(Err(ProposeError::NotLeader { leader: None }));
+            }
+            Request::Read(answer) if self.fence.is_some() => {
+                let _ = answer.send(Err(ReadError::NotLeader { leader: None }));
+            }
+            Request::ChangeMember(_, answer) if self.fence.is_some() => {
+                let _ = answer.send(Err(MemberChangeError::NotLeader { leader: None }));
+            }
             Request::Propose(command, answer) => {
                 self.polling.note_command(now);
                 self.waiting.propose(&mut self.replica, now, command, answer);
@@ -37,6 +48,10 @@ impl EventLoop {
     }
 
     pub(super) fn call(&mut self, now: Duration, (call, caller): PendingCall) {
+        if let Some(fence) = &self.fence {
+            let _ = caller.send(Err(CallError::Fenced(fence.to_string())));
+            return;
+        }
         let leader = self.replica.stepper().node().known_leader();
         match (&call, leader) {
             (Call::Command(..) | Call::IndexedCommand(..), _) => self.polling.note_command(now),

@@ -1,0 +1,147 @@
+//! What an operator does outside a running server: request a bootstrap, restore, recover, or confirm a move.
+//!
+//! Each operation gets a function that sends one round of inquiries to some addresses.
+
+use std::collections::BTreeSet;
+
+use raft_core::{Membership, NodeId};
+
+use super::member::{Member, NodeView};
+use super::newcomer::{Obstacle, initial_members};
+use super::record::{Fence, Record};
+use super::round::{Answers, reports, with_quorum};
+use super::settings::{Guard, Mode, Settings};
+use crate::membership::AddressBook;
+use crate::protocol::inquiry::{Answer, Status};
+
+/// The reason why an operation is refused.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The address of a server with data, and the initial members of its cluster.
+    #[error("{0:?} already belongs to a cluster, so no other is bootstrapped")]
+    HasData(String, BTreeSet<NodeId>),
+    /// The seeds cannot bootstrap a cluster yet.
+    #[error(transparent)]
+    NotReady(#[from] Obstacle),
+    /// The server's own address.
+    #[error(
+        "{0:?} is not a seed, so empty seeds could bootstrap a second cluster beside it. Use \
+         `Config::manual_bootstrap` on every server, or add this address to every server's seeds"
+    )]
+    NotSeed(String),
+    /// The address of a server whose cluster has a quorum.
+    #[error(
+        "a cluster of this name is running at {0:?}, and a second one would be a split brain. Let \
+         this server join that cluster, or stop all of its servers first"
+    )]
+    ClusterRuns(String),
+    /// The directory must not count as a member.
+    #[error(transparent)]
+    Fenced(Fence),
+}
+
+/// Returns the initial members to request from the first seed.
+///
+/// # Errors
+///
+/// Some seed is not known to be empty.
+pub fn bootstrap(
+    settings: &Settings,
+    mut ask: impl FnMut(BTreeSet<String>) -> Answers,
+) -> Result<BTreeSet<NodeId>, Refusal> {
+    let mut answers = ask(settings.seeds.clone());
+    let callers = answers.values().flat_map(Answer::callers).cloned().collect();
+    answers.extend(ask(callers));
+    if let Some((address, report)) = reports(&answers).next() {
+        return Err(Refusal::HasData(address.clone(), report.profile.founders.clone()));
+    }
+    Ok(initial_members(&settings.seeds, &answers)?.into_keys().collect())
+}
+
+/// Decides whether a backup may be restored at a server.
+///
+/// # Errors
+///
+/// That could create a second cluster.
+pub fn restore(
+    settings: &Settings,
+    ask: impl FnOnce(BTreeSet<String>) -> Answers,
+) -> Result<(), Refusal> {
+    permit_new_cluster(settings, &BTreeSet::new(), ask)
+}
+
+/// Decides whether a stopped server may be recovered. Returns the record to store after its log has the
+/// [new membership](recovered_membership).
+///
+/// # Errors
+///
+/// That could create a second cluster.
+pub fn recover(
+    member: &Member,
+    node: &NodeView,
+    ask: impl FnOnce(BTreeSet<String>) -> Answers,
+) -> Result<Record, Refusal> {
+    let (settings, peers) = (&member.settings, member.peers(node));
+    // A directory with another address and other seeds starts a separate deployment, like a backup restored elsewhere.
+    let is_separate =
+        settings.uses_discovery() && member.has_new_address() && settings.seeds.is_disjoint(&peers);
+    let former_members = match member.members(node).len() {
+        _ if is_separate => BTreeSet::new(),
+        // The recovery is being repeated.
+        1 => &peers | &member.record().former_members,
+        _ => peers,
+    };
+    permit_new_cluster(settings, &former_members, ask)?;
+    Ok(Record { address: settings.address.clone(), former_members, ..Record::default() })
+}
+
+/// Returns the configuration in which server `own` votes alone, and all other members are removed. The recovery becomes
+/// part of the cluster's identity under the name `recovery`, which has to be a random number.
+pub fn recovered_membership(own: NodeId, members: &Membership, recovery: u64) -> Membership {
+    let mut book = AddressBook::of(members);
+    let recoveries = book.recoveries(members);
+    book.removed.extend(members.members());
+    // It may have been removed, or was about to be.
+    book.removed.remove(&own);
+    book.addresses.retain(|id, _| *id == own);
+    book.note_recoveries(&recoveries, recovery);
+    Membership { context: book.encode(), ..Membership::of_voters([own].into()) }
+}
+
+/// Takes an operator's word that a stopped server has moved. Returns the record to store.
+///
+/// # Errors
+///
+/// The directory is fenced, or its original answers.
+pub fn confirm_move(
+    member: &Member,
+    node: &NodeView,
+    ask: impl FnOnce(BTreeSet<String>) -> Answers,
+) -> Result<Record, Refusal> {
+    let (mut record, answers) = (member.record().clone(), ask(member.addresses_to_ask(node)));
+    let original = reports(&answers)
+        .find(|(at, it)| it.profile.status != Status::Fenced && member.is_original(node, at, it));
+    if let Some(fence) =
+        record.fence.clone().or(original.map(|(at, _)| Fence::Duplicate(at.clone())))
+    {
+        return Err(Refusal::Fenced(fence));
+    }
+    record.move_to(&member.settings.address);
+    Ok(record)
+}
+
+fn permit_new_cluster(
+    settings: &Settings,
+    members: &BTreeSet<String>,
+    ask: impl FnOnce(BTreeSet<String>) -> Answers,
+) -> Result<(), Refusal> {
+    let Settings { address, seeds, mode, .. } = settings;
+    if *mode == Mode::Automatic && !seeds.contains(address) && settings.has(Guard::SeedsOnly) {
+        return Err(Refusal::NotSeed(address.clone()));
+    }
+    let answers = ask(seeds.union(members).filter(|it| *it != address).cloned().collect());
+    match with_quorum(&answers).next() {
+        Some((at, _)) if settings.has(Guard::RivalCheck) => Err(Refusal::ClusterRuns(at.clone())),
+        _ => Ok(()),
+    }
+}

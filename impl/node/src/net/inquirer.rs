@@ -1,0 +1,67 @@
+//! Sends the inquiries of one round, and collects their answers as they arrive.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use raft_core::NodeId;
+use tokio::task::JoinSet;
+
+use super::{Connector, printable};
+use crate::protocol::inquiry::{Answer, Inquiry};
+
+/// The time after which an unanswered inquiry is sent again on another connection. A dial to the former IP address of a
+/// pod hangs, and the pod's successor must hear of its cluster before it bootstraps another.
+pub(crate) const REPEAT: Duration = Duration::from_millis(400);
+
+/// The time for which a server listens before it creates a cluster. Running members ask it at least twice in that time.
+pub(crate) const LISTENING: Duration = Duration::from_secs(1);
+
+pub(crate) struct Inquirer {
+    connector: Connector,
+    inquiry: Inquiry,
+    asked: BTreeSet<String>,
+    in_flight: JoinSet<(String, Answer)>,
+}
+
+impl Inquirer {
+    pub(crate) fn new(connector: &Connector, inquiry: Inquiry) -> Inquirer {
+        let (asked, in_flight) = Default::default();
+        Inquirer { connector: connector.clone(), inquiry, asked, in_flight }
+    }
+
+    /// Asks the addresses that this round has not asked yet. `expected` names the server at each, if that is known.
+    pub(crate) fn ask(
+        &mut self,
+        addresses: &BTreeSet<String>,
+        expected: impl Fn(&str) -> Option<NodeId>,
+    ) {
+        for address in addresses.iter().filter(|it| self.asked.insert((*it).clone())) {
+            let (connector, inquiry) = (self.connector.clone(), self.inquiry.clone());
+            self.in_flight.spawn(inquire(connector, address.clone(), expected(address), inquiry));
+        }
+    }
+
+    /// Returns the next answer with its address, or none if all have arrived.
+    pub(crate) async fn next(&mut self) -> Option<(String, Answer)> {
+        self.in_flight.join_next().await?.ok()
+    }
+}
+
+/// Returns the first outcome of any attempt. The time limit of the first attempt bounds their number.
+async fn inquire(
+    connector: Connector,
+    address: String,
+    expected: Option<NodeId>,
+    inquiry: Inquiry,
+) -> (String, Answer) {
+    let mut attempts = JoinSet::new();
+    loop {
+        let (connector, at, inquiry) = (connector.clone(), address.clone(), inquiry.clone());
+        attempts.spawn(async move { connector.inquire(&at, expected, &inquiry).await });
+        if let Ok(Some(outcome)) = tokio::time::timeout(REPEAT, attempts.join_next()).await {
+            let outcome = outcome.unwrap_or_else(|error| Err(std::io::Error::from(error).into()));
+            let silent = |error: super::NetError| Answer::Silent(printable(&error.to_string()));
+            return (address, outcome.unwrap_or_else(silent));
+        }
+    }
+}

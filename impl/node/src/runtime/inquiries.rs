@@ -1,0 +1,105 @@
+//! The task that executes the [lifecycle](crate::lifecycle) of a running server: it sends the inquiries, stores the
+//! record, and publishes the decisions.
+
+use std::sync::Arc;
+
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tracing::{error, info, warn};
+
+use super::record_file;
+use crate::lifecycle::{Member, Record};
+use crate::net::{Connector, Inquirer, LISTENING, REPEAT, SharedLifecycle};
+use crate::protocol::inquiry::{Answer, Inquiry, Sender};
+use crate::storage::directory::Directory;
+use crate::threads::lock::Locked as _;
+
+pub(super) struct Inquiries {
+    shared: Arc<SharedLifecycle>,
+    connector: Connector,
+    directory: Arc<dyn Directory>,
+    /// The record on the disk.
+    stored: Option<Record>,
+}
+
+impl Inquiries {
+    pub(super) fn new(
+        shared: &Arc<SharedLifecycle>,
+        connector: &Connector,
+        directory: &Arc<dyn Directory>,
+        stored: Option<Record>,
+    ) -> Inquiries {
+        let (shared, connector, directory) = (shared.clone(), connector.clone(), directory.clone());
+        Inquiries { shared, connector, directory, stored }
+    }
+
+    pub(super) async fn run(mut self) {
+        let mut member = self.shared.member.borrow().clone();
+        if let Some(reason) = member.obstacle() {
+            error!(reason, "this server is fenced");
+        }
+        loop {
+            if member.listens() {
+                sleep(LISTENING).await;
+                self.shared.recently_seen().iter().for_each(|it| member.contacted_by(&it.address));
+            }
+            let next_round = Instant::now() + REPEAT;
+            self.round(&mut member, next_round).await;
+            sleep_until(next_round).await;
+        }
+    }
+
+    async fn round(&mut self, member: &mut Member, due: Instant) {
+        let (shared, node) = (self.shared.clone(), self.shared.node());
+        member.begin_round(&node, |id| shared.monitor.lock().is_in_contact(id));
+        let (cluster, sender) =
+            (shared.identity.cluster.clone(), Sender::Member(member.profile(&node)));
+        let mut inquirer = Inquirer::new(&self.connector, Inquiry { cluster, sender });
+        loop {
+            inquirer.ask(member.unanswered(), |address| member.expected_at(&node, address));
+            let next = if let Ok(next) = timeout_at(due, inquirer.next()).await {
+                next
+            } else {
+                member.stop_waiting();
+                self.publish(member).await;
+                inquirer.next().await
+            };
+            let Some((address, answer)) = next else { break };
+            match &answer {
+                Answer::Member(report) => shared.saw(&report.profile),
+                Answer::Empty(_) => drop(shared.seen.locked().remove(&address)),
+                Answer::Silent(_) => {}
+            }
+            member.receive(&shared.node(), &address, answer);
+            self.publish(member).await;
+        }
+        member.end_round(&shared.node());
+        self.publish(member).await;
+    }
+
+    /// Stores a changed record before it takes effect. A fence does not wait for the disk, and neither does the first
+    /// record, which a restart would derive again.
+    async fn publish(&mut self, member: &Member) {
+        let earlier = self.shared.member.borrow().clone();
+        match member.obstacle() {
+            same if same == earlier.obstacle() => {}
+            Some(reason) => error!(reason, "this server is fenced"),
+            None => info!("this server is no longer fenced"),
+        }
+        if member.record().fence.is_some() || member.record() == earlier.record() {
+            self.shared.member.send_replace(member.clone());
+        }
+        if self.stored.as_ref() != Some(member.record()) {
+            let (directory, record) = (self.directory.clone(), member.record().clone());
+            let write = move || record_file::write(&*directory, &record).map(|()| record);
+            match tokio::task::spawn_blocking(write).await {
+                Ok(Ok(record)) => self.stored = Some(record),
+                // A full disk must not keep the server out of its cluster.
+                Ok(Err(error)) if earlier.record() != member.record() => {
+                    warn!(%error, "cannot store this server's address or fence; retrying");
+                }
+                _ => {}
+            }
+        }
+        self.shared.member.send_replace(member.clone());
+    }
+}
