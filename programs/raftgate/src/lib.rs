@@ -9,6 +9,7 @@ mod failure;
 mod files;
 mod lab;
 mod log;
+mod model;
 mod mutate;
 mod parallel_runs;
 mod repository;
@@ -41,6 +42,7 @@ enum Command {
     Run(run::Args),
     Merge(run::MergeArgs),
     Mutate(mutate::Args),
+    Model(model::Args),
     Conform(conform::Args),
     Simulate(simulate::Args),
     Validate(validate::Args),
@@ -69,6 +71,7 @@ fn run(args: &Args) -> Result<Exit, Failure> {
         Command::Run(args) => run::run(args),
         Command::Merge(args) => run::merge(args),
         Command::Mutate(args) => mutate::run(args),
+        Command::Model(args) => model::run(args),
         Command::Conform(args) => conform::run(args),
         Command::Simulate(args) => simulate::run(args),
         Command::Validate(args) => validate::run(args),

@@ -5,6 +5,7 @@ mod compare;
 mod conform;
 mod lab;
 mod log;
+mod model;
 mod mutate;
 mod repository;
 mod run;

@@ -1,0 +1,214 @@
+//! The steps of a run. Numbers are pods.
+
+use std::fmt;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Action {
+    // The servers and the network.
+    Round(usize),
+    FaultyRound(usize, Fault, usize),
+    Request(usize),
+    LateRequest(usize),
+    Deliver,
+    Replicate(usize),
+    // Clients and accidents.
+    Write(usize),
+    Crash(usize),
+    StopAll,
+    Isolate(usize),
+    Heal,
+    LoseDisk(usize),
+    LoseSeeds,
+    // The procedures of the manual.
+    Start(usize),
+    Bootstrap,
+    Add(usize),
+    Remove(usize),
+    RemoveDead,
+    Move(usize, usize),
+    Swap(usize, usize),
+    MoveAll,
+    ConfirmMove(usize),
+    Recover(usize),
+    Restore(usize),
+    // Operator errors.
+    RecoverOnly(usize),
+    RestoreOnly(usize),
+    Copy(usize, usize),
+    Stage,
+    RecoverStaging(usize),
+    OwnSeed(usize),
+    Respell(usize),
+}
+
+/// What happens to one inquiry of a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Fault {
+    Lost,
+    LateInquiry,
+    LateAnswer,
+}
+
+/// The kinds of action whose number a configuration bounds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Kind {
+    Write,
+    Crash,
+    StopAll,
+    NetworkFault,
+    LoseDisk,
+    LoseSeeds,
+    Bootstrap,
+    Resize,
+    Move,
+    MoveAll,
+    Recover,
+    RecoverOnly,
+    RestoreOnly,
+    Copy,
+    Stage,
+    RecoverStaging,
+    OwnSeed,
+    Respell,
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Kind::Write => "write",
+            Kind::Crash => "crash",
+            Kind::StopAll => "stop of all",
+            Kind::NetworkFault => "network fault",
+            Kind::LoseDisk => "lost disk",
+            Kind::LoseSeeds => "loss of all seeds",
+            Kind::Bootstrap => "bootstrap request",
+            Kind::Resize => "added or removed server",
+            Kind::Move => "moved or swapped disk",
+            Kind::MoveAll => "move of all",
+            Kind::Recover => "recovery or restore",
+            Kind::RecoverOnly => "careless recovery",
+            Kind::RestoreOnly => "careless restore",
+            Kind::Copy => "copied disk",
+            Kind::Stage => "staging copy",
+            Kind::RecoverStaging => "recovery in staging",
+            Kind::OwnSeed => "wrong seed list",
+            Kind::Respell => "respelt address",
+        }
+    }
+}
+
+impl Action {
+    /// Returns every action on this many pods, whether it is possible or not.
+    #[rustfmt::skip]
+    pub fn all(pods: usize) -> impl Iterator<Item = Action> {
+        use Action as A;
+        let global = [A::Deliver, A::StopAll, A::Heal, A::LoseSeeds, A::Bootstrap, A::RemoveDead, A::MoveAll, A::Stage];
+        let at_one = [
+            A::Round, A::Request, A::LateRequest, A::Replicate, A::Write, A::Crash, A::Isolate, A::LoseDisk, A::Start,
+            A::Add, A::Remove, A::ConfirmMove, A::Recover, A::Restore, A::RecoverOnly, A::RestoreOnly, A::RecoverStaging,
+            A::OwnSeed, A::Respell,
+        ];
+        let at_two = |(one, other)| {
+            let faults = [Fault::Lost, Fault::LateInquiry, Fault::LateAnswer].map(|it| A::FaultyRound(one, it, other));
+            [A::Move, A::Swap, A::Copy].map(|it| it(one, other)).into_iter().chain(faults)
+        };
+        let pairs = itertools::iproduct!(0..pods, 0..pods).filter(|(one, other)| one != other);
+        (0..pods).flat_map(move |pod| at_one.map(|it| it(pod))).chain(global).chain(pairs.flat_map(at_two))
+    }
+
+    /// Returns none for an action that can occur any number of times.
+    pub fn kind(self) -> Option<Kind> {
+        Some(match self {
+            Action::Write(_) => Kind::Write,
+            Action::Crash(_) => Kind::Crash,
+            Action::StopAll => Kind::StopAll,
+            Action::FaultyRound(..) | Action::LateRequest(_) | Action::Isolate(_) => {
+                Kind::NetworkFault
+            }
+            Action::LoseDisk(_) => Kind::LoseDisk,
+            Action::LoseSeeds => Kind::LoseSeeds,
+            Action::Bootstrap => Kind::Bootstrap,
+            Action::Add(_) | Action::Remove(_) => Kind::Resize,
+            Action::Move(..) | Action::Swap(..) => Kind::Move,
+            Action::MoveAll => Kind::MoveAll,
+            Action::Recover(_) | Action::Restore(_) => Kind::Recover,
+            Action::RecoverOnly(_) => Kind::RecoverOnly,
+            Action::RestoreOnly(_) => Kind::RestoreOnly,
+            Action::Copy(..) => Kind::Copy,
+            Action::Stage => Kind::Stage,
+            Action::RecoverStaging(_) => Kind::RecoverStaging,
+            Action::OwnSeed(_) => Kind::OwnSeed,
+            Action::Respell(_) => Kind::Respell,
+            _ => return None,
+        })
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Action::Round(pod) => write!(f, "(pod {pod} asks its seeds and peers)"),
+            Action::FaultyRound(pod, fault, to) => {
+                let (message, fate) = match fault {
+                    Fault::Lost => ("inquiry to", "lost"),
+                    Fault::LateInquiry => ("inquiry to", "delayed"),
+                    Fault::LateAnswer => ("answer from", "delayed"),
+                };
+                write!(f, "(pod {pod} asks its seeds and peers; the {message} pod {to} is {fate})")
+            }
+            Action::Request(pod) => {
+                write!(f, "(pod {pod} has its next membership change committed)")
+            }
+            Action::LateRequest(pod) => {
+                write!(f, "(pod {pod} requests a membership change, which is delayed)")
+            }
+            Action::Deliver => write!(f, "(the delayed message arrives)"),
+            Action::Replicate(pod) => write!(f, "(pod {pod} leads, and replicates its log)"),
+            Action::Write(pod) => write!(f, "Write at pod {pod}, and get an acknowledgement."),
+            Action::Crash(pod) => write!(f, "Kill pod {pod}."),
+            Action::StopAll => write!(f, "Stop all pods."),
+            Action::Isolate(pod) => write!(f, "Cut pod {pod} off the network."),
+            Action::Heal => write!(f, "Repair the network."),
+            Action::LoseDisk(pod) => write!(f, "Stop pod {pod}, and wipe its disk."),
+            Action::LoseSeeds => write!(f, "Stop all seeds, and wipe their disks."),
+            Action::Start(pod) => write!(f, "Start pod {pod}."),
+            Action::Bootstrap => write!(f, "Request a bootstrap."),
+            Action::Add(pod) => write!(f, "Create pod {pod} with an empty disk."),
+            Action::Remove(pod) => write!(f, "Remove pod {pod} from the cluster, and delete it."),
+            Action::RemoveDead => write!(f, "Remove the members whose disks are lost."),
+            Action::Move(from, to) => {
+                write!(f, "Delete pod {from}, and give its disk to a new pod {to}.")
+            }
+            Action::Swap(one, other) => {
+                write!(f, "Stop pods {one} and {other}, and swap their disks.")
+            }
+            Action::MoveAll => {
+                write!(f, "Delete all pods, and give their disks to new pods with new seeds.")
+            }
+            Action::ConfirmMove(pod) => write!(f, "Stop pod {pod}, and confirm that it has moved."),
+            Action::Recover(pod) => {
+                write!(f, "Stop all pods, recover pod {pod}, and wipe the others.")
+            }
+            Action::Restore(pod) => {
+                write!(f, "Stop and wipe all pods, and restore a backup at pod {pod}.")
+            }
+            Action::RecoverOnly(pod) => {
+                write!(f, "Stop and recover pod {pod}. Leave the others as they are.")
+            }
+            Action::RestoreOnly(pod) => {
+                write!(f, "Stop and wipe pod {pod}, and restore a backup there.")
+            }
+            Action::Copy(from, to) => write!(f, "Copy the disk of pod {from} to a new pod {to}."),
+            Action::Stage => {
+                write!(f, "Copy all disks to new pods with their own seeds, for staging.")
+            }
+            Action::RecoverStaging(pod) => write!(f, "Stop and recover the staging pod {pod}."),
+            Action::OwnSeed(pod) => {
+                write!(f, "Stop and wipe pod {pod}, and make it its own only seed.")
+            }
+            Action::Respell(pod) => {
+                write!(f, "Stop and wipe pod {pod}, and spell its address differently.")
+            }
+        }
+    }
+}

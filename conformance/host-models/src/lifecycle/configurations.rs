@@ -1,0 +1,113 @@
+//! The bounds of the searches.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use itertools::Itertools as _;
+use raft_node::lifecycle::{Guard, Mode};
+
+use super::action::Kind;
+use super::properties::Witness;
+
+/// The guards that a search can switch off, by their names on the command line.
+pub const GUARDS: [(&str, Guard); 9] = [
+    ("two-rounds", Guard::TwoRounds),
+    ("bootstrap-request", Guard::BootstrapRequest),
+    ("keep-asking", Guard::KeepAsking),
+    ("seeds-only", Guard::SeedsOnly),
+    ("rival-check", Guard::RivalCheck),
+    ("superseded", Guard::Superseded),
+    ("copy-check", Guard::CopyCheck),
+    ("voters-remove-nobody", Guard::VotersRemoveNobody),
+    ("learners-first", Guard::LearnersFirst),
+];
+
+/// The first three pods are the seeds.
+pub(super) const SEEDS: usize = 3;
+
+/// The configurations that would take more than minutes with larger bounds.
+const AT_THEIR_LIMIT: [&str; 4] = ["replace-5", "move-twice-3", "lost-seeds-5", "staging-3"];
+
+/// A run has at most this many actions of these kinds together.
+type Bound = (u8, &'static [Kind]);
+
+#[derive(Clone, Debug)]
+pub struct Configuration {
+    pub name: &'static str,
+    pub servers: usize,
+    /// Otherwise a run begins with a complete cluster that has one write.
+    pub begins_empty: bool,
+    pub without: BTreeSet<Guard>,
+    pub(super) mode: Mode,
+    pub(super) bounds: Vec<Bound>,
+    pub(super) witnesses: &'static [Witness],
+}
+
+/// Returns the configurations of the merge tier. The `larger` ones allow one more action of their last bound.
+#[rustfmt::skip]
+pub fn configurations(larger: bool) -> Vec<Configuration> {
+    use Kind::{
+        Bootstrap, Copy, Crash, LoseDisk, LoseSeeds, Move, MoveAll, NetworkFault, OwnSeed, Recover, RecoverOnly,
+        RecoverStaging, Resize, Respell, RestoreOnly, Stage, StopAll, Write,
+    };
+    use Mode::{Automatic, OnRequest};
+    use Witness::{Complete, Fenced, Replaced, Split};
+    const FAULTS: &[Kind] = &[Crash, NetworkFault];
+    const CARELESS: &[Kind] = &[RecoverOnly, RestoreOnly];
+
+    let formed = |name, servers, mode, bounds: &[Bound], witnesses| {
+        let mut bounds = bounds.to_vec();
+        if let Some((count, _)) = bounds.last_mut() {
+            *count += u8::from(larger && !AT_THEIR_LIMIT.contains(&name));
+        }
+        Configuration { name, servers, begins_empty: false, without: [].into(), mode, bounds, witnesses }
+    };
+    let empty = |configuration| Configuration { begins_empty: true, ..configuration };
+    vec![
+        // The procedures of the manual.
+        empty(formed("bootstrap-3", 3, Automatic, &[(1, &[Write]), (2, &[LoseDisk]), (1, FAULTS)], &[Complete, Replaced])),
+        empty(formed("bootstrap-5", 5, OnRequest, &[(1, &[Bootstrap]), (1, FAULTS)], &[Complete])),
+        formed("replace-3", 3, Automatic, &[(1, &[Write]), (2, &[LoseDisk, Respell]), (1, FAULTS)], &[Complete, Replaced]),
+        formed("replace-5", 5, Automatic, &[(2, &[LoseDisk]), (1, FAULTS)], &[Complete, Replaced]),
+        formed("resize-3", 3, Automatic, &[(2, &[Resize]), (1, &[LoseDisk]), (1, FAULTS)], &[Complete]),
+        formed("move-3", 3, Automatic, &[(1, &[Move]), (1, &[Write]), (1, FAULTS)], &[Complete]),
+        formed("move-twice-3", 3, Automatic, &[(2, &[Move, LoseDisk]), (0, FAULTS)], &[Complete, Replaced]),
+        formed("move-all-3", 3, Automatic, &[(1, &[MoveAll]), (1, FAULTS)], &[Complete]),
+        formed("recover-3", 3, Automatic, &[(1, &[Write]), (1, &[Recover]), (1, FAULTS)], &[Complete]),
+        formed("recover-5", 5, Automatic, &[(1, &[Recover]), (0, FAULTS)], &[Complete]),
+        formed("lost-seeds-5", 5, OnRequest, &[(1, &[LoseSeeds, Recover]), (0, FAULTS)], &[Complete]),
+        // Operator errors.
+        formed("wiped-seeds-5", 5, Automatic, &[(1, &[LoseSeeds]), (1, &[StopAll, NetworkFault])], &[]),
+        formed("careless-3", 3, Automatic, &[(1, &[StopAll]), (2, CARELESS), (1, FAULTS)], &[Fenced, Split]),
+        formed("careless-5", 5, OnRequest, &[(1, &[LoseSeeds]), (1, CARELESS)], &[Fenced]),
+        formed("copy-3", 3, Automatic, &[(1, &[Copy]), (1, &[Write]), (2, FAULTS)], &[Fenced]),
+        formed("staging-3", 3, Automatic, &[(1, &[Stage]), (1, &[RecoverStaging]), (1, FAULTS)], &[Fenced]),
+        formed("stranger-3", 3, Automatic, &[(1, &[OwnSeed]), (1, &[StopAll]), (1, FAULTS)], &[Split]),
+    ]
+}
+
+impl Configuration {
+    /// Returns the index of the bound on a kind of action, if the configuration has such actions.
+    pub(super) fn bound_of(&self, kind: Kind) -> Option<usize> {
+        self.bounds.iter().position(|(_, kinds)| kinds.contains(&kind))
+    }
+
+    /// Returns the number of pods, including those that the operator can create.
+    pub(super) fn pods(&self) -> usize {
+        let has = |kinds: &[Kind]| kinds.iter().any(|it| self.bound_of(*it).is_some());
+        if has(&[Kind::MoveAll, Kind::Stage]) {
+            return 2 * self.servers;
+        }
+        self.servers + usize::from(has(&[Kind::Resize, Kind::Move, Kind::Copy]))
+    }
+}
+
+impl fmt::Display for Configuration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mode = if self.mode == Mode::OnRequest { "manual" } else { "automatic" };
+        write!(f, "{} servers, {SEEDS} seeds, {mode} bootstrap", self.servers)?;
+        self.bounds.iter().filter(|(count, _)| *count > 0).try_for_each(|(count, kinds)| {
+            write!(f, "; {count} x {}", kinds.iter().map(|it| it.name()).join(" or "))
+        })
+    }
+}

@@ -1,0 +1,213 @@
+//! Rounds of inquiries. A round is one step, unless a fault delays one of its messages.
+
+use std::collections::BTreeSet;
+
+use raft_node::Alarm;
+use raft_node::lifecycle::{Answers, Participation};
+use raft_node::protocol::inquiry::Answer;
+
+use super::action::Fault;
+use super::pod::{Data, Input, Process, place_of};
+use super::raft::Route;
+use super::world::{Delayed, Fact, World};
+use crate::shared::{Shared, cached};
+
+fn silence() -> Shared<Answer> {
+    Shared::new(Answer::Silent(String::new()))
+}
+
+impl World {
+    /// Returns none if the pod cannot begin a round, or does not send the inquiry that the fault is for.
+    pub(super) fn round(&mut self, place: usize, fault: Option<(Fault, usize)>) -> Option<()> {
+        (self.pods[place].runs() && self.pods[place].unanswered().next().is_none()).then_some(())?;
+        if fault.is_none() {
+            self.listen(place);
+        }
+        self.input(place, &self.begin_round(place));
+        if let Some((fault, to)) = fault {
+            let address = self.pods[place].unanswered().find(|it| place_of(it) == to)?.clone();
+            if fault == Fault::Lost {
+                self.input(place, &Input::Receive(&address, silence()));
+            } else {
+                let answer = (fault == Fault::LateAnswer).then(|| self.inquire(place, to));
+                self.delayed
+                    .replace(Delayed::Inquiry(place, address, answer))
+                    .is_none()
+                    .then_some(())?;
+            }
+        }
+        self.note_who_is_seen(place, fault.map(|(_, to)| to));
+        self.continue_round(place);
+        Some(())
+    }
+
+    pub(super) fn deliver(&mut self) -> Option<()> {
+        match self.delayed.take()? {
+            Delayed::Inquiry(place, address, answer) => {
+                let answer = answer.unwrap_or_else(|| self.inquire(place, place_of(&address)));
+                self.input(place, &Input::Receive(&address, answer));
+                self.continue_round(place);
+            }
+            Delayed::Change(cluster, change) => {
+                let leader =
+                    self.leaders.iter().copied().find(|it| self.log(*it).cluster == cluster);
+                leader.and_then(|leader| self.grant(leader, &change));
+            }
+        }
+        Some(())
+    }
+
+    /// Returns the answers that an offline operation at a pod gets.
+    pub(super) fn ask(&self, from: usize, addresses: BTreeSet<String>) -> Answers {
+        let answer = |at: &str| Answer::clone(&self.answer(from, place_of(at)));
+        addresses.into_iter().map(|at| (at.clone(), answer(&at))).collect()
+    }
+
+    /// Returns the alarms that a pod has after every server has made a round.
+    pub(super) fn alarms(&self, place: usize) -> Vec<Alarm> {
+        let pod = &self.pods[place];
+        let about = |other: usize| {
+            let (member, answer) = (pod.member()?, self.answer(place, other));
+            let Answer::Member(report) = &*answer else { return None };
+            let alarm =
+                cached(("alarm", pod, &answer), || member.alarm(&pod.node(false), &report.profile));
+            alarm.filter(|_| self.would_ask(place, other) || self.would_ask(other, place))
+        };
+        self.places().filter_map(about).collect()
+    }
+
+    fn would_ask(&self, from: usize, to: usize) -> bool {
+        let mut world = self.clone();
+        world.input(from, &self.begin_round(from));
+        world.ask_all(from).contains(&to)
+    }
+
+    fn begin_round(&self, place: usize) -> Input<'static> {
+        let sends_here =
+            |from| self.pods[place].id().and_then(|id| self.peer(from, id)) == Some(place);
+        let connected = self
+            .places()
+            .filter(|it| self.route(place, *it) == Some(Route::Usual) && sends_here(*it));
+        Input::BeginRound(connected.filter_map(|it| self.pods[it].id()).collect())
+    }
+
+    /// A server listens before it creates a cluster. Without a fault, the inquiries of all members arrive meanwhile.
+    fn listen(&mut self, place: usize) {
+        if self.pods[place].member().is_some_and(|it| !it.listens()) {
+            return;
+        }
+        for from in self.places() {
+            if self.pods[from].member().is_some() {
+                for to in self.pod_after(from, &self.begin_round(from)).unanswered() {
+                    self.inquire(from, place_of(to));
+                }
+            }
+        }
+    }
+
+    fn answer(&self, from: usize, to: usize) -> Shared<Answer> {
+        let (pod, has_leader) = (&self.pods[to], self.leader_of(to).is_some());
+        if !self.reaches(from, to) {
+            return silence();
+        }
+        cached(("answer", pod, has_leader), || Shared::new(pod.answer(has_leader)))
+    }
+
+    fn inquire(&mut self, from: usize, to: usize) -> Shared<Answer> {
+        let sender = self.pods[from].clone();
+        match &sender.process {
+            _ if !self.reaches(from, to) => {}
+            Process::Member(_) => self.input(to, &Input::ContactedBy(&sender.settings.address)),
+            Process::Newcomer(it) if it.seeks_confirmation() => self.input(to, &Input::Confirm),
+            _ => {}
+        }
+        self.answer(from, to)
+    }
+
+    /// Gets all answers of a round that are not delayed. Returns the pods that were asked.
+    fn ask_all(&mut self, place: usize) -> Vec<usize> {
+        let mut asked = Vec::new();
+        loop {
+            let pod = self.pods[place].clone();
+            let is_delayed = |address: &String| matches!(&self.delayed, Some(Delayed::Inquiry(from, to, _)) if *from == place && to == address);
+            let Some(address) = pod.unanswered().find(|it| !is_delayed(it)) else { return asked };
+            let answer = self.inquire(place, place_of(address));
+            self.input(place, &Input::Receive(address, answer));
+            asked.push(place_of(address));
+        }
+    }
+
+    fn continue_round(&mut self, place: usize) {
+        let before = self.pods[place].participation();
+        self.ask_all(place);
+        let is_complete = self.pods[place].unanswered().next().is_none();
+        self.input(place, if is_complete { &Input::EndRound } else { &Input::StopWaiting });
+        let is_admitted =
+            ![before, Participation::None].contains(&self.pods[place].participation());
+        if is_admitted && self.knows(Fact::OperatorError) && self.is_blind(place) {
+            self.note(Fact::Undetectable);
+        }
+    }
+
+    /// Returns whether there is a conflict of which no protocol could tell the server at a pod.
+    fn is_blind(&self, place: usize) -> bool {
+        let Some(own) = self.pods[place].data().filter(|it| it.is_voter()) else { return false };
+        let seeds = || self.settings(place).seeds.iter().map(|it| place_of(it));
+        let is_hidden = |at: usize, other: &Data| {
+            if other.log.cluster == own.log.cluster {
+                // A copy looks like a move while its original is down.
+                return other.seat.id == own.seat.id && !self.pods[at].runs();
+            }
+            let is_related = other.seat.founders == own.seat.founders;
+            if other.log.membership.voters.len() == 1 && other.log.gaps > 0 {
+                // A restored or recovered server checks for itself when it starts. But it needs a seed to be found.
+                let no_seed_runs = !seeds().any(|it| self.pods[it].runs());
+                return self.pods[at].runs() && !is_related && no_seed_runs;
+            }
+            let of_cluster = |it: &usize| {
+                self.pods[*it].data().is_some_and(|it| it.log.cluster == other.log.cluster)
+            };
+            let mut servers = self.places().filter(of_cluster);
+            match own.log.gaps {
+                // The old members have to find the recovered server when they return.
+                gaps if is_related && gaps > other.log.gaps => false,
+                0 => !servers.any(|it| self.pods[it].runs()),
+                // A cluster without a quorum looks like the remains of a lost one.
+                _ => !servers.any(|it| self.leader_of(it).is_some()),
+            }
+        };
+        let others = self.places().filter(|it| *it != place && self.pods[*it].fence().is_none());
+        others
+            .filter_map(|at| Some((at, self.pods[at].data()?)))
+            .any(|(at, it)| it.is_voter() && is_hidden(at, it))
+    }
+
+    /// Records what a server that begins a round has a chance to see, whatever it does with that chance.
+    fn note_who_is_seen(&mut self, place: usize, faulty: Option<usize>) {
+        let pod = self.pods[place].clone();
+        let Some(data) = pod.data() else { return };
+        for other in self.places().filter(|it| *it != place) {
+            let Some(id) = self.pods[other].id() else { continue };
+            let answers =
+                self.pods[other].runs() && self.reaches(place, other) && faulty != Some(other);
+            if id == data.seat.id && answers && self.knows(Fact::Copy(place)) {
+                // After it was admitted unseen, it is too late.
+                if !self.knows(Fact::Undetectable)
+                    && (pod.participation() == Participation::None
+                        || !self.knows(Fact::NetworkFault))
+                {
+                    self.note(Fact::SeenBesideOriginal(place));
+                }
+            }
+            if self.knows(Fact::Moved) && !data.is_voter() {
+                let was_here =
+                    self.disks().any(|it| it.addresses().get(&id) == Some(&pod.settings.address));
+                let is_found =
+                    answers && pod.settings.seeds.contains(&self.settings(other).address);
+                if was_here && !is_found {
+                    self.note(Fact::Vacated(id));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! The model of [`raft_node::lifecycle`]: pods with disks, an operator, and an unreliable network.
+//!
+//! | file | content |
+//! | --- | --- |
+//! | `model` | the stateright `Model`: the first state, the possible actions, the properties |
+//! | `properties` | what has to hold, and the vacuity checks |
+//! | `configurations` | the bounds |
+//! | `steps`, `procedures`, `inquiries` | the transition function, the operator's steps, and the servers' own |
+//! | `raft` | the abstraction of Raft |
+//! | `world`, `pod`, `action` | the state and the actions |
+//! | `outcome` | what can be observed of real servers too |
+
+mod action;
+mod configurations;
+mod inquiries;
+mod model;
+mod outcome;
+mod pod;
+mod procedures;
+mod properties;
+mod raft;
+mod steps;
+mod world;
+
+pub use action::{Action, Fault, Kind};
+pub use configurations::{Configuration, GUARDS, configurations};
+pub use model::searches;
+pub use outcome::Observation;
+pub use pod::place_of;
+pub use procedures::Operation;
+pub use world::World;

@@ -1,0 +1,141 @@
+//! The lifecycle as a stateright model.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use raft_node::lifecycle::{Guard, Settings};
+use stateright::{Model, Property};
+
+use super::action::Action;
+use super::configurations::{Configuration, SEEDS, configurations};
+use super::pod::{Data, Disk, Pod, Process, address_of};
+use super::properties::Witness;
+use super::world::{Fact, History, World};
+use crate::harness::{Explorable, Search};
+use crate::shared::Shared;
+
+/// Returns a search for each configuration.
+pub fn searches(larger: bool, without: &BTreeSet<Guard>) -> Vec<Search> {
+    let search = |it: Configuration| {
+        Search::new(it.name, it.to_string(), Configuration { without: without.clone(), ..it })
+    };
+    configurations(larger).into_iter().map(search).collect()
+}
+
+impl Model for Configuration {
+    type State = World;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<World> {
+        let pod = |place| {
+            let (address, seeds) = (address_of(place), (0..SEEDS).map(address_of).collect());
+            Shared::new(Pod {
+                settings: Arc::new(Settings {
+                    address,
+                    seeds,
+                    mode: self.mode,
+                    without: self.without.clone(),
+                }),
+                is_deployed: place < self.servers,
+                disk: Disk::Blank,
+                process: Process::Stopped,
+                drawn: 100 * (place as u64 + 1),
+            })
+        };
+        let empty = World {
+            pods: (0..self.pods()).map(pod).collect(),
+            isolated: None,
+            delayed: None,
+            leaders: Vec::new(),
+            budget: self.bounds.iter().map(|(count, _)| *count).collect(),
+            history: History::default(),
+        };
+        // If no cluster forms, the empty state violates `cluster-completes`.
+        let formed = empty.fair_run().1.after(Action::Write(0));
+        vec![formed.filter(|_| !self.begins_empty).unwrap_or(empty)]
+    }
+
+    fn actions(&self, world: &World, actions: &mut Vec<Action>) {
+        actions.extend(world.repairs().chain(world.own_steps()));
+        let is_left = |kind| self.bound_of(kind).is_some_and(|bound| world.budget[bound] > 0);
+        if world.budget.iter().any(|left| *left > 0) {
+            let bounded = Action::all(self.pods()).filter(|it| it.kind().is_some_and(is_left));
+            actions.extend(bounded.filter(|it| applies(world, *it)));
+        }
+    }
+
+    fn next_state(&self, world: &World, action: Action) -> Option<World> {
+        let mut next = world.after(action)?;
+        if let Some(kind) = action.kind() {
+            next.budget[self.bound_of(kind)?] -= 1;
+        }
+        Some(next)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        let (always, sometimes) = (Property::<Self>::always, Property::<Self>::sometimes);
+        let mut properties = vec![
+            always("one-cluster", |_, it| it.has_one_cluster()),
+            always("writes-survive", |_, it| it.keeps_acknowledged_writes()),
+            always("copies-stay-out", |_, it| it.keeps_copies_out()),
+            always("strangers-stop-nobody", |_, it| it.fences_no_healthy_member()),
+            always("no-false-alarm", |_, it| it.raises_no_false_alarm()),
+            always("only-lost-disks-are-replaced", |_, it| it.removes_only_lost_disks()),
+            always("dead-members-do-not-accumulate", |_, it| it.has_few_dead_members()),
+            sometimes("every bound is reached", |_, it| it.budget.iter().all(|left| *left == 0)),
+        ];
+        properties.extend(liveness());
+        properties.extend(self.witnesses.iter().map(|witness| match witness {
+            Witness::Complete => {
+                sometimes("the cluster is complete again", |_, it| it.shows(Witness::Complete))
+            }
+            Witness::Replaced => {
+                sometimes("a member is replaced", |_, it| it.shows(Witness::Replaced))
+            }
+            Witness::Fenced => sometimes("a server is fenced", |_, it| it.shows(Witness::Fenced)),
+            Witness::Split => {
+                sometimes("two clusters can commit", |_, it| it.shows(Witness::Split))
+            }
+        }));
+        properties
+    }
+}
+
+/// Returns the properties of the fair run from each state.
+fn liveness() -> [Property<Configuration>; 3] {
+    let always = Property::<Configuration>::always;
+    [
+        always("cluster-completes", |_, it| it.at_rest().is_complete),
+        always("split-raises-alarms", |_, it| it.at_rest().reports_split),
+        always("superseded-servers-stop", |_, it| it.at_rest().fences_superseded),
+    ]
+}
+
+impl Explorable for Configuration {
+    fn explain(&self, property: &str, world: &World) -> (Vec<Action>, Vec<String>) {
+        let is_liveness = liveness().iter().any(|it| it.name == property);
+        let (further, end) =
+            if is_liveness { world.fair_run() } else { (Vec::new(), world.clone()) };
+        (further, end.deployed().map(|pod| end.describe(pod)).collect())
+    }
+}
+
+/// Returns whether the pods of a bounded action exist, and are in a state in which it means something.
+fn applies(world: &World, action: Action) -> bool {
+    let is_deployed = |pod: usize| world.pods[pod].is_deployed;
+    let votes = |pod: usize| world.pods[pod].data().is_some_and(Data::is_voter);
+    match action {
+        Action::Write(pod) => world.leaders.iter().any(|it| it.place == pod),
+        Action::FaultyRound(_, _, to) => world.pods[to].runs(),
+        Action::Isolate(pod) => is_deployed(pod) && world.isolated.is_none(),
+        Action::Add(pod) => !is_deployed(pod),
+        // The manual says that a seed has to remain.
+        Action::Remove(pod) => votes(pod) && pod >= SEEDS - 1,
+        Action::Move(from, to) | Action::Copy(from, to) => votes(from) && !is_deployed(to),
+        Action::Swap(one, other) => one < other && is_deployed(one) && is_deployed(other),
+        Action::Recover(pod) | Action::RecoverOnly(pod) | Action::Respell(pod) => votes(pod),
+        Action::RecoverStaging(pod) => world.knows(Fact::Staging(pod)),
+        Action::Restore(pod) | Action::RestoreOnly(pod) | Action::OwnSeed(pod) => is_deployed(pod),
+        _ => true,
+    }
+}

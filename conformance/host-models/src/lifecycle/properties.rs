@@ -1,0 +1,167 @@
+//! What has to hold in every state, and the vacuity checks.
+
+use itertools::Itertools as _;
+use raft_node::Alarm;
+use raft_node::lifecycle::{Fence, Participation};
+
+use super::steps::FAIR_STEPS;
+use super::world::{Fact, Leader, World};
+use crate::shared::cached;
+
+/// The properties of the state in which a fair run comes to rest.
+#[derive(Clone, Copy, Default)]
+pub(super) struct AtRest {
+    pub(super) is_complete: bool,
+    pub(super) reports_split: bool,
+    pub(super) fences_superseded: bool,
+}
+
+/// A situation that a configuration has to reach, or else its properties say nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Witness {
+    Complete,
+    Replaced,
+    Fenced,
+    Split,
+}
+
+impl World {
+    /// After an operator error, safety depends on servers reaching each other.
+    fn is_excused(&self) -> bool {
+        self.knows(Fact::OperatorError)
+            && (self.knows(Fact::NetworkFault) || self.knows(Fact::Undetectable))
+    }
+
+    /// A cluster that was recovered from a staging copy has its own clients.
+    fn production_leaders(&self) -> impl Iterator<Item = Leader> + Clone {
+        self.leaders.iter().copied().filter(|it| !self.knows(Fact::Staging(it.place)))
+    }
+
+    /// Returns the pairs of leaders that commit without each other.
+    fn splits(&self) -> impl Iterator<Item = (Leader, Leader)> {
+        let pairs = self.production_leaders().cartesian_product(self.production_leaders());
+        pairs
+            .filter(|(a, b)| a.group & b.group == 0 || self.log(*a).cluster != self.log(*b).cluster)
+    }
+
+    pub(super) fn has_one_cluster(&self) -> bool {
+        self.splits().next().is_none() || self.is_excused()
+    }
+
+    pub(super) fn keeps_acknowledged_writes(&self) -> bool {
+        let has_all = |it| self.history.acknowledged & !self.log(it).writes == 0;
+        self.production_leaders().all(has_all) || self.is_excused()
+    }
+
+    /// A copy that has run beside its original, or that has other seeds, takes no part in the original's cluster.
+    pub(super) fn keeps_copies_out(&self) -> bool {
+        let is_out = |place: usize| {
+            let pod = &self.pods[place];
+            pod.participation() == Participation::None
+                || pod.data().is_some_and(|it| it.log.gaps > 0)
+        };
+        self.places().all(|it| {
+            is_out(it)
+                || !(self.knows(Fact::SeenBesideOriginal(it)) || self.knows(Fact::Staging(it)))
+        })
+    }
+
+    /// Only a careless recovery or restore, or a copy that was taken for a move, may fence an original member.
+    pub(super) fn fences_no_healthy_member(&self) -> bool {
+        let is_copy = |it| self.knows(Fact::Copy(it)) || self.knows(Fact::Staging(it));
+        let was_displaced = self.is_excused() && self.places().any(|it| self.knows(Fact::Copy(it)));
+        self.places().all(|it| match self.pods[it].fence() {
+            Some(_) if is_copy(it) => true,
+            Some(Fence::Duplicate(_)) => was_displaced,
+            Some(Fence::Superseded(_)) => self.knows(Fact::CarelessNewCluster),
+            Some(Fence::Rival(_)) => self.pods[it].data().is_some_and(|it| it.log.gaps > 0),
+            None => true,
+        })
+    }
+
+    pub(super) fn raises_no_false_alarm(&self) -> bool {
+        let is_quiet = |it: usize| self.pods[it].fence().is_none() && self.alarms(it).is_empty();
+        self.knows(Fact::OperatorError)
+            || self.knows(Fact::QuorumLost)
+            || self.places().all(is_quiet)
+    }
+
+    pub(super) fn removes_only_lost_disks(&self) -> bool {
+        let mut ids = self.pods.iter().filter_map(|it| it.id());
+        ids.all(|id| !self.knows(Fact::RemovedAutomatically(id)) || self.knows(Fact::Vacated(id)))
+    }
+
+    /// An address has one learner at a time. Each fault can hide one more from its successor.
+    pub(super) fn has_few_dead_members(&self) -> bool {
+        self.latest().filter(|it| it.log.membership.learners.len() > 1).is_none_or(|data| {
+            let addresses = data.addresses();
+            let counts = data.log.membership.learners.iter().counts_by(|id| &addresses[id]);
+            counts.values().all(|it| *it <= 1 + self.history.faults) || self.knows(Fact::Moved)
+        })
+    }
+
+    /// Returns whether exactly the deployed servers vote, with the same log, which has their addresses.
+    fn is_complete(&self) -> bool {
+        let ([leader], Some(latest)) = (&self.leaders[..], self.latest()) else { return false };
+        let is_ready = |place: usize| {
+            let is_recorded =
+                |id| latest.addresses().get(&id) == Some(&self.settings(place).address);
+            let data = self.pods[place].data().filter(|_| leader.includes(place));
+            data.is_some_and(|it| it.is_voter() && it.log == latest.log && is_recorded(it.seat.id))
+        };
+        // A delayed request can add a learner after its successor has finished.
+        let members = &latest.log.membership;
+        members.voters.len() == self.deployed().count()
+            && (members.learners.is_empty() || self.knows(Fact::NetworkFault))
+            && self.deployed().all(is_ready)
+    }
+
+    /// Judges the end of the fair run from this state.
+    pub(super) fn at_rest(&self) -> AtRest {
+        World { budget: Vec::new(), ..self.clone() }.at_rest_within(FAIR_STEPS)
+    }
+
+    fn at_rest_within(&self, steps: usize) -> AtRest {
+        cached(("at rest", self), || match self.fair_step() {
+            Some(_) if steps == 0 => AtRest::default(),
+            Some((_, next)) => next.at_rest_within(steps - 1),
+            None => AtRest {
+                is_complete: self.is_complete()
+                    || self.knows(Fact::OperatorError)
+                    || self.knows(Fact::QuorumLost),
+                reports_split: self.splits().all(|(side, _)| self.reports_split(side)),
+                fences_superseded: self.fences_superseded(),
+            },
+        })
+    }
+
+    fn reports_split(&self, side: Leader) -> bool {
+        let mut alarms =
+            self.places().filter(|it| side.includes(*it)).flat_map(|it| self.alarms(it));
+        alarms.any(|it| matches!(it, Alarm::SplitBrain(_)))
+    }
+
+    /// No cluster commits beside its own recovery, and no two servers take part under one id.
+    fn fences_superseded(&self) -> bool {
+        let founders = |it: Leader| self.pods[it.place].data().map(|data| &data.seat.founders);
+        let is_superseded = |(old, new)| {
+            founders(old) == founders(new) && self.log(old).gaps == 0 && self.log(new).gaps > 0
+        };
+        let active = self.pods.iter().filter(|it| it.participation() != Participation::None);
+        let mut ids = active.filter_map(|it| it.data()).map(|it| (it.log.cluster, it.seat.id));
+        !self.splits().any(is_superseded) && ids.all_unique()
+    }
+
+    pub(super) fn shows(&self, witness: Witness) -> bool {
+        match witness {
+            Witness::Complete => self.budget.iter().all(|it| *it == 0) && self.is_complete(),
+            Witness::Replaced => {
+                self.history.facts.iter().any(|it| matches!(it, Fact::RemovedAutomatically(_)))
+            }
+            Witness::Fenced => {
+                self.pods.iter().any(|it| it.fence().is_some()) && !self.is_excused()
+            }
+            Witness::Split => self.splits().next().is_some(),
+        }
+    }
+}

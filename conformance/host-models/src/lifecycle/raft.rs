@@ -1,0 +1,175 @@
+//! Raft, reduced to what its theorem gives: committed entries form one sequence, and every leader has all of them.
+//!
+//! Terms, votes, uncommitted entries and joint configurations do not appear. A server *can commit* if a majority of the
+//! voters in its log are connected to it and have no later log. It then appends an entry to its own log and to those of
+//! all connected members in one step. A membership change needs a majority of the new voters too.
+//!
+//! There is no global log. So where the theorem's assumptions are violated, as by two disks with one id, this abstraction
+//! loses writes as Raft would.
+
+use std::sync::Arc;
+
+use raft_core::NodeId;
+use raft_node::MemberChange;
+use raft_node::lifecycle::{JoinStep, Participation, handshake};
+use raft_node::protocol::wire::{Hello, Purpose};
+use raft_node::storage::log_store::Identity;
+
+use super::pod::{Data, Input, Log, Pod, place_of};
+use super::world::{Fact, Leader, World};
+use crate::shared::{Shared, cached};
+
+/// How one server reaches another, in the order in which it tries.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Route {
+    /// At the address in its log, or at that of a contact.
+    Usual,
+    /// At an address from an inquiry or from the other's handshake.
+    Fallback,
+}
+
+/// Returns whether `to` accepts the handshake and the messages of `from`.
+fn accepts(from: &Data, to: &Data) -> bool {
+    let identity = |data: &Data| Identity {
+        cluster: String::new(),
+        node: data.seat.id,
+        founders: data.seat.founders.keys().copied().collect(),
+        backup: None,
+        disk: data.seat.id.0,
+    };
+    let Identity { cluster, node, founders, backup, disk } = identity(from);
+    let (address, purpose) = (String::new(), Purpose::Messages);
+    let hello =
+        Hello { cluster, from: node, to: to.seat.id, address, founders, backup, disk, purpose };
+    // The node ignores messages from the other side of an index gap.
+    let is_near =
+        from.log.gaps == to.log.gaps || [from, to].iter().any(|it| it.log.last_index().0 == 0);
+    is_near && handshake::verdict(&identity(to), &to.members(), &hello).is_ok()
+}
+
+fn dials(from: &Pod, to: &Pod) -> Option<Route> {
+    let (data, id) = (from.data()?, to.id()?);
+    let is_there =
+        |at: Option<&String>| at.is_some_and(|it| place_of(it) == place_of(&to.settings.address));
+    if is_there(data.addresses().get(&id).or(data.contacts.get(&id))) {
+        return Some(Route::Usual);
+    }
+    is_there(from.member()?.found_elsewhere(id)).then_some(Route::Fallback)
+}
+
+impl World {
+    /// Returns how `from` reaches `to`, if the two can exchange Raft messages.
+    pub(super) fn route(&self, from: usize, to: usize) -> Option<Route> {
+        let (one, other) = (&self.pods[from], &self.pods[to]);
+        let take_part = [one, other].iter().all(|it| it.participation() != Participation::None);
+        (from != to && take_part && self.reaches(from, to)).then_some(())?;
+        cached(("route", one, other), || {
+            (accepts(one.data()?, other.data()?) && accepts(other.data()?, one.data()?))
+                .then_some(())?;
+            dials(one, other).or(dials(other, one).map(|_| Route::Fallback))
+        })
+    }
+
+    /// Recomputes who can commit. Of servers with the same group and log, one stands for all.
+    pub(super) fn elect(&mut self) {
+        self.leaders.clear();
+        for place in self.places() {
+            let Some(new) = self.campaign(place) else { continue };
+            if !self
+                .leaders
+                .iter()
+                .any(|it| it.group == new.group && self.log(*it) == self.log(new))
+            {
+                self.leaders.push(new);
+            }
+        }
+    }
+
+    fn campaign(&self, place: usize) -> Option<Leader> {
+        let votes = |at: usize| self.pods[at].participation() == Participation::Full;
+        let log = &self.pods[place].data().filter(|it| it.is_voter() && votes(place))?.log;
+        let (mut group, mut granted) = (0, 0);
+        for id in log.membership.voters.iter().chain(&log.membership.learners) {
+            let Some(at) = self.peer(place, *id) else { continue };
+            group |= 1 << at;
+            let is_behind = self.pods[at].data()?.log.last_index() <= log.last_index();
+            granted += usize::from(log.membership.is_voter(*id) && votes(at) && is_behind);
+        }
+        (2 * granted > log.membership.voters.len()).then_some(Leader { place, group })
+    }
+
+    /// Returns the pod that gets the messages of `from` for an id.
+    pub(super) fn peer(&self, from: usize, id: NodeId) -> Option<usize> {
+        if self.pods[from].id() == Some(id) {
+            return Some(from);
+        }
+        let with_id = self.places().filter(|it| self.pods[*it].id() == Some(id));
+        with_id.filter_map(|to| Some((self.route(from, to)?, to))).min().map(|(_, to)| to)
+    }
+
+    pub(super) fn log(&self, leader: Leader) -> &Shared<Log> {
+        &self.pods[leader.place].data().expect("a leader has data").log
+    }
+
+    pub(super) fn replicate(&mut self, leader: Leader, log: Shared<Log>) {
+        let input = Input::Replicated(log);
+        self.places().filter(|it| leader.includes(*it)).for_each(|it| self.input(it, &input));
+    }
+
+    /// Returns the position of a leader's next entry. Like a new term, it is above all others in the cluster.
+    fn next_entry(&self, leader: Leader) -> u64 {
+        let logs = self.disks().filter(|it| it.log.cluster == self.log(leader).cluster);
+        1 + logs.map(|it| it.log.entries).max().unwrap_or(0)
+    }
+
+    pub(super) fn write(&mut self, leader: Leader) {
+        let bit = 1 << self.history.writes;
+        self.history.writes += 1;
+        self.history.acknowledged |= bit;
+        let log = self
+            .log(leader)
+            .with(|it| (it.entries, it.writes) = (self.next_entry(leader), it.writes | bit));
+        self.replicate(leader, log);
+    }
+
+    /// Commits a change, unless it is done already or the leader would refuse it.
+    pub(super) fn change_members(&mut self, leader: Leader, change: &MemberChange) -> Option<()> {
+        let (old, entry) = (self.log(leader), self.next_entry(leader));
+        let new = cached(("change", old, entry, change), || {
+            let membership = Arc::new(change.applied_to(&old.membership).ok()??);
+            Some(old.with(|it| (it.entries, it.membership) = (entry, membership)))
+        })?;
+        let answers = |id| self.peer(leader.place, id).is_some();
+        let mut promoted = new.membership.voters.difference(&old.membership.voters);
+        (promoted.all(|id| answers(*id)) && new.membership.has_majority(answers)).then_some(())?;
+        // A new learner gets the log at once.
+        let learners = new.membership.learners.iter().filter_map(|id| self.peer(leader.place, *id));
+        let group = learners.fold(leader.group, |group, it| group | 1 << it);
+        self.replicate(Leader { group, ..leader }, new);
+        Some(())
+    }
+
+    /// Returns the change that a server asks for, and the leader that gets the request.
+    pub(super) fn request(&self, place: usize) -> Option<(Leader, MemberChange)> {
+        let pod = &self.pods[place];
+        let (member, data) = (pod.member()?, pod.data()?);
+        let JoinStep::Request(change) = cached(("join", pod), || member.join_step(&data.members()))
+        else {
+            return None;
+        };
+        let through_contact =
+            || data.contacts.keys().find_map(|id| self.leader_of(self.peer(place, *id)?));
+        Some((self.leader_of(place).or_else(through_contact)?, change))
+    }
+
+    /// Commits a change that a server has asked for.
+    pub(super) fn grant(&mut self, leader: Leader, change: &MemberChange) -> Option<()> {
+        self.change_members(leader, change)?;
+        if let MemberChange::Remove { server: id }
+        | MemberChange::Promote { replaces: Some(id), .. } = change
+        {
+            self.note(Fact::RemovedAutomatically(*id));
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,141 @@
+//! The state of the model.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use raft_core::NodeId;
+use raft_node::MemberChange;
+use raft_node::lifecycle::Settings;
+use raft_node::protocol::inquiry::Answer;
+
+use super::pod::{Data, Input, Pod};
+use crate::shared::{Shared, cached};
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct World {
+    pub(super) pods: Vec<Shared<Pod>>,
+    /// The pod that no other can reach.
+    pub(super) isolated: Option<usize>,
+    pub(super) delayed: Option<Delayed>,
+    /// The servers that can commit. They follow from the fields above.
+    pub(super) leaders: Vec<Leader>,
+    /// How many more actions each bound of the configuration allows.
+    pub(super) budget: Vec<u8>,
+    pub(super) history: History,
+}
+
+/// A message that arrives at some later time.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Delayed {
+    /// An inquiry of a pod to an address, or the answer that it got.
+    Inquiry(usize, String, Option<Shared<Answer>>),
+    /// A request to the leader of a cluster.
+    Change(u64, MemberChange),
+}
+
+/// A server that could win an election.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Leader {
+    pub(super) place: usize,
+    /// A bit for each pod to which it replicates, including its own.
+    pub(super) group: u16,
+}
+
+/// What the properties need to know of the past. No server reads it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct History {
+    /// A bit for each write that has to survive.
+    pub(super) acknowledged: u8,
+    pub(super) writes: u8,
+    /// The number of crashes and network faults.
+    pub(super) faults: usize,
+    pub(super) facts: BTreeSet<Fact>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Fact {
+    /// The operator has done something that the manual forbids.
+    OperatorError,
+    /// That was a recovery or restore, which can end the original cluster.
+    CarelessNewCluster,
+    NetworkFault,
+    /// A server was admitted while no server that contradicts it could have been asked.
+    Undetectable,
+    /// A majority of the disks is lost, and nothing was recovered since.
+    QuorumLost,
+    Moved,
+    /// All servers have moved, and the operator has yet to confirm it.
+    UnconfirmedMove,
+    /// This pod has a copy of a disk.
+    Copy(usize),
+    /// That copy has run beside its original.
+    SeenBesideOriginal(usize),
+    Staging(usize),
+    /// An empty server has taken the address of this member, which had moved and could not be found.
+    Vacated(NodeId),
+    /// A server has had this member removed.
+    RemovedAutomatically(NodeId),
+}
+
+impl Leader {
+    pub(super) fn includes(self, place: usize) -> bool {
+        self.group >> place & 1 == 1
+    }
+}
+
+impl World {
+    pub fn places(&self) -> Range<usize> {
+        0..self.pods.len()
+    }
+
+    pub fn settings(&self, place: usize) -> &Settings {
+        &self.pods[place].settings
+    }
+
+    pub(super) fn knows(&self, fact: Fact) -> bool {
+        self.history.facts.contains(&fact)
+    }
+
+    pub(super) fn note(&mut self, fact: Fact) {
+        self.history.facts.insert(fact);
+    }
+
+    pub(super) fn deployed(&self) -> impl Iterator<Item = usize> + Clone {
+        self.places().filter(|it| self.pods[*it].is_deployed)
+    }
+
+    pub(super) fn disks(&self) -> impl Iterator<Item = &Data> + Clone {
+        self.pods.iter().filter_map(|pod| pod.data())
+    }
+
+    /// Returns the disk with the longest log.
+    pub(super) fn latest(&self) -> Option<&Data> {
+        self.disks().max_by_key(|data| (data.log.last_index(), data.is_voter()))
+    }
+
+    pub(super) fn has_disk(&self, id: NodeId) -> bool {
+        self.pods.iter().any(|pod| pod.id() == Some(id))
+    }
+
+    pub(super) fn reaches(&self, from: usize, to: usize) -> bool {
+        from == to || self.isolated.is_none_or(|it| it != from && it != to)
+    }
+
+    pub(super) fn leader_of(&self, place: usize) -> Option<Leader> {
+        self.leaders.iter().copied().find(|it| it.includes(place))
+    }
+
+    /// Returns a pod as it would be after an input.
+    pub(super) fn pod_after(&self, place: usize, input: &Input) -> Shared<Pod> {
+        let (pod, has_leader) = (&self.pods[place], self.leader_of(place).is_some());
+        cached(("handle", pod, input, has_leader), || pod.with(|it| it.handle(input, has_leader)))
+    }
+
+    pub(super) fn input(&mut self, place: usize, input: &Input) {
+        self.pods[place] = self.pod_after(place, input);
+    }
+
+    pub(super) fn edit(&mut self, place: usize, change: impl FnOnce(&mut Pod)) {
+        self.pods[place] = self.pods[place].with(change);
+    }
+}

@@ -1,0 +1,250 @@
+//! Real servers with real files, on a network in memory that can fail. They perform the operations of the model.
+
+use std::io::{Cursor, ErrorKind};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use checked_raft::node::lifecycle::{Mode, Settings};
+use checked_raft::{Alarm, Config, NodeId, Peer, Service, State, Transport};
+use raft_host_models::lifecycle::{Action, Fault, Observation, Operation, World, place_of};
+use raft_testing::{PATIENCE, copy_directory};
+use tokio::io::{DuplexStream, copy_bidirectional, duplex};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+/// A bit for each write.
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
+struct Writes(u8);
+
+impl State for Writes {
+    type Command = u8;
+    type Answer = ();
+    type Query = ();
+    type Reply = u8;
+
+    fn apply(&mut self, number: u8) {
+        self.0 |= 1 << number;
+    }
+
+    fn query(&self, (): ()) -> u8 {
+        self.0
+    }
+}
+
+type Server = Service<Writes>;
+
+#[derive(Default)]
+struct Weather {
+    isolated: Option<usize>,
+    /// A server that is being stopped says no goodbye.
+    dying: Option<usize>,
+    faults: Vec<Action>,
+}
+
+impl Weather {
+    fn fault(&self, from: usize, to: usize) -> Option<Fault> {
+        self.faults.iter().find_map(|it| match *it {
+            Action::FaultyRound(pod, fault, other) if (pod, other) == (from, to) => Some(fault),
+            Action::LateRequest(pod) if pod == from => Some(Fault::LateInquiry),
+            _ => None,
+        })
+    }
+
+    fn cuts(&self, from: usize, to: usize) -> bool {
+        from != to && [self.isolated, self.dying].iter().flatten().any(|it| [from, to].contains(it))
+    }
+}
+
+/// Carries one connection, until the network cuts it.
+async fn carry(
+    ends: (usize, usize),
+    mut near: DuplexStream,
+    to: Transport,
+    mut weather: watch::Receiver<Weather>,
+) {
+    let (fault, (mut middle, far)) = (weather.borrow().fault(ends.0, ends.1), duplex(64 << 10));
+    to.accept(far, Peer::Trusted);
+    match fault {
+        Some(Fault::Lost) => return,
+        Some(Fault::LateAnswer) => tokio::select! {
+            _ = tokio::io::copy(&mut near, &mut middle) => {}
+            _ = weather.wait_for(|it| it.faults.is_empty()) => {}
+        },
+        Some(Fault::LateInquiry) => drop(weather.wait_for(|it| it.faults.is_empty()).await),
+        None => {}
+    }
+    tokio::select! {
+        biased;
+        _ = weather.wait_for(|it| it.cuts(ends.0, ends.1)) => {}
+        _ = copy_bidirectional(&mut near, &mut middle) => {}
+    }
+}
+
+struct Process {
+    task: JoinHandle<()>,
+    server: Arc<OnceLock<Server>>,
+}
+
+pub(crate) struct Deployment {
+    settings: Vec<Settings>,
+    processes: Vec<Option<Process>>,
+    transports: Arc<Mutex<Vec<Transport>>>,
+    weather: watch::Sender<Weather>,
+    writes: u8,
+    /// Taken after the first write.
+    backup: Vec<u8>,
+    home: tempfile::TempDir,
+}
+
+impl Deployment {
+    pub(crate) fn new(world: &World) -> Deployment {
+        let (transports, weather) =
+            (Arc::<Mutex<Vec<Transport>>>::default(), watch::Sender::default());
+        for from in world.places() {
+            let (others, weather) = (Arc::downgrade(&transports), weather.subscribe());
+            let dial = move |address: String| {
+                let ((near, far), to) = (duplex(64 << 10), place_of(&address));
+                let target =
+                    others.upgrade().ok_or(ErrorKind::NotFound)?.lock().unwrap()[to].clone();
+                tokio::spawn(carry((from, to), far, target, weather.clone()));
+                Ok(near)
+            };
+            transports.lock().unwrap().push(Transport::new(move |it| std::future::ready(dial(it))));
+        }
+        Deployment {
+            settings: world.places().map(|it| world.settings(it).clone()).collect(),
+            processes: world.places().map(|_| None).collect(),
+            transports,
+            weather,
+            writes: 0,
+            backup: Vec::new(),
+            home: tempfile::tempdir().unwrap(),
+        }
+    }
+
+    fn disk(&self, pod: usize) -> PathBuf {
+        let path = self.home.path().join(pod.to_string());
+        std::fs::create_dir_all(&path).unwrap();
+        path
+    }
+
+    fn config(&self, pod: usize) -> Config {
+        let Settings { address, seeds, mode, .. } = &self.settings[pod];
+        let config = Config::discover("test", address, self.disk(pod), seeds)
+            .transport(&self.transports.lock().unwrap()[pod])
+            .discovery_timeout(Duration::MAX);
+        if *mode == Mode::OnRequest { config.manual_bootstrap() } else { config }
+    }
+
+    fn server(&self, pod: usize) -> Option<&Server> {
+        self.processes[pod].as_ref()?.server.get()
+    }
+
+    /// Makes new connections suffer these faults.
+    pub(crate) fn set_faults(&self, faults: &[Action]) {
+        self.weather.send_modify(|it| it.faults = faults.to_vec());
+    }
+
+    /// Returns none if the operation is refused.
+    pub(crate) async fn perform(&mut self, operation: &Operation) -> Option<()> {
+        match *operation {
+            Operation::Start(pod) => self.start(pod),
+            Operation::Stop(pod) => self.stop(pod).await,
+            Operation::Wipe(pod) => std::fs::remove_dir_all(self.disk(pod)).unwrap(),
+            Operation::SwapDisks(one, other) => {
+                for (from, to) in [(one, 9), (other, one), (9, other)] {
+                    std::fs::rename(self.disk(from), self.disk(to)).unwrap();
+                }
+            }
+            Operation::CopyDisk(from, to) => copy_directory(&self.disk(from), &self.disk(to)),
+            Operation::Deploy(pod, ref settings) => self.settings[pod] = settings.clone(),
+            Operation::Delete(_) => {}
+            Operation::Isolate(pod) => self.weather.send_modify(|it| it.isolated = pod),
+            Operation::Write(pod) => {
+                self.server(pod)?.submit(self.writes).await.ok()?;
+                if self.writes == 0 {
+                    self.backup = self.server(pod)?.backup(Vec::new()).await.ok()?.1;
+                }
+                self.writes += 1;
+            }
+            Operation::Bootstrap(pod) => {
+                Server::bootstrap(self.config(pod).discovery_timeout(PATIENCE)).await.ok()?
+            }
+            Operation::RemoveServer(at, pod) => {
+                self.server(at)?.remove_server(self.server(pod)?.id()).await.ok()?
+            }
+            Operation::RemoveDead(at) => {
+                let runs = |id| {
+                    (0..self.processes.len()).any(|it| self.server(it).map(Server::id) == Some(id))
+                };
+                let dead = self.server(at)?.members().into_keys().find(|id| !runs(*id))?;
+                self.server(at)?.remove_server(dead).await.ok()?;
+            }
+            Operation::ConfirmMove(pod) => Server::confirm_move(self.config(pod)).await.ok()?,
+            Operation::Recover(pod) => Server::recover(self.config(pod)).await.map(drop).ok()?,
+            Operation::Restore(pod) => {
+                Server::restore(self.config(pod), Cursor::new(self.backup.clone()))
+                    .await
+                    .map(drop)
+                    .ok()?
+            }
+        }
+        Some(())
+    }
+
+    fn start(&mut self, pod: usize) {
+        let (config, server) = (self.config(pod), Arc::new(OnceLock::new()));
+        let opened = server.clone();
+        let run = async move {
+            let server = Server::open(config).await.unwrap();
+            opened.set(server.clone()).unwrap();
+            while server.join(PATIENCE).await.is_err() && server.node().next_tick().await.is_ok() {}
+        };
+        self.processes[pod].get_or_insert_with(|| Process { task: tokio::spawn(run), server });
+    }
+
+    async fn stop(&mut self, pod: usize) {
+        let Some(Process { task, server }) = self.processes[pod].take() else { return };
+        self.weather.send_modify(|it| it.dying = Some(pod));
+        task.abort();
+        assert!(!task.await.is_err_and(|it| it.is_panic()), "pod {pod} did not start");
+        if let Some(server) = server.get() {
+            server.shutdown().await.unwrap();
+        } else if let Ok(lock) = std::fs::File::open(self.disk(pod).join("raft/seat-lock")) {
+            // A cancelled search ends on its own thread.
+            tokio::task::spawn_blocking(move || lock.lock()).await.unwrap().unwrap();
+        }
+        self.weather.send_modify(|it| it.dying = None);
+    }
+
+    pub(crate) async fn observe(&self) -> Vec<Observation> {
+        let mut all = Vec::new();
+        for (pod, process) in self.processes.iter().enumerate() {
+            all.push(match self.server(pod) {
+                Some(server) => observe(server).await,
+                None if process.is_some() => Observation::Searching,
+                None => Observation::Stopped,
+            });
+        }
+        all
+    }
+}
+
+async fn observe(server: &Server) -> Observation {
+    let (alarms, now) = (server.alarms().await, server.watch().now());
+    let has_split_alarm = alarms.iter().any(|(_, it)| matches!(it, Alarm::SplitBrain(_)));
+    if alarms.iter().any(|(_, it)| matches!(it, Alarm::Fenced(_))) {
+        Observation::Fenced
+    } else if now.leader.is_some() && now.members.is_voter(NodeId(server.id())) {
+        let (voters, learners) = (now.members.voters.len(), now.members.learners.len());
+        Observation::Serving {
+            voters,
+            learners,
+            writes: server.query_stale(()).unwrap(),
+            has_split_alarm,
+        }
+    } else {
+        Observation::Waiting { has_split_alarm }
+    }
+}

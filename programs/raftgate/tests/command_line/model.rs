@@ -1,0 +1,40 @@
+//! `raftgate model`: its verdicts, exit codes and reports.
+
+use raft_testing::{assert_exit, parse_json, stderr, stdout};
+
+use super::run;
+
+#[test]
+fn a_model_that_holds_exits_with_0_and_reports_its_states() {
+    let output = run(&["model", "lifecycle", "stranger-3", "--json", "-"]);
+    assert_exit(&output, 0);
+    let report = parse_json(&stdout(&output));
+    assert_eq!(report["verdict"], "HOLDS");
+    assert!(report["configurations"][0]["distinct_states"].as_u64() > Some(1000), "{report}");
+}
+
+#[test]
+fn a_counterexample_exits_with_1_and_reads_as_numbered_steps() {
+    let output = run(&["model", "lifecycle", "recover-5", "--without", "seeds-only"]);
+    assert_exit(&output, 1);
+    let text = stdout(&output);
+    assert!(text.contains("  1. Stop all pods, recover pod 3, and wipe the others."), "{text}");
+}
+
+#[test]
+fn a_time_limit_makes_the_verdict_incomplete() {
+    assert_exit(&run(&["model", "lifecycle", "--larger", "--time-limit", "1ms"]), 6);
+}
+
+#[test]
+fn a_misspelt_name_checks_nothing_and_suggests_the_right_one() {
+    for (wrong, right) in [
+        ("recovr-5", "recover-5"),
+        ("--without=seed-only", "seeds-only"),
+        ("--property=one-clustr", "one-cluster"),
+    ] {
+        let output = run(&["model", "lifecycle", wrong]);
+        assert_exit(&output, 2);
+        assert!(stderr(&output).contains(right), "{}", stderr(&output));
+    }
+}
