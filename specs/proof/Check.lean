@@ -12,7 +12,7 @@ theorem Check.Core.safe : ∀ r : Core.Run, r.ElectionSafety ∧ r.LeaderAppendO
   _root_.Core.safe
 
 theorem Check.Core.durable : ∀ r : Core.Run, r.Validity ∧ r.NoCreation ∧ r.Recovery ∧ r.SnapshotIsKept
-  ∧ r.AcknowledgedWritesSurvive := _root_.Core.durable
+  ∧ r.AcknowledgedWritesSurvive ∧ r.AcknowledgedWritesAreOnDisks := _root_.Core.durable
 
 theorem Check.Core.not_vacuous : ∃ (r : Core.Run) (t : Nat),
     let log : List Core.Entry := [

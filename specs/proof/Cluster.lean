@@ -1,2 +1,3 @@
+import Cluster.DiskExamples
 import Cluster.NotVacuous
 import Cluster.Theorem

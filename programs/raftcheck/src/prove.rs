@@ -210,8 +210,9 @@ fn proved(folder: &Path, seconds: f64) -> String {
         "PROVED, by Lean in {seconds:.0} s: the algorithm of raft-core, as the model in {} has it, with \
          every handler and the restart. It has Election Safety, Leader Append-Only, Log Matching, Leader \
          Completeness, State Machine Safety, and linearizable reads at leaders and followers. An \
-         acknowledged command is at its index in every state that has come that far. Servers, \
-         terms, entries, writes under way, crashes, snapshots and changes of the members have no bound.",
+         acknowledged command is at its index in every state that has come that far, and stays on the \
+         disks of a quorum. Servers, terms, entries, writes under way, crashes, snapshots and changes of \
+         the members have no bound.",
         printable(&folder.join("Core").display().to_string())
     );
     let table = table(&["theorem", "what it says", "verdict"], rows, 3..);

@@ -25,6 +25,14 @@ def Input.Brings (node : Node) (handle : Bytes) : Input → Prop
     request.snapshot.handle = handle ∧ node.commitIndex < request.snapshot.lastIncludedIndex
   | _ => False
 
+/-- More than half of the voters have the property. This is false if there are no voters. -/
+def Majority (voters : Ids) (property : NodeId → Prop) : Prop :=
+  ∃ servers : Ids, servers.Sublist voters ∧ voters.length < 2 * servers.length ∧ ∀ a ∈ servers, property a
+
+/-- A joint configuration needs a majority of its old voters too. -/
+def Quorum (members : Membership) (property : NodeId → Prop) : Prop :=
+  Majority members.voters property ∧ (members.oldVoters = [] ∨ Majority members.oldVoters property)
+
 namespace Run
 
 variable (r : Run)
@@ -68,6 +76,28 @@ def AcknowledgedWritesSurvive := ∀ command index, r.Acknowledged command index
   (index ≤ (r.applied k b).length → ∃ term, entryAt (r.applied k b) index = some ⟨term, .command command⟩)
   ∧ ∀ other term, entryAt (r.applied k b) other = some ⟨term, .command command⟩ → ∃ i, r.Proposes i command other term
 
+/-- At time `k`, the disk of `b` has the entry at this index, in its log or in the snapshot that the log starts from. If
+there is such a snapshot, `b` has its file. Memory and in-flight writes do not count. -/
+def OnDisk (has : Nat → NodeId → Bytes → Prop) (k index : Nat) (entry : Entry) (b : NodeId) :=
+  let log := (r.host k b).disk.log
+  entryAt (log.whole r.data) index = some entry ∧ (log.base.index = 0 ∨ has k b log.snapshot.handle)
+
+/-- The voters of the last configuration in `x`, or else the initial members. Of C_old,new, they are the new voters. -/
+def votersAfter (x : List Entry) : Ids := (x.filterMap (·.membership)).getLast?.elim r.founders (·.voters)
+
+/-- From the time `j` at which a command can be acknowledged, it is always on the disks of a majority of the voters at its
+index. It is also on the disks of a quorum of each later configuration, from the time at which that is decided.
+
+A command between C_old,new and C_new need not reach the old voters, since C_new alone can commit it: see
+`old_voters_may_lack_a_command`. -/
+def AcknowledgedWritesAreOnDisks := ∀ has, r.Stores has → ∀ i j a command index entry,
+  r.Proposes i command index entry.term → entryAt (r.applied j a) index = some entry → ∀ k ≥ j,
+  let onDisk := r.OnDisk has k index ⟨entry.term, .command command⟩
+  Majority (r.votersAfter ((r.applied j a).take index)) onDisk
+  ∧ ∀ time ≤ k, ∀ b x, r.Decided time b x → ∀ later > index, ∀ term members,
+    entryAt x later = some ⟨term, .membership members⟩ → Quorum members onDisk
+
 def Durable := r.Validity ∧ r.NoCreation ∧ r.Recovery ∧ r.SnapshotIsKept ∧ r.AcknowledgedWritesSurvive
+  ∧ r.AcknowledgedWritesAreOnDisks
 
 end Core.Run

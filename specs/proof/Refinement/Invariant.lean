@@ -1,4 +1,5 @@
 import Raft.Clauses
+import Raft.Proof.Logs
 import Refinement.Meaning
 
 /-! # The invariant of a node, and what a step has to achieve
@@ -146,5 +147,8 @@ structure Lawful (c : Context) (s : Step) : Prop where
   role : s.node.FitsRole
   keeps : ∀ o, (c.step s).Keeps o
   effects : ∀ effect ∈ s.effects, c.Permits s effect
+  /-- Beyond the obligations: a leader changes the voters only by joint consensus. -/
+  joint : (c.step s).Leads → ∀ next ∈ Raft.configs ((s.node.log.abs c.data).drop c.log.length),
+    Raft.Proof.Succeeds next c.idle.config
 
 end Core

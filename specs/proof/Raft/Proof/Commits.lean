@@ -10,11 +10,20 @@ namespace Raft.Proof
 
 variable {r : Lawful} {i j k t : Nat} {n : ServerId} {s : Step} {a : Reign} {l x y : Log}
 
-/-- A leader of term `t` may count `n` as having `x`: it is durable there in that term, or `n`
-has acknowledged so many entries. -/
-def Counts (r : Lawful) (n : ServerId) (t : Nat) (x : Log) : Prop :=
-  (∃ i d, Durable r i n d ∧ d.term = t ∧ x <+: d.log)
-    ∨ ∃ i index round, Sent r i ⟨n, t, .ack index round⟩ ∧ x.length ≤ index
+/-- By time `i`, a leader of term `t` may count `n` as having `x`: it is durable there in that term,
+or `n` has acknowledged so many entries. -/
+def Counts (r : Lawful) (i : Nat) (n : ServerId) (t : Nat) (x : Log) : Prop :=
+  (∃ d, Durable r i n d ∧ d.term = t ∧ x <+: d.log)
+    ∨ ∃ index round, Sent r i ⟨n, t, .ack index round⟩ ∧ x.length ≤ index
+
+/-- By time `i`, a leader of term `t` may count a quorum of the latest configuration in `l`. -/
+def Counted (r : Lawful) (i t : Nat) (x l : Log) : Prop :=
+  ∃ q, (latestConfig r.founders l).Quorum q ∧ ∀ n, q n → Counts r i n t x
+
+theorem Counted.mono (h : Counted r i t x l) (le : i ≤ j) : Counted r j t x l :=
+  have ⟨q, quorum, counts⟩ := h
+  ⟨q, quorum, fun n mem => (counts n mem).imp (fun ⟨d, durable, h⟩ => ⟨d, durable.mono le, h⟩)
+    fun ⟨index, round, sent, h⟩ => ⟨index, round, sent.mono le, h⟩⟩
 
 /-- At some time the leader commits `x`, which ends in an entry of its own term. Its log then is
 `l`, and it counts a quorum of the latest configuration in `l`. -/
@@ -22,7 +31,14 @@ structure Commit (r : Lawful) (a : Reign) (x l : Log) : Prop where
   led : ∃ i, Led r i a l
   within : x <+: l
   own : lastTerm x = a.term
-  quorum : ∃ q, (latestConfig r.founders l).Quorum q ∧ ∀ n, q n → Counts r n a.term x
+  quorum : ∃ i, Counted r i a.term x l
+
+/-- The quorum of the commit is complete by time `i`. -/
+def CommitBy (r : Lawful) (i : Nat) (a : Reign) (x l : Log) : Prop :=
+  Commit r a x l ∧ Counted r i a.term x l
+
+theorem CommitBy.mono (h : CommitBy r i a x l) (le : i ≤ j) : CommitBy r j a x l :=
+  ⟨h.1, h.2.mono le⟩
 
 theorem Commit.won (h : Commit r a x l) : Won r a := h.led.elim fun _ => Led.won
 
@@ -30,25 +46,27 @@ theorem Commit.won (h : Commit r a x l) : Won r a := h.led.elim fun _ => Led.won
 theorem Acts.commit {index : Nat} (h : Acts r k a s) (own : s.OwnEntry index)
     (ge : s.before.log <+: l) (le : l <+: s.after.log)
     (quorum : (latestConfig r.founders l).Quorum (s.holds index)) :
-    Commit r a (s.before.log.take index) l := by
+    CommitBy r k a (s.before.log.take index) l := by
   have term := own.2.trans h.term_before
-  refine ⟨⟨_, h.led le⟩, (List.take_prefix ..).trans ge, term, _, quorum, fun n holds => ?_⟩
+  suffices counted : Counted r k a.term (s.before.log.take index) l from
+    ⟨⟨⟨_, h.led le⟩, (List.take_prefix ..).trans ge, term, k, counted⟩, counted⟩
+  refine ⟨_, quorum, fun n holds => ?_⟩
   simp only [Step.holds, Bool.or_eq_true, Bool.and_eq_true, decide_eq_true_eq, List.any_eq_true,
     List.all_eq_true, h.does.self] at holds
   rcases holds with ⟨p, mem, rfl, le⟩ | ⟨rfl, stored⟩
-  · rcases (h.does.acks mem).index with zero | ⟨i, acked, round, sent, _⟩
+  · rcases (h.does.acks mem).index with zero | ⟨acked, round, sent, _⟩
     · exact (h.won.ne_nil term (by simp [show index = 0 by omega])).elim
-    · exact .inr ⟨i, acked, round, h.term ▸ sent, by simp; omega⟩
+    · exact .inr ⟨acked, round, h.term ▸ sent, by simp; omega⟩
   · obtain ⟨d, mem, durable⟩ := exists_durable r k a.leader
     have stored := stored d (h.does.diskBefore ▸ mem)
     have ge := (created_disk mem).lastTerm_le stored
     have le := h.does.before ▸ (follows_state mem).term
-    exact .inl ⟨k, d, durable, by have := h.term_before; omega, stored⟩
+    exact .inl ⟨d, durable, by have := h.term_before; omega, stored⟩
 
 /-- A leader that raises its commit index makes a commit. -/
 theorem Acts.raises (h : Acts r k a s) (lt : s.before.commit < s.after.commit) :
     s.after.commit ≤ s.after.log.length
-      ∧ ∃ l, l <+: s.after.log ∧ Commit r a s.after.committed l := by
+      ∧ ∃ l, l <+: s.after.log ∧ CommitBy r k a s.after.committed l := by
   have own := h.does.keeps .commitInOwnTerm h.leads lt
   have appends := h.does.appends h.leads
   obtain ⟨-, quorum⟩ := ((h.does.keeps .majorityCommits).2 h.leads).resolve_left (by omega)
@@ -105,7 +123,7 @@ theorem Does.chosen (h : Does r i n s) (ih : ∀ k ≤ i, ∀ n, Settled r k n) 
     exact ⟨le, committed.mono (by omega) (eq ▸ List.prefix_rfl)⟩
   by_cases leads : s.Leads
   · obtain ⟨a, acts, -⟩ := h.acts leads
-    obtain ⟨le, l, -, commit⟩ := acts.raises lt
+    obtain ⟨le, l, -, commit, -⟩ := acts.raises lt
     exact ⟨le, .inr ⟨i, by omega, a, s, l, acts, lt, commit, List.prefix_rfl⟩⟩
   obtain ⟨-, le, applied | ⟨o, offer, told⟩⟩ :=
     (h.keeps .followerLearnsCommit leads).resolve_left (by omega)
@@ -152,24 +170,24 @@ theorem settled (r : Lawful) (i : Nat) (n : ServerId) : Settled r i n := by
 /-- A leader's commit index is within the log that it was elected with, or its own commit. -/
 theorem Acts.committed (h : Acts r k a s) :
     s.before.commit ≤ a.base.length
-      ∨ ∃ l, l <+: s.before.log ∧ Commit r a s.before.committed l := by
+      ∨ ∃ l, l <+: s.before.log ∧ CommitBy r k a s.before.committed l := by
   induction k using Nat.strongRecOn generalizing s with | _ k ih
   rcases h.previous with ⟨-, base⟩ | ⟨j, lt, s', acts, eq⟩
   · exact .inl (base ▸ h.does.before ▸ (settled r k a.leader).commit)
   rw [← eq]
   rcases Nat.eq_or_lt_of_le acts.does.commit_le with same | lt
-  case inr => exact .inr (acts.raises lt).2
+  case inr => exact .inr ((acts.raises lt).2.imp fun _ => .imp_right (·.mono (by omega)))
   rw [(acts.does.keeps_committed (acts.does.before ▸ (settled r j _).commit) same.symm).2, ← same]
   exact (ih j lt acts).imp_right fun ⟨l, le, commit⟩ =>
-    ⟨l, le.trans (acts.does.appends acts.leads), commit⟩
+    ⟨l, le.trans (acts.does.appends acts.leads), commit.mono (by omega)⟩
 
 /-- Section 6: a configuration refines the former one. Or it overlaps that one, which its leader has
 committed, with an entry of its own term, while its log was still shorter. -/
 theorem Led.enabled {e : Entry} {c : Config} (h : Led r i a (x ++ [e])) (own : a.term = e.term)
     (config : e.config = some c) : c.Refines (latestConfig r.founders x)
       ∨ (latestConfig r.founders x).Overlaps c
-        ∧ ∃ y l, Commit r a y l ∧ l <+: x ∧ configs y = configs x := by
-  obtain ⟨k, s, acts, hx, new⟩ := h.appended.resolve_left fun old => by
+        ∧ ∃ y l, CommitBy r i a y l ∧ l <+: x ∧ configs y = configs x := by
+  obtain ⟨k, early, s, acts, hx, new⟩ := h.appended.resolve_left fun old => by
     simpa [own] using h.won.lastTerm_lt old
   have ge := (concat_prefix_or hx (acts.does.appends acts.leads)).resolve_left new
   have ⟨v, hv⟩ := ge
@@ -190,14 +208,14 @@ theorem Led.enabled {e : Entry} {c : Config} (h : Led r i a (x ++ [e])) (own : a
     exact List.append_nil _
   rcases how with le | quorum
   case inr =>
-    exact ⟨_, _, acts.commit entry List.prefix_rfl (acts.does.appends acts.leads) quorum, ge,
-      upTo.symm⟩
+    have commit := acts.commit entry List.prefix_rfl (acts.does.appends acts.leads) quorum
+    exact ⟨_, _, commit.mono (Nat.le_of_lt early), ge, upTo.symm⟩
   rcases acts.committed with old | ⟨l, hl, commit⟩
   · have := h.won.lastTerm_lt (x := s.before.log.take index) <|
       List.prefix_of_prefix_length_le (List.take_prefix ..) acts.base_prefix (by simp; omega)
     have := entry.2.trans acts.term_before
     omega
-  · exact ⟨_, l, commit, hl.trans ge,
+  · exact ⟨_, l, commit.mono (Nat.le_of_lt early), hl.trans ge,
       (configs_between (List.take_prefix_take_left le) (List.take_prefix ..) upTo).trans upTo.symm⟩
 
 /-- `l'` has each commit that one of `authors` made with a proper prefix of `l` as its log. -/
@@ -209,7 +227,7 @@ theorem WrittenBy.changesKnown {authors l'} (h : WrittenBy r authors l)
   intro x e c hx config
   obtain ⟨i, a, led, own, author⟩ := h _ hx (by simp)
   rw [lastTerm_concat] at own
-  refine (led.enabled own config).imp_right fun ⟨overlap, y, z, commit, hz, former⟩ => ?_
+  refine (led.enabled own config).imp_right fun ⟨overlap, y, z, ⟨commit, _⟩, hz, former⟩ => ?_
   refine ⟨overlap, y, commit.within.trans hz, ?_, commit.own.trans own, former⟩
   refine has a y z author commit (hz.trans ((List.prefix_append ..).trans hx)) ?_
   have := hz.length_le; have := hx.length_le

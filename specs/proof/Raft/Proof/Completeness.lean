@@ -8,7 +8,7 @@ start. The commits in question may happen at any time, even after the later elec
 
 namespace Raft.Proof
 
-variable {r : Lawful} {i t : Nat} {n : ServerId} {a b : Reign} {l x y : Log}
+variable {r : Lawful} {i j t : Nat} {n : ServerId} {a b : Reign} {l x y : Log}
 
 /-- Reign `a` is no rival of `b`, and if its term is higher it starts with all that `b` commits. -/
 structure Agree (r : Lawful) (a b : Reign) : Prop where
@@ -41,18 +41,20 @@ theorem AgreesUntil.chosen (chosen : Chosen r i y) : Comparable x y := by
   · obtain ⟨_, led⟩ := commit.led
     exact (bc.comparable commit' led le).symm.mono commit.within hy
 
-/-- A server that is counted for a commit, and has left its term by time `i`, did hold it. Even an
-acknowledgement of entries that the server only knew as committed is true: they cannot conflict. -/
-theorem AgreesUntil.held (counts : Counts r n b.term x) (left : Reached r i n t)
-    (lt : b.term < t) : ∃ j d, Durable r j n d ∧ d.term = b.term ∧ x <+: d.log := by
-  rcases counts with held | ⟨j, index, round, sent, long⟩
+/-- A server that is counted for a commit before time `i`, or has left its term by then, did hold it.
+Even an acknowledgement of entries that it only knew as committed is true: they cannot conflict. -/
+theorem AgreesUntil.held (counts : Counts r j n b.term x)
+    (past : j < i ∨ ∃ t, Reached r i n t ∧ b.term < t) :
+    ∃ d, Durable r j n d ∧ d.term = b.term ∧ x <+: d.log := by
+  rcases counts with held | ⟨index, round, sent, long⟩
   · exact held
-  obtain ⟨k, s, d, _, o, does, term, offer, -, durable, same, stored, le, why⟩ := sent.ack
+  obtain ⟨k, _, s, d, _, o, does, term, offer, -, durable, same, stored, le, why⟩ := sent.ack
   have early : k + 1 < i := Nat.lt_of_not_le fun le => by
+    obtain ⟨t, left, _⟩ := past.resolve_left (by omega)
     have := does.after ▸ left _ le; omega
   have led {c y} (led : Led r (k + 1) c y) (term : c.term = b.term) : Comparable x y :=
     (agrees c led.won (Nat.lt_trans led.start early)).1.comparable commit led (by omega)
-  refine ⟨j, d, durable, same, .trans (Comparable.prefix ?_ (by simp; omega)) stored⟩
+  refine ⟨d, durable, same, .trans (Comparable.prefix ?_ (by simp; omega)) stored⟩
   rcases why with offered | committed | own
   · obtain ⟨c, h, term⟩ := offer.led
     exact led ((h.prefix offered).mono (by omega)) term
@@ -83,9 +85,9 @@ end
 
 /-- Section 5.4.3: a server that is counted for a commit votes only for candidates that have it. -/
 theorem voter_has (won : Won r a) (agrees : AgreesUntil r b a.start) (commit : Commit r b x l)
-    (lt : b.term < a.term) (counts : Counts r n b.term x)
+    (lt : b.term < a.term) (counts : Counts r j n b.term x)
     (elects : Elects r a.start n a.leader a.term a.base) : x <+: a.base := by
-  obtain ⟨j, d, durable, term, held⟩ := agrees.held commit counts elects.reached lt
+  obtain ⟨d, durable, term, held⟩ := agrees.held commit counts (.inr ⟨_, elects.reached, lt⟩)
   obtain ⟨d', k, durable', term', -, follows, fresh⟩ := elects.voter
   have first := (durable.total durable').resolve_right fun h => by have := h.term; omega
   have kept := agrees.kept commit (first.trans follows) term held
@@ -124,7 +126,7 @@ theorem complete_step (ih : AgreeBelow r (a.start + b.start)) (ha : Won r a)
   have overlap := quorums_meet ha.created.writtenBy led.writtenBy ours theirs
     fun c d hc hd _ _ => (ih c d hc hd (by grind only)).unique
   obtain ⟨p, electors, elects⟩ := ha.quorum
-  obtain ⟨q, holders, counts⟩ := commit.quorum
+  obtain ⟨_, q, holders, counts⟩ := commit.quorum
   obtain ⟨n, hp, hq⟩ := overlap p q electors holders
   exact voter_has ha agrees commit lt (counts n hq) (elects n hp)
 

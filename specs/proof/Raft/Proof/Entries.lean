@@ -52,14 +52,14 @@ theorem Acts.new_term (h : Acts r k a s) (hx : x <+: s.after.log) (new : ¬x <+:
 
 /-- An entry of a leader's log was there at its election, or one of its steps appended it. -/
 theorem Led.appended (h : Led r i a x) :
-    x <+: a.base ∨ ∃ k s, Acts r k a s ∧ x <+: s.after.log ∧ ¬x <+: s.before.log := by
-  obtain ⟨k, -, s, acts, hx⟩ := h
+    x <+: a.base ∨ ∃ k < i, ∃ s, Acts r k a s ∧ x <+: s.after.log ∧ ¬x <+: s.before.log := by
+  obtain ⟨k, early, s, acts, hx⟩ := h
   induction k using Nat.strongRecOn generalizing s with | _ k ih
   by_cases old : x <+: s.before.log
-  case neg => exact .inr ⟨k, s, acts, hx, old⟩
+  case neg => exact .inr ⟨k, early, s, acts, hx, old⟩
   rcases acts.previous with ⟨-, base⟩ | ⟨j, lt, s', acts, eq⟩
   · exact .inl (base ▸ old)
-  · exact ih j lt s' acts (eq ▸ old)
+  · exact ih j lt (by omega) s' acts (eq ▸ old)
 
 /-- Each entry of `l` was appended before time `i`, in a reign of its term, which is at most `t`. -/
 def Created (r : Lawful) (i t : Nat) (l : Log) : Prop :=
@@ -153,7 +153,7 @@ theorem Led.base_prefix (h : Led r i a x) (own : a.term = lastTerm x) : a.base <
 /-- A leader's entries are its own, or come from reigns that started earlier. -/
 theorem Led.writtenBy (h : Led r i a l) : WrittenBy r (fun b => b = a ∨ b.start < a.start) l := by
   intro x hx ne
-  rcases (h.prefix hx).appended with old | ⟨k, s, acts, hx, new⟩
+  rcases (h.prefix hx).appended with old | ⟨k, -, s, acts, hx, new⟩
   · obtain ⟨b, led, term, -⟩ := h.won.created x old ne
     exact ⟨_, b, led, term, .inr led.start⟩
   · exact ⟨_, a, acts.led hx, (acts.new_term hx new).symm, .inl rfl⟩

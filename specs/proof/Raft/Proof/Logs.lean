@@ -75,6 +75,13 @@ theorem overlaps_symm (h : c.Overlaps d) : d.Overlaps c :=
 theorem overlaps_of_refines {c' : Config} (h : c.Overlaps d) (refines : c'.Refines d) :
     c.Overlaps c' := fun p q hp hq => h p q hp (refines q hq)
 
+/-- Every quorum of `c` has a majority of the voters of `former`. So it is from C_old to C_old,new,
+and from there to C_new. The obligations ask for less, since they allow single-server changes too. -/
+def Succeeds (c former : Config) : Prop := ∀ p, c.Quorum p → Majority former.voters p
+
+theorem Succeeds.overlaps (h : Succeeds c d) : d.Overlaps c :=
+  fun _ q hp hq => majorities_meet hp.1 (h q hq)
+
 /-! ## Configurations -/
 
 @[simp] theorem configs_append : configs (x ++ y) = configs x ++ configs y := by simp [configs]

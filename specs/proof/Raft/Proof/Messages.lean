@@ -125,7 +125,7 @@ theorem Sent.vote {c : ServerId} (h : Sent r i ⟨n, t, .vote c⟩) :
 
 /-- An acknowledgement answers an offer of its term, and stands for durable entries. -/
 theorem Sent.ack {index round : Nat} (h : Sent r i ⟨n, t, .ack index round⟩) :
-    ∃ k s d l o, Does r k n s ∧ s.after.term = t
+    ∃ k < i, ∃ s d l o, Does r k n s ∧ s.after.term = t
       ∧ Sent r k ⟨l, t, .offer o⟩ ∧ round ≤ o.round
       ∧ Durable r i n d ∧ d.term = t ∧ s.after.log.take index <+: d.log
       ∧ index ≤ s.after.log.length ∧ (s.after.log.take index <+: o.log ∨ index ≤ s.after.commit
@@ -134,18 +134,18 @@ theorem Sent.ack {index round : Nat} (h : Sent r i ⟨n, t, .ack index round⟩)
   obtain ⟨term, stored⟩ := (does.keeps .promiseWaitsForDisk _ mem).2 d image
   obtain ⟨o, offer, round, rest⟩ := does.keeps .acknowledgementIsTrue _ mem
   obtain ⟨l, sent⟩ := does.offer offer
-  exact ⟨k, s, d, l, o, does, rfl, sent, round, durable, term, stored, rest⟩
+  exact ⟨k, lt, s, d, l, o, does, rfl, sent, round, durable, term, stored, rest⟩
 
-/-- Each figure that a leader of term `t` keeps for a follower is 0, or was acknowledged. -/
-structure Acknowledged (r : Lawful) (t : Nat) (p : Progress) : Prop where
-  index : p.index = 0 ∨ ∃ i index round, Sent r i ⟨p.follower, t, .ack index round⟩
+/-- Each figure that a leader of term `t` keeps for a follower is 0, or was acknowledged by time `i`. -/
+structure Acknowledged (r : Lawful) (i t : Nat) (p : Progress) : Prop where
+  index : p.index = 0 ∨ ∃ index round, Sent r i ⟨p.follower, t, .ack index round⟩
     ∧ p.index ≤ index
-  round : p.round = 0 ∨ ∃ i index round, Sent r i ⟨p.follower, t, .ack index round⟩
+  round : p.round = 0 ∨ ∃ index round, Sent r i ⟨p.follower, t, .ack index round⟩
     ∧ p.round ≤ round
 
 /-- The invariant of what a leader believes of its followers. -/
 theorem Does.acks {p : Progress} (h : Does r i n s) (mem : p ∈ s.acks) :
-    Acknowledged r s.after.term p := by
+    Acknowledged r i s.after.term p := by
   induction i using Nat.strongRecOn generalizing s p with | _ i ih
   rcases List.mem_append.1 mem with old | new
   · split at old
@@ -155,6 +155,7 @@ theorem Does.acks {p : Progress} (h : Does r i n s) (mem : p ∈ s.acks) :
     rw [h.before] at eq
     rw [← eq] at was old
     rw [was.2]
+    have later (m) (sent : Sent r k m) : Sent r i m := sent.mono (Nat.le_of_lt lt)
     constructor
     · rcases (does.keeps .majorityCommits).1 was.1 p old with zero | ⟨a, mem, _⟩
       · exact .inl zero
@@ -167,6 +168,6 @@ theorem Does.acks {p : Progress} (h : Does r i n s) (mem : p ∈ s.acks) :
     rename_i heard
     obtain ⟨sent, rfl⟩ := h.heard heard
     cases List.mem_singleton.1 new
-    constructor <;> exact .inr ⟨_, _, _, sent, Nat.le_refl _⟩
+    constructor <;> exact .inr ⟨_, _, sent, Nat.le_refl _⟩
 
 end Raft.Proof

@@ -10,7 +10,8 @@ The proof has no ghost state: all its notions are read off the run. The files, i
 * `Elections`, `Entries`, `Commits`: every leader, entry and commit has its justification, in
   earlier steps. Up to here, two leaders might still share a term or contradict each other.
 * `Completeness`: they do not.
-* `Reads`: a confirmed read has missed no commit. -/
+* `Reads`: a confirmed read has missed no commit.
+* `Stored`, which only `Core.durable` needs: what is chosen stays on the disks of a quorum. -/
 
 namespace Raft.Proof
 
@@ -48,7 +49,7 @@ theorem leaderCompleteness : r.LeaderCompleteness := by
     rw [Run.Leads, does.before] at hm
     rw [does.after] at term raised ⊢
     obtain ⟨a, ha, -⟩ := does.acts (.inl ⟨hm.1, by omega⟩)
-    obtain ⟨-, l, -, commit⟩ := ha.raises (does.before ▸ raised)
+    obtain ⟨-, l, -, commit, -⟩ := ha.raises (does.before ▸ raised)
     obtain ⟨_, -, b, s', hb, -, rfl, eq⟩ := reign_of_leads hn
     have base := (agree hb.won ha.won).complete (by have := ha.term; omega) commit
     exact eq ▸ (base.trans hb.base_prefix).trans (hb.does.appends hb.leads)

@@ -47,8 +47,8 @@ theorem Arrives.confirmed {t} (h : Arrives r a read s) (serves : Acts r j a s')
   rcases confirms with rfl | ⟨p, mem, rfl, _⟩
   · exact h.acts.term_before ▸ h.acts.does.before ▸ reached _ (Nat.le_refl _)
   have := h.round
-  obtain ⟨_, _, _, sent, _⟩ := (serves.does.acks mem).round.resolve_left (by omega)
-  obtain ⟨k, acking, -, _, o, does, term, offer, _, -⟩ := (serves.term ▸ sent).ack
+  obtain ⟨_, _, sent, _⟩ := (serves.does.acks mem).round.resolve_left (by omega)
+  obtain ⟨k, -, acking, -, _, o, does, term, offer, _, -⟩ := (serves.term ▸ sent).ack
   obtain ⟨k', _, b, offering, acts, same, -, -, round⟩ := offer.offer
   cases (agree acts.won h.acts.won).unique same
   have late : ¬k' < read.id := fun lt => by

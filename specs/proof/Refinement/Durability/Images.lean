@@ -70,6 +70,42 @@ theorem images_succ (i a) : (r.host (i + 1) a).images.Sublist (r.host i a).image
   · exact .inr ⟨node, input, cause, ⟨rfl, up, event, lawful, sent⟩,
       by simp [List.scanl_append, (host.up node up).newest, ← written, write]⟩
 
+theorem of_images {p : Log → Prop} (all : ∀ image ∈ (r.host i a).images, p image.log) : p (r.host i a).log :=
+  have ⟨image, last, log⟩ := t.newest_image i a
+  log ▸ all image (List.mem_of_getLast? last)
+
+/-- A property holds of the log of every image, if each step derives it from all logs of the past. -/
+theorem images_induction {p : Nat → List Entry → Prop} (empty : p 0 []) (stays : ∀ {i x}, p i x → p (i + 1) x)
+    (step : ∀ {i a node input cause}, r.Steps twin i a node input cause → (∀ k ≤ i, ∀ b, p k (r.log k b)) →
+      p (i + 1) ((Step.handle { node } input).node.log.whole r.data))
+    (i a) : ∀ image ∈ (r.host i a).images, p i (image.log.whole r.data) := by
+  induction i using Nat.strongRecOn generalizing a with | _ i ih
+  cases i with
+  | zero => simpa [images_zero, Log.whole, r.noSnapshot]
+  | succ i =>
+    have old (image mem) := stays (ih i (by omega) a image mem)
+    rcases t.images_succ i a with fewer | ⟨node, input, cause, steps, images⟩
+    · exact fun image mem => old image (fewer.mem mem)
+    · rw [images, List.forall_mem_append, List.forall_mem_singleton]
+      exact ⟨old, step steps fun k _ b => t.of_images (p := (p k <| ·.whole r.data)) (ih k (by omega) b)⟩
+
+/-- A node that does not lead ends its step with a prefix of a log of the past. -/
+theorem copies {node input cause} (steps : r.Steps twin i a node input cause)
+    (follows : ¬(((r.host i a).context (r.world i) node cause).step (Step.handle { node } input)).Leads) :
+    ∃ k ≤ i, ∃ b, (Step.handle { node } input).node.log.whole r.data <+: r.log k b := by
+  have kept {log : Log} (within : log.abs r.data <+: node.log.abs r.data) : ∃ k ≤ i, ∃ b, log.whole r.data <+: r.log k b :=
+    ⟨i, Nat.le_refl _, a, by rw [Log.abs_eq, Log.abs_eq, map_abs_prefix] at within; rwa [Run.log, steps.up]⟩
+  rcases steps.lawful.keeps .followerKeepsWhatAgrees follows with same | ⟨o, offer, -, taken | cut, -⟩
+  · exact kept ⟨[], (List.append_nil _).trans same⟩
+  · obtain ⟨_, _, received⟩ : ∃ sender term, cause = .receive ⟨sender, term, .offer o⟩ := by
+      simp only [Raft.Step.offer, Raft.Step.heard, Context.step, Host.context, Option.mem_def] at offer
+      grind
+    obtain ⟨k, earlier, reign, _, acts, -, offered, -⟩ := (steps.sent _ received).offer
+    refine ⟨k + 1, earlier, reign.leader, ?_⟩
+    rw [← map_abs_prefix, ← Log.abs_eq, ← t.log, acts.does.after]
+    exact taken.trans offered
+  · exact kept cut
+
 theorem decided_prefix {x} (decided : r.Decided i a x) : x <+: r.log i a := by
   obtain rfl | rfl := decided
   case inr => exact List.take_prefix ..

@@ -58,16 +58,8 @@ theorem genuine_step {node input cause} (steps : r.Steps twin i a node input cau
     old.mono (Nat.le_refl _) (by rwa [Log.abs_eq, Log.abs_eq, map_abs_prefix] at within)
   by_cases leads : (((r.host i (r.server i)).context (r.world i) node cause).step (Step.handle { node } input)).Leads
   case neg =>
-    rcases lawful.keeps .followerKeepsWhatAgrees leads with same | ⟨o, offer, -, taken | cut, -⟩
-    · exact kept ⟨[], (List.append_nil _).trans same⟩
-    · obtain ⟨_, _, received⟩ : ∃ sender term, cause = .receive ⟨sender, term, .offer o⟩ := by
-        simp only [Raft.Step.offer, Raft.Step.heard, Context.step, Host.context, Option.mem_def] at offer
-        grind
-      obtain ⟨k, earlier, reign, _, acts, -, offered, -⟩ := (sent _ received).offer
-      refine (past (k + 1) earlier reign.leader).mono (by omega) ?_
-      rw [← map_abs_prefix, ← Log.abs_eq, ← t.log, acts.does.after]
-      exact taken.trans offered
-    · exact kept cut
+    obtain ⟨k, le, b, copied⟩ := t.copies ⟨rfl, up, event, lawful, sent⟩ leads
+    exact (past k le b).mono (by omega) copied
   cases t.log_change up (past i (Nat.le_refl _) _) input with
   | grows grown =>
     obtain ⟨-, own, (log : (Step.handle { node } input).node.log = _), all⟩ := grown
@@ -98,20 +90,8 @@ theorem genuine_step {node input cause} (steps : r.Steps twin i a node input cau
     rw [← Log.length_abs lawful.sound.formed.snapshot, ← Log.length_abs ((t.hosts i _).up node up).formed.snapshot] at shorter
     exact kept ⟨[], (List.append_nil _).trans ((lawful.keeps .leaderOnlyAppends leads).1.eq_of_length_le shorter).symm⟩
 
-theorem of_images {p : Log → Prop} (all : ∀ image ∈ (r.host i a).images, p image.log) : p (r.host i a).log :=
-  have ⟨image, last, log⟩ := t.newest_image i a
-  log ▸ all image (List.mem_of_getLast? last)
-
-theorem genuine_images (i a) : ∀ image ∈ (r.host i a).images, r.Genuine i (image.log.whole r.data) := by
-  induction i using Nat.strongRecOn generalizing a with | _ i ih
-  cases i with
-  | zero => simp [images_zero, Log.whole, r.noSnapshot, Genuine]
-  | succ i =>
-    have old (image mem) := (ih i (by omega) a image mem).mono (Nat.le_succ i)
-    rcases t.images_succ i a with fewer | ⟨node, input, cause, steps, images⟩
-    · exact fun image mem => old image (fewer.mem mem)
-    · rw [images, List.forall_mem_append, List.forall_mem_singleton]
-      exact ⟨old, t.genuine_step steps fun k _ b => t.of_images (p := (r.Genuine k <| ·.whole r.data)) (ih k (by omega) b)⟩
+theorem genuine_images (i a) : ∀ image ∈ (r.host i a).images, r.Genuine i (image.log.whole r.data) :=
+  t.images_induction (by simp [Genuine]) (·.mono (Nat.le_succ _)) t.genuine_step i a
 
 theorem genuine (i a) : r.Genuine i (r.log i a) := t.of_images (p := (r.Genuine i <| ·.whole r.data)) (t.genuine_images i a)
 

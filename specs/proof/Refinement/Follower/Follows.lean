@@ -122,14 +122,15 @@ theorem fitsRole : s.node.FitsRole := by
   · exact absurd (congrArg Role.abs ‹_›) h.role
 
 theorem lawful (valid : c.Valid) : Lawful c s :=
-  ⟨h.sound, h.fitsRole, h.keeps valid, fun effect mem => Context.permits_mute (h.effects effect mem)⟩
+  ⟨h.sound, h.fitsRole, h.keeps valid, fun effect mem => Context.permits_mute (h.effects effect mem),
+    (absurd · h.not_leads)⟩
 
 /-- The step ends with messages that it may send. -/
 theorem sends (valid : c.Valid) {effects : List Effect}
     (may : ∀ effect ∈ effects, effect.tasks = [] ∧ c.Permits s effect) :
     Lawful c { s with effects := s.effects ++ effects } :=
   ⟨h.sound.emit (may · · |>.1), h.fitsRole, h.keeps valid, fun effect mem =>
-    (List.mem_append.1 mem).elim ((h.lawful valid).effects effect) (may effect · |>.2)⟩
+    (List.mem_append.1 mem).elim ((h.lawful valid).effects effect) (may effect · |>.2), (h.lawful valid).joint⟩
 
 end Follows
 

@@ -37,7 +37,7 @@ structure Justifies (leadership : Leadership) : Prop where
 
 /-- A leader with this commit index may append the configuration `next`. -/
 def MayChangeTo (commit : Index) (next : Raft.Config) : Prop :=
-  c.idle.config.Overlaps next ∧ ∃ index ≤ commit, c.idle.OwnEntry index ∧ configs (c.log.drop index) = []
+  Raft.Proof.Succeeds next c.idle.config ∧ ∃ index ≤ commit, c.idle.OwnEntry index ∧ configs (c.log.drop index) = []
     ∧ (index ≤ c.before.commitIndex ∨ c.idle.config.Quorum (c.idle.holds index))
 
 /-- The effects of a leader that has this log, this commit index and this role. -/
@@ -214,7 +214,7 @@ theorem keeps (o : Raft.Obligation) : (c.step s).Keeps o := by
     exact ⟨fun leader => List.forall_mem_map.2 fun it mem => ((justified leader).acked it mem).index,
       fun _ => h.commit.imp_right (.imp_right (·.2))⟩
   case commitInOwnTerm => exact fun _ lt => (h.commit.resolve_left (Nat.ne_of_gt lt)).2.1
-  case changeAfterCommit => exact fun _ next mem => (change next mem).imp_right .inr
+  case changeAfterCommit => exact fun _ next mem => (change next mem).imp_right fun may => .inr ⟨may.1.overlaps, may.2⟩
   case readNotesCommit =>
     exact fun leader => ⟨fun _ => (justified leader).round, List.forall_mem_map.2 fun read mem =>
       ⟨_, ((justified leader).due read mem).2, rfl, Nat.le_refl _, Nat.le_refl _⟩⟩
@@ -232,7 +232,11 @@ theorem permits {effect : Effect} (mem : effect ∈ s.effects) : c.Permits s eff
     rw [Context.Permits, h.step_eq]
     exact ⟨_, due, rfl, Nat.le_refl _, applied, quorum⟩
 
-theorem lawful : Lawful c s := ⟨h.sound, h.fitsRole, h.keeps, fun _ => h.permits⟩
+theorem lawful : Lawful c s := by
+  refine ⟨h.sound, h.fitsRole, h.keeps, fun _ => h.permits, fun _ next mem => ?_⟩
+  obtain ⟨new, log, -, change⟩ := h.log
+  rw [log, List.drop_left] at mem
+  exact (change next mem).2.1
 
 end Leads
 

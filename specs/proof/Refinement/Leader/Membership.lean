@@ -48,11 +48,11 @@ theorem log_eq (h : Leads c s) (only : c.AppendsOnlyConfigs s.node.log)
 theorem mayChangeTo (h : Leads c s) (once : s.node.log = c.before.log) (may : s.MayAppend next) :
     c.MayChangeTo s.node.commitIndex next.abs := by
   have before : s.node.log.abs c.data = c.log := congrArg (·.abs c.data) once
-  refine ⟨fun p q former latter => ?_, _, Nat.le_refl _, h.ownEntry (of_decide_eq_true may.committed) h.commit_le,
+  refine ⟨fun q latter => ?_, _, Nat.le_refl _, h.ownEntry (of_decide_eq_true may.committed) h.commit_le,
     before ▸ h.sound.configs_uncommitted may.settled,
     h.commit.imp Nat.le_of_eq fun ⟨_, _, quorum⟩ => (before ▸ quorum).elim id id⟩
-  rw [h.config_eq once] at former
-  refine Raft.Proof.majorities_meet (voters := s.node.membership.voters) former.1 ?_
+  rw [h.config_eq once]
+  show Raft.Majority s.node.membership.voters q
   rcases may.shares with same | same
   · exact same ▸ latter.1
   · exact same ▸ latter.2.resolve_left fun none => h.voters (same.symm.trans none)
