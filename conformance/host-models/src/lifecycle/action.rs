@@ -22,6 +22,7 @@ pub enum Action {
     // The procedures of the manual.
     Start(usize),
     Bootstrap,
+    DuplicatedBootstrap,
     Add(usize),
     Remove(usize),
     RemoveDead,
@@ -59,6 +60,7 @@ pub enum Kind {
     LoseDisk,
     LoseSeeds,
     Bootstrap,
+    DuplicatedBootstrap,
     Resize,
     Move,
     MoveAll,
@@ -82,6 +84,7 @@ impl Kind {
             Kind::LoseDisk => "lost disk",
             Kind::LoseSeeds => "loss of all seeds",
             Kind::Bootstrap => "bootstrap request",
+            Kind::DuplicatedBootstrap => "bootstrap request with a late duplicate",
             Kind::Resize => "added or removed server",
             Kind::Move => "moved or swapped disk",
             Kind::MoveAll => "move of all",
@@ -102,7 +105,10 @@ impl Action {
     #[rustfmt::skip]
     pub fn all(pods: usize) -> impl Iterator<Item = Action> {
         use Action as A;
-        let global = [A::Deliver, A::StopAll, A::Heal, A::LoseSeeds, A::Bootstrap, A::RemoveDead, A::MoveAll, A::Stage];
+        let global = [
+            A::Deliver, A::StopAll, A::Heal, A::LoseSeeds, A::Bootstrap, A::DuplicatedBootstrap, A::RemoveDead, A::MoveAll,
+            A::Stage,
+        ];
         let at_one = [
             A::Round, A::Request, A::LateRequest, A::Replicate, A::Write, A::Crash, A::Isolate, A::LoseDisk, A::Start,
             A::Add, A::Remove, A::ConfirmMove, A::Recover, A::Restore, A::RecoverOnly, A::RestoreOnly, A::RecoverStaging,
@@ -128,6 +134,7 @@ impl Action {
             Action::LoseDisk(_) => Kind::LoseDisk,
             Action::LoseSeeds => Kind::LoseSeeds,
             Action::Bootstrap => Kind::Bootstrap,
+            Action::DuplicatedBootstrap => Kind::DuplicatedBootstrap,
             Action::Add(_) | Action::Remove(_) => Kind::Resize,
             Action::Move(..) | Action::Swap(..) => Kind::Move,
             Action::MoveAll => Kind::MoveAll,
@@ -145,6 +152,7 @@ impl Action {
 }
 
 impl fmt::Display for Action {
+    #[rustfmt::skip]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
             Action::Round(pod) => write!(f, "(pod {pod} asks its seeds and peers)"),
@@ -156,12 +164,8 @@ impl fmt::Display for Action {
                 };
                 write!(f, "(pod {pod} asks its seeds and peers; the {message} pod {to} is {fate})")
             }
-            Action::Request(pod) => {
-                write!(f, "(pod {pod} has its next membership change committed)")
-            }
-            Action::LateRequest(pod) => {
-                write!(f, "(pod {pod} requests a membership change, which is delayed)")
-            }
+            Action::Request(pod) => write!(f, "(pod {pod} has its next membership change committed)"),
+            Action::LateRequest(pod) => write!(f, "(pod {pod} requests a membership change, which is delayed)"),
             Action::Deliver => write!(f, "(the delayed message arrives)"),
             Action::Replicate(pod) => write!(f, "(pod {pod} leads, and replicates its log)"),
             Action::Write(pod) => write!(f, "Write at pod {pod}, and get an acknowledgement."),
@@ -173,42 +177,23 @@ impl fmt::Display for Action {
             Action::LoseSeeds => write!(f, "Stop all seeds, and wipe their disks."),
             Action::Start(pod) => write!(f, "Start pod {pod}."),
             Action::Bootstrap => write!(f, "Request a bootstrap."),
+            Action::DuplicatedBootstrap => write!(f, "Request a bootstrap. A duplicate is delayed."),
             Action::Add(pod) => write!(f, "Create pod {pod} with an empty disk."),
             Action::Remove(pod) => write!(f, "Remove pod {pod} from the cluster, and delete it."),
             Action::RemoveDead => write!(f, "Remove the members whose disks are lost."),
-            Action::Move(from, to) => {
-                write!(f, "Delete pod {from}, and give its disk to a new pod {to}.")
-            }
-            Action::Swap(one, other) => {
-                write!(f, "Stop pods {one} and {other}, and swap their disks.")
-            }
-            Action::MoveAll => {
-                write!(f, "Delete all pods, and give their disks to new pods with new seeds.")
-            }
+            Action::Move(from, to) => write!(f, "Delete pod {from}, and give its disk to a new pod {to}."),
+            Action::Swap(one, other) => write!(f, "Stop pods {one} and {other}, and swap their disks."),
+            Action::MoveAll => write!(f, "Delete all pods, and give their disks to new pods with new seeds."),
             Action::ConfirmMove(pod) => write!(f, "Stop pod {pod}, and confirm that it has moved."),
-            Action::Recover(pod) => {
-                write!(f, "Stop all pods, recover pod {pod}, and wipe the others.")
-            }
-            Action::Restore(pod) => {
-                write!(f, "Stop and wipe all pods, and restore a backup at pod {pod}.")
-            }
-            Action::RecoverOnly(pod) => {
-                write!(f, "Stop and recover pod {pod}. Leave the others as they are.")
-            }
-            Action::RestoreOnly(pod) => {
-                write!(f, "Stop and wipe pod {pod}, and restore a backup there.")
-            }
+            Action::Recover(pod) => write!(f, "Stop all pods, recover pod {pod}, and wipe the others."),
+            Action::Restore(pod) => write!(f, "Stop and wipe all pods, and restore a backup at pod {pod}."),
+            Action::RecoverOnly(pod) => write!(f, "Stop and recover pod {pod}. Leave the others as they are."),
+            Action::RestoreOnly(pod) => write!(f, "Stop and wipe pod {pod}, and restore a backup there."),
             Action::Copy(from, to) => write!(f, "Copy the disk of pod {from} to a new pod {to}."),
-            Action::Stage => {
-                write!(f, "Copy all disks to new pods with their own seeds, for staging.")
-            }
+            Action::Stage => write!(f, "Copy all disks to new pods with their own seeds, for staging."),
             Action::RecoverStaging(pod) => write!(f, "Stop and recover the staging pod {pod}."),
-            Action::OwnSeed(pod) => {
-                write!(f, "Stop and wipe pod {pod}, and make it its own only seed.")
-            }
-            Action::Respell(pod) => {
-                write!(f, "Stop and wipe pod {pod}, and spell its address differently.")
-            }
+            Action::OwnSeed(pod) => write!(f, "Stop and wipe pod {pod}, and make it its own only seed."),
+            Action::Respell(pod) => write!(f, "Stop and wipe pod {pod}, and spell its address differently."),
         }
     }
 }

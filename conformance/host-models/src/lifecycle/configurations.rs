@@ -6,7 +6,7 @@ use std::fmt;
 use itertools::Itertools as _;
 use raft_node::lifecycle::{Guard, Mode};
 
-use super::action::Kind;
+use super::action::{Action, Kind};
 use super::properties::Witness;
 
 /// The guards that a search can switch off, by their names on the command line.
@@ -39,6 +39,8 @@ pub struct Configuration {
     pub begins_empty: bool,
     pub without: BTreeSet<Guard>,
     pub(super) mode: Mode,
+    /// The actions with which every run begins.
+    pub(super) opening: &'static [Action],
     pub(super) bounds: Vec<Bound>,
     pub(super) witnesses: &'static [Witness],
 }
@@ -60,13 +62,14 @@ pub fn configurations(larger: bool) -> Vec<Configuration> {
         if let Some((count, _)) = bounds.last_mut() {
             *count += u8::from(larger && !AT_THEIR_LIMIT.contains(&name));
         }
-        Configuration { name, servers, begins_empty: false, without: [].into(), mode, bounds, witnesses }
+        Configuration { name, servers, begins_empty: false, without: [].into(), mode, opening: &[], bounds, witnesses }
     };
     let empty = |configuration| Configuration { begins_empty: true, ..configuration };
     vec![
         // The procedures of the manual.
         empty(formed("bootstrap-3", 3, Automatic, &[(1, &[Write]), (2, &[LoseDisk]), (1, FAULTS)], &[Complete, Replaced])),
         empty(formed("bootstrap-5", 5, OnRequest, &[(1, &[Bootstrap]), (1, FAULTS)], &[Complete])),
+        empty(formed("bootstrap-once-3", 3, OnRequest, &[(1, &[Kind::DuplicatedBootstrap]), (1, &[Write]), (1, &[LoseSeeds])], &[])),
         formed("replace-3", 3, Automatic, &[(1, &[Write]), (2, &[LoseDisk, Respell]), (1, FAULTS)], &[Complete, Replaced]),
         formed("replace-5", 5, Automatic, &[(2, &[LoseDisk]), (1, FAULTS)], &[Complete, Replaced]),
         formed("resize-3", 3, Automatic, &[(2, &[Resize]), (1, &[LoseDisk]), (1, FAULTS)], &[Complete]),
@@ -80,6 +83,10 @@ pub fn configurations(larger: bool) -> Vec<Configuration> {
         formed("wiped-seeds-5", 5, Automatic, &[(1, &[LoseSeeds]), (1, &[StopAll, NetworkFault])], &[]),
         formed("careless-3", 3, Automatic, &[(1, &[StopAll]), (2, CARELESS), (1, FAULTS)], &[Fenced, Split]),
         formed("careless-5", 5, OnRequest, &[(1, &[LoseSeeds]), (1, CARELESS)], &[Fenced]),
+        Configuration {
+            opening: &[Action::StopAll, Action::RestoreOnly(0), Action::RestoreOnly(1), Action::RestoreOnly(2)],
+            ..formed("restore-everywhere-3", 3, Automatic, &[(1, &[LoseDisk]), (1, FAULTS)], &[Fenced, Split])
+        },
         formed("copy-3", 3, Automatic, &[(1, &[Copy]), (1, &[Write]), (2, FAULTS)], &[Fenced]),
         formed("staging-3", 3, Automatic, &[(1, &[Stage]), (1, &[RecoverStaging]), (1, FAULTS)], &[Fenced]),
         formed("stranger-3", 3, Automatic, &[(1, &[OwnSeed]), (1, &[StopAll]), (1, FAULTS)], &[Split]),

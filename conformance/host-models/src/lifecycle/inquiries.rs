@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use itertools::Itertools as _;
 use raft_node::Alarm;
 use raft_node::lifecycle::{Answers, Participation};
 use raft_node::protocol::inquiry::Answer;
@@ -37,8 +38,21 @@ impl World {
             }
         }
         self.note_who_is_seen(place, fault.map(|(_, to)| to));
+        let has_to_wait =
+            fault.is_none() && self.pods[place].data().is_none() && self.are_seeds_split(place);
         self.continue_round(place);
+        if has_to_wait && self.pods[place].data().is_some() {
+            self.note(Fact::TookSides);
+        }
         Some(())
+    }
+
+    fn are_seeds_split(&self, place: usize) -> bool {
+        let seeds = self.settings(place).seeds.iter().map(|it| place_of(it));
+        let voters = seeds.filter(|it| {
+            self.reaches(place, *it) && self.pods[*it].data().is_some_and(Data::is_voter)
+        });
+        !voters.filter_map(|it| Some(self.log(self.leader_of(it)?).cluster)).all_equal()
     }
 
     pub(super) fn deliver(&mut self) -> Option<()> {
@@ -48,6 +62,7 @@ impl World {
                 self.input(place, &Input::Receive(&address, answer));
                 self.continue_round(place);
             }
+            Delayed::Bootstrap(founders) => self.input(0, &Input::BootstrapRequest(founders)),
             Delayed::Change(cluster, change) => {
                 let leader =
                     self.leaders.iter().copied().find(|it| self.log(*it).cluster == cluster);

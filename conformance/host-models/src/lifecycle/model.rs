@@ -48,6 +48,7 @@ impl Model for Configuration {
             delayed: None,
             leaders: Vec::new(),
             budget: self.bounds.iter().map(|(count, _)| *count).collect(),
+            opened: 0,
             history: History::default(),
         };
         // If no cluster forms, the empty state violates `cluster-completes`.
@@ -56,6 +57,9 @@ impl Model for Configuration {
     }
 
     fn actions(&self, world: &World, actions: &mut Vec<Action>) {
+        if let Some(next) = self.opening.get(world.opened) {
+            return actions.push(*next);
+        }
         actions.extend(world.repairs().chain(world.own_steps()));
         let is_left = |kind| self.bound_of(kind).is_some_and(|bound| world.budget[bound] > 0);
         if world.budget.iter().any(|left| *left > 0) {
@@ -66,7 +70,9 @@ impl Model for Configuration {
 
     fn next_state(&self, world: &World, action: Action) -> Option<World> {
         let mut next = world.after(action)?;
-        if let Some(kind) = action.kind() {
+        if world.opened < self.opening.len() {
+            next.opened += 1;
+        } else if let Some(kind) = action.kind() {
             next.budget[self.bound_of(kind)?] -= 1;
         }
         Some(next)
@@ -79,6 +85,7 @@ impl Model for Configuration {
             always("writes-survive", |_, it| it.keeps_acknowledged_writes()),
             always("copies-stay-out", |_, it| it.keeps_copies_out()),
             always("strangers-stop-nobody", |_, it| it.fences_no_healthy_member()),
+            always("newcomers-take-no-side", |_, it| !it.knows(Fact::TookSides)),
             always("no-false-alarm", |_, it| it.raises_no_false_alarm()),
             always("only-lost-disks-are-replaced", |_, it| it.removes_only_lost_disks()),
             always("dead-members-do-not-accumulate", |_, it| it.has_few_dead_members()),

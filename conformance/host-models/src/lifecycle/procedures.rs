@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raft_node::MemberChange;
 use raft_node::lifecycle::{Mode, Seat, Settings, offline};
 
-use super::action::Action;
+use super::action::{Action, Fault};
 use super::pod::{Data, Disk, Input, address_of, place_of};
 use super::world::{Delayed, Fact, World};
 
@@ -57,7 +57,7 @@ impl World {
             Action::LoseDisk(pod) => wipe(pod).into(),
             Action::LoseSeeds => seeds().flat_map(wipe).collect(),
             Action::Start(pod) => vec![Operation::Start(pod)],
-            Action::Bootstrap => vec![Operation::Bootstrap(0)],
+            Action::Bootstrap | Action::DuplicatedBootstrap => vec![Operation::Bootstrap(0)],
             Action::Add(pod) => vec![deploy(pod)],
             Action::Remove(pod) => {
                 vec![Operation::RemoveServer(leader, pod), Stop(pod), Wipe(pod), Delete(pod)]
@@ -163,6 +163,9 @@ impl World {
         let (member, node) = (self.pods[place].open()?, self.pods[place].node(false));
         let record = Some(offline::recover(&member, &node, |it| self.ask(place, it)).ok()?);
         let data = self.pods[place].data()?.clone();
+        if !self.knows(Fact::Staging(place)) {
+            self.note(Fact::Recovered(data.log.cluster));
+        }
         self.edit(place, |pod| {
             let log = data.log.with(|log| {
                 (log.cluster, log.gaps, log.entries) = (pod.draw(), log.gaps + 1, 0);
@@ -193,6 +196,9 @@ impl World {
         let on_some_disk = self.disks().fold(0, |all, it| all | it.log.writes);
         let (count, has_data) = (self.deployed().count(), self.latest().is_some());
         let facts = match action {
+            Action::FaultyRound(_, Fault::Lost, _) if self.knows(Fact::OperatorError) => {
+                vec![Fact::NetworkFault, Fact::MessageLost]
+            }
             Action::FaultyRound(..) | Action::LateRequest(_) | Action::Isolate(_) => {
                 vec![Fact::NetworkFault]
             }
@@ -203,19 +209,21 @@ impl World {
             Action::Bootstrap if has_data => vec![Fact::OperatorError],
             Action::Move(..) | Action::Swap(..) => vec![Fact::Moved],
             Action::MoveAll => vec![Fact::Moved, Fact::UnconfirmedMove],
-            Action::RecoverOnly(_) | Action::RestoreOnly(_) => {
-                vec![Fact::OperatorError, Fact::CarelessNewCluster]
-            }
             Action::Copy(_, to) => vec![Fact::OperatorError, Fact::Copy(to)],
             Action::Stage => {
                 (count / 2..count).map(Fact::Staging).chain([Fact::OperatorError]).collect()
             }
-            Action::OwnSeed(_) => vec![Fact::OperatorError],
+            Action::RecoverOnly(_) | Action::RestoreOnly(_) | Action::OwnSeed(_) => {
+                vec![Fact::OperatorError]
+            }
             _ => Vec::new(),
         };
         self.history.faults +=
-            usize::from(matches!(action, Action::Crash(_)) || facts == [Fact::NetworkFault]);
+            usize::from(matches!(action, Action::Crash(_)) || facts.contains(&Fact::NetworkFault));
         self.history.facts.extend(facts);
+        if self.isolated.is_some() && self.knows(Fact::OperatorError) {
+            self.note(Fact::MessageLost);
+        }
         match action {
             Action::Recover(_) | Action::Restore(_) => {
                 self.history.facts.remove(&Fact::QuorumLost);
@@ -229,7 +237,10 @@ impl World {
         let voter = self.disks().filter(|it| it.is_voter()).max_by_key(|it| it.log.last_index());
         if !voter.is_some_and(has_quorum) {
             self.history.facts.extend(has_data.then_some(Fact::QuorumLost));
-            self.history.acknowledged &= on_some_disk;
+            // With manual bootstrap, not even the loss of all disks lets an empty cluster serve.
+            if self.settings(0).mode == Mode::Automatic {
+                self.history.acknowledged &= on_some_disk;
+            }
         }
     }
 }

@@ -45,7 +45,13 @@ impl World {
     }
 
     pub(super) fn has_one_cluster(&self) -> bool {
-        self.splits().next().is_none() || self.is_excused()
+        // Restored or recovered seeds wait for each other's answers, so a delay alone is no excuse for them.
+        let is_new_seed = |it: Leader| {
+            self.log(it).gaps > 0 && self.settings(it.place).seeds.len() == self.pods.len()
+        };
+        let only_delays = !self.knows(Fact::MessageLost) && !self.knows(Fact::Undetectable);
+        self.splits()
+            .all(|(a, b)| self.is_excused() && !(only_delays && is_new_seed(a) && is_new_seed(b)))
     }
 
     pub(super) fn keeps_acknowledged_writes(&self) -> bool {
@@ -66,14 +72,16 @@ impl World {
         })
     }
 
-    /// Only a careless recovery or restore, or a copy that was taken for a move, may fence an original member.
+    /// Only a recovery of its own cluster, or a copy that was taken for a move, may fence an original member.
     pub(super) fn fences_no_healthy_member(&self) -> bool {
         let is_copy = |it| self.knows(Fact::Copy(it)) || self.knows(Fact::Staging(it));
         let was_displaced = self.is_excused() && self.places().any(|it| self.knows(Fact::Copy(it)));
         self.places().all(|it| match self.pods[it].fence() {
             Some(_) if is_copy(it) => true,
             Some(Fence::Duplicate(_)) => was_displaced,
-            Some(Fence::Superseded(_)) => self.knows(Fact::CarelessNewCluster),
+            Some(Fence::Superseded(_)) => {
+                self.pods[it].data().is_some_and(|it| self.knows(Fact::Recovered(it.log.cluster)))
+            }
             Some(Fence::Rival(_)) => self.pods[it].data().is_some_and(|it| it.log.gaps > 0),
             None => true,
         })

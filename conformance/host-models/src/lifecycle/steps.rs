@@ -1,5 +1,7 @@
 //! The transition function, and the fair schedule by which the liveness properties are checked.
 
+use raft_node::lifecycle::offline;
+
 use super::action::Action;
 use super::world::{Delayed, Fact, World};
 
@@ -20,6 +22,11 @@ impl World {
             Action::LateRequest(pod) => {
                 let (leader, change) = self.request(pod).filter(|_| self.delayed.is_none())?;
                 next.delayed = Some(Delayed::Change(self.log(leader).cluster, change));
+            }
+            Action::DuplicatedBootstrap => {
+                let founders = offline::bootstrap(self.settings(0), |it| self.ask(0, it)).ok()?;
+                next = self.after(Action::Bootstrap).filter(|it| it.delayed.is_none())?;
+                next.delayed = Some(Delayed::Bootstrap(founders));
             }
             Action::Deliver => next.deliver()?,
             Action::Replicate(pod) => {

@@ -21,6 +21,8 @@ pub struct World {
     pub(super) leaders: Vec<Leader>,
     /// How many more actions each bound of the configuration allows.
     pub(super) budget: Vec<u8>,
+    /// The number of actions of the configuration's opening that are done.
+    pub(super) opened: usize,
     pub(super) history: History,
 }
 
@@ -31,6 +33,8 @@ pub(super) enum Delayed {
     Inquiry(usize, String, Option<Shared<Answer>>),
     /// A request to the leader of a cluster.
     Change(u64, MemberChange),
+    /// A request to the first seed.
+    Bootstrap(BTreeSet<NodeId>),
 }
 
 /// A server that could win an election.
@@ -56,9 +60,13 @@ pub(super) struct History {
 pub(super) enum Fact {
     /// The operator has done something that the manual forbids.
     OperatorError,
-    /// That was a recovery or restore, which can end the original cluster.
-    CarelessNewCluster,
+    /// A server of this cluster was recovered, other than in staging.
+    Recovered(u64),
     NetworkFault,
+    /// That was more than a delay.
+    MessageLost,
+    /// An empty server has joined one of two clusters that both answered at its seeds.
+    TookSides,
     /// A server was admitted while no server that contradicts it could have been asked.
     Undetectable,
     /// A majority of the disks is lost, and nothing was recovered since.

@@ -76,13 +76,17 @@ async fn a_member_rejoins_after_all_others_were_replaced_while_it_was_down() {
 
 #[tokio::test]
 async fn with_fixed_ids_a_copy_stays_fenced_after_its_original_has_stopped() {
-    let mut site = Site::of(1);
-    joined(site.config(1)).await.shutdown().await.unwrap();
+    let site = Site::of(3);
+    stop(&three(|id| site.config(id)).await).await;
     let folder = site.home.path().join("copy");
     copy_directory(&site.home.path().join("1"), &folder);
-    let original = joined(site.config(1)).await;
-    let _original_ports = site.relocate();
-    let config = Config::new("test", 1, folder, [(1, site.address(1))]);
+    let [original, _second, _third] = three(|id| site.config(id)).await;
+    let config = Config::new(
+        "test",
+        1,
+        folder,
+        [(1, 4), (2, 2), (3, 3)].map(|(id, at)| (id, site.address(at))),
+    );
     for _ in 0..2 {
         let copy = Service::<Sum>::open(config.clone()).await.unwrap();
         assert!(matches!(copy.join(PATIENCE).await, Err(CallError::Fenced(_))));

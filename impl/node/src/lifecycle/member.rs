@@ -349,13 +349,15 @@ impl Member {
     /// Returns whether this directory is a copy of the one that has answered at an address.
     pub(super) fn is_original(&self, node: &NodeView, address: &str, report: &Report) -> bool {
         let (own, other) = (self.profile(node), &report.profile);
-        if self.phase == Phase::Moving {
+        if self.phase == Phase::Moving && self.settings.uses_discovery() {
             // Release 0.2.0 does not say who it is.
             let is_unnamed = other.id.is_none() && own.shares_cluster(other);
-            return own.is_twin_of(other)
-                || (is_unnamed
-                    && address == self.record.address
-                    && self.settings.uses_discovery());
+            return own.is_twin_of(other) || (is_unnamed && address == self.record.address);
+        }
+        if self.phase == Phase::Moving {
+            // With fixed ids, a copy that has other addresses for all its peers never talks to the original's.
+            let is_shared = |(id, at)| id != self.seat.id && report.members.get(&id) == Some(&at);
+            return own.is_twin_of(other) && self.members(node).into_iter().any(is_shared);
         }
         // Both have been admitted, because one could not reach the other. The later log decides.
         let members = if other.last > own.last { &report.members } else { &self.members(node) };
