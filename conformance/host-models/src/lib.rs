@@ -5,4 +5,6 @@
 pub mod harness;
 #[doc(hidden)]
 pub mod lifecycle;
+#[doc(hidden)]
+pub mod log;
 mod shared;

@@ -19,12 +19,14 @@ const PREFIX: &str = "service ";
 pub struct Config {
     options: Options,
     listen: Option<SocketAddr>,
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
+    pub(crate) is_strict: bool,
+    pub(crate) heals: bool,
     pub(crate) creates_data: bool,
     transport: Option<Transport>,
     /// With seeds, discovery replaces the id and the founders in `options`.
     pub(crate) seeds: Option<BTreeSet<String>>,
-    bootstrap: Mode,
+    pub(crate) bootstrap: Mode,
     pub(crate) discovery_timeout: Duration,
 }
 
@@ -49,6 +51,8 @@ impl Config {
             options: Options { address, ..options },
             listen: None,
             folder,
+            is_strict: false,
+            heals: false,
             creates_data: true,
             transport: None,
             seeds: None,
@@ -84,6 +88,24 @@ impl Config {
     /// can create a second, empty cluster.
     pub fn manual_bootstrap(self) -> Config {
         Config { bootstrap: Mode::OnRequest, ..self }
+    }
+
+    /// Makes a server that uses [discovery](Config::discover) replace itself if it finds its data damaged at startup. It
+    /// moves the data to `damaged-1` inside its directory, and [joins](crate::Service::join) under a new id.
+    ///
+    /// It first waits for a quorum of the other members, for up to the [discovery timeout](Config::discovery_timeout). It
+    /// heals at most three times, never deletes data, and never bootstraps a cluster afterwards. Each start reads the log
+    /// and the snapshot once more.
+    pub fn self_healing(self) -> Config {
+        Config { heals: true, ..self }
+    }
+
+    /// Adds a second fsync to each log write, so that a start detects damage to any acknowledged entry.
+    ///
+    /// A power loss alone never loses an acknowledged entry. But by default, if the disk also damages what was written in
+    /// the last second before the power loss, that looks like a torn write and is discarded.
+    pub fn strict_durability(self) -> Config {
+        Config { is_strict: true, ..self }
     }
 
     /// Sets how long a server without data tries to [discover](Config::discover) its cluster before startup fails. The
@@ -174,6 +196,12 @@ impl Config {
         if self.seeds.is_none() && self.bootstrap == Mode::OnRequest {
             let why = "`manual_bootstrap` needs `Config::discover`; with fixed ids, use `existing_data_only`";
             return Some(why.to_owned());
+        }
+        if self.seeds.is_none() && self.heals {
+            return Some(
+                "`self_healing` needs `Config::discover`, because a healed server takes a new id"
+                    .to_owned(),
+            );
         }
         if security.is_some() && self.transport.is_some() {
             let why = "`Config::tls` is for a port of its own; a `Transport` brings its own TLS";

@@ -68,6 +68,12 @@ pub trait StateWithContext: Debug + Serialize + DeserializeOwned + Send + Sync +
     /// Runs a query on the caller's thread. No command is applied while it runs.
     fn query(&self, context: &Self::Context, query: Self::Query) -> Self::Reply;
 
+    /// Returns whether a command frees space, such as a delete. Only such commands are accepted while the disks are
+    /// [nearly full](crate::CallError::NoSpace).
+    fn frees_space(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Returns a cheap copy for snapshots: see [`State::frozen_view`](crate::State::frozen_view).
     fn frozen_view(&self) -> Option<Self> {
         None
@@ -95,6 +101,10 @@ impl<S: StateWithContext> Replicated for InMemory<S> {
 
     fn read(reader: &Self, query: S::Query) -> Result<S::Reply, StateMachineError> {
         Ok(reader.state.read().map_err(|_| POISONED)?.query(&reader.context, query))
+    }
+
+    fn frees_space(command: &S::Command) -> bool {
+        S::frees_space(command)
     }
 
     fn describe(reader: &Self) -> Option<String> {

@@ -85,7 +85,7 @@
 //!
 //! The tutorial is the `README.md` of this crate. The reference pages are next to it: `CALLS.md`, `TESTING.md`,
 //! `STORAGE.md`, `VALUES.md` (which values can be stored), `EMBEDDING.md`, `OPERATING.md`, `UPGRADING.md`,
-//! `PERFORMANCE.md` and `LIMITS.md`.
+//! `DISK_FAULTS.md`, `PERFORMANCE.md` and `LIMITS.md`.
 
 #[cfg(feature = "check")]
 mod check;
@@ -95,6 +95,7 @@ pub mod disk;
 mod encoding;
 mod error;
 mod feed;
+mod healing;
 mod identity;
 mod memory_machine;
 mod memory_view;
@@ -120,7 +121,7 @@ pub use raft_node as node;
 #[cfg(feature = "tls")]
 pub use raft_node::Security;
 pub use raft_node::{
-    Alarm, BackupError, CallError, Name, NodeError, Overview, Peer, RestoreProgress, Role,
+    Alarm, BackupError, CallError, Name, NodeError, Overview, Peer, RestoreProgress, Role, Salvage,
     Transport, Watch,
 };
 pub use replicated::{Opened, Replicated};

@@ -59,6 +59,12 @@ pub trait Replicated: 'static {
     /// The caller receives the error as [`CallError::State`](crate::CallError::State). The server keeps running.
     fn read(reader: &Self::Reader, query: Self::Query) -> Result<Self::Reply, StateMachineError>;
 
+    /// Returns whether a command frees space, such as a delete. Only such commands are accepted while the disks are
+    /// [nearly full](crate::CallError::NoSpace).
+    fn frees_space(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Returns the whole state in `{:?}` format. `check` uses it to report where two states differ.
     fn describe(_: &Self::Reader) -> Option<String> {
         None

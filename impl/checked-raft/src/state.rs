@@ -43,6 +43,12 @@ pub trait State: Debug + Default + Serialize + DeserializeOwned + Send + Sync + 
     /// Runs a query on the caller's thread. No command is applied while it runs.
     fn query(&self, query: Self::Query) -> Self::Reply;
 
+    /// Returns whether a command frees space, such as a delete. Only such commands are accepted while the disks are
+    /// [nearly full](crate::CallError::NoSpace).
+    fn frees_space(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Returns a point-in-time copy of the state, if one is cheap to make.
     ///
     /// Return `Some(self.clone())` if the state is a persistent map, or is copy-on-write through `Arc::make_mut`.
@@ -77,6 +83,10 @@ impl<S: State> Replicated for S {
 
     fn read(state: &Self::Reader, query: Self::Query) -> Result<Self::Reply, StateMachineError> {
         Ok(state.read().map_err(|_| POISONED)?.query(query))
+    }
+
+    fn frees_space(command: &Self::Command) -> bool {
+        <S as State>::frees_space(command)
     }
 
     fn describe(state: &Self::Reader) -> Option<String> {

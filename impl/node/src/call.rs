@@ -2,6 +2,7 @@
 
 use raft_core::{Bytes, Index, NodeId};
 
+use crate::health::NoSpace;
 use crate::membership::{MemberChange, MemberChangeError};
 use crate::protocol::wire::MAX_COMMAND;
 
@@ -145,6 +146,10 @@ pub enum CallError {
     /// This server rejects all requests: see [`Alarm::Fenced`](crate::Alarm::Fenced). Contains the reason and the remedy.
     #[error("this server is fenced: {0}")]
     Fenced(String),
+    /// The leader or a quorum has only its reserve of disk space left. Queries still work, and so do commands that the
+    /// state marks with `frees_space`.
+    #[error("{0}. Until then, only commands for which `frees_space` returns true are accepted")]
+    NoSpace(NoSpace),
 }
 
 impl CallError {

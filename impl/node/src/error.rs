@@ -2,11 +2,12 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use raft_core::HaltReason;
 
 use crate::applier::ApplyError;
+use crate::storage::directory::is_damage;
 use crate::storage::log_store::LogStoreError;
 use crate::storage::snapshot_store::SnapshotError;
 
@@ -100,6 +101,20 @@ pub enum NodeError {
 }
 
 impl NodeError {
+    /// Returns the file that is corrupt or missing, if an error of reading a server's data says so. An unknown format, a
+    /// lack of permissions and the data of another server are not damage.
+    pub(crate) fn damaged_file(&self) -> Option<&Path> {
+        match self {
+            NodeError::OpenLog { path, error: LogStoreError::Damaged(_) }
+            | NodeError::OpenSnapshot(SnapshotError::Damaged { path, .. })
+            | NodeError::NoData { path } => Some(path),
+            NodeError::OpenLog { path, error: LogStoreError::Io(error) }
+            | NodeError::OpenSnapshot(SnapshotError::Io { path, error })
+            | NodeError::File { path, error } => is_damage(error).then_some(path),
+            _ => None,
+        }
+    }
+
     /// Returns a function that adds a path to an error of the operating system.
     pub(crate) fn file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> NodeError {
         |error| NodeError::File { path: path.into(), error }

@@ -128,7 +128,8 @@
 //! # When something fails
 //!
 //! A failed write or sync stops the node permanently, because the contents of the disk after a
-//! failed sync are unknown until they are read again. A damaged log is not opened. A panic in a
+//! failed sync are unknown until they are read again. A damaged log is not opened; a running node
+//! scrubs its files, and rewrites them from memory. A panic in a
 //! thread also stops the node, and the error contains the reason. So does an error of the state
 //! machine, which is not called again. A snapshot that its view fails to write is tried again, with
 //! an [`Alarm`]. A message that no correct server
@@ -169,10 +170,13 @@ pub mod storage;
 mod threads;
 
 pub use call::{Call, CallError, MAX_CALL, MAX_NAME, Name, Reply};
-pub use disaster_recovery::Recovery;
 pub use disaster_recovery::backup::BackupError;
+pub use disaster_recovery::{Recovery, Salvage};
 #[doc(hidden)]
-pub use disaster_recovery::{backup, first_index_at, recover_with_gap_at_start};
+pub use disaster_recovery::{
+    backup, first_index_at, recover_with_gap_at_start, salvage_behind_gap, salvage_preview,
+    salvage_with_gap_at_start,
+};
 pub use error::NodeError;
 #[doc(hidden)]
 pub use former_paths::*;
@@ -183,9 +187,9 @@ pub use handle::{
 pub use health::{Alarm, Comparison, Digest, NoSpace, Release, ServerHealth, Space};
 pub use membership::{Address, AddressBook, MemberChange, MemberChangeError, Members};
 pub use net::{Peer, Security, Transport, certificate_name};
-#[doc(hidden)]
-pub use options::Network;
 pub use options::Options;
+#[doc(hidden)]
+pub use options::{Network, Storage};
 pub use overview::{Overview, Role, Watch};
 pub use replica::{Bounds, PASSED_OVER};
 pub use runtime::running_node::RunningNode;

@@ -13,6 +13,7 @@ use crate::net::{Connector, Naming, Security, Transport};
 use crate::protocol::wire::{MAX_CLUSTER_NAME, MAX_VOTERS};
 use crate::replica::Bounds;
 use crate::replica::timers::Timing;
+use crate::storage::ballast::Ballast;
 
 /// A limit on election timeouts, so that their multiples can be added to a clock.
 const LONGEST_ELECTION: Duration = Duration::from_hours(365 * 24);
@@ -61,6 +62,16 @@ pub struct Network {
     pub seeds: BTreeSet<String>,
     /// The result of discovery, once there is one.
     pub seat: Option<Seat>,
+}
+
+/// How a server uses its disk, besides what [`Options`] says.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Storage {
+    /// See [`LogStore::set_strict`](crate::storage::log_store::LogStore::set_strict).
+    pub is_strict: bool,
+    /// The ballast that the node uses and refills, unless the program does that itself.
+    pub ballast: Option<Arc<Ballast>>,
 }
 
 impl Network {

@@ -14,6 +14,7 @@ use crate::sessions::Sessions;
 use crate::state_machine::StateMachine;
 use crate::storage::directory::Directory;
 use crate::storage::index_gap::{self, Renumbered};
+use crate::storage::log_store::salvage::culprit;
 use crate::storage::log_store::{self, Files, Identity, LogStore, LogStoreError, Sizes};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::storage::{ACKNOWLEDGED_FILE, LOG_FILES, SNAPSHOT_DIRECTORY, UNFINISHED_FILE};
@@ -182,7 +183,12 @@ pub(crate) fn start_from(
     if let Some(remembered) = remembered {
         let sessions =
             Sessions::open(machine, remembered, directory.clone(), &snapshots, &state.log);
-        machine = Box::new(sessions.map_err(ApplyError::StateMachine)?);
+        let blame = |error| {
+            verify_snapshot(&snapshots, &state)
+                .err()
+                .unwrap_or(ApplyError::StateMachine(error).into())
+        };
+        machine = Box::new(sessions.map_err(blame)?);
     }
     let mut applier = Applier::new(machine, snapshots.clone());
     restore(&mut applier, &snapshots, &state)?;
@@ -233,27 +239,57 @@ pub(crate) fn open_log(
     seed: u64,
     sizes: Sizes,
 ) -> Result<(LogStore, PersistentState), NodeError> {
-    let path = directory.path(LOG_FILES[0]);
     let unfinished = directory.contains(UNFINISHED_FILE);
     if unfinished.map_err(NodeError::file(directory.path("")))? {
         return Err(NodeError::UnfinishedData { path: directory.path("") });
     }
+    // Opening creates the files, so this has to be asked before.
+    let mut names = LOG_FILES.into_iter().chain([ACKNOWLEDGED_FILE]);
+    let missing = names.find(|name| matches!(directory.contains(name), Ok(false)));
     let open_all = || -> Result<_, LogStoreError> {
         // The directory of snapshots is created after the log.
-        if !directory.contains(LOG_FILES[0])? && directory.contains(SNAPSHOT_DIRECTORY)? {
-            let what = "the log is gone, and there was one: the directory of snapshots is there";
-            return Err(LogStoreError::Damaged(what.to_owned()));
+        let had_log = directory.contains(SNAPSHOT_DIRECTORY)?;
+        let gone = || {
+            LogStoreError::Damaged("the log is gone or unreadable, and there was one: the directory of snapshots is there".to_owned())
+        };
+        if had_log && missing == Some(LOG_FILES[0]) {
+            return Err(gone());
         }
-        Ok(open_files(&**directory)?)
+        let files = open_files(&**directory)?;
+        if had_log && files.logs.iter().all(|it| log_store::is_unbegun(&**it)) {
+            return Err(gone());
+        }
+        Ok(files)
     };
     let opened = open_all().and_then(|files| LogStore::open(files, identity, seed, sizes));
-    let (store, state) = opened.map_err(|error| NodeError::OpenLog { path, error })?;
+    let (store, state) = opened.map_err(|error| {
+        let name = match error {
+            LogStoreError::Damaged(_) | LogStoreError::Io(_) => {
+                missing.unwrap_or_else(|| culprit(&**directory))
+            }
+            _ => LOG_FILES[0],
+        };
+        NodeError::OpenLog { path: directory.path(name), error }
+    })?;
     let entries = state.log.entries().iter().filter_map(Entry::membership);
     let mut configurations = state.log.snapshot().membership.iter().chain(entries);
     if configurations.any(|configuration| AddressBook::read(configuration).is_none()) {
         return Err(NodeError::UnknownMembers);
     }
     Ok((store, state))
+}
+
+/// Reads the snapshot on which a log builds, if there is one.
+pub(crate) fn verify_snapshot(
+    snapshots: &SnapshotStore,
+    state: &PersistentState,
+) -> Result<(), NodeError> {
+    if state.log.base().index == Index::ZERO {
+        return Ok(());
+    }
+    SnapshotName::of(state.log.snapshot())
+        .and_then(|name| snapshots.verify(name))
+        .map_err(NodeError::OpenSnapshot)
 }
 
 /// Opens the files of the log, and durably creates the files that do not exist.
@@ -278,15 +314,26 @@ fn restore(
     state: &PersistentState,
 ) -> Result<(), NodeError> {
     let snapshot = state.log.snapshot();
+    let (all, last) = (snapshots.names()?, state.log.last_index());
+    // The end of the log may have been lost to damage, and then such a snapshot has more than the log.
+    let is_ahead = |it: &&SnapshotName| {
+        it.last_included.index > last && !index_gap::separates(last, it.last_included.index)
+    };
+    let mut keep: Vec<_> = all.iter().filter(is_ahead).copied().collect();
     if snapshot.last_included_index.0 == 0 {
-        snapshots.clean_in_background(None)?;
+        snapshots.clean_in_background(&keep)?;
         return Ok(());
     }
     let name = SnapshotName::of(snapshot).map_err(NodeError::OpenSnapshot)?;
     snapshots.open(name).map_err(NodeError::OpenSnapshot)?;
+    keep.push(name);
+    // No snapshot is deleted in favour of a damaged one.
+    if all.len() > keep.len() && snapshots.verify(name).is_err() {
+        keep = all;
+    }
     if applier.applied() < snapshot.last_included_index {
         // The restored state may need the space.
-        snapshots.clean(Some(name))?;
+        snapshots.clean_except(&keep)?;
         tracing::info!(index = %snapshot.last_included_index, "loading the snapshot");
         applier.restore(name).map_err(|error| match error {
             ApplyError::Snapshot(error) => NodeError::OpenSnapshot(error),
@@ -299,7 +346,7 @@ fn restore(
             return Err(ApplyError::StateMachine(why.into()).into());
         }
     } else {
-        snapshots.clean_in_background(Some(name))?;
+        snapshots.clean_in_background(&keep)?;
     }
     Ok(())
 }

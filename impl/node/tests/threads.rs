@@ -12,9 +12,11 @@ use raft_core::{
     ReadRound, Term,
 };
 use raft_node::protocol::wire::{self, Frame, Hello, Purpose};
-use raft_node::storage::LOG_FILES;
 use raft_node::storage::directory::{Directory, File, OsDirectory};
-use raft_node::{NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError};
+use raft_node::storage::{ACKNOWLEDGED_FILE, LOG_FILES};
+use raft_node::{
+    NodeError, Options, RunningNode, SnapshotView, StateMachine, StateMachineError, Storage,
+};
 use redb::StorageBackend;
 
 use crate::support::single_server;
@@ -48,14 +50,18 @@ impl Gate {
 
     fn wait_for_somebody(&self) {
         let state = self.state.lock().unwrap();
-        drop(self.changed.wait_while(state, |state| state.waiting == 0).unwrap());
+        let waited = self
+            .changed
+            .wait_timeout_while(state, raft_testing::PATIENCE, |state| state.waiting == 0);
+        assert!(!waited.unwrap().1.timed_out(), "nobody came to the gate");
     }
 }
 
-/// A directory with such a gate before each sync of its log.
+/// A directory with such a gate before each sync of some files.
 #[derive(Debug)]
 struct Gated {
     inner: Arc<dyn Directory>,
+    files: &'static [&'static str],
     gate: Arc<Gate>,
 }
 
@@ -91,7 +97,7 @@ impl StorageBackend for GatedFile {
 impl Directory for Gated {
     fn open_alone(&self, name: &str) -> io::Result<File> {
         let inner = self.inner.open_alone(name)?;
-        if !LOG_FILES.contains(&name) {
+        if !self.files.contains(&name) {
             return Ok(inner);
         }
         Ok(Box::new(GatedFile { inner, gate: self.gate.clone() }))
@@ -180,7 +186,8 @@ async fn a_command_is_neither_durable_nor_answered_while_the_disk_is_still_busy_
     let place = tempfile::tempdir().unwrap();
     let gate = Arc::<Gate>::default();
     let inner = OsDirectory::at(place.path()).unwrap();
-    let directory: Arc<dyn Directory> = Arc::new(Gated { inner, gate: gate.clone() });
+    let directory: Arc<dyn Directory> =
+        Arc::new(Gated { inner, files: &LOG_FILES, gate: gate.clone() });
     let options = single_server(place.path());
     let node = RunningNode::start_in(&directory, options, Box::new(Echo::default())).unwrap();
     // Wait until the server leads.
@@ -202,6 +209,37 @@ async fn a_command_is_neither_durable_nor_answered_while_the_disk_is_still_busy_
     assert_eq!(proposing.await.unwrap(), Ok(Bytes::from("second")));
     node.handle.shutdown().await;
     node.join().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn acknowledged_is_synced_soon_after_an_answer_and_if_strict_before_it() {
+    for is_strict in [false, true] {
+        let (place, gate) = (tempfile::tempdir().unwrap(), Arc::<Gate>::default());
+        let inner = OsDirectory::at(place.path()).unwrap();
+        let directory: Arc<dyn Directory> =
+            Arc::new(Gated { inner, files: &[ACKNOWLEDGED_FILE], gate: gate.clone() });
+        let (options, storage) =
+            (single_server(place.path()), Storage { is_strict, ballast: None });
+        let node = RunningNode::start_with_storage(
+            &directory,
+            options,
+            storage,
+            Box::new(Echo::default()),
+        )
+        .unwrap();
+        while node.handle.propose(Bytes::from("first")).await.is_err() {
+            tokio::task::yield_now().await;
+        }
+
+        gate.set_closed(true);
+        let limit = if is_strict { Duration::from_millis(300) } else { raft_testing::PATIENCE };
+        let answer = tokio::time::timeout(limit, node.handle.propose(Bytes::from("second"))).await;
+        assert_eq!(answer.is_err(), is_strict, "{answer:?}");
+        gate.wait_for_somebody();
+        gate.set_closed(false);
+        node.handle.shutdown().await;
+        node.join().unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -19,6 +19,7 @@ pub enum Action {
     Heal,
     LoseDisk(usize),
     LoseSeeds,
+    Damage(usize),
     // The procedures of the manual.
     Start(usize),
     Bootstrap,
@@ -32,6 +33,7 @@ pub enum Action {
     ConfirmMove(usize),
     Recover(usize),
     Restore(usize),
+    Salvage(usize),
     // Operator errors.
     RecoverOnly(usize),
     RestoreOnly(usize),
@@ -59,6 +61,7 @@ pub enum Kind {
     NetworkFault,
     LoseDisk,
     LoseSeeds,
+    Damage,
     Bootstrap,
     DuplicatedBootstrap,
     Resize,
@@ -85,6 +88,7 @@ impl Kind {
             Kind::LoseSeeds => "loss of all seeds",
             Kind::Bootstrap => "bootstrap request",
             Kind::DuplicatedBootstrap => "bootstrap request with a late duplicate",
+            Kind::Damage => "damaged log",
             Kind::Resize => "added or removed server",
             Kind::Move => "moved or swapped disk",
             Kind::MoveAll => "move of all",
@@ -112,7 +116,7 @@ impl Action {
         let at_one = [
             A::Round, A::Request, A::LateRequest, A::Replicate, A::Write, A::Crash, A::Isolate, A::LoseDisk, A::Start,
             A::Add, A::Remove, A::ConfirmMove, A::Recover, A::Restore, A::RecoverOnly, A::RestoreOnly, A::RecoverStaging,
-            A::OwnSeed, A::Respell,
+            A::OwnSeed, A::Respell, A::Damage, A::Salvage,
         ];
         let at_two = |(one, other)| {
             let faults = [Fault::Lost, Fault::LateInquiry, Fault::LateAnswer].map(|it| A::FaultyRound(one, it, other));
@@ -138,7 +142,8 @@ impl Action {
             Action::Add(_) | Action::Remove(_) => Kind::Resize,
             Action::Move(..) | Action::Swap(..) => Kind::Move,
             Action::MoveAll => Kind::MoveAll,
-            Action::Recover(_) | Action::Restore(_) => Kind::Recover,
+            Action::Recover(_) | Action::Restore(_) | Action::Salvage(_) => Kind::Recover,
+            Action::Damage(_) => Kind::Damage,
             Action::RecoverOnly(_) => Kind::RecoverOnly,
             Action::RestoreOnly(_) => Kind::RestoreOnly,
             Action::Copy(..) => Kind::Copy,
@@ -175,6 +180,8 @@ impl fmt::Display for Action {
             Action::Heal => write!(f, "Repair the network."),
             Action::LoseDisk(pod) => write!(f, "Stop pod {pod}, and wipe its disk."),
             Action::LoseSeeds => write!(f, "Stop all seeds, and wipe their disks."),
+            Action::Damage(pod) => write!(f, "Stop pod {pod}, and damage its log."),
+            Action::Salvage(pod) => write!(f, "Stop all pods, salvage pod {pod}, and wipe the others."),
             Action::Start(pod) => write!(f, "Start pod {pod}."),
             Action::Bootstrap => write!(f, "Request a bootstrap."),
             Action::DuplicatedBootstrap => write!(f, "Request a bootstrap. A duplicate is delayed."),

@@ -10,7 +10,7 @@ use super::action::{Action, Kind};
 use super::properties::Witness;
 
 /// The guards that a search can switch off, by their names on the command line.
-pub const GUARDS: [(&str, Guard); 9] = [
+pub const GUARDS: [(&str, Guard); 10] = [
     ("two-rounds", Guard::TwoRounds),
     ("bootstrap-request", Guard::BootstrapRequest),
     ("keep-asking", Guard::KeepAsking),
@@ -20,13 +20,22 @@ pub const GUARDS: [(&str, Guard); 9] = [
     ("copy-check", Guard::CopyCheck),
     ("voters-remove-nobody", Guard::VotersRemoveNobody),
     ("learners-first", Guard::LearnersFirst),
+    ("healing-quorum", Guard::HealingQuorum),
 ];
 
 /// The first three pods are the seeds.
 pub(super) const SEEDS: usize = 3;
 
 /// The configurations that would take more than minutes with larger bounds.
-const AT_THEIR_LIMIT: [&str; 4] = ["replace-5", "move-twice-3", "lost-seeds-5", "staging-3"];
+const AT_THEIR_LIMIT: [&str; 7] = [
+    "replace-5",
+    "recover-5",
+    "recover-non-seed-4",
+    "salvage-3",
+    "move-twice-3",
+    "lost-seeds-5",
+    "staging-3",
+];
 
 /// A run has at most this many actions of these kinds together.
 type Bound = (u8, &'static [Kind]);
@@ -49,7 +58,7 @@ pub struct Configuration {
 #[rustfmt::skip]
 pub fn configurations(larger: bool) -> Vec<Configuration> {
     use Kind::{
-        Bootstrap, Copy, Crash, LoseDisk, LoseSeeds, Move, MoveAll, NetworkFault, OwnSeed, Recover, RecoverOnly,
+        Bootstrap, Copy, Crash, Damage, LoseDisk, LoseSeeds, Move, MoveAll, NetworkFault, OwnSeed, Recover, RecoverOnly,
         RecoverStaging, Resize, Respell, RestoreOnly, Stage, StopAll, Write,
     };
     use Mode::{Automatic, OnRequest};
@@ -79,6 +88,12 @@ pub fn configurations(larger: bool) -> Vec<Configuration> {
         formed("recover-3", 3, Automatic, &[(1, &[Write]), (1, &[Recover]), (1, FAULTS)], &[Complete]),
         formed("recover-5", 5, Automatic, &[(1, &[Recover]), (0, FAULTS)], &[Complete]),
         formed("lost-seeds-5", 5, OnRequest, &[(1, &[LoseSeeds, Recover]), (0, FAULTS)], &[Complete]),
+        Configuration { opening: &[Action::Recover(3)], ..formed("recover-non-seed-4", 4, OnRequest, &[(1, FAULTS)], &[Complete]) },
+        formed("heal-3", 3, Automatic, &[(2, &[Damage]), (1, FAULTS)], &[Complete, Replaced]),
+        Configuration {
+            opening: &[Action::Damage(0)],
+            ..formed("salvage-3", 3, Automatic, &[(2, &[Damage, LoseDisk, Recover])], &[Complete, Replaced])
+        },
         // Operator errors.
         formed("wiped-seeds-5", 5, Automatic, &[(1, &[LoseSeeds]), (1, &[StopAll, NetworkFault])], &[]),
         formed("careless-3", 3, Automatic, &[(1, &[StopAll]), (2, CARELESS), (1, FAULTS)], &[Fenced, Split]),
@@ -113,6 +128,9 @@ impl fmt::Display for Configuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mode = if self.mode == Mode::OnRequest { "manual" } else { "automatic" };
         write!(f, "{} servers, {SEEDS} seeds, {mode} bootstrap", self.servers)?;
+        if !self.opening.is_empty() {
+            write!(f, "; after {:?}", self.opening)?;
+        }
         self.bounds.iter().filter(|(count, _)| *count > 0).try_for_each(|(count, kinds)| {
             write!(f, "; {count} x {}", kinds.iter().map(|it| it.name()).join(" or "))
         })

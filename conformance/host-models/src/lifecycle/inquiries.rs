@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
 use raft_node::Alarm;
-use raft_node::lifecycle::{Answers, Participation};
+use raft_node::lifecycle::{Answers, Participation, offline};
 use raft_node::protocol::inquiry::Answer;
 
 use super::action::Fault;
-use super::pod::{Data, Input, Process, place_of};
+use super::pod::{Data, Disk, Input, Process, place_of};
 use super::raft::Route;
 use super::world::{Delayed, Fact, World};
 use crate::shared::{Shared, cached};
@@ -21,6 +21,9 @@ impl World {
     /// Returns none if the pod cannot begin a round, or does not send the inquiry that the fault is for.
     pub(super) fn round(&mut self, place: usize, fault: Option<(Fault, usize)>) -> Option<()> {
         (self.pods[place].runs() && self.pods[place].unanswered().next().is_none()).then_some(())?;
+        if matches!(self.pods[place].process, Process::Healing) {
+            return self.heal(place).filter(|()| fault.is_none());
+        }
         if fault.is_none() {
             self.listen(place);
         }
@@ -44,6 +47,22 @@ impl World {
         if has_to_wait && self.pods[place].data().is_some() {
             self.note(Fact::TookSides);
         }
+        Some(())
+    }
+
+    fn heal(&mut self, place: usize) -> Option<()> {
+        let pod = self.pods[place].clone();
+        let Disk::Damaged(data) = &pod.disk else { return None };
+        let founders = data.seat.founders.keys().copied().collect();
+        offline::heal(&pod.settings, pod.healings, Some(&founders), |it| self.ask(place, it))
+            .ok()?;
+        if self.leaders.is_empty() {
+            self.note(Fact::HealedWithoutQuorum);
+        }
+        self.edit(place, |it| {
+            (it.disk, it.healings) = (Disk::Blank, it.healings + 1);
+            it.start();
+        });
         Some(())
     }
 
@@ -159,7 +178,9 @@ impl World {
         self.input(place, if is_complete { &Input::EndRound } else { &Input::StopWaiting });
         let is_admitted =
             ![before, Participation::None].contains(&self.pods[place].participation());
-        if is_admitted && self.knows(Fact::OperatorError) && self.is_blind(place) {
+        // A slow round decides on the answers that it has now.
+        let is_deciding = is_admitted || (!is_complete && before == Participation::None);
+        if is_deciding && self.knows(Fact::OperatorError) && self.is_blind(place) {
             self.note(Fact::Undetectable);
         }
     }

@@ -38,6 +38,7 @@ impl Model for Configuration {
                 }),
                 is_deployed: place < self.servers,
                 disk: Disk::Blank,
+                healings: 0,
                 process: Process::Stopped,
                 drawn: 100 * (place as u64 + 1),
             })
@@ -86,6 +87,7 @@ impl Model for Configuration {
             always("copies-stay-out", |_, it| it.keeps_copies_out()),
             always("strangers-stop-nobody", |_, it| it.fences_no_healthy_member()),
             always("newcomers-take-no-side", |_, it| !it.knows(Fact::TookSides)),
+            always("healing-needs-a-quorum", |_, it| !it.knows(Fact::HealedWithoutQuorum)),
             always("no-false-alarm", |_, it| it.raises_no_false_alarm()),
             always("only-lost-disks-are-replaced", |_, it| it.removes_only_lost_disks()),
             always("dead-members-do-not-accumulate", |_, it| it.has_few_dead_members()),
@@ -141,6 +143,7 @@ fn applies(world: &World, action: Action) -> bool {
         Action::Move(from, to) | Action::Copy(from, to) => votes(from) && !is_deployed(to),
         Action::Swap(one, other) => one < other && is_deployed(one) && is_deployed(other),
         Action::Recover(pod) | Action::RecoverOnly(pod) | Action::Respell(pod) => votes(pod),
+        Action::Salvage(pod) => matches!(&world.pods[pod].disk, Disk::Damaged(it) if it.is_voter()),
         Action::RecoverStaging(pod) => world.knows(Fact::Staging(pod)),
         Action::Restore(pod) | Action::RestoreOnly(pod) | Action::OwnSeed(pod) => is_deployed(pod),
         _ => true,

@@ -30,6 +30,8 @@ pub(super) struct Pod {
     /// Whether the operator wants a server to run here.
     pub(super) is_deployed: bool,
     pub(super) disk: Disk,
+    /// How often data on this disk was moved aside.
+    pub(super) healings: usize,
     pub(super) process: Process,
     /// The latest random number that was drawn here. The model assumes that they never collide.
     pub(super) drawn: u64,
@@ -40,6 +42,8 @@ pub(super) enum Disk {
     Blank,
     Id(NodeId),
     Data(Data),
+    /// The server cannot start with this data, but a salvage can read it.
+    Damaged(Data),
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -67,6 +71,8 @@ pub(super) struct Log {
 #[derive(Clone, Debug, Hash)]
 pub(super) enum Process {
     Stopped,
+    /// It has found damage, and waits for a quorum. It does not listen.
+    Healing,
     Newcomer(Newcomer),
     Member(Member),
 }
@@ -133,7 +139,7 @@ impl Pod {
 
     pub(super) fn id(&self) -> Option<NodeId> {
         match &self.disk {
-            Disk::Blank => None,
+            Disk::Blank | Disk::Damaged(_) => None,
             Disk::Id(id) => Some(*id),
             Disk::Data(data) => Some(data.seat.id),
         }
@@ -175,7 +181,7 @@ impl Pod {
 
     pub(super) fn answer(&self, has_leader: bool) -> Answer {
         match &self.process {
-            Process::Stopped => Answer::Silent(String::new()),
+            Process::Stopped | Process::Healing => Answer::Silent(String::new()),
             Process::Newcomer(newcomer) => newcomer.answer(),
             Process::Member(member) => member.answer(&self.node(has_leader)),
         }
@@ -183,7 +189,7 @@ impl Pod {
 
     pub(super) fn unanswered(&self) -> impl Iterator<Item = &String> {
         let addresses = match &self.process {
-            Process::Stopped => None,
+            Process::Stopped | Process::Healing => None,
             Process::Newcomer(newcomer) => Some(newcomer.unanswered()),
             Process::Member(member) => Some(member.unanswered()),
         };
@@ -236,14 +242,19 @@ impl Pod {
         }
     }
 
-    fn start(&mut self) {
-        self.process = self.open().map_or_else(
-            || {
+    pub(super) fn start(&mut self) {
+        self.process = match (self.open(), &self.disk) {
+            (Some(member), _) => Process::Member(member),
+            (None, Disk::Damaged(_)) => Process::Healing,
+            (None, _) => {
                 let id = self.id().unwrap_or_else(|| NodeId(self.draw()));
+                let mode = self.settings.mode.after_healings(self.healings);
                 self.disk = Disk::Id(id);
-                Process::Newcomer(Newcomer::new(self.settings.clone(), id))
-            },
-            Process::Member,
-        );
+                Process::Newcomer(Newcomer::new(
+                    Arc::new(Settings { mode, ..Settings::clone(&self.settings) }),
+                    id,
+                ))
+            }
+        };
     }
 }

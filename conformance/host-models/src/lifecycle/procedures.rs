@@ -17,6 +17,7 @@ pub enum Operation {
     Start(usize),
     Stop(usize),
     Wipe(usize),
+    Damage(usize),
     SwapDisks(usize, usize),
     CopyDisk(usize, usize),
     Deploy(usize, Settings),
@@ -31,6 +32,7 @@ pub enum Operation {
     ConfirmMove(usize),
     Recover(usize),
     Restore(usize),
+    Salvage(usize),
 }
 
 impl World {
@@ -40,6 +42,7 @@ impl World {
         let (all, count) = (self.deployed(), self.deployed().count());
         let stop_all = all.clone().map(Stop);
         let wipe = |pod| [Stop(pod), Wipe(pod)];
+        let wipe_all_but = |pod| self.deployed().filter(move |it| *it != pod).map(Wipe);
         let deploy = |pod| Deploy(pod, self.settings(pod).clone());
         let seeds = || self.settings(0).seeds.iter().map(|it| place_of(it));
         let deploy_elsewhere = |pod| {
@@ -73,9 +76,12 @@ impl World {
             }
             Action::ConfirmMove(pod) => vec![Stop(pod), Operation::ConfirmMove(pod)],
             Action::Recover(pod) => {
-                let wipe_others = all.filter(|it| *it != pod).map(Wipe);
-                stop_all.chain([Operation::Recover(pod)]).chain(wipe_others).collect()
+                stop_all.chain([Operation::Recover(pod)]).chain(wipe_all_but(pod)).collect()
             }
+            Action::Salvage(pod) => {
+                stop_all.chain([Operation::Salvage(pod)]).chain(wipe_all_but(pod)).collect()
+            }
+            Action::Damage(pod) => vec![Stop(pod), Operation::Damage(pod)],
             Action::Restore(pod) => all.flat_map(wipe).chain([Operation::Restore(pod)]).collect(),
             Action::RecoverOnly(pod) | Action::RecoverStaging(pod) => {
                 vec![Stop(pod), Operation::Recover(pod)]
@@ -105,7 +111,11 @@ impl World {
                 self.delayed.take_if(|it| matches!(it, Delayed::Inquiry(from, ..) if *from == pod));
                 self.input(pod, &Input::Stop);
             }
-            Operation::Wipe(pod) => self.edit(pod, |it| it.disk = Disk::Blank),
+            Operation::Wipe(pod) => self.edit(pod, |it| (it.disk, it.healings) = (Disk::Blank, 0)),
+            Operation::Damage(pod) => {
+                let data = self.pods[pod].data()?.clone();
+                self.edit(pod, |it| it.disk = Disk::Damaged(data));
+            }
             Operation::SwapDisks(one, other) => {
                 let [first, second] = [one, other].map(|it| self.pods[it].disk.clone());
                 self.edit(one, |it| it.disk = second);
@@ -153,6 +163,7 @@ impl World {
                 self.edit(pod, |it| it.disk = Disk::Data(data));
             }
             Operation::Recover(pod) => self.recover(pod)?,
+            Operation::Salvage(pod) => self.salvage(pod)?,
             Operation::Restore(pod) => self.restore(pod)?,
         }
         self.elect();
@@ -176,6 +187,14 @@ impl World {
             pod.disk = Disk::Data(Data { record, log, ..data });
         });
         Some(())
+    }
+
+    /// What a salvage drops does not matter here: any recovery gives up the writes that its server lacks.
+    fn salvage(&mut self, place: usize) -> Option<()> {
+        if let Disk::Damaged(data) = self.pods[place].disk.clone() {
+            self.edit(place, |it| it.disk = Disk::Data(data));
+        }
+        self.recover(place)
     }
 
     fn restore(&mut self, place: usize) -> Option<()> {
@@ -225,7 +244,7 @@ impl World {
             self.note(Fact::MessageLost);
         }
         match action {
-            Action::Recover(_) | Action::Restore(_) => {
+            Action::Recover(_) | Action::Restore(_) | Action::Salvage(_) => {
                 self.history.facts.remove(&Fact::QuorumLost);
                 self.history.acknowledged &= on_some_disk;
             }
@@ -236,9 +255,11 @@ impl World {
         let has_quorum = |it: &Data| it.log.membership.has_majority(|id| self.has_disk(id));
         let voter = self.disks().filter(|it| it.is_voter()).max_by_key(|it| it.log.last_index());
         if !voter.is_some_and(has_quorum) {
-            self.history.facts.extend(has_data.then_some(Fact::QuorumLost));
-            // With manual bootstrap, not even the loss of all disks lets an empty cluster serve.
-            if self.settings(0).mode == Mode::Automatic {
+            let has_remains =
+                self.pods.iter().any(|it| it.healings > 0 || matches!(it.disk, Disk::Damaged(_)));
+            self.history.facts.extend((has_data || has_remains).then_some(Fact::QuorumLost));
+            // With manual bootstrap or beside damaged data, not even the loss of all disks lets an empty cluster serve.
+            if self.settings(0).mode == Mode::Automatic && !has_remains {
                 self.history.acknowledged &= on_some_disk;
             }
         }

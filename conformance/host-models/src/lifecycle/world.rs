@@ -67,6 +67,8 @@ pub(super) enum Fact {
     MessageLost,
     /// An empty server has joined one of two clusters that both answered at its seeds.
     TookSides,
+    /// A server has moved its damaged data aside while its cluster could not commit.
+    HealedWithoutQuorum,
     /// A server was admitted while no server that contradicts it could have been asked.
     Undetectable,
     /// A majority of the disks is lost, and nothing was recovered since.

@@ -133,6 +133,7 @@ impl Deployment {
         let Settings { address, seeds, mode, .. } = &self.settings[pod];
         let config = Config::discover("test", address, self.disk(pod), seeds)
             .transport(&self.transports.lock().unwrap()[pod])
+            .self_healing()
             .discovery_timeout(Duration::MAX);
         if *mode == Mode::OnRequest { config.manual_bootstrap() } else { config }
     }
@@ -159,6 +160,14 @@ impl Deployment {
             }
             Operation::CopyDisk(from, to) => copy_directory(&self.disk(from), &self.disk(to)),
             Operation::Deploy(pod, ref settings) => self.settings[pod] = settings.clone(),
+            Operation::Damage(pod) => {
+                // The first record has no entry, so a salvage keeps all.
+                let log = self.disk(pod).join("raft/log-a");
+                let mut bytes = std::fs::read(&log).ok().filter(|it| it[0] != 0)?;
+                bytes[0] = 0;
+                std::fs::write(log, bytes).unwrap();
+            }
+            Operation::Salvage(pod) => Server::salvage(self.config(pod)).await.map(drop).ok()?,
             Operation::Delete(_) => {}
             Operation::Isolate(pod) => self.weather.send_modify(|it| it.isolated = pod),
             Operation::Write(pod) => {
@@ -211,8 +220,11 @@ impl Deployment {
         assert!(!task.await.is_err_and(|it| it.is_panic()), "pod {pod} did not start");
         if let Some(server) = server.get() {
             server.shutdown().await.unwrap();
-        } else if let Ok(lock) = std::fs::File::open(self.disk(pod).join("raft/seat-lock")) {
-            // A cancelled search ends on its own thread.
+        }
+        // A cancelled start ends on its own thread.
+        let locks =
+            ["raft/seat-lock", "raft/log-a", "raft/acknowledged"].map(|it| self.disk(pod).join(it));
+        for lock in locks.into_iter().flat_map(std::fs::File::open) {
             tokio::task::spawn_blocking(move || lock.lock()).await.unwrap().unwrap();
         }
         self.weather.send_modify(|it| it.dying = None);

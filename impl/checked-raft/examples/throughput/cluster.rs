@@ -16,9 +16,10 @@ pub(crate) fn config(folder: &Path, id: u16, founders: u16) -> Config {
     let ports = if std::env::var_os("PROXY").is_some() { PROXY_PORTS } else { PORTS };
     let address = |id: u16| format!("127.0.0.1:{}", ports + id);
     let founders = (1..=founders).map(|id| (id.into(), address(id)));
-    Config::new("bench", id.into(), folder.join(id.to_string()), founders)
+    let config = Config::new("bench", id.into(), folder.join(id.to_string()), founders)
         .address(address(id))
-        .listen((Ipv4Addr::LOCALHOST, PORTS + id).into())
+        .listen((Ipv4Addr::LOCALHOST, PORTS + id).into());
+    if std::env::var_os("STRICT").is_some() { config.strict_durability() } else { config }
 }
 
 pub(crate) fn start<S: Replicated>(folder: &Path, servers: u16) -> Outcome<Vec<Service<S>>> {

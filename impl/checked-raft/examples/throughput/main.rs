@@ -20,7 +20,8 @@ const USAGE: &str = "usage: throughput FOLDER floor SECONDS
        throughput FOLDER commands|reads leader|follower SECONDS BYTESxCLIENTS..
        throughput FOLDER plain|frozen ENTRIES SERVERS
        throughput FOLDER join MEGABYTES
-With PROXY in the environment, the servers reach each other through `peers proxy`.";
+With PROXY in the environment, the servers reach each other through `peers proxy`.
+With STRICT, they use strict durability.";
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Outcome<()> {

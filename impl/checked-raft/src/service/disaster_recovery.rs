@@ -6,13 +6,15 @@ use std::time::SystemTime;
 use raft_core::{Index, LogPosition};
 use raft_node::discovery::operations;
 use raft_node::{
-    NodeError, Options, RunningNode, backup, first_index_at, recover_with_gap_at_start,
+    NodeError, Options, RunningNode, Salvage, backup, first_index_at, recover_with_gap_at_start,
+    salvage_preview, salvage_with_gap_at_start,
 };
 
 use super::Service;
 use super::background::in_background;
 use crate::config::Config;
 use crate::error::ServiceError;
+use crate::healing::move_state_aside;
 use crate::identity::{Identity, directory};
 use crate::replicated::Replicated;
 
@@ -115,6 +117,35 @@ impl<S: Replicated> Service<S> {
             let rewrite_log = || recover_with_gap_at_start(&data, &startup, behind_gap);
             let recovery = operations::recover(&options, &network, rewrite_log);
             Ok(recovery.map_err(ServiceError::of_lifecycle)?.last)
+        })
+        .await
+    }
+
+    /// Returns what [`salvage`](Service::salvage) would keep and drop at a stopped server, without doing it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the data is missing or locked, or if neither a snapshot nor the beginning of the log is intact.
+    pub async fn salvage_preview(config: Config) -> Result<Salvage, ServiceError> {
+        in_background(move |_| Ok(salvage_preview(&Identity::stored(&config)?.options)?)).await
+    }
+
+    /// Like [`recover`](Service::recover), for a cluster in which **every** server's log is damaged. It keeps the log up
+    /// to the first damaged record, or the latest intact snapshot if that has more. Later commands are lost.
+    ///
+    /// A copy of the damaged log stays in `raft/before-salvage-N`. An on-disk state is moved to `damaged-N` and rebuilt;
+    /// if yours lives outside the server's directory, move it aside yourself.
+    ///
+    /// # Errors
+    ///
+    /// As for [`salvage_preview`](Service::salvage_preview). It is refused in the same cases as `recover`. You can retry.
+    pub async fn salvage(config: Config) -> Result<Salvage, ServiceError> {
+        in_background(move |_| {
+            let Identity { options, network } = Identity::stored(&config)?;
+            salvage_with_gap_at_start(&options, &network, behind_gap, &|| {
+                move_state_aside(&config).map(drop)
+            })
+            .map_err(ServiceError::of_lifecycle)
         })
         .await
     }

@@ -4,10 +4,12 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
+use raft_core::Index;
 use raft_node::applier::ApplyError;
 use raft_node::discovery::operations;
+use raft_node::storage::ballast::Ballast;
 use raft_node::storage::directory::Directory;
-use raft_node::{CallError, NodeError, Release, RunningNode};
+use raft_node::{CallError, NodeError, Release, RunningNode, Storage};
 
 use super::background::in_background;
 use super::{Service, Shared};
@@ -15,6 +17,7 @@ use crate::config::Config;
 use crate::context::OpenWith;
 use crate::encoding::{decode, encode_command};
 use crate::error::ServiceError;
+use crate::healing;
 use crate::identity::{Identity, directory};
 use crate::replicated::{Opened, Replicated};
 use crate::shared_reader::SharedReader;
@@ -101,13 +104,30 @@ impl<S: Replicated> Service<S> {
         is_cancelled: &(dyn Fn() -> bool + Sync),
         open: impl FnOnce(Arc<dyn Directory>) -> Opened<S>,
     ) -> Result<Service<S>, ServiceError> {
-        let Identity { options, network } = Identity::for_start(config, is_cancelled)?;
+        let ballast = Ballast::new(&config.options()?.data);
+        // Self-healing has to open the state before the node does.
+        let (mut open, mut opened) = (Some(open), None);
+        let mut open_state = || -> Result<_, NodeError> {
+            let (open, state) = (
+                open.take().expect("a start opens its state once"),
+                directory(&config.state_folder())?,
+            );
+            Ok(open(ballast.around_state(state)).map_err(ApplyError::StateMachine)?)
+        };
+        let mut is_state_empty = || Ok(opened.insert(open_state()?).0.applied() == Index::ZERO);
+        let damage = healing::heal(config, is_cancelled, &mut is_state_empty)?;
+        let Identity { options, network } =
+            Identity::for_start(&healing::afterwards(config), is_cancelled)?;
         let uses_discovery = network.seat.is_some();
-        let (node, reader) = RunningNode::open_with_sessions(options.clone(), network, || {
-            let (machine, reader) =
-                open(directory(&config.state_folder())?).map_err(ApplyError::StateMachine)?;
-            Ok(SharedReader::tie(machine, reader))
-        })?;
+        let storage = Storage { is_strict: config.is_strict, ballast: Some(ballast.clone()) };
+        let (node, reader) =
+            RunningNode::open_with_sessions(options.clone(), network, storage, || {
+                let (machine, reader) = opened.map_or_else(open_state, Ok)?;
+                Ok(SharedReader::tie(machine, reader))
+            })?;
+        if let Some(damage) = damage {
+            node.handle.report_disk_damage(damage);
+        }
         let (handle, watch) = (node.handle.clone(), node.handle.watch());
         let version = env!("CARGO_PKG_VERSION").to_owned();
         handle.announce_release(Release { version, commands: S::VERSION });

@@ -10,7 +10,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use raft_core::{Index, NodeId};
+use raft_core::{Bytes, Index, NodeId};
 use raft_node::{Address, Alarm, CallError, Name, NodeHandle, Options, Role, RunningNode, Watch};
 
 use crate::encoding::{decode_known_fields, encode_command};
@@ -88,9 +88,21 @@ impl<S: Replicated> Service<S> {
         name: Option<Name>,
         command: S::Command,
     ) -> Result<(Index, S::Answer), CallError> {
-        let bytes = encode_command(command)?;
+        let bytes = self.admit(command)?;
         let (index, answer) = self.0.handle.submit_indexed(name, bytes).await?;
         Ok((index, decode_known_fields(answer.as_slice()).map_err(|_| CallError::AnswerLost)?))
+    }
+
+    /// Encodes a command, and claims the disk space for it.
+    fn admit(&self, command: S::Command) -> Result<Bytes, CallError> {
+        let (frees_space, bytes) = (S::frees_space(&command), encode_command(command)?);
+        if !frees_space {
+            self.0
+                .handle
+                .claim_space_anywhere(bytes.as_slice().len())
+                .map_err(CallError::NoSpace)?;
+        }
+        Ok(bytes)
     }
 
     async fn submit_with(
@@ -98,7 +110,7 @@ impl<S: Replicated> Service<S> {
         name: Option<Name>,
         command: S::Command,
     ) -> Result<S::Answer, CallError> {
-        let bytes = encode_command(command)?;
+        let bytes = self.admit(command)?;
         let answer = self.0.handle.submit(name, bytes).await?;
         decode_known_fields(answer.as_slice()).map_err(|_| CallError::AnswerLost)
     }

@@ -111,7 +111,7 @@ async fn with_fixed_ids_the_old_majority_is_fenced_after_a_recovery() {
     let servers = three(|id| site.config(id)).await;
     let has_met_all = |id: u64| {
         let peers = std::fs::read_to_string(site.home.path().join(format!("{id}/raft/peers")));
-        peers.is_ok_and(|it| it.lines().count() == 2)
+        peers.is_ok_and(|it| it.lines().skip(1).count() == 2)
     };
     raft_testing::wait_for("all handshakes", || (1..=3).all(has_met_all).then_some(()));
     stop(&servers).await;

@@ -87,6 +87,8 @@ pub enum AlarmKind {
     SplitBrain,
     /// It takes no part in its cluster, because it could cause a split brain.
     Fenced,
+    /// Its log or a small file was found damaged or missing.
+    DiskDamaged,
 }
 
 // `#[serde(other)]` has to be on the last variant, so each new kind would change the released number of `Other`.
@@ -106,6 +108,7 @@ impl<'de> Deserialize<'de> for AlarmKind {
             "log_full" => AlarmKind::LogFull,
             "split_brain" => AlarmKind::SplitBrain,
             "fenced" => AlarmKind::Fenced,
+            "disk_damaged" => AlarmKind::DiskDamaged,
             _ => AlarmKind::Other,
         })
     }

@@ -19,11 +19,17 @@ pub struct ServingConfig {
     pub keep_alive: Duration,
     /// How many MiB of the disk stay free, besides the room for the next snapshot.
     pub reserve_mib: u64,
+    /// Whether each write of the log waits for a second fsync, so that a start detects damage to any of them.
+    pub strict_durability: bool,
 }
 
 impl Default for ServingConfig {
     fn default() -> ServingConfig {
-        ServingConfig { keep_alive: Duration::from_secs(75), reserve_mib: 16 }
+        ServingConfig {
+            keep_alive: Duration::from_secs(75),
+            reserve_mib: 16,
+            strict_durability: false,
+        }
     }
 }
 
@@ -31,7 +37,7 @@ impl ServingConfig {
     /// Takes its keys out of a file.
     pub(super) fn take(file: &mut Spanned<DeTable<'_>>) -> Result<ServingConfig, Error> {
         let serving = ServingConfig::deserialize(Deserializer::from(file.clone()))?;
-        for key in ["keep_alive", "reserve_mib"] {
+        for key in ["keep_alive", "reserve_mib", "strict_durability"] {
             file.get_mut().remove(key);
         }
         Ok(serving)

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::NodeId;
-use raft_node::{Recovery, RunningNode};
+use raft_node::{Recovery, RunningNode, Salvage};
 
 use crate::config::{Config, KeyError};
 use crate::store::{KvStore, StoreError, renumber};
@@ -70,6 +70,28 @@ pub fn recover(config: &Config, perform: bool) -> Result<Recovery, ServerError> 
     if !perform {
         return Ok(recovery);
     }
+    with_empty_store(config, |empty| RunningNode::recover_behind_gap(&options, empty, renumber))
+}
+
+/// Does what [`recover`] does, with what is left of a damaged log.
+///
+/// # Errors
+///
+/// Nothing can be salvaged, or the server or a quorum of its cluster runs.
+#[doc(hidden)]
+pub fn salvage(config: &Config, perform: bool) -> Result<Salvage, ServerError> {
+    let options = config.node_options()?;
+    let preview = raft_node::salvage_preview(&options)?;
+    if !perform {
+        return Ok(preview);
+    }
+    with_empty_store(config, |empty| raft_node::salvage_behind_gap(&options, empty, renumber))
+}
+
+fn with_empty_store<T>(
+    config: &Config,
+    recover: impl FnOnce(Box<KvStore>) -> Result<T, raft_node::NodeError>,
+) -> Result<T, ServerError> {
     // The server's own store must not get entries that are not committed: the recovery may be interrupted.
     let scratch = config.data.join("kv-recovery");
     match std::fs::remove_dir_all(&scratch) {
@@ -80,7 +102,7 @@ pub fn recover(config: &Config, perform: bool) -> Result<Recovery, ServerError> 
     }
     let mut empty = KvStore::open(&scratch, config.cache_mib << 20)?;
     empty.stop_at_unknown_commands();
-    let recovery = RunningNode::recover_behind_gap(&options, Box::new(empty), renumber);
+    let recovery = recover(Box::new(empty));
     if let Err(error) = std::fs::remove_dir_all(&scratch) {
         tracing::warn!(%error, path = %scratch.display(), "this directory is of no use; remove it");
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use raft_node::storage::directory::OsDirectory;
-use raft_node::{NodeError, Options, RunningNode};
+use raft_node::{NodeError, Options, RunningNode, Storage};
 use tokio::task::spawn_blocking;
 
 use super::disk::space::SpaceManager;
@@ -52,7 +52,8 @@ pub(super) fn start(
     }
     let (reader, manager) =
         (store.reader(), SpaceManager::new(settings, volume.clone(), store.usage()));
-    let node = RunningNode::start_in(&data, options, Box::new(store))?;
+    let storage = Storage { is_strict: settings.serving.strict_durability, ballast: None };
+    let node = RunningNode::start_with_storage(&data, options, storage, Box::new(store))?;
     let measures = manager.clone();
     node.handle.adjust_space(move |space| measures.measure(space));
     Ok(Started { node, reader, manager, check })

@@ -159,14 +159,14 @@ fn a_log_that_is_gone() {
     for name in ["log-a", "log-b", "acknowledged"] {
         std::fs::remove_file(cluster.path("node-1").join(name)).unwrap();
     }
-    refuses(&cluster.config(1), 3, &["log-a", "the log is gone, and there was one"]);
+    refuses(&cluster.config(1), 3, &["log-a", "the log is gone or unreadable, and there was one"]);
 }
 
 #[test]
 fn a_witness_that_is_gone() {
     let cluster = with_data();
     std::fs::remove_file(cluster.path("node-1/acknowledged")).unwrap();
-    refuses(&cluster.config(1), 3, &["\"acknowledged\" beside it is gone or damaged"]);
+    refuses(&cluster.config(1), 3, &["\"acknowledged\" is gone or damaged"]);
 }
 
 #[test]

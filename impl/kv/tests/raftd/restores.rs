@@ -56,7 +56,7 @@ fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_
     cluster.start(3);
     says(&cluster, &["verify"], 0, "EQUAL");
     let met = || std::fs::read_to_string(cluster.path("node-3/peers")).unwrap_or_default();
-    wait_for("server 3 to have met both", || (met().lines().count() == 2).then_some(()));
+    wait_for("server 3 to have met both", || (met().lines().skip(1).count() == 2).then_some(()));
 
     create_from(&mut cluster, &[1, 2], "test", &backup);
     cluster.start(1);
@@ -137,4 +137,22 @@ fn a_founder_that_was_killed_while_it_made_its_log_anew_goes_on() {
     std::fs::remove_file(data.join("log-a")).unwrap();
     (1..=2).for_each(|id| cluster.start(id));
     assert_eq!(version(&cluster, "key"), Some(kept));
+}
+
+#[test]
+fn a_salvage_keeps_the_writes_before_the_damage() {
+    let mut cluster = Cluster::started("strict_durability = true");
+    let (kept, last) = (put(&cluster, "kept"), put(&cluster, "in between"));
+    wait_for("server 3 to have them", || (cluster.status(3)?.durable_index >= last).then_some(()));
+    let dropped = put(&cluster, "dropped");
+    wait_for("server 3 to have it", || (cluster.status(3)?.durable_index >= dropped).then_some(()));
+    (1..=3).for_each(|id| cluster.kill(id));
+    let mut log = std::fs::read(cluster.path("node-3/log-a")).unwrap();
+    let place = log.windows(7).position(|it| it == b"dropped").unwrap();
+    log[place] ^= 1;
+    std::fs::write(cluster.path("node-3/log-a"), log).unwrap();
+
+    offline("recover", &cluster.config(3), &["--salvage", "--lose-what-is-missing"]);
+    cluster.start(3);
+    assert_eq!(["kept", "dropped"].map(|key| version(&cluster, key)), [Some(kept), None]);
 }

@@ -13,8 +13,8 @@
 use std::sync::Arc;
 
 use raft_core::{
-    Config, Entry, Index, Log, LogPosition, LogWrite, Membership, Payload, Snapshot, VoteRecord,
-    Write,
+    Config, Entry, Index, Log, LogPosition, LogWrite, Membership, Payload, PersistentState,
+    Snapshot, VoteRecord, Write,
 };
 
 use crate::applier::Applier;
@@ -65,13 +65,30 @@ pub(crate) fn recover(
 ) -> Result<Recovery, NodeError> {
     startup::check_identity(directory, identity)?;
     let (mut store, state) = open_log(directory, identity, seed, Sizes::default())?;
+    let (recovery, write) = prepare(directory, &state, config, seed, mode)?;
+    if let Some(write) = write {
+        store.set_strict(true);
+        let path = directory.path(LOG_FILES[0]);
+        store.commit(vec![write]).map_err(|error| NodeError::OpenLog { path, error })?;
+    }
+    Ok(recovery)
+}
+
+/// Does all that precedes the deciding transaction, and returns its write. There is none for [`Mode::Look`].
+pub(super) fn prepare(
+    directory: &Arc<dyn Directory>,
+    state: &PersistentState,
+    config: &Config,
+    seed: u64,
+    mode: Mode,
+) -> Result<(Recovery, Option<Write>), NodeError> {
     let last = state.log.last();
     let members = config.membership_at(&state.log, last.index);
-    let membership = recovered_membership(identity.node, &members, seed | 1 << 63);
+    let membership = recovered_membership(config.id, &members, seed | 1 << 63);
     let (term, alone) = (state.current_term.next(), Arc::new(membership.clone()));
     let io = |error| NodeError::File { path: directory.path(""), error };
     let log = match mode {
-        Mode::Look => return Ok(Recovery { last, membership }),
+        Mode::Look => return Ok((Recovery { last, membership }, None)),
         Mode::NextIndex | Mode::GapAtStart(_) => {
             if let Mode::GapAtStart(first_index) = mode {
                 index_gap::set_pending(&**directory, first_index(last.index)).map_err(io)?;
@@ -94,11 +111,8 @@ pub(crate) fn recover(
         }
     };
     index_gap::mark(&**directory).map_err(io)?;
-    let vote = VoteRecord { current_term: term, voted_for: Some(identity.node) };
-    let write = Write { vote: Some(vote), log: Some(log) };
-    let path = directory.path(LOG_FILES[0]);
-    store.commit(vec![write]).map_err(|error| NodeError::OpenLog { path, error })?;
-    Ok(Recovery { last, membership })
+    let vote = VoteRecord { current_term: term, voted_for: Some(config.id) };
+    Ok((Recovery { last, membership }, Some(Write { vote: Some(vote), log: Some(log) })))
 }
 
 /// Applies a whole log to an empty state machine.

@@ -4,6 +4,7 @@ pub mod backup;
 mod force_new_cluster;
 mod gap_agreement;
 mod restore;
+mod salvage;
 
 use std::io;
 use std::path::Path;
@@ -15,7 +16,7 @@ use crate::discovery::{LifecycleError, operations};
 use crate::error::NodeError;
 use crate::options::{Network, Options};
 use crate::runtime::running_node::{
-    RunningNode, check, config, directory, existing_directory, identity,
+    RunningNode, check, checked_startup, config, directory, existing_directory, identity,
 };
 use crate::startup::Startup;
 use crate::state_machine::StateMachine;
@@ -24,6 +25,8 @@ use crate::storage::index_gap::Renumber;
 pub use crate::storage::index_gap::first_index_at;
 use force_new_cluster::Mode;
 pub use force_new_cluster::Recovery;
+use salvage::Remains;
+pub use salvage::Salvage;
 
 impl RunningNode {
     /// Creates the data of a new server whose log begins with a snapshot of another cluster. Every server of
@@ -118,8 +121,66 @@ fn recover(options: &Options, mode: Mode) -> Result<Recovery, NodeError> {
     if only_looks {
         return recover();
     }
-    operations::recover(options, &Network::default(), recover).map_err(|error| match error {
+    operations::recover(options, &Network::default(), recover)
+        .map_err(|error| as_node_error(error, options))
+}
+
+fn as_node_error(error: LifecycleError, options: &Options) -> NodeError {
+    match error {
         LifecycleError::Node(error) => error,
         refusal => NodeError::File { path: options.data.clone(), error: io::Error::other(refusal) },
-    })
+    }
+}
+
+/// Returns what a salvage of a stopped server's log would keep and drop.
+///
+/// # Errors
+///
+/// The data is in use, belongs to another server, or has nothing that can be salvaged.
+pub fn salvage_preview(options: &Options) -> Result<Salvage, NodeError> {
+    let directory = existing_directory(options)?;
+    Ok(Remains::read(&directory, &checked_startup(&directory, options)?)?.report)
+}
+
+/// Does what [`recover_with_gap_at_start`] does, with what is left of a damaged log. A state on the disk may be ahead of
+/// that, so `remove_state` is called first.
+///
+/// # Errors
+///
+/// As for [`salvage_preview`], or the cluster still has a quorum. The call can be repeated.
+pub fn salvage_with_gap_at_start(
+    options: &Options,
+    network: &Network,
+    first_index: fn(Index) -> Index,
+    remove_state: &dyn Fn() -> Result<(), NodeError>,
+) -> Result<Salvage, LifecycleError> {
+    salvage(options, network, Mode::GapAtStart(first_index), remove_state)
+}
+
+/// Does what [`RunningNode::recover_behind_gap`] does, with what is left of a damaged log.
+///
+/// # Errors
+///
+/// As for [`salvage_with_gap_at_start`].
+pub fn salvage_behind_gap(
+    options: &Options,
+    empty: Box<dyn StateMachine>,
+    renumber: Renumber,
+) -> Result<Salvage, NodeError> {
+    salvage(options, &Network::default(), Mode::BehindGap(empty, renumber), &|| Ok(()))
+        .map_err(|error| as_node_error(error, options))
+}
+
+fn salvage(
+    options: &Options,
+    network: &Network,
+    mode: Mode,
+    remove_state: &dyn Fn() -> Result<(), NodeError>,
+) -> Result<Salvage, LifecycleError> {
+    let directory = existing_directory(options)?;
+    let startup = checked_startup(&directory, options)?;
+    let remains = Remains::read(&directory, &startup)?;
+    let stopped =
+        operations::Stopped::with_log(options, network, &remains.identity, &remains.state.log)?;
+    stopped.recover(|| remove_state().and_then(|()| remains.recover(&directory, &startup, mode)))
 }

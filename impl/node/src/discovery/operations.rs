@@ -1,15 +1,16 @@
 //! Executes the [offline operations](crate::lifecycle::offline). Each blocks while it asks the other servers.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 
-use raft_core::NodeId;
+use raft_core::{Log, NodeId};
 use tokio::runtime::Runtime;
 
 use super::error::LifecycleError;
 use super::search::{PAUSE, runtime};
+use super::seat_file;
 use crate::error::NodeError;
-use crate::large_stack;
 use crate::lifecycle::offline::{self, Refusal};
 use crate::lifecycle::{Answers, Member, NodeView, Obstacle, Record};
 use crate::membership::{AddressBook, Members};
@@ -17,9 +18,12 @@ use crate::net::{Connector, Inquirer};
 use crate::options::{Network, Options};
 use crate::protocol::inquiry::{Inquiry, Sender};
 use crate::runtime::record_file;
-use crate::runtime::running_node::{checked_startup, existing_directory};
-use crate::storage::directory::Directory;
-use crate::storage::log_store::LogStore;
+use crate::runtime::running_node::{checked_startup, config, existing_directory, read_small_files};
+use crate::storage::SNAPSHOT_DIRECTORY;
+use crate::storage::log_store::{Files, Identity, LogStore};
+use crate::storage::small_files::SmallFiles;
+use crate::storage::snapshot_store::SnapshotStore;
+use crate::{large_stack, startup};
 
 /// Waits until all seeds run, and has them bootstrap a cluster.
 ///
@@ -77,19 +81,11 @@ pub fn recover<T>(
     network: &Network,
     rewrite_log: impl FnOnce() -> Result<T, NodeError>,
 ) -> Result<T, LifecycleError> {
-    let Stopped { directory, member, node, lock } = Stopped::open(options, network)?;
-    let record = with_client(options, network, |client| {
-        Ok(offline::recover(&member, &node, |it| {
-            client.ask(&it, |at| member.expected_at(&node, at))
-        })?)
-    })?;
-    // The new log does not have the former members, and the old log must not lose its fence.
-    let former_members = record.former_members.clone();
-    record_file::write(&*directory, &Record { former_members, ..member.record().clone() })?;
-    drop(lock);
-    let recovery = rewrite_log()?;
-    record_file::write(&*directory, &record)?;
-    Ok(recovery)
+    let (stopped, lock) = Stopped::open(options, network)?;
+    stopped.recover(|| {
+        drop(lock);
+        rewrite_log()
+    })
 }
 
 /// Makes the configured address that of a stopped server's directory.
@@ -98,33 +94,136 @@ pub fn recover<T>(
 ///
 /// The directory is a copy, or cannot be opened or written.
 pub fn confirm_move(options: &Options, network: &Network) -> Result<(), LifecycleError> {
-    let Stopped { directory, member, node, lock: _lock } = Stopped::open(options, network)?;
+    let (Stopped { files, member, node, .. }, _lock) = Stopped::open(options, network)?;
     let record = with_client(options, network, |client| {
         let ask = |it| client.ask(&it, |at| member.expected_at(&node, at));
         Ok(offline::confirm_move(&member, &node, ask)?)
     })?;
-    Ok(record_file::write(&*directory, &record)?)
+    Ok(record_file::write(&files, &record)?)
 }
 
-/// The data of a server that does not run.
-struct Stopped {
-    directory: Arc<dyn Directory>,
+/// The lifecycle of a server that does not run.
+pub(crate) struct Stopped<'s> {
+    options: &'s Options,
+    network: &'s Network,
+    files: Arc<SmallFiles>,
     member: Member,
     node: NodeView,
-    lock: LogStore,
 }
 
-impl Stopped {
-    fn open(options: &Options, network: &Network) -> Result<Stopped, NodeError> {
+impl<'s> Stopped<'s> {
+    /// Also returns the log, which locks the data.
+    fn open(options: &'s Options, network: &'s Network) -> Result<(Self, LogStore), NodeError> {
         let directory = existing_directory(options)?;
-        let startup = checked_startup(&directory, options)?;
-        let (lock, state) = startup.open_log(&directory)?;
-        let membership = startup.config.membership_at(&state.log, state.log.last_index());
+        let (store, state) = checked_startup(&directory, options)?.open_log(&directory)?;
+        Ok((Stopped::with_log(options, network, store.identity(), &state.log)?, store))
+    }
+
+    pub(crate) fn with_log(
+        options: &'s Options,
+        network: &'s Network,
+        identity: &Identity,
+        log: &Log,
+    ) -> Result<Self, NodeError> {
+        let files = SmallFiles::new(existing_directory(options)?);
+        let membership = config(options).membership_at(log, log.last_index());
         let members =
             Members { book: AddressBook::of(&membership), membership, are_changing: false };
-        let node = NodeView::at_rest(lock.identity(), members, state.log.last());
-        let member = network.member(options, record_file::read(&*directory)?, &node);
-        Ok(Stopped { directory, member, node, lock })
+        let node = NodeView::at_rest(identity, members, log.last());
+        let member = network.member(options, record_file::read(&files)?, &node);
+        Ok(Stopped { options, network, files, member, node })
+    }
+
+    pub(crate) fn recover<T>(
+        self,
+        rewrite_log: impl FnOnce() -> Result<T, NodeError>,
+    ) -> Result<T, LifecycleError> {
+        let Stopped { options, network, files, member, node } = self;
+        let record = with_client(options, network, |client| {
+            let ask = |it| client.ask(&it, |at| member.expected_at(&node, at));
+            Ok(offline::recover(&member, &node, ask)?)
+        })?;
+        // The new log does not have the former members, and the old log must not lose its fence.
+        let former_members = record.former_members.clone();
+        record_file::write(&files, &Record { former_members, ..member.record().clone() })?;
+        let recovery = rewrite_log()?;
+        record_file::write(&files, &record)?;
+        Ok(recovery)
+    }
+}
+
+/// The damaged data of a server that uses discovery. No other process can open it meanwhile.
+pub struct Damaged {
+    /// The error with which a start would fail.
+    pub error: NodeError,
+    /// The initial members of its cluster, if they can still be read.
+    founders: Option<BTreeSet<NodeId>>,
+    _lock: Files,
+}
+
+/// Reads all that the start of a server with discovery would read, except its state.
+///
+/// # Errors
+///
+/// The data is in use. Other errors that are not damage are left to the start.
+pub fn find_damage(options: &Options) -> Result<Option<Damaged>, NodeError> {
+    let Ok(directory) = existing_directory(options) else { return Ok(None) };
+    let identity = startup::stored_identity(&*directory).ok().flatten();
+    let mut founders = identity.as_ref().map(|it| it.founders.clone());
+    let mut read = || {
+        let seat = match seat_file::taken(&*directory) {
+            Err(NodeError::NoData { .. }) => return Ok(()),
+            seat => seat?,
+        };
+        founders = Some(seat.founders.keys().copied().collect());
+        let options = Options { id: seat.id, founders: seat.founders, ..options.clone() };
+        let (_lock, state) = checked_startup(&directory, &options)?.open_log(&directory)?;
+        read_small_files(&SmallFiles::new(directory.clone()))?;
+        let snapshots =
+            SnapshotStore::inside(&directory, u64::MAX).map_err(NodeError::file(&options.data))?;
+        startup::verify_snapshot(&snapshots, &state)
+    };
+    let is_own = identity.is_none_or(|it| it.cluster == options.cluster);
+    let Some(error) = read().err().filter(|it| is_own && it.damaged_file().is_some()) else {
+        return Ok(None);
+    };
+    // Locking creates missing log files. This marks that there was a log, so that no start takes them for a new one.
+    let locked =
+        directory.directory(SNAPSHOT_DIRECTORY).and_then(|_| startup::open_files(&*directory));
+    let in_use = |error: std::io::Error| NodeError::OpenLog {
+        path: options.data.clone(),
+        error: error.into(),
+    };
+    Ok(Some(Damaged { error, founders, _lock: locked.map_err(in_use)? }))
+}
+
+impl Damaged {
+    /// Returns the file that is damaged.
+    pub fn path(&self) -> &Path {
+        self.error.damaged_file().unwrap_or(Path::new(""))
+    }
+
+    /// Waits until the data may be moved aside, after this many earlier `attempts`.
+    ///
+    /// # Errors
+    ///
+    /// There were too many, or the caller `gives_up`.
+    pub fn permit_healing(
+        &self,
+        options: &Options,
+        network: &Network,
+        attempts: usize,
+        gives_up: &(dyn Fn() -> bool + Sync),
+    ) -> Result<(), LifecycleError> {
+        let (settings, founders) = (network.settings(options), self.founders.as_ref());
+        with_client(options, network, |client| {
+            loop {
+                match offline::heal(&settings, attempts, founders, |it| client.ask(&it, |_| None)) {
+                    Err(Refusal::NoQuorum) if !gives_up() => std::thread::sleep(PAUSE),
+                    permitted => return Ok(permitted?),
+                }
+            }
+        })
     }
 }
 

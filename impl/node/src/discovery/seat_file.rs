@@ -9,11 +9,9 @@ use serde::{Deserialize, Serialize};
 use crate::error::NodeError;
 use crate::lifecycle::Seat;
 use crate::startup;
-use crate::storage::checksummed;
 use crate::storage::directory::{Directory, File};
 use crate::storage::log_store::Identity;
-
-const FILE: &str = "seat";
+use crate::storage::{SEAT_FILE as FILE, checksummed};
 
 /// The file that a process locks until the log exists, which has a lock of its own.
 const LOCK_FILE: &str = "seat-lock";
@@ -116,6 +114,14 @@ pub(crate) fn lock(directory: &dyn Directory) -> Result<File, NodeError> {
 fn without_seat(directory: &dyn Directory) -> NodeError {
     if directory.contains(crate::storage::UNFINISHED_FILE).unwrap_or(false) {
         return NodeError::UnfinishedData { path: directory.path("") };
+    }
+    let identity = startup::stored_identity(directory).ok().flatten();
+    if identity.is_some_and(|it| it.node == drawn_id(it.node.0 << 12)) {
+        let why = "missing. To replace this server, start it with an empty directory";
+        return NodeError::File {
+            path: directory.path(FILE),
+            error: io::Error::new(io::ErrorKind::NotFound, why),
+        };
     }
     NodeError::Config(format!(
         "the data in {} was not created by discovery, or has lost its file `{FILE}`. Start the server with its id, \

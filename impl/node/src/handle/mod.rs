@@ -327,7 +327,24 @@ impl NodeHandle {
     ///
     /// The leader has only its reserve left, or so many voters that the others are no majority.
     pub fn claim_space(&self, length: usize) -> Result<(), NoSpace> {
+        let leads = self.monitor.lock().leads;
+        if leads { self.claim_space_anywhere(length) } else { Ok(()) }
+    }
+
+    /// Does what [`claim_space`](NodeHandle::claim_space) does at a leader. A follower judges by the health reports.
+    ///
+    /// # Errors
+    ///
+    /// As for `claim_space`.
+    #[doc(hidden)]
+    pub fn claim_space_anywhere(&self, length: usize) -> Result<(), NoSpace> {
         self.monitor.lock().headroom.as_mut().map_or(Ok(()), |headroom| headroom.claim(length))
+    }
+
+    /// Raises [`Alarm::DiskDamaged`].
+    #[doc(hidden)]
+    pub fn report_disk_damage(&self, what: String) {
+        self.monitor.lock().note_disk_damage(what);
     }
 
     /// Returns the space on the disk of a member, if it has reported it lately.

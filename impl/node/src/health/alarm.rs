@@ -13,7 +13,8 @@ pub enum Alarm {
     WentBack,
     /// The member's state at this index has diverged from the majority. It stops serving clients and avoids leadership.
     Differs(Index),
-    /// The member's state at this index differs from another server's, and no majority agrees on a state.
+    /// The member's state at this index differs from another server's, and no majority agrees on a state. It sends
+    /// no snapshots meanwhile.
     Disputed(Index),
     /// This server cannot connect to the member at this address.
     NotReached(String),
@@ -51,4 +52,7 @@ pub enum Alarm {
     /// This server takes no part in its cluster and rejects requests, because it could otherwise cause a split brain.
     /// Contains the reason and the remedy.
     Fenced(String),
+    /// One of this server's files was corrupt or missing. Contains the file, and whether it was repaired. The alarm lasts ten
+    /// minutes after the last damage, because the disk should be inspected.
+    DiskDamaged(String),
 }

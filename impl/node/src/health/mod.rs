@@ -15,7 +15,7 @@ pub(crate) mod stored_alarms;
 pub use alarm::Alarm;
 pub(crate) use consistency_check::ComparisonId;
 pub use consistency_check::{Comparison, Digest};
-pub(crate) use monitor::{Adjustment, DIGEST_TIMEOUT, Monitor, SharedMonitor};
+pub(crate) use monitor::{Adjustment, DAMAGE_ALARM, DIGEST_TIMEOUT, Monitor, SharedMonitor};
 pub use release::Release;
 pub(crate) use report::{HealthReport, WANTS_REPORTS};
 pub use server_health::ServerHealth;

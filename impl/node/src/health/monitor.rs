@@ -22,6 +22,9 @@ use crate::threads::lock::Locked as _;
 /// The time for which a health report is valid.
 const FRESH: Duration = Duration::from_secs(3);
 
+/// The time for which an alarm outlasts the damage. A file is repaired within moments, and its disk is not.
+pub(crate) const DAMAGE_ALARM: Duration = Duration::from_mins(10);
+
 /// The time that a server has to learn of a comparison and to reach its index.
 pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -65,7 +68,10 @@ pub(crate) struct Monitor {
     pub(crate) adjustment: Option<Adjustment>,
     /// The space of each member that has reported it lately.
     pub(crate) spaces: BTreeMap<NodeId, Space>,
-    /// On a leader, the space that is not claimed yet.
+    /// The latest damage to this server's files, and when it was found.
+    disk_damage: Option<(Instant, String)>,
+    pub(crate) leads: bool,
+    /// The space at the leader and at a majority that is not claimed yet.
     pub(crate) headroom: Option<Headroom>,
     pub(crate) has_caught_up: bool,
     pub(crate) awaits_space: bool,
@@ -181,6 +187,54 @@ impl Monitor {
             || self.report(server).is_some_and(|report| report.applied >= due && !report.restores)
     }
 
+    pub(crate) fn note_disk_damage(&mut self, what: String) {
+        tracing::error!("{what}. Inspect the disk");
+        self.disk_damage = Some((Instant::now(), what));
+    }
+
+    pub(crate) fn disk_damage(&self) -> Option<String> {
+        self.disk_damage
+            .clone()
+            .filter(|(time, _)| time.elapsed() < DAMAGE_ALARM)
+            .map(|(_, what)| what)
+    }
+
+    /// Notes that this server has installed another's snapshot. A comparison from before says nothing about that state.
+    pub(crate) fn note_copy_of(&mut self, sender: NodeId) {
+        self.stored_alarms.copied_from =
+            self.report(sender).and_then(|it| it.copied_from).or(Some(sender));
+        if let Some((_, digest @ Digest::Known { .. })) = &mut self.own.digest {
+            *digest = Digest::Missing;
+        }
+    }
+
+    /// Returns whether a majority exists only because some of its servers have copied one server's state, while an
+    /// independent server contradicts it. A copy is no evidence that its original is right.
+    fn rests_on_copies(&self, own: NodeId, members: &Membership, comparison: &Comparison) -> bool {
+        let copied_from = |id| {
+            if id == own { self.stored_alarms.copied_from } else { self.report(id)?.copied_from }
+        };
+        let origin = |id| copied_from(id).unwrap_or(id);
+        let agrees = |id: &NodeId| comparison.digests.get(id) == comparison.agreed.as_ref();
+        let contradicts = |id: &&NodeId| match self.stored_alarms.differing.get(id) {
+            Some(alarm) => !agrees(id) && matches!(alarm, Alarm::Disputed(_)),
+            // Without regular comparisons, a snapshot may have been copied months ago.
+            None => {
+                !agrees(id)
+                    && self.compares_regularly
+                    && matches!(comparison.digests[id], Digest::Known { .. })
+            }
+        };
+        let agreeing = || members.voters.iter().copied().filter(agrees);
+        let is_first_of_its_origin =
+            |id| agreeing().find(|it| origin(*it) == origin(id)).is_none_or(|it| it == id);
+        comparison.digests.keys().filter(contradicts).any(|other| {
+            !members.has_majority(|id| {
+                agrees(&id) && (is_first_of_its_origin(id) || origin(id) == origin(*other))
+            })
+        })
+    }
+
     /// Returns whether this server works on its digest for a comparison.
     pub(crate) fn awaits(&self, round: ComparisonId) -> bool {
         self.own.digest == Some((round, Digest::Pending))
@@ -210,7 +264,15 @@ impl Monitor {
             _ => Digest::Missing,
         };
         let digests = members.members().into_iter().map(|id| (id, digest(id))).collect();
-        let comparison = Comparison::new(round.index, digests, members);
+        let mut comparison = Comparison::new(round.index, digests, members);
+        if self.rests_on_copies(own, members, &comparison) {
+            comparison.agreed = None;
+        }
+        if members.voters.iter().chain([&own]).all(|id| {
+            comparison.agreed.is_some() && comparison.digests.get(id) == comparison.agreed.as_ref()
+        }) {
+            self.stored_alarms.copied_from = None;
+        }
         self.stored_alarms.differing.retain(|id, _| {
             comparison.digests.get(id).is_some_and(|digest| Some(*digest) != comparison.agreed)
         });
@@ -277,7 +339,7 @@ mod tests {
         two.asks_for_reports();
         let mut frame = Vec::new();
         HealthReport { takes_calls: true, ..report(1, 0, 0) }.encode(&mut frame);
-        for (end, takes_calls) in [(frame.len() - 7, false), (frame.len() - 6, true)] {
+        for (end, takes_calls) in [(frame.len() - 8, false), (frame.len() - 7, true)] {
             two.receive_report(
                 HealthReport::decode(&frame[crate::protocol::wire::HEADER..end]).unwrap(),
             );
@@ -312,6 +374,54 @@ mod tests {
         monitor.compare(NodeId(1), &members, Duration::ZERO);
         [&monitor.stored_alarms.differing, &monitor.reordered]
             .map(|alarms| alarms.keys().map(|id| id.0).collect())
+    }
+
+    /// Returns the alarms of server 1 after comparisons. Each has the checksums of servers 1 to 3, with 0 for one that is down.
+    fn alarms_after(rounds: &[[u32; 3]], two_copied_from: Option<u64>) -> Vec<(u64, Alarm)> {
+        let shared = SharedMonitor::default();
+        for checksums in rounds {
+            let connect = |(id, checksum): (u64, &u32)| {
+                let (connection, copied_from) =
+                    (shared.connected(NodeId(id)), two_copied_from.filter(|_| id == 2).map(NodeId));
+                let report =
+                    HealthReport { copied_from, ..with_digest(*checksum, Order::InDigest) };
+                connection.receive_report(HealthReport::decode(&body(&report)).unwrap());
+                connection
+            };
+            let _connections: Vec<_> =
+                (1..).zip(checksums).skip(1).filter(|it| *it.1 > 0).map(connect).collect();
+            let mut monitor = shared.lock();
+            (monitor.own, monitor.compares_regularly) =
+                (with_digest(checksums[0], Order::InDigest), true);
+            monitor.compare(
+                NodeId(1),
+                &Membership::of_voters((1..=3).map(NodeId).collect()),
+                Duration::ZERO,
+            );
+        }
+        shared
+            .lock()
+            .stored_alarms
+            .differing
+            .iter()
+            .map(|(id, alarm)| (id.0, alarm.clone()))
+            .collect()
+    }
+
+    #[test]
+    fn a_server_and_its_copy_do_not_outvote_an_independent_one() {
+        assert_eq!(alarms_after(&[[7, 7, 8]], None), [(3, Alarm::Differs(ROUND.index))]);
+        assert_eq!(
+            alarms_after(&[[7, 7, 8]], Some(1)),
+            [1, 2, 3].map(|id| (id, Alarm::Disputed(ROUND.index)))
+        );
+    }
+
+    #[test]
+    fn a_copy_does_not_erase_a_dispute_while_the_other_side_is_down() {
+        let disputed = [1, 3].map(|id| (id, Alarm::Disputed(ROUND.index)));
+        assert_eq!(alarms_after(&[[7, 0, 8], [7, 7, 0]], Some(1)), disputed);
+        assert_eq!(alarms_after(&[[7, 0, 8], [7, 7, 7]], Some(1)), []);
     }
 
     #[test]

@@ -46,6 +46,9 @@ pub(crate) struct HealthReport {
     /// What its digest leaves out. Encoded after `takes_calls`, for the same reason.
     #[serde(skip)]
     pub(crate) order: Order,
+    /// The server of whose state its own is a copy. Encoded last, for the same reason.
+    #[serde(skip)]
+    pub(crate) copied_from: Option<NodeId>,
 }
 
 impl HealthReport {
@@ -72,7 +75,16 @@ impl HealthReport {
         };
         let ServerHealth { log, pace, .. } = self.health.unwrap_or_default();
         wire::encode_body(
-            &(TAG, first, self.health, &self.release, self.takes_calls, unordered, log, pace),
+            &(
+                TAG,
+                first,
+                self.health,
+                &self.release,
+                self.takes_calls,
+                unordered,
+                log,
+                (pace, self.copied_from),
+            ),
             out,
         );
     }
@@ -87,9 +99,10 @@ impl HealthReport {
         let (takes_calls, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (unordered, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (log, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let pace = postcard::from_bytes(rest).unwrap_or_default();
+        let (pace, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let copied_from = postcard::from_bytes(rest).unwrap_or_default();
         let health = Option::map(health, |health| ServerHealth { log, pace, ..health });
-        let mut report = HealthReport { health, release, takes_calls, ..report };
+        let mut report = HealthReport { health, release, takes_calls, copied_from, ..report };
         if let Some((_, digest)) = &mut report.digest
             && let Some(unordered) = unordered
         {

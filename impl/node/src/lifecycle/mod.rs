@@ -12,7 +12,7 @@
 //!   on it keeps asking those that are not connected to it, which also tells empty seeds that a cluster exists.
 //! - A member that must not count is *fenced*: it stores the reason, exchanges no Raft messages and serves no requests.
 //!   To Raft that is a partition, so the proof covers it.
-//! - Restore, recovery and a confirmed move are [`offline`] operations, which ask the same servers first.
+//! - Restore, recovery, self-healing and a confirmed move are [`offline`] operations, which ask the same servers first.
 //!
 //! # Invariants
 //!

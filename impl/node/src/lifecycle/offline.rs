@@ -1,4 +1,4 @@
-//! What an operator does outside a running server: request a bootstrap, restore, recover, or confirm a move.
+//! What happens outside a running server: a bootstrap request, a restore, a recovery, a confirmed move, or self-healing.
 //!
 //! Each operation gets a function that sends one round of inquiries to some addresses.
 
@@ -9,10 +9,13 @@ use raft_core::{Membership, NodeId};
 use super::member::{Member, NodeView};
 use super::newcomer::{Obstacle, initial_members};
 use super::record::{Fence, Record};
-use super::round::{Answers, reports, with_quorum};
+use super::round::{Answers, has_answering_majority, reports, with_quorum};
 use super::settings::{Guard, Mode, Settings};
 use crate::membership::AddressBook;
 use crate::protocol::inquiry::{Answer, Status};
+
+/// How often a server heals before an operator has to look at its disk.
+const MAX_HEALINGS: usize = 3;
 
 /// The reason why an operation is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,6 +41,16 @@ pub enum Refusal {
     /// The directory must not count as a member.
     #[error(transparent)]
     Fenced(Fence),
+    /// The damaged directory may have the last copy of some writes.
+    #[error(
+        "no quorum of its cluster answers through the seeds. Start the other members, or salvage one if all are damaged"
+    )]
+    NoQuorum,
+    /// The disk keeps damaging data.
+    #[error(
+        "it has healed {MAX_HEALINGS} times. Replace the disk, or remove the directories `damaged-*` to allow more"
+    )]
+    HealedTooOften,
 }
 
 /// Returns the initial members to request from the first seed.
@@ -128,6 +141,38 @@ pub fn confirm_move(
     }
     record.move_to(&member.settings.address);
     Ok(record)
+}
+
+/// Decides whether a server may move its damaged data aside and join under a new id, after this many earlier `attempts`.
+/// `founders` are the initial members of its cluster, if they are still known. See also [`Mode::after_healings`].
+///
+/// # Errors
+///
+/// No quorum works without this server, so the cluster may still need the data.
+pub fn heal(
+    settings: &Settings,
+    attempts: usize,
+    founders: Option<&BTreeSet<NodeId>>,
+    mut ask: impl FnMut(BTreeSet<String>) -> Answers,
+) -> Result<(), Refusal> {
+    if attempts >= MAX_HEALINGS {
+        return Err(Refusal::HealedTooOften);
+    }
+    let mut answers =
+        ask(settings.seeds.iter().filter(|it| **it != settings.address).cloned().collect());
+    let members = reports(&answers).flat_map(|(_, it)| it.members.values());
+    let others = members
+        .filter(|it| **it != settings.address && !answers.contains_key(*it))
+        .cloned()
+        .collect();
+    answers.extend(ask(others));
+    // A server believes in its leader for a moment after the quorum is gone, so the voters have to answer too.
+    let is_live = reports(&answers).any(|(_, it)| {
+        it.profile.has_leader()
+            && founders.is_none_or(|own| *own == it.profile.founders)
+            && has_answering_majority(&answers, it)
+    });
+    if is_live || !settings.has(Guard::HealingQuorum) { Ok(()) } else { Err(Refusal::NoQuorum) }
 }
 
 fn permit_new_cluster(

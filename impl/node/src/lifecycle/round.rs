@@ -54,13 +54,18 @@ pub(super) fn reports(answers: &Answers) -> impl Iterator<Item = (&String, &Repo
 
 /// Returns the answers of servers whose cluster has a leader, or can elect one because a majority of its voters answers.
 pub(super) fn with_quorum(answers: &Answers) -> impl Iterator<Item = (&String, &Report)> {
-    let active = reports(answers)
-        .filter(|(_, it)| !matches!(it.profile.status, Status::Fenced | Status::Moving));
-    active.clone().filter(move |(_, report)| {
-        let voters = report.members.keys().filter(|id| !report.learners.contains(id));
-        let peers = active.clone().filter(|(_, it)| it.profile.shares_cluster(&report.profile));
-        let answering =
-            voters.clone().filter(|id| peers.clone().any(|(_, it)| it.profile.id == Some(**id)));
-        report.profile.has_leader() || 2 * answering.count() > voters.count()
-    })
+    active(answers).filter(|(_, it)| it.profile.has_leader() || has_answering_majority(answers, it))
+}
+
+/// Returns whether a majority of the voters in a report have answered, and take part in that cluster.
+pub(super) fn has_answering_majority(answers: &Answers, report: &Report) -> bool {
+    let voters = report.members.keys().filter(|id| !report.learners.contains(id));
+    let peers = active(answers).filter(|(_, it)| it.profile.shares_cluster(&report.profile));
+    let answering =
+        voters.clone().filter(|id| peers.clone().any(|(_, it)| it.profile.id == Some(**id)));
+    2 * answering.count() > voters.count()
+}
+
+fn active(answers: &Answers) -> impl Iterator<Item = (&String, &Report)> + Clone {
+    reports(answers).filter(|(_, it)| !matches!(it.profile.status, Status::Fenced | Status::Moving))
 }

@@ -27,6 +27,13 @@ pub enum Mode {
     OnRequest,
 }
 
+impl Mode {
+    /// Returns the mode of a server that has moved damaged data aside this often. That data proves that a cluster exists.
+    pub fn after_healings(self, healings: usize) -> Mode {
+        if self == Mode::Automatic && healings > 0 { Mode::OnRequest } else { self }
+    }
+}
+
 /// A decision that the model checker can switch off, to show which property depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Guard {
@@ -48,6 +55,8 @@ pub enum Guard {
     VotersRemoveNobody,
     /// Dead learners are removed before their successor is added.
     LearnersFirst,
+    /// Damaged data is moved aside only beside a live quorum.
+    HealingQuorum,
 }
 
 impl Settings {

@@ -11,7 +11,8 @@ use raft_core::NodeId;
 
 use crate::error::NodeError;
 use crate::protocol::wire::Hello;
-use crate::storage::directory::{Directory, read_small_file, replace_file};
+use crate::storage::checksummed::{decode_lines, encode_lines};
+use crate::storage::small_files::SmallFiles;
 use crate::threads::lock::Locked as _;
 
 /// The maximum number of servers that are remembered. Without certificates, anybody can greet under any id.
@@ -23,7 +24,7 @@ const PEERS_FILE: &str = "peers";
 /// The peers whose greetings were accepted.
 #[derive(Debug)]
 pub(crate) struct KnownPeers {
-    directory: Arc<dyn Directory>,
+    files: Arc<SmallFiles>,
     known: Mutex<Peers>,
     /// Held while the file is written. `known` is not, because the event loop reads it.
     writing: Mutex<()>,
@@ -43,10 +44,10 @@ impl KnownPeers {
     /// # Errors
     ///
     /// The file cannot be read, or is damaged.
-    pub(crate) fn open(directory: Arc<dyn Directory>) -> Result<KnownPeers, NodeError> {
-        let disks = read(&*directory).map_err(NodeError::file(directory.path(PEERS_FILE)))?;
+    pub(crate) fn open(files: Arc<SmallFiles>) -> Result<KnownPeers, NodeError> {
+        let disks = read(&files).map_err(NodeError::file(files.directory.path(PEERS_FILE)))?;
         let known = Mutex::new(Peers { disks, addresses: BTreeMap::new() });
-        Ok(KnownPeers { directory, known, writing: Mutex::default() })
+        Ok(KnownPeers { files, known, writing: Mutex::default() })
     }
 
     /// Stores the greeting of a server, unless that server has greeted with another disk before. Returns
@@ -61,7 +62,7 @@ impl KnownPeers {
             let _writing = self.writing.locked();
             let mut disks = known().disks.clone();
             if disks.len() < SERVERS && disks.insert(hello.from, hello.disk).is_none() {
-                write(&*self.directory, &disks)?;
+                self.files.write(PEERS_FILE, encode(&disks))?;
                 known().disks = disks;
             }
         }
@@ -88,13 +89,19 @@ impl KnownPeers {
 }
 
 /// Reads a line for each server: its id, and the name of its disk in hexadecimal digits.
-fn read(directory: &dyn Directory) -> io::Result<BTreeMap<NodeId, u64>> {
-    let bytes = read_small_file(directory, PEERS_FILE)?;
+fn read(files: &SmallFiles) -> io::Result<BTreeMap<NodeId, u64>> {
+    let Some(bytes) = files.read(PEERS_FILE)? else { return Ok(BTreeMap::new()) };
     let line = |line: &str| {
         let (id, disk) = line.split_once(' ')?;
         Some((NodeId(id.parse().ok()?), u64::from_str_radix(disk, 16).ok()?))
     };
-    let disks = std::str::from_utf8(&bytes).ok().and_then(|text| text.lines().map(line).collect());
+    let disks = decode_lines("", &bytes)
+        .filter(|text| !text.is_empty())
+        .and_then(|text| text.lines().map(line).collect());
+    if let Some(with_checksum) = disks.as_ref().map(encode).filter(|it| *it != bytes) {
+        // The file of an earlier release works as it is, also on a full disk.
+        let _ = files.write(PEERS_FILE, with_checksum);
+    }
     disks.ok_or_else(|| {
         let why = "damaged. It names the disks of the other servers. If none of them has lost its data, \
                    remove the file";
@@ -102,7 +109,7 @@ fn read(directory: &dyn Directory) -> io::Result<BTreeMap<NodeId, u64>> {
     })
 }
 
-fn write(directory: &dyn Directory, disks: &BTreeMap<NodeId, u64>) -> io::Result<()> {
+fn encode(disks: &BTreeMap<NodeId, u64>) -> Vec<u8> {
     let line = |(id, disk): (&NodeId, &u64)| format!("{} {disk:016x}\n", id.0);
-    replace_file(directory, PEERS_FILE, disks.iter().map(line).collect::<Vec<_>>().concat())
+    encode_lines("", &disks.iter().map(line).collect::<Vec<_>>().concat())
 }

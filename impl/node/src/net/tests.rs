@@ -28,6 +28,7 @@ use crate::protocol::peer_message::FromPeer;
 use crate::protocol::wire::{self, Frame, Hello, Purpose, VERSION};
 use crate::storage::directory::OsDirectory;
 use crate::storage::log_store::Identity;
+use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::threads::panic_supervisor::Supervisor;
 
@@ -105,7 +106,7 @@ impl One {
         let (members, known) =
             watch::channel(Members { membership: membership.into(), ..Members::default() });
         let peers = OsDirectory::at(directory.path()).unwrap();
-        let known_peers = Arc::new(KnownPeers::open(peers).unwrap());
+        let known_peers = Arc::new(KnownPeers::open(SmallFiles::new(peers)).unwrap());
         let cluster = "test".to_owned();
         let options = Options::new(&cluster, ONE, [].into(), ([127, 0, 0, 1], 0).into(), "".into());
         let identity = Identity { cluster, node: ONE, founders, backup: None, disk: 1 };
@@ -310,11 +311,24 @@ async fn a_second_disk_under_a_known_id_is_refused_and_the_first_one_still_accep
 }
 
 #[test]
-fn a_damaged_list_of_disks_is_refused_with_the_name_of_its_file() {
+fn a_list_of_disks_gets_a_checksum_and_is_then_refused_with_any_bit_flipped_or_its_end_cut() {
     let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join("peers"), "3 00000000000000zz\n").unwrap();
-    let error = KnownPeers::open(OsDirectory::at(directory.path()).unwrap()).unwrap_err();
-    assert!(error.to_string().contains("peers"), "{error}");
+    let (files, path) = (
+        SmallFiles::new(OsDirectory::at(directory.path()).unwrap()),
+        directory.path().join("peers"),
+    );
+    std::fs::write(&path, "2 00000000000000a2\n3 00000000000000a3\n").unwrap();
+    assert_eq!(KnownPeers::open(files.clone()).unwrap().disk(THREE), Some(0xa3));
+    let intact = std::fs::read(&path).unwrap();
+    let flipped = |bit: usize| {
+        [&intact[..bit / 8], &[intact[bit / 8] ^ 1 << (bit % 8)], &intact[bit / 8 + 1..]].concat()
+    };
+    for bytes in
+        (0..8 * intact.len()).map(flipped).chain((0..intact.len()).map(|it| intact[..it].to_vec()))
+    {
+        std::fs::write(&path, bytes).unwrap();
+        assert_eq!(KnownPeers::open(files.clone()).unwrap_err().damaged_file(), Some(&*path));
+    }
 }
 
 #[tokio::test]

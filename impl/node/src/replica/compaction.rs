@@ -45,7 +45,7 @@ impl Replica {
                         self.catching_up.clear();
                     }
                     self.failed_snapshots = 0;
-                    if self.is_short_of_space() {
+                    if self.is_tight_on_space() {
                         self.next_snapshot = now + PAUSE;
                     }
                     let (index, handle) = (name.last_included.index, name.handle());
@@ -76,7 +76,7 @@ impl Replica {
         let due = if self.must_replace_snapshot() { 0 } else { due };
         // What was deleted takes space until the next snapshot.
         now >= self.next_snapshot
-            && (self.log_bytes >= due || self.is_short_of_space() || self.failed_snapshots > 0)
+            && (self.log_bytes >= due || self.is_tight_on_space() || self.failed_snapshots > 0)
     }
 
     pub(crate) fn anyone_takes_snapshot(&self, now: Duration) -> bool {
@@ -194,6 +194,13 @@ impl Replica {
     /// A log that is too long is compacted in any case. That is later if a follower fetches the entries after
     /// its snapshot: without them, it would need the next snapshot.
     fn may_compact(&self, index: Index, sending: bool) -> bool {
+        // A server that catches up from the log computes its own state, which can settle the dispute.
+        if self.is_disputed
+            && self.log_bytes < self.bounds.log_bytes / 2
+            && !self.is_tight_on_space()
+        {
+            return false;
+        }
         let Role::Leader(leadership) = &self.stepper.node().role else {
             return !self.may_resume_transfer(index);
         };
@@ -209,7 +216,7 @@ impl Replica {
             let is_heard = self.heard.get(id).is_some_and(|heard| *heard >= since);
             is_heard && leadership.followers.get(id).is_some_and(lacks)
         };
-        let needed = if self.is_short_of_space() {
+        let needed = if self.is_tight_on_space() {
             leadership.followers.keys().any(fetches)
         } else {
             leadership.followers.values().any(lacks)

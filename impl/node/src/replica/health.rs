@@ -10,7 +10,8 @@ use super::backlog::bytes_between;
 use super::compaction::PAUSE;
 use super::{Replica, Snapshotting};
 use crate::handle::NodeHandle;
-use crate::health::{COST, Fitness, Headroom, LogHealth, Monitor, ServerHealth, Space};
+use crate::health::{Alarm, COST, Fitness, Headroom, LogHealth, Monitor, ServerHealth, Space};
+use crate::protocol::wire::MAX_COMMAND;
 
 /// The time for which a reported health is valid.
 const FRESH: Duration = Duration::from_secs(3);
@@ -39,7 +40,7 @@ impl Replica {
         let space = |id| Some((id, self.health_of(now, id)?.space?.0));
         let node = self.stepper.node();
         monitor.spaces = node.peers().chain([node.id()]).filter_map(space).collect();
-        monitor.headroom = self.headroom(now);
+        (monitor.leads, monitor.headroom) = (self.leads(), self.headroom(now));
         monitor.needed_space = self.needed_space();
         monitor.has_caught_up = self.has_caught_up();
         monitor.awaits_space = self.awaits_space();
@@ -114,9 +115,15 @@ impl Replica {
             && self.health_of(now, to).is_some_and(|it| it.refuses_entries)
     }
 
-    /// Says whether the state of this server differs from that of the majority. Such a server does not lead.
-    pub(crate) fn set_differs(&mut self, differs: bool) {
-        self.differs = differs;
+    /// Takes the alarm of the consistency check about this server. One that differs from the majority does not lead.
+    pub(crate) fn set_verdict(&mut self, alarm: Option<&Alarm>) {
+        self.differs = matches!(alarm, Some(Alarm::Differs(_)));
+        self.is_disputed = matches!(alarm, Some(Alarm::Disputed(_)));
+    }
+
+    /// Returns whether its snapshots may be sent to other servers.
+    pub(crate) fn may_share_state(&self) -> bool {
+        !self.differs && !self.is_disputed
     }
 
     /// Says whether an election timeout may start an election.
@@ -236,22 +243,36 @@ impl Replica {
         self.space.is_some_and(|(space, _)| space.is_short())
     }
 
+    /// Returns whether the largest command would be refused, which happens a little above the reserve.
+    pub(super) fn is_tight_on_space(&self) -> bool {
+        self.space.is_some_and(|(space, _)| {
+            space.free.saturating_sub(space.reserve) < COST * MAX_COMMAND as u64
+        })
+    }
+
     /// Returns the space for the last snapshot, for the next one, which is longer by the log at most, and for the
     /// copy of the log that a compaction makes.
     pub fn needed_space(&self) -> u64 {
         2 * (self.metrics.snapshot_bytes + self.log_bytes)
     }
 
-    /// Returns the space that a leader has for further commands, on its own disk and on those of a majority. So one
+    /// Returns the space that the leader has for further commands, on its own disk and on those of a majority. So one
     /// full disk of three stops no client.
     fn headroom(&self, now: Duration) -> Option<Headroom> {
-        let own = self.leads().then(|| self.headroom_of(now, self.stepper.node().id()))?;
+        let own = self.headroom_of(now, self.stepper.node().known_leader()?);
         Some(self.headroom_of_majority(now).filter(|it| it.bytes < own.bytes).unwrap_or(own))
     }
 
     fn headroom_of_majority(&self, now: Duration) -> Option<Headroom> {
         let node = self.stepper.node();
-        let answering = node.peers().filter(|id| self.has_answered(*id, now, FRESH));
+        let is_up = |id| {
+            if self.leads() {
+                self.has_answered(id, now, FRESH)
+            } else {
+                self.health_of(now, id).is_some()
+            }
+        };
+        let answering = node.peers().filter(|id| is_up(*id));
         let all: BTreeMap<NodeId, Headroom> =
             answering.chain([node.id()]).map(|id| (id, self.headroom_of(now, id))).collect();
         let is_common = |least: &&Headroom| {

@@ -150,6 +150,8 @@ pub struct Replica {
     space: Option<(Space, Index)>,
     /// Whether the state is not that of the majority.
     differs: bool,
+    /// Whether it is not that of another server, and no majority has decided.
+    is_disputed: bool,
     may_campaign: bool,
     /// The address at which another server reaches this one, if the log has another.
     pub(crate) reached_at: Option<String>,
@@ -239,6 +241,7 @@ impl Replica {
             backlog: Backlog::default(),
             space: None,
             differs: false,
+            is_disputed: false,
             may_campaign: true,
             reached_at: None,
             log_ends: VecDeque::new(),
@@ -522,7 +525,9 @@ impl Replica {
                     let message = PeerMessage::LeaderAlive(offer.term);
                     self.catching_up.entry(to).or_insert(CatchUp::new(now));
                     self.scrub_for(now, to);
-                    effects.push(ReplicaEffect::SendSnapshot { to, offer });
+                    effects.extend(
+                        self.may_share_state().then_some(ReplicaEffect::SendSnapshot { to, offer }),
+                    );
                     effects.push(ReplicaEffect::Send { to, message });
                 }
                 message if self.is_unwanted(now, to, &message) => {}

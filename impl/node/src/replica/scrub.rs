@@ -9,6 +9,7 @@ use std::time::Duration;
 use raft_core::{Index, Membership, NodeId};
 
 use super::{Replica, Snapshotting};
+use crate::health::DAMAGE_ALARM;
 use crate::health::consistency_check::pause_after;
 use crate::storage::snapshot_store::{SnapshotError, SnapshotName};
 
@@ -16,9 +17,6 @@ use crate::storage::snapshot_store::{SnapshotError, SnapshotName};
 /// its minimum.
 const OFFERED_FACTOR: u32 = 4;
 const OFFERED_PAUSE: Duration = Duration::from_secs(1);
-
-/// The time for which the alarm outlasts the damage. The file is replaced within moments, and its disk is not.
-const ALARM: Duration = Duration::from_mins(10);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scrub {
@@ -91,7 +89,7 @@ impl Replica {
     /// Returns what was wrong with a snapshot, if that is not repaired yet or was found lately.
     pub(crate) fn snapshot_damage(&self, now: Duration) -> Option<String> {
         let (time, what) = self.scrub.found.as_ref()?;
-        (self.scrub.damaged.is_some() || now < *time + ALARM).then(|| what.clone())
+        (self.scrub.damaged.is_some() || now < *time + DAMAGE_ALARM).then(|| what.clone())
     }
 
     /// Returns whether a damaged snapshot cannot be replaced before another entry is applied.

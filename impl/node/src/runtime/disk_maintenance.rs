@@ -10,7 +10,8 @@ use std::time::Duration;
 use crate::health::{SharedMonitor, Space};
 use crate::metrics::recorder;
 use crate::replica::HOUSEKEEPING;
-use crate::storage::directory::Directory;
+use crate::storage::ballast::{self, Ballast};
+use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::threads::panic_supervisor::Supervisor;
 use crate::threads::system;
@@ -28,7 +29,8 @@ pub(crate) struct DiskMaintenance {
 
 impl DiskMaintenance {
     pub(crate) fn start(
-        data: Arc<dyn Directory>,
+        files: Arc<SmallFiles>,
+        ballast: Option<Arc<Ballast>>,
         snapshots: SnapshotStore,
         monitor: SharedMonitor,
         supervisor: &Supervisor,
@@ -37,7 +39,9 @@ impl DiskMaintenance {
         let mut stored = monitor.lock().stored_alarms.clone();
         let watch = move || {
             loop {
-                if let Err(error) = measure(&data.path(""), &snapshots, &monitor) {
+                if let Err(error) =
+                    measure(&files.directory.path(""), ballast.as_deref(), &snapshots, &monitor)
+                {
                     tracing::debug!(%error, "the space on the disk is not known");
                 }
                 let applied = monitor.lock().own.applied;
@@ -46,7 +50,7 @@ impl DiskMaintenance {
                 }
                 let stored_alarms = monitor.lock().stored_alarms.clone();
                 // After a failure, the next round tries again.
-                if stored_alarms != stored && stored_alarms.write(&*data).is_ok() {
+                if stored_alarms != stored && stored_alarms.write(&files).is_ok() {
                     stored = stored_alarms;
                 }
                 if system::receive(&ended, HOUSEKEEPING) != Err(RecvTimeoutError::Timeout) {
@@ -60,15 +64,24 @@ impl DiskMaintenance {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a gauge's values are floating point")]
-fn measure(data: &Path, snapshots: &SnapshotStore, monitor: &SharedMonitor) -> io::Result<()> {
+fn measure(
+    data: &Path,
+    ballast: Option<&Ballast>,
+    snapshots: &SnapshotStore,
+    monitor: &SharedMonitor,
+) -> io::Result<()> {
     let (applied, needed, adjustment) = {
         let monitor = monitor.lock();
         (monitor.own.applied, monitor.needed_space, monitor.adjustment.clone())
     };
     let free = free_bytes(data)?;
-    snapshots.allow(free.saturating_sub(LEAST_RESERVE / 2));
+    let missing = ballast.map_or(0, |it| it.refill(ballast::SIZE, free));
+    // A state in memory gives space back only through a snapshot, so a small one may use the ballast.
+    snapshots.allow(
+        free.saturating_sub(LEAST_RESERVE / 2).max(ballast.map_or(0, |_| ballast::SIZE / 2)),
+    );
     // A snapshot that is being written uses the reserve, so that part is not reserved once more.
-    let reserve = LEAST_RESERVE + needed.saturating_sub(snapshots.bytes()?);
+    let reserve = LEAST_RESERVE + missing + needed.saturating_sub(snapshots.bytes()?);
     let space = Space { free, reserve };
     let space = adjustment.map_or(space, |adjustment| adjustment.0(space));
     recorder::gauge!("raft_disk_free_bytes").set(space.free as f64);

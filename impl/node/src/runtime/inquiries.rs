@@ -10,13 +10,13 @@ use super::record_file;
 use crate::lifecycle::{Member, Record};
 use crate::net::{Connector, Inquirer, LISTENING, REPEAT, SharedLifecycle};
 use crate::protocol::inquiry::{Answer, Inquiry, Sender};
-use crate::storage::directory::Directory;
+use crate::storage::small_files::SmallFiles;
 use crate::threads::lock::Locked as _;
 
 pub(super) struct Inquiries {
     shared: Arc<SharedLifecycle>,
     connector: Connector,
-    directory: Arc<dyn Directory>,
+    files: Arc<SmallFiles>,
     /// The record on the disk.
     stored: Option<Record>,
 }
@@ -25,11 +25,11 @@ impl Inquiries {
     pub(super) fn new(
         shared: &Arc<SharedLifecycle>,
         connector: &Connector,
-        directory: &Arc<dyn Directory>,
+        files: &Arc<SmallFiles>,
         stored: Option<Record>,
     ) -> Inquiries {
-        let (shared, connector, directory) = (shared.clone(), connector.clone(), directory.clone());
-        Inquiries { shared, connector, directory, stored }
+        let (shared, connector, files) = (shared.clone(), connector.clone(), files.clone());
+        Inquiries { shared, connector, files, stored }
     }
 
     pub(super) async fn run(mut self) {
@@ -89,8 +89,8 @@ impl Inquiries {
             self.shared.member.send_replace(member.clone());
         }
         if self.stored.as_ref() != Some(member.record()) {
-            let (directory, record) = (self.directory.clone(), member.record().clone());
-            let write = move || record_file::write(&*directory, &record).map(|()| record);
+            let (files, record) = (self.files.clone(), member.record().clone());
+            let write = move || record_file::write(&files, &record).map(|()| record);
             match tokio::task::spawn_blocking(write).await {
                 Ok(Ok(record)) => self.stored = Some(record),
                 // A full disk must not keep the server out of its cluster.

@@ -10,6 +10,7 @@ pub(crate) mod record_file;
 pub(crate) mod running_node;
 #[cfg(test)]
 mod schedules;
+mod scrubber;
 mod standby;
 #[cfg_attr(not(feature = "trace-log"), path = "no_trace_log.rs")]
 mod trace_log;

@@ -3,17 +3,20 @@
 use crate::error::NodeError;
 use crate::lifecycle::Record;
 use crate::storage::checksummed;
-use crate::storage::directory::Directory;
+use crate::storage::small_files::SmallFiles;
 
 const FILE: &str = "lifecycle";
 
-pub(crate) fn read(directory: &dyn Directory) -> Result<Option<Record>, NodeError> {
+pub(crate) fn read(files: &SmallFiles) -> Result<Option<Record>, NodeError> {
     let if_damaged = "damaged. It has this directory's address, and says whether it is fenced. If the \
                       directory is no copy and its cluster was not recovered elsewhere, remove the file";
-    checksummed::read_file(directory, FILE, if_damaged)
-        .map_err(NodeError::file(directory.path(FILE)))
+    let decode =
+        |bytes: Option<Vec<u8>>| bytes.map(|it| checksummed::decode(&it, if_damaged)).transpose();
+    files.read(FILE).and_then(decode).map_err(NodeError::file(files.directory.path(FILE)))
 }
 
-pub(crate) fn write(directory: &dyn Directory, record: &Record) -> Result<(), NodeError> {
-    checksummed::write_file(directory, FILE, record).map_err(NodeError::file(directory.path(FILE)))
+pub(crate) fn write(files: &SmallFiles, record: &Record) -> Result<(), NodeError> {
+    checksummed::encode(record)
+        .and_then(|bytes| files.write(FILE, bytes))
+        .map_err(NodeError::file(files.directory.path(FILE)))
 }

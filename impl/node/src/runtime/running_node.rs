@@ -12,23 +12,27 @@ use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
 use super::inquiries::Inquiries;
 use super::node_thread::NodeThread;
 use super::record_file;
+use super::scrubber::Scrubber;
 use super::trace_log::TraceLog;
-use super::workers::{Disk, Machine};
+use super::workers::{Disk, Machine, WorkerEvent};
+use crate::applier::Applier;
 use crate::error::NodeError;
 use crate::handle::{NodeHandle, Routing};
-use crate::health::{StoredAlarms, stored_alarms};
+use crate::health::{SharedMonitor, StoredAlarms, stored_alarms};
 use crate::large_stack;
-use crate::lifecycle::NodeView;
+use crate::lifecycle::{NodeView, Record};
 use crate::membership::Members;
 use crate::net::{DialContext, KnownPeers, Listener, Refusals, SharedLifecycle};
-use crate::options::{Network, Options};
+use crate::options::{Network, Options, Storage};
 use crate::overview::{Overview, Watch};
 use crate::sessions::REMEMBERED;
 use crate::startup::{self, Started, Startup};
 use crate::state_machine::StateMachine;
 use crate::storage::directory::{Directory, OsDirectory};
-use crate::storage::index_gap;
-use crate::storage::log_store::{Identity, Sizes};
+use crate::storage::log_store::{Identity, LogStore, Sizes};
+use crate::storage::small_files::SmallFiles;
+use crate::storage::snapshot_store::SnapshotStore;
+use crate::storage::{SEAT_FILE, index_gap};
 use crate::threads::panic_supervisor::Supervisor;
 
 /// The lengths of the event loop's queues: for messages of other servers, and for requests of clients.
@@ -108,8 +112,10 @@ impl RunningNode {
         options: Options,
         machine: Box<dyn StateMachine>,
     ) -> Result<RunningNode, NodeError> {
-        RunningNode::open_with_sessions(options, Network::default(), || Ok((machine, ())))
-            .map(|(node, ())| node)
+        RunningNode::open_with_sessions(options, Network::default(), Storage::default(), || {
+            Ok((machine, ()))
+        })
+        .map(|(node, ())| node)
     }
 
     /// Locks the data, only then has the state machine opened, and starts the node with sessions. Also returns what else
@@ -122,10 +128,14 @@ impl RunningNode {
     pub fn open_with_sessions<T>(
         options: Options,
         network: Network,
+        storage: Storage,
         open: impl FnOnce() -> Result<(Box<dyn StateMachine>, T), NodeError>,
     ) -> Result<(RunningNode, T), NodeError> {
         check(&options)?;
-        let directory = existing_directory(&options)?;
+        let mut directory = existing_directory(&options)?;
+        if let Some(ballast) = &storage.ballast {
+            directory = ballast.around_data(directory);
+        }
         let startup = checked_startup(&directory, &options)?;
         let log = startup.open_log(&directory)?;
         let (machine, made) = open()?;
@@ -133,7 +143,7 @@ impl RunningNode {
         let start = || {
             let started =
                 startup::start_from(&directory, &startup, log, machine, Some(REMEMBERED))?;
-            RunningNode::run(&directory, options, network, started, true)
+            RunningNode::run(&directory, options, network, storage, started, true)
         };
         Ok((large_stack::run(start).map_err(NodeError::file("thread"))??, made))
     }
@@ -149,20 +159,38 @@ impl RunningNode {
         options: Options,
         machine: Box<dyn StateMachine>,
     ) -> Result<RunningNode, NodeError> {
+        RunningNode::start_with_storage(directory, options, Storage::default(), machine)
+    }
+
+    /// Starts the node as [`start_in`](RunningNode::start_in) does.
+    ///
+    /// # Errors
+    ///
+    /// As for [`start`](RunningNode::start).
+    #[doc(hidden)]
+    pub fn start_with_storage(
+        directory: &Arc<dyn Directory>,
+        options: Options,
+        storage: Storage,
+        machine: Box<dyn StateMachine>,
+    ) -> Result<RunningNode, NodeError> {
         check(&options)?;
         let started = startup::start(directory, &checked_startup(directory, &options)?, machine)?;
-        RunningNode::run(directory, options, Network::default(), started, false)
+        RunningNode::run(directory, options, Network::default(), storage, started, false)
     }
 
     fn run(
         directory: &Arc<dyn Directory>,
         options: Options,
         network: Network,
+        storage: Storage,
         started: Started,
         has_sessions: bool,
     ) -> Result<RunningNode, NodeError> {
-        let Started { node, log, snapshots, applier, state } = started;
-        let known_peers = Arc::new(KnownPeers::open(directory.clone())?);
+        let Started { node, mut log, snapshots, applier, state } = started;
+        log.set_strict(storage.is_strict);
+        let files = SmallFiles::new(directory.clone());
+        let (known_peers, stored, stored_alarms) = read_small_files(&files)?;
         let trace = options.trace_log.clone().map(|path| {
             let log = index_gap::set_trace_log_aside(&**directory, &path)
                 .and_then(|()| TraceLog::open(&path, &node.config, &state, applier.applied()));
@@ -180,7 +208,6 @@ impl RunningNode {
         let mut handle = NodeHandle::new(requests.clone(), known_members.clone());
         let (ticks, ticked) = watch::channel(None);
         let (identity, monitor) = (log.identity().clone(), handle.monitor.clone());
-        let stored = record_file::read(&**directory)?;
         let view = NodeView::at_rest(&identity, Members::of(&node), node.log.last());
         let lifecycle = Arc::new(SharedLifecycle {
             member: watch::Sender::new(network.member(&options, stored.clone(), &view)),
@@ -194,9 +221,7 @@ impl RunningNode {
         let member = Some(lifecycle.member.subscribe());
         handle.routing =
             Routing { calls, watch: Watch(watch), ticked, member, has_sessions, validate: None };
-        monitor.lock().stored_alarms = StoredAlarms::read(&**directory)
-            .map_err(NodeError::file(directory.path(stored_alarms::FILE)))?;
-        let data = directory.clone();
+        monitor.lock().stored_alarms = stored_alarms;
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
@@ -215,13 +240,10 @@ impl RunningNode {
                 "raft-listener",
                 listening.map_err(|error| NodeError::Listen { address, error })?,
             );
-            let inquiries = Inquiries::new(&lifecycle, &connector, &data, stored);
+            let inquiries = Inquiries::new(&lifecycle, &connector, &files, stored);
             supervisor.task("raft-inquiries", inquiries.run());
-            let disk = Disk::start(log, &supervisor, events.clone());
-            let machine = Machine::start(applier, &supervisor, events.clone());
-            let maintenance =
-                DiskMaintenance::start(data, snapshots.clone(), monitor.clone(), &supervisor);
-            let workers = Workers { disk, machine, maintenance, snapshots, supervisor, events };
+            let parts = (log, applier, snapshots);
+            let workers = start_workers(parts, files, storage, monitor, supervisor, events);
             let (identity, address) = (lifecycle.identity.clone(), options.address.clone());
             let others = OtherServers {
                 dial_context: DialContext { identity, address, connector, refusals },
@@ -257,6 +279,33 @@ impl RunningNode {
     pub fn join(self) -> Result<(), NodeError> {
         self.thread.join()
     }
+}
+
+fn start_workers(
+    (log, applier, snapshots): (LogStore, Applier, SnapshotStore),
+    files: Arc<SmallFiles>,
+    storage: Storage,
+    monitor: SharedMonitor,
+    supervisor: Supervisor,
+    events: mpsc::Sender<WorkerEvent>,
+) -> Workers {
+    let disk = Disk::start(log, &supervisor, events.clone());
+    let machine = Machine::start(applier, &supervisor, events.clone());
+    let scrubber =
+        Scrubber::start(disk.store(), files.clone(), monitor.clone(), &supervisor, &events);
+    let maintenance =
+        DiskMaintenance::start(files, storage.ballast, snapshots.clone(), monitor, &supervisor);
+    Workers { disk, machine, maintenance, scrubber, snapshots, supervisor, events }
+}
+
+pub(crate) fn read_small_files(
+    files: &Arc<SmallFiles>,
+) -> Result<(Arc<KnownPeers>, Option<Record>, StoredAlarms), NodeError> {
+    let at = |name| NodeError::file(files.directory.path(name));
+    // Discovery has verified this file. It is read only to be scrubbed.
+    files.read(SEAT_FILE).map_err(at(SEAT_FILE))?;
+    let alarms = StoredAlarms::read(files).map_err(at(stored_alarms::FILE))?;
+    Ok((Arc::new(KnownPeers::open(files.clone())?), record_file::read(files)?, alarms))
 }
 
 /// Returns the parameters of a start, if the data belong to this server.

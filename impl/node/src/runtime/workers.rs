@@ -100,7 +100,7 @@ pub(crate) struct Disk {
 }
 
 struct MeasuredLog {
-    store: Mutex<LogStore>,
+    store: Arc<Mutex<LogStore>>,
     commits: Histogram,
 }
 
@@ -132,8 +132,8 @@ impl MeasuredLog {
                 return;
             }
         }
-        if let Err(error) = self.store.locked().finish_checkpoint() {
-            tracing::warn!(%error, "the log was not shortened; the next start takes longer");
+        if let Err(error) = self.store.locked().close() {
+            tracing::warn!(%error, "the log was not closed cleanly; the next start treats this as a crash");
         }
     }
 }
@@ -144,11 +144,16 @@ impl Disk {
         supervisor: &Supervisor,
         events: mpsc::Sender<WorkerEvent>,
     ) -> Disk {
-        let log = Arc::new(MeasuredLog { store: Mutex::new(store), commits: disk_commits() });
+        let log =
+            Arc::new(MeasuredLog { store: Arc::new(Mutex::new(store)), commits: disk_commits() });
         let shared = log.clone();
         let worker =
             Worker::start("raft-disk", supervisor, move |jobs| shared.serve(&jobs, &events));
         Disk { log, worker }
+    }
+
+    pub(crate) fn store(&self) -> Arc<Mutex<LogStore>> {
+        self.log.store.clone()
     }
 
     /// Asks the thread to make writes durable and to report that.

@@ -28,7 +28,7 @@ pub(crate) fn read<T: DeserializeOwned>(data: &mut dyn Read, if_damaged: &str) -
         return Err(damaged());
     }
     data.take(u64::from_le_bytes(length)).read_to_end(&mut body)?;
-    if crc32fast::hash(&body).to_le_bytes() != checksum {
+    if body.is_empty() || crc32fast::hash(&body).to_le_bytes() != checksum {
         return Err(damaged());
     }
     postcard::from_bytes(&body).map_err(|_| damaged())
@@ -45,7 +45,14 @@ pub(crate) fn read_file<T: DeserializeOwned>(
     }
     // The process that has renamed the file may have been killed before its sync.
     directory.sync()?;
-    read(&mut &*read_small_file(directory, name)?, if_damaged).map(Some)
+    decode(&read_small_file(directory, name)?, if_damaged).map(Some)
+}
+
+/// Reads the contents of a file. An intact value of an unknown form is not damage.
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], if_damaged: &str) -> io::Result<T> {
+    read::<()>(&mut &*bytes, if_damaged)?;
+    let unknown = "it has a format that this release does not know; run the release that wrote it";
+    read(&mut &*bytes, unknown).map_err(|_| io::Error::new(io::ErrorKind::Unsupported, unknown))
 }
 
 /// Replaces the value in a file, atomically and durably.
@@ -55,4 +62,19 @@ pub(crate) fn write_file(
     value: &impl Serialize,
 ) -> io::Result<()> {
     replace_file(directory, name, encode(value)?)
+}
+
+/// Puts a checksum before lines that end in a server's id and a number. Releases up to 0.2.0 take it for one more such
+/// line, if it begins with `kind`. When they rewrite the file they drop the plus sign, and the checksum no longer counts.
+pub(crate) fn encode_lines(kind: &str, lines: &str) -> Vec<u8> {
+    format!("{kind}+{} {}\n{lines}", u64::MAX, crc32fast::hash(lines.as_bytes())).into_bytes()
+}
+
+/// Returns the lines of a file with or without a checksum, or none if it is damaged.
+pub(crate) fn decode_lines<'b>(kind: &str, bytes: &'b [u8]) -> Option<&'b str> {
+    let text = std::str::from_utf8(bytes).ok()?;
+    if !text.contains('+') {
+        return (text.is_empty() || text.ends_with('\n')).then_some(text);
+    }
+    text.split_once('\n').map(|(_, lines)| lines).filter(|it| encode_lines(kind, it) == bytes)
 }

@@ -39,6 +39,12 @@ pub trait Directory: Debug + Send + Sync {
     /// [`ErrorKind::NotFound`] if there is no such file.
     fn open(&self, name: &str) -> io::Result<File>;
 
+    /// Opens an existing file for reading from the device rather than from a cache, where that is possible.
+    #[doc(hidden)]
+    fn open_uncached(&self, name: &str) -> io::Result<File> {
+        self.open(name)
+    }
+
     /// Creates an empty file. An existing file of that name is truncated.
     fn create(&self, name: &str) -> io::Result<File>;
 
@@ -73,6 +79,16 @@ pub trait Directory: Debug + Send + Sync {
 
     /// Returns the path of a file, for messages to people and for libraries that open files themselves.
     fn path(&self, name: &str) -> PathBuf;
+}
+
+/// Returns whether an error of reading says that a file is missing, truncated, corrupt or on a bad sector. A lack of
+/// permissions or of file descriptors says nothing about the file.
+pub(crate) fn is_damage(error: &io::Error) -> bool {
+    #[cfg(unix)]
+    if rustix::io::Errno::from_io_error(error) == Some(rustix::io::Errno::IO) {
+        return true;
+    }
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
 }
 
 /// Reads a small file, of which at most 1 MiB counts. A file that does not exist is empty.
@@ -221,6 +237,14 @@ impl Directory for OsDirectory {
 
     fn open(&self, name: &str) -> io::Result<File> {
         backend(OpenOptions::new().read(true).write(true).open(self.path(name))?)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn open_uncached(&self, name: &str) -> io::Result<File> {
+        match super::uncached::UncachedFile::open(&self.path(name)) {
+            Ok(file) => Ok(Box::new(file)),
+            Err(_) => self.open(name),
+        }
     }
 
     fn create(&self, name: &str) -> io::Result<File> {

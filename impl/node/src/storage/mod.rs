@@ -1,5 +1,7 @@
 //! The data directory of a server: the log, the snapshots, and the names of their files.
 
+#[doc(hidden)]
+pub mod ballast;
 pub(crate) mod checksummed;
 pub mod directory;
 pub(crate) mod index_gap;
@@ -7,7 +9,10 @@ pub mod log_store;
 mod partial_snapshots;
 pub(crate) mod rate_limit;
 pub(crate) mod restore_progress;
+pub(crate) mod small_files;
 pub mod snapshot_store;
+#[cfg(target_os = "linux")]
+mod uncached;
 
 /// The names of the two files in the data directory that hold term, vote and log. The store
 /// switches between them.
@@ -19,6 +24,9 @@ pub const ACKNOWLEDGED_FILE: &str = "acknowledged";
 
 /// The name of the directory of snapshots inside the data directory.
 pub const SNAPSHOT_DIRECTORY: &str = "snapshots";
+
+/// The name of the file with the result of discovery.
+pub(crate) const SEAT_FILE: &str = "seat";
 
 /// The name of the file that is there while the data is created from a backup.
 pub(crate) const UNFINISHED_FILE: &str = "unfinished";

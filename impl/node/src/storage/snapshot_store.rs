@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use raft_core::{Bytes, Index, LogPosition, Snapshot, Term};
 use serde::{Deserialize, Serialize};
 
-use super::directory::{Directory, File};
+use super::directory::{Directory, File, is_damage};
 use super::partial_snapshots::{PARTS, Parts};
 use super::rate_limit::{RateLimit, RateLimitedFile};
 use super::restore_progress::SharedProgress;
@@ -123,6 +123,12 @@ pub enum SnapshotError {
 }
 
 impl SnapshotError {
+    /// Returns whether a snapshot is missing or corrupt.
+    pub(crate) fn is_damage(&self) -> bool {
+        matches!(self, SnapshotError::Damaged { .. })
+            || matches!(self, SnapshotError::Io { error, .. } if is_damage(error))
+    }
+
     /// Returns whether a file could not grow. That has harmed nothing, and may be different later.
     pub fn is_lack_of_space(&self) -> bool {
         use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
@@ -323,24 +329,24 @@ impl SnapshotStore {
     ///
     /// The file system fails.
     pub fn clean(&self, keep: Option<SnapshotName>) -> Result<(), SnapshotError> {
-        let keep = keep.map(|keep| keep.to_string());
+        self.clean_except(keep.as_slice())
+    }
+
+    pub(crate) fn clean_except(&self, keep: &[SnapshotName]) -> Result<(), SnapshotError> {
         self.remove_all(|file| {
             let ours = file.starts_with("snapshot-") || file == TAKING;
-            ours && keep.as_deref() != Some(file)
+            ours && !file.parse().is_ok_and(|name| keep.contains(&name))
         })
     }
 
     /// Removes the same files. On a Tokio runtime, another thread waits until their space is free, which takes
     /// about half a second for a gigabyte.
-    pub(crate) fn clean_in_background(
-        &self,
-        keep: Option<SnapshotName>,
-    ) -> Result<(), SnapshotError> {
+    pub(crate) fn clean_in_background(&self, keep: &[SnapshotName]) -> Result<(), SnapshotError> {
         let names = self.directory.list().map_err(self.io(""))?;
         let files: Vec<File> =
             names.iter().filter_map(|name| self.directory.open(name).ok()).collect();
         let _open = BackgroundDrop::new(files);
-        self.clean(keep)
+        self.clean_except(keep)
     }
 
     fn remove_all(&self, unwanted: impl Fn(&str) -> bool) -> Result<(), SnapshotError> {
@@ -520,7 +526,7 @@ mod tests {
         runtime.spawn_blocking(move || until_dropped.recv());
 
         SnapshotStore::new(OsDirectory::at(&path).unwrap(), u64::MAX)
-            .clean_in_background(None)
+            .clean_in_background(&[])
             .unwrap();
         assert!(!path.join(TAKING).exists() && is_open());
         drop(busy);

@@ -1,5 +1,7 @@
 //! A failing disk, then a crash, then a start that also fails, then more transactions, and finally
 //! a power loss. All data that was reported durable, or that a start has returned, must survive.
+//!
+//! `raftgate model log` explores short runs exhaustively. These are long, and have other file sizes and full disks.
 
 use raft_core::PersistentState;
 use raft_node::storage::log_store::{LogStore, Sizes};
@@ -8,71 +10,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use super::disk::Disk;
-use super::disks::{Disks, append, compact, some_write};
-
-const SMALL: Sizes = Sizes { growth: (4 << 10, 16 << 10), part: 4096, worthwhile: 1 << 10 };
-
-/// Returns a log with entries of that size, compacted up to the last one. The next transaction
-/// changes files.
-fn compacted(sizes: Sizes, entries: u64, size: usize) -> (Disks, LogStore, PersistentState) {
-    let disks = Disks::new(<[Disk; 3]>::default(), sizes);
-    let (mut store, mut state) = disks.open().unwrap();
-    for _ in 0..entries {
-        store.commit(vec![append(&mut state, size)]).unwrap();
-    }
-    store.commit(vec![compact(&mut state, entries)]).unwrap();
-    (disks, store, state)
-}
-
-/// Makes one operation of the next transaction fail, after `operation` others. Then the process is
-/// killed, runs five more transactions, and loses power. Returns false if the transaction has fewer
-/// operations.
-fn fails_in_the_transaction_that_changes_files(
-    (disks, mut store, mut state): (Disks, LogStore, PersistentState),
-    operation: u64,
-    size: usize,
-) -> bool {
-    let before = state.clone();
-    disks.faults.fail_once(operation);
-    let failed = store.commit(vec![append(&mut state, size)]).is_err();
-    drop(store);
-
-    let disks = disks.after_kill();
-    let (mut store, mut found) = disks.open_with(2).unwrap();
-    assert!(found == state || (failed && found == before), "operation {operation}");
-    for _ in 0..5 {
-        store.commit(vec![append(&mut found, size)]).unwrap();
-    }
-    drop(store);
-    // The file `acknowledged` is not synced, so its last write may be kept or lost.
-    for kept in [true, false] {
-        let (_, left) = disks.after_power_loss(|| kept).open_with(3).unwrap();
-        assert!(left == found, "operation {operation}: {} is left", left.log.last_index());
-    }
-    failed
-}
-
-#[test]
-#[ignore = "sweep: many megabytes through a log"]
-fn a_failure_in_any_operation_that_changes_large_files_loses_nothing() {
-    let size = 256 << 10;
-    let failed = (0..).take_while(|operation| {
-        let log = compacted(Sizes::default(), 56, size);
-        fails_in_the_transaction_that_changes_files(log, *operation, size)
-    });
-    let operations = failed.count();
-    assert!(operations > 8, "the ninth operation syncs what takes over; there were {operations}");
-}
-
-#[test]
-fn a_failure_in_any_operation_that_changes_small_files_loses_nothing() {
-    let failed = (0..).take_while(|operation| {
-        let log = compacted(SMALL, 56, 40);
-        fails_in_the_transaction_that_changes_files(log, *operation, 40)
-    });
-    let operations = failed.count();
-    assert!(operations > 6, "the seventh operation syncs what takes over; there were {operations}");
-}
+use super::disks::{Disks, some_write};
 
 /// The expected contents of a log: the state that was reported durable or read at a start, and the
 /// state that a failed transaction may have led to.

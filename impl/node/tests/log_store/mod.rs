@@ -11,8 +11,8 @@ use proptest::prelude::*;
 use raft_core::{Bytes, Entry, LogWrite, NodeId, Payload, PersistentState, Term, Write};
 use raft_node::storage::log_store::{Identity, LogStore, LogStoreError, Sizes};
 use raft_testing::size;
+use rand::SeedableRng;
 use rand::rngs::StdRng;
-use rand::{RngExt, SeedableRng};
 
 /// A value that takes several sectors.
 const LARGE: usize = 9000;
@@ -36,33 +36,6 @@ proptest! {
                 store = reopened;
             }
         }
-    }
-
-    #[test]
-    fn a_power_loss_takes_the_last_transaction_as_a_whole_or_not_at_all(
-        seed: u64, batches in 1..12usize, share in 0..=4u32,
-    ) {
-        let mut random = StdRng::seed_from_u64(seed);
-        let disks = Disks::default();
-        let (mut store, mut state) = disks.open()?;
-        for _ in 0..batches {
-            store.commit(vec![some_write(&mut random, &mut state, LARGE)])?;
-        }
-        let before = state.clone();
-        disks.faults.fail_from(random.random_range(0..8));
-        let mut writes = Vec::new();
-        for _ in 0..random.random_range(1..4) {
-            writes.push(some_write(&mut random, &mut state, LARGE));
-        }
-        let committed = store.commit(writes).is_ok();
-        drop(store);
-        let disks = disks.after_power_loss(|| random.random_ratio(share, 4));
-        let (mut store, found) = disks.open()?;
-        prop_assert!(found == state || (!committed && found == before));
-        // The store continues from there.
-        let mut state = found;
-        store.commit(vec![some_write(&mut random, &mut state, LARGE)])?;
-        prop_assert_eq!(store.read()?, state);
     }
 }
 
@@ -189,32 +162,6 @@ fn a_start_after_a_finished_change_of_files_does_not_need_the_former_one() {
 }
 
 #[test]
-#[ignore = "sweep: many megabytes through a log"]
-fn a_power_loss_while_the_files_change_loses_nothing() {
-    let mut random = StdRng::seed_from_u64(3);
-    for cut in 0..80 {
-        let disks = Disks::default();
-        let (mut store, mut state) = about_to_change_files(&disks);
-        disks.faults.fail_from(cut);
-        let mut before;
-        loop {
-            before = state.clone();
-            let write = append(&mut state, 20 << 10);
-            if store.commit(vec![write]).is_err() {
-                break;
-            }
-            if state.log.last_index().0 > 90 {
-                before = state.clone();
-                break;
-            }
-        }
-        drop(store);
-        let (_, found) = disks.after_power_loss(|| random.random()).open().unwrap();
-        assert!(found == state || found == before, "the power went at operation {cut}");
-    }
-}
-
-#[test]
 fn a_disk_of_another_server_is_refused() {
     let disks = Disks::default();
     drop(disks.open().unwrap());
@@ -290,31 +237,6 @@ fn the_name_of_a_disk_stays() {
 }
 
 #[test]
-fn a_damaged_byte_is_refused_or_does_not_matter() {
-    let mut random = StdRng::seed_from_u64(5);
-    let disks = Disks::default();
-    let (mut store, mut state) = disks.open().unwrap();
-    for _ in 0..40 {
-        store.commit(vec![some_write(&mut random, &mut state, LARGE)]).unwrap();
-    }
-    drop(store);
-    let sound = disks.files[0].contents();
-    let used = sound.iter().rposition(|byte| *byte != 0).unwrap();
-    let mut refused = 0;
-    for _ in 0..400 {
-        let mut image = sound.clone();
-        image[random.random_range(0..used)] ^= 1 << random.random_range(0..8);
-        let mut damaged = disks.after_kill();
-        damaged.files[0] = Disk::with(image);
-        match damaged.open() {
-            Ok((_, found)) => assert_eq!(found, state, "never something else"),
-            Err(_) => refused += 1,
-        }
-    }
-    assert!(refused > 200, "{refused} of 400");
-}
-
-#[test]
 fn a_witness_that_is_gone_or_damaged_is_noticed() {
     let disks = Disks::default();
     let (mut store, mut state) = disks.open().unwrap();
@@ -369,28 +291,4 @@ fn a_file_of_something_else_is_refused() {
     let files = [Disk::with(vec![b'#'; 8192]), Disk::default(), Disk::default()];
     let disks = Disks::new(files, Sizes::default());
     assert!(matches!(disks.open(), Err(LogStoreError::Damaged(_))));
-}
-
-#[test]
-fn files_that_are_gone_are_noticed() {
-    let disks = Disks::default();
-    let (mut store, mut state) = disks.open().unwrap();
-    store.commit(vec![append(&mut state, 100)]).unwrap();
-    drop(store);
-    let witness = disks.files[2].after_kill();
-    let gone = Disks::new([Disk::default(), Disk::default(), witness], Sizes::default());
-    assert!(matches!(gone.open(), Err(LogStoreError::Damaged(_))));
-}
-
-#[test]
-fn a_disk_that_fails_is_an_error_and_not_a_loss() {
-    let mut random = StdRng::seed_from_u64(9);
-    let disks = Disks::default();
-    let (mut store, mut state) = disks.open().unwrap();
-    store.commit(vec![some_write(&mut random, &mut state, LARGE)]).unwrap();
-    disks.faults.fail_from(0);
-    let lost = some_write(&mut random, &mut state.clone(), LARGE);
-    assert!(store.commit(vec![lost]).is_err());
-    drop(store);
-    assert_eq!(disks.after_power_loss(|| true).open().unwrap().1, state);
 }

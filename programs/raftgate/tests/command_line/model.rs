@@ -38,3 +38,10 @@ fn a_misspelt_name_checks_nothing_and_suggests_the_right_one() {
         assert!(stderr(&output).contains(right), "{}", stderr(&output));
     }
 }
+
+#[test]
+fn the_log_store_survives_damage_with_strict_durability() {
+    let output = run(&["model", "log", "damage-strict"]);
+    assert_exit(&output, 0);
+    assert!(stdout(&output).contains("\nHOLDS: "), "{}", stdout(&output));
+}

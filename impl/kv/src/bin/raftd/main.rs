@@ -81,6 +81,9 @@ enum Command {
         /// Perform the recovery, losing every acknowledged write that this server does not have.
         #[arg(long)]
         lose_what_is_missing: bool,
+        /// If every server's log is damaged: keep this log up to its first damaged record.
+        #[arg(long)]
+        salvage: bool,
     },
     /// Run one server.
     #[command(after_long_help = config::help())]
@@ -170,7 +173,10 @@ fn main() -> ExitCode {
             Ok(dev::run(&dev))
         }
         Command::Init { config, backup } => init(&config.path(), backup.as_deref(), format),
-        Command::Recover { config, lose_what_is_missing } => {
+        Command::Recover { config, lose_what_is_missing, salvage: true } => {
+            salvage(&config.path(), lose_what_is_missing, format)
+        }
+        Command::Recover { config, lose_what_is_missing, salvage: false } => {
             recover(&config.path(), lose_what_is_missing, format)
         }
         Command::Run(run) => run_one(run, format),
@@ -234,6 +240,17 @@ fn recover(file: &Path, perform: bool, format: LogFormat) -> Ended {
         )
     };
     say(&text, format)
+}
+
+fn salvage(file: &Path, perform: bool, format: LogFormat) -> Ended {
+    let config = Config::read(file).map_err(|error| bad_config(error, format))?;
+    let salvage = server::salvage(&config, perform).map_err(|error| failed(error, file, format))?;
+    let next = if perform {
+        "It is the only member now. Do not start the others again; `raftctl member add` adds new servers."
+    } else {
+        "Nothing was changed. Repeat this with --lose-what-is-missing at the server that keeps the most."
+    };
+    say(&format!("A salvage of n{} {salvage}.\n{next}\n", config.id), format)
 }
 
 fn failed(error: ServerError, config: &Path, format: LogFormat) -> ExitCode {

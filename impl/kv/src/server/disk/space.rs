@@ -3,20 +3,17 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, Once};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Index, NodeId};
 use raft_node::storage::snapshot_store::SnapshotName;
-use raft_node::storage::{LOG_FILES, SNAPSHOT_DIRECTORY};
+use raft_node::storage::{LOG_FILES, SNAPSHOT_DIRECTORY, ballast};
 use raft_node::{Locked as _, NodeHandle, NodeStatus, Space};
 
 use super::volume::{STORE_DIRECTORY, Volume};
 use crate::config::Settings;
 use crate::store::{SharedUsage, Usage};
-
-/// The spare room for the log, and the step in which that for the store changes.
-const SPARE: u64 = 8 << 20;
 
 /// The fewest bytes that are worth a sync, a compaction or a snapshot.
 const WORTHWHILE: u64 = 4 << 20;
@@ -45,7 +42,6 @@ pub(crate) struct SpaceManager {
     long_log: u64,
     /// The result of the latest look at the disk.
     snapshots: Mutex<Snapshots>,
-    lacks_spare: Once,
 }
 
 /// The files in the directory of snapshots.
@@ -73,7 +69,6 @@ impl SpaceManager {
             write_buffer: (config.cache_mib as u64) << 19,
             long_log: config.snapshots.log_mib << 21,
             snapshots: Mutex::default(),
-            lacks_spare: Once::new(),
         };
         // A start may restore a snapshot before the node measures anything.
         if let Ok(disk) = rustix::fs::statvfs(&config.data) {
@@ -97,12 +92,8 @@ impl SpaceManager {
         let usage = *self.usage.lock();
         let unwritten = self.buffered(usage);
         let largest_file = rlimit::Resource::FSIZE.get_soft().unwrap_or(rlimit::INFINITY);
-        let wanted = (SPARE + unwritten / SPARE * SPARE).min(largest_file);
-        let missing = self.volume.keep_spare(wanted, space.free).unwrap_or_else(|error| {
-            self.lacks_spare
-                .call_once(|| tracing::warn!(%error, "cannot set spare room aside on the disk"));
-            wanted
-        });
+        let missing =
+            self.volume.ballast.refill((1 + unwritten / ballast::SIZE) * ballast::SIZE, space.free);
         // The next snapshot is written while the last one is there. Log and store grow meanwhile.
         let snapshot = usage.bytes.saturating_sub(self.look_at_snapshots(space.free).unfinished);
         space.reserve = snapshot + usage.bytes / 4 + missing + self.margin;

@@ -152,6 +152,9 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
             ),
         ),
         Alarm::Fenced(reason) => (AlarmKind::Fenced, format!("{id} is fenced: {reason}.")),
+        Alarm::DiskDamaged(what) => {
+            (AlarmKind::DiskDamaged, format!("At {id}, {what}. Inspect its disk."))
+        }
         _ => return None,
     };
     Some(api::Alarm { server: id.0, kind, message })

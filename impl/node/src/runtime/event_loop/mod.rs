@@ -18,6 +18,7 @@ use tracing::{info, warn};
 use super::busy_poll::BusyPoll;
 use super::disk_maintenance::DiskMaintenance;
 use super::follower_batching::FollowerBatching;
+use super::scrubber::Scrubber;
 use super::standby::{self, InlineJob};
 use super::trace_log::TraceLog;
 use super::workers::{self, Disk, Machine, MachineJob, WorkerEvent};
@@ -79,6 +80,7 @@ pub(crate) struct Workers {
     pub(crate) disk: Disk,
     pub(crate) machine: Machine,
     pub(crate) maintenance: DiskMaintenance,
+    pub(crate) scrubber: Scrubber,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) supervisor: Supervisor,
     /// The channel for events, for threads that are started later.
@@ -209,6 +211,7 @@ impl EventLoop {
             });
         let EventLoop { monitor, workers, .. } = *event_loop;
         monitor.lock().own.digest = None;
+        drop(workers.scrubber);
         drop(workers.maintenance);
         // No other process may open the data while a thread can still write to them.
         let log = workers.disk.finish();
@@ -346,7 +349,11 @@ impl EventLoop {
             }
             return;
         }
+        let base = self.replica.stepper().node().log.base();
         self.replica.receive(now, from, message);
+        if self.replica.stepper().node().log.base() != base {
+            self.monitor.lock().note_copy_of(from);
+        }
         self.batching.observe(now, self.replica.stepper().node());
     }
 
@@ -408,7 +415,8 @@ impl EventLoop {
         self.scrub_if_due(now);
         self.follow_members()?;
         for peer in self.peers.values_mut() {
-            peer.snapshot.end_unless(self.replica.led_term());
+            peer.snapshot
+                .end_unless(self.replica.led_term().filter(|_| self.replica.may_share_state()));
         }
         self.monitor();
         loop {

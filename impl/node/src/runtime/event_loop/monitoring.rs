@@ -63,6 +63,7 @@ impl EventLoop {
         let DialContext { identity, refusals, .. } = &self.dial_context;
         let is_superseded = matches!(self.fence, Some(Fence::Superseded(_)));
         monitor.removed = (refusals.is_removed() || is_superseded).then_some(identity.node);
+        monitor.own.copied_from = monitor.stored_alarms.copied_from;
         monitor.own.restores = self.replica.restores();
         for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.wants_reports(**id)) {
             peer.link.send_report(monitor.own.clone());
@@ -85,7 +86,7 @@ impl EventLoop {
         let former = monitor.own.health.replace(health);
         monitor.is_urgent |= former.is_none_or(|former| health.is_news(&former))
             || monitor.has_caught_up != self.replica.has_caught_up()
-            || monitor.headroom.is_some() != self.replica.leads();
+            || monitor.leads != self.replica.leads();
         if measured.is_some() || monitor.is_urgent || now >= self.next_report {
             self.replica.publish(now, monitor);
             self.workers.snapshots.set_needed_rate(self.replica.needed_snapshot_rate(now));
@@ -151,9 +152,7 @@ impl EventLoop {
         }
         let node = self.replica.stepper().node();
         monitor.compare(node.id(), &node.membership, age);
-        let differs =
-            matches!(monitor.stored_alarms.differing.get(&node.id()), Some(Alarm::Differs(_)));
-        self.replica.set_differs(differs);
+        self.replica.set_verdict(monitor.stored_alarms.differing.get(&node.id()));
     }
 
     /// Computes the digest of a view on a new thread, which ends early if another comparison begins.
@@ -267,6 +266,7 @@ impl EventLoop {
         alarms.extend(self.snapshot_failure.clone().map(|why| (own, Alarm::SnapshotFailed(why))));
         let damage = self.replica.snapshot_damage(self.now());
         alarms.extend(damage.map(|what| (own, Alarm::SnapshotDamaged(what))));
+        alarms.extend(monitor.disk_damage().map(|what| (own, Alarm::DiskDamaged(what))));
         for (&id, peer) in &mut status.peers {
             if monitor.stored_alarms.went_back(id) {
                 alarms.push((id, Alarm::WentBack));

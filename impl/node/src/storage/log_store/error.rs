@@ -52,8 +52,9 @@ pub enum LogStoreError {
     Format(u32),
     /// The contents of the log are inconsistent.
     #[error(
-        "it is damaged: {0}. Nothing was changed. Replace the server by one with a new id. Do not bring \
-         back an older copy of its files: it has forgotten votes and acknowledged writes"
+        "it is damaged: {0}. Nothing was changed. Replace the server by one with a new id; if no server can \
+         start, salvage one. Do not bring back an older copy of its files: it has forgotten votes and \
+         acknowledged writes"
     )]
     Damaged(String),
     /// The disk or the file system failed.

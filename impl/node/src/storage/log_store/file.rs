@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::error::LogStoreError;
 use super::identity::Identity;
+use super::new_file::parts;
 use super::record::{self, Body, FORMAT, Record, SECTOR};
 use super::window::Window;
 
@@ -60,7 +61,7 @@ pub(super) fn check_nothing_is_lost(written: u64, read: u64) -> Result<(), LogSt
 }
 
 pub(super) fn acknowledged_is_gone() -> LogStoreError {
-    let what = "the file \"acknowledged\" beside it is gone or damaged; without it nobody can tell whether \
+    let what = "the file \"acknowledged\" is gone or damaged; without it nobody can tell whether \
                 the log is complete";
     LogStoreError::Damaged(what.to_owned())
 }
@@ -83,6 +84,8 @@ pub(super) struct FileContents {
     pub(super) complete: bool,
     /// Whether the file has all parts of the state with which it was begun.
     pub(super) has_parts: bool,
+    /// Whether the beginning of one more transaction follows at `end`.
+    pub(super) has_torn_tail: bool,
     /// The highest number of any record, including records after `end`.
     pub(super) highest: u64,
 }
@@ -91,9 +94,10 @@ impl FileContents {
     /// Returns the state after the last transaction.
     pub(super) fn state(&self) -> Result<PersistentState, LogStoreError> {
         let Some(at) = self.meaningless else { return Ok(self.state.clone()) };
-        Err(LogStoreError::Damaged(format!(
-            "a record at byte {at} has a sound checksum and no meaning"
-        )))
+        let what = format!(
+            "the record at byte {at} is intact, but this release cannot read it; run the one that wrote it"
+        );
+        Err(io::Error::new(io::ErrorKind::Unsupported, what).into())
     }
 }
 
@@ -154,10 +158,47 @@ impl File {
         Ok(())
     }
 
-    /// Writes the last record again, as it was read, and syncs it. In a former layout, these are all records.
+    /// Writes a whole state to a file that has just been begun, in parts of `part` bytes. The file is then ready to take over.
+    pub(super) fn write_state(
+        &mut self,
+        number: u64,
+        identity: &Identity,
+        state: &PersistentState,
+        part: usize,
+    ) -> Result<(), LogStoreError> {
+        let (identity, parts) = (identity.clone(), parts(state, part));
+        let start = Body::Start { format: FORMAT, identity, parts: parts.len() as u64 };
+        if record::encode(number, 0, &start).len() > SECTOR {
+            return Err(LogStoreError::IdentityTooLong);
+        }
+        self.append(number, &start)?;
+        self.sync()?;
+        for part in parts {
+            self.append(number, &Body::Writes(vec![part]))?;
+        }
+        self.grow_for(SECTOR)?;
+        Ok(self.sync()?)
+    }
+
+    pub(super) fn take_over(&mut self, number: u64) -> io::Result<()> {
+        self.append(number, &Body::TakesOver)?;
+        self.sync()
+    }
+
+    /// Writes the last record again, as it was read, erases the sector behind it, and syncs both. In a former layout, it
+    /// writes all records.
     pub(super) fn write_last_again(&self, contents: &FileContents) -> io::Result<()> {
         let FileContents { doubtful, doubtful_from, .. } = contents;
         self.backend.write(*doubtful_from as u64, doubtful)?;
+        if (contents.end + SECTOR) as u64 <= self.length {
+            // Also if it reads as blank: the sync of an earlier erasure may have failed.
+            match self.backend.write(contents.end as u64, &[0; SECTOR]) {
+                // The sector is a hole, which a full disk has left.
+                Err(error)
+                    if error.kind() == io::ErrorKind::StorageFull && !contents.has_torn_tail => {}
+                written => written?,
+            }
+        }
         self.backend.sync_data()
     }
 
@@ -175,7 +216,7 @@ impl File {
         let number = in_first_record(&*self.backend, |start| Some(start.number))?;
         // The first record fits into a sector, so a power loss cannot tear it.
         if number.is_none() && !self.is_blank()? {
-            return Err(LogStoreError::Damaged("a file of it does not begin as one".to_owned()));
+            return Err(LogStoreError::Damaged("its first record is not intact".to_owned()));
         }
         Ok(number)
     }
@@ -250,6 +291,7 @@ impl File {
             end,
             complete,
             has_parts,
+            has_torn_tail: record::resembles(rest, number + 1, salt),
             highest,
         }))
     }

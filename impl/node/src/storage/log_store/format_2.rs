@@ -15,17 +15,15 @@
 
 use std::io;
 
-use raft_core::{
-    Bytes, Entry, Index, LogWrite, NodeId, PersistentState, Snapshot, Term, VoteRecord, Write,
-};
+use raft_core::{Bytes, Entry, Index, LogWrite, NodeId, Snapshot, Term, VoteRecord, Write};
 use redb::StorageBackend;
 use serde::Deserialize;
 
 use super::error::LogStoreError;
 use super::file::{self, File, FileContents};
 use super::identity::{Identity, ids};
-use super::new_file::{Sizes, parts, salt};
-use super::record::{self, Body, FORMAT, Record, SECTOR};
+use super::new_file::{Sizes, salt};
+use super::record::{self, FORMAT, Record};
 
 pub(super) const VERSION: u32 = 2;
 
@@ -103,7 +101,8 @@ pub(super) fn convert(
         let (state, number) = (contents.state()?, contents.number.saturating_add(1));
         files[place].write_last_again(&contents)?;
         files[1 - place].begin(salt(seed, number));
-        take_over(&mut files[1 - place], number, identity, &state, sizes)?;
+        files[1 - place].write_state(number, identity, &state, sizes.part)?;
+        files[1 - place].take_over(number)?;
         retire(&mut files[place], identity)?;
     } else {
         files[place].write_last_again(&contents)?;
@@ -142,29 +141,6 @@ fn furthest(
         .ok_or_else(|| LogStoreError::Damaged("neither of its files has everything".to_owned()))?;
     file::check_nothing_is_lost(written, contents.number)?;
     Ok((place, contents))
-}
-
-/// Writes a state to a file that has just been begun, and lets the file take over.
-fn take_over(
-    file: &mut File,
-    number: u64,
-    identity: &Identity,
-    state: &PersistentState,
-    sizes: Sizes,
-) -> Result<(), LogStoreError> {
-    let (identity, parts) = (identity.clone(), parts(state, sizes.part));
-    let start = Body::Start { format: FORMAT, identity, parts: parts.len() as u64 };
-    if record::encode(number, 0, &start).len() > SECTOR {
-        return Err(LogStoreError::IdentityTooLong);
-    }
-    file.append(number, &start)?;
-    file.sync()?;
-    for part in parts {
-        file.append(number, &Body::Writes(vec![part]))?;
-    }
-    file.sync()?;
-    file.append(number, &Body::TakesOver)?;
-    Ok(file.sync()?)
 }
 
 /// Gives a file a first record of the former shape with today's version. The first release refuses the log then,

@@ -65,11 +65,15 @@
 //! and is ignored. But it may also have been damaged later. Then ignoring it would lose
 //! acknowledged data. The record counts as damaged if a later record follows it in either file, or
 //! if its number is not higher than the number in the file `acknowledged`. That file holds the
-//! number of the last acknowledged transaction. It is written after each sync, and synced only when
-//! it is created. (One case is not detected: the very last transaction is damaged, and a power loss
-//! also reverts `acknowledged`. Without a second sync for each transaction, this case looks the same
-//! as a torn write.)
+//! number of the last acknowledged transaction, and is written after each sync of the log.
+//!
+//! A power loss can revert `acknowledged` to its last sync. Damage to the transactions since then looks like a torn write.
+//! So the file is synced at every start, before anything is deleted because of a transaction, and whenever the store's
+//! owner asks. A *strict* store syncs it with each transaction, which leaves no such window.
+//!
+//! A start erases the first sector of a torn record. Otherwise a later torn write could complete that record.
 
+mod acknowledged;
 mod error;
 mod file;
 mod format_2;
@@ -77,15 +81,19 @@ mod identity;
 mod new_file;
 mod reclaim;
 mod record;
+pub(crate) mod salvage;
+mod scrub;
 mod window;
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 
 use raft_core::{LogWrite, Mark, PersistentState, Write};
 use redb::StorageBackend;
 
+#[doc(hidden)]
+pub use acknowledged::AcknowledgedFile;
 pub use error::LogStoreError;
 pub(crate) use file::owner;
 use file::{File, FileContents};
@@ -94,39 +102,8 @@ pub(crate) use identity::ids;
 pub use new_file::Sizes;
 use new_file::{entry_bytes, parts, salt};
 use record::{Body, FORMAT, SECTOR};
-
-/// The number of the last acknowledged transaction, in a separate file.
-#[derive(Debug)]
-struct AcknowledgedFile {
-    file: Box<dyn StorageBackend>,
-    /// Whether this process has given the file its length.
-    is_sized: AtomicBool,
-}
-
-impl AcknowledgedFile {
-    /// Returns the number, or none if the file is blank or damaged.
-    fn read(&self) -> io::Result<Option<u64>> {
-        let mut bytes = [0; 12];
-        if self.file.len()? < bytes.len() as u64 {
-            return Ok(None);
-        }
-        self.file.read(0, &mut bytes)?;
-        let (number, checksum) = bytes.split_first_chunk().expect("it has twelve bytes");
-        Ok((checksum == crc32fast::hash(number).to_le_bytes()).then(|| u64::from_le_bytes(*number)))
-    }
-
-    fn write(&self, number: u64) -> io::Result<()> {
-        let number = number.to_le_bytes();
-        let mut bytes = [0; 12];
-        bytes[..8].copy_from_slice(&number);
-        bytes[8..].copy_from_slice(&crc32fast::hash(&number).to_le_bytes());
-        // Asking for the length each time would make Linux journal the time of each write.
-        if !self.is_sized.swap(true, Ordering::Relaxed) && self.file.len()? < bytes.len() as u64 {
-            self.file.set_len(bytes.len() as u64)?;
-        }
-        self.file.write(0, &bytes)
-    }
-}
+#[doc(hidden)]
+pub use scrub::{Extent, Scrubbed};
 
 /// The files of a log.
 #[derive(Debug)]
@@ -144,7 +121,8 @@ pub struct LogStore {
     files: [File; 2],
     /// The number of the file that is in use.
     active: usize,
-    acknowledged_file: AcknowledgedFile,
+    acknowledged_file: Arc<AcknowledgedFile>,
+    is_strict: bool,
     identity: Identity,
     /// The seed of the salts, which must not be predictable.
     seed: u64,
@@ -190,6 +168,15 @@ pub fn check_identity(file: &dyn StorageBackend, wanted: &Identity) -> Result<()
     found.map_or(Ok(()), |found| found.check(wanted))
 }
 
+/// Returns whether a file of a log has no first record.
+pub(crate) fn is_unbegun(file: &dyn StorageBackend) -> bool {
+    matches!(file::format(file), Ok(None))
+}
+
+pub(crate) fn is_first_layout(file: &dyn StorageBackend) -> bool {
+    matches!(file::format(file), Ok(Some(format_2::VERSION)))
+}
+
 /// A proof that a write and all writes before it are durable. Only a log store can create it, after
 /// it has made the write durable, so no caller can report a write too early.
 #[derive(Debug)]
@@ -219,10 +206,10 @@ impl LogStore {
         seed: u64,
         sizes: Sizes,
     ) -> Result<(LogStore, PersistentState), LogStoreError> {
-        let acknowledged_file = AcknowledgedFile { file: files.witness, is_sized: false.into() };
+        let recorded = acknowledged::read(&*files.witness)?;
+        let acknowledged_file = AcknowledgedFile::new(files.witness);
         let [first, second] = files.logs;
         let mut files = [File::new(first, sizes.growth)?, File::new(second, sizes.growth)?];
-        let recorded = acknowledged_file.read()?;
         let acknowledged = recorded.unwrap_or(0);
         format_2::convert(&mut files, recorded, wanted, seed, sizes)?;
         let found = find_active(&files)?;
@@ -231,7 +218,7 @@ impl LogStore {
             found.as_ref().map_or((0, 0), |found| (found.contents.number, found.highest));
         file::check_nothing_is_lost(acknowledged.max(highest), number)?;
         let Some(Found { active, contents, .. }) = found else {
-            return LogStore::create(files, acknowledged_file, wanted, seed, sizes);
+            return LogStore::new(files, acknowledged_file, wanted.clone(), seed, sizes).create();
         };
         recorded.ok_or_else(file::acknowledged_is_gone)?;
         let identity = contents.identity.clone();
@@ -239,58 +226,64 @@ impl LogStore {
         let state = contents.state()?;
         (files[active].salt, files[active].end) = (contents.salt, contents.end as u64);
         files[active].write_last_again(&contents)?;
-        if acknowledged < number {
-            acknowledged_file.write(number)?;
+        acknowledged_file.reset(number)?;
+        if contents.has_torn_tail {
+            tracing::warn!(
+                file = super::LOG_FILES[active],
+                offset = contents.end,
+                last_index = %state.log.last_index(),
+                "discarded an incomplete record at the end of the log, which a crash or power loss leaves"
+            );
         }
-        let store = LogStore {
-            files,
-            active,
-            acknowledged_file,
-            identity,
-            seed,
-            sizes,
-            state: state.clone(),
-            number,
-            activity: Activity::Writing,
-            checkpoint: None,
-        };
-        Ok((store, state))
+        let empty = LogStore::new(files, acknowledged_file, identity, seed, sizes);
+        Ok((LogStore { active, state: state.clone(), number, ..empty }, state))
     }
 
-    fn create(
-        mut files: [File; 2],
-        acknowledged_file: AcknowledgedFile,
-        identity: &Identity,
+    fn new(
+        files: [File; 2],
+        acknowledged_file: Arc<AcknowledgedFile>,
+        identity: Identity,
         seed: u64,
         sizes: Sizes,
-    ) -> Result<(LogStore, PersistentState), LogStoreError> {
-        let identity = identity.clone();
-        let start = Body::Start { format: FORMAT, identity: identity.clone(), parts: u64::MAX };
-        let bytes = record::encode(0, 0, &start).len();
-        if bytes > SECTOR {
-            return Err(LogStoreError::IdentityTooLong);
-        }
-        // From here on this file exists. It fits into one sector, so that no power loss tears it.
-        acknowledged_file.write(0)?;
-        acknowledged_file.file.sync_data()?;
-        files[0].begin(salt(seed, 0));
-        let start = Body::Start { format: FORMAT, identity: identity.clone(), parts: 0 };
-        files[0].append(0, &start)?;
-        files[0].sync()?;
-        let state = PersistentState::default();
-        let store = LogStore {
+    ) -> LogStore {
+        LogStore {
             files,
             active: 0,
             acknowledged_file,
+            is_strict: false,
             identity,
             seed,
             sizes,
-            state: state.clone(),
+            state: PersistentState::default(),
             number: 0,
             activity: Activity::Writing,
             checkpoint: None,
-        };
-        Ok((store, state))
+        }
+    }
+
+    fn create(mut self) -> Result<(LogStore, PersistentState), LogStoreError> {
+        let start = |parts| Body::Start { format: FORMAT, identity: self.identity.clone(), parts };
+        if record::encode(0, 0, &start(u64::MAX)).len() > SECTOR {
+            return Err(LogStoreError::IdentityTooLong);
+        }
+        // From here on this file exists. It fits into one sector, so that no power loss tears it.
+        self.acknowledged_file.reset(0)?;
+        self.files[0].begin(salt(self.seed, 0));
+        self.files[0].append(0, &start(0))?;
+        self.files[0].sync()?;
+        Ok((self, PersistentState::default()))
+    }
+
+    /// Makes each transaction wait for a second sync, that of the file `acknowledged`.
+    #[doc(hidden)]
+    pub fn set_strict(&mut self, is_strict: bool) {
+        self.is_strict = is_strict;
+    }
+
+    /// Returns the file that the owner of a store has to sync regularly, unless the store is strict.
+    #[doc(hidden)]
+    pub fn acknowledged_file(&self) -> Arc<AcknowledgedFile> {
+        self.acknowledged_file.clone()
     }
 
     /// Returns the identity on the disk.
@@ -347,6 +340,10 @@ impl LogStore {
         }
         let compacts =
             |write: &Write| matches!(write.log, Some(LogWrite::Compact(_) | LogWrite::Install(_)));
+        // The former snapshot is deleted after a compaction.
+        if self.is_strict || writes.iter().any(compacts) {
+            self.acknowledged_file.sync()?;
+        }
         if let Some(checkpoint) = &mut self.checkpoint {
             checkpoint.since.push_back((number, writes));
             self.continue_checkpoint(written)?;
@@ -404,8 +401,9 @@ impl LogStore {
         }
         other.sync()?;
         if checkpoint.parts.is_empty() && checkpoint.since.is_empty() {
-            other.append(self.number, &Body::TakesOver)?;
-            other.sync()?;
+            other.take_over(self.number)?;
+            // The former file is shortened from now on.
+            self.acknowledged_file.sync()?;
             self.active = 1 - self.active;
             self.checkpoint = None;
         }
@@ -448,5 +446,5 @@ fn find_active(files: &[File; 2]) -> Result<Option<Found>, LogStoreError> {
             return Ok(Some(Found { active, contents, highest }));
         }
     }
-    Err(LogStoreError::Damaged("neither of its files has everything".to_owned()))
+    Err(LogStoreError::Damaged("it ends before the state with which it was begun, and the other log file is incomplete too".to_owned()))
 }

@@ -38,6 +38,17 @@ impl LogStore {
         Ok(())
     }
 
+    /// Prepares a clean stop, after which the next start detects damage to any transaction.
+    ///
+    /// # Errors
+    ///
+    /// As for [`commit`](LogStore::commit).
+    #[doc(hidden)]
+    pub fn close(&mut self) -> Result<(), LogStoreError> {
+        self.acknowledged_file.sync()?;
+        self.finish_checkpoint()
+    }
+
     fn reclaim_step(&mut self) -> Result<bool, LogStoreError> {
         if self.checkpoint.is_some() {
             let active = self.active;

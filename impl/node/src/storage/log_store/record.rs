@@ -137,6 +137,12 @@ pub(super) fn has_salt(bytes: &[u8], salt: u64) -> bool {
     bytes.get(0..4) == Some(&MAGIC) && bytes.get(16..24) == Some(&salt.to_le_bytes())
 }
 
+/// Returns whether the record of this transaction has begun here, even if a part of its header is damaged.
+pub(super) fn resembles(bytes: &[u8], number: u64, salt: u64) -> bool {
+    bytes.get(8..16) == Some(&number.to_le_bytes())
+        || bytes.get(16..24) == Some(&salt.to_le_bytes())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

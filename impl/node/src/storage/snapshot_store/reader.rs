@@ -26,6 +26,16 @@ impl SnapshotStore {
         })
     }
 
+    pub(super) fn read_uncached(
+        &self,
+        name: SnapshotName,
+    ) -> Result<SnapshotReader, SnapshotError> {
+        let (mut reader, text) = (self.read(name)?, name.to_string());
+        reader.inner.get_mut().file =
+            self.directory.open_uncached(&text).map_err(self.io(&text))?;
+        Ok(reader)
+    }
+
     /// Opens a snapshot whose reading counts as the progress of a restore.
     pub(crate) fn read_for_restore(
         &self,

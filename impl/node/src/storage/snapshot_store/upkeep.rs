@@ -17,6 +17,11 @@ impl SnapshotStore {
         Ok(SnapshotStore { data: Some(data.clone()), ..store })
     }
 
+    /// Returns the complete snapshots, damaged or not.
+    pub(crate) fn names(&self) -> Result<Vec<SnapshotName>, SnapshotError> {
+        Ok(self.directory.list().map_err(self.io(""))?.iter().flat_map(|it| it.parse()).collect())
+    }
+
     /// Creates a file, and first the directory of snapshots if that has vanished.
     pub(super) fn create(&self, name: &str) -> io::Result<File> {
         match (self.directory.create(name), &self.data) {
@@ -39,7 +44,7 @@ impl SnapshotStore {
 
     fn damage(&self, name: SnapshotName, is_wanted: impl Fn() -> bool) -> Option<SnapshotError> {
         use ErrorKind::{NotFound, PermissionDenied};
-        let mut data = match self.read(name) {
+        let mut data = match self.read_uncached(name) {
             Ok(data) => data.paced(self),
             // A lack of file descriptors, for example, says nothing about the file.
             Err(SnapshotError::Io { error, .. })

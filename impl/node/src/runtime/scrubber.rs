@@ -1,0 +1,105 @@
+//! Two threads that guard the log and the small files against damage: one syncs the file `acknowledged`, and one scrubs.
+//! Neither delays a transaction, unless there is something to repair.
+
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TryRecvError, sync_channel};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use tokio::sync::mpsc;
+
+use super::workers::WorkerEvent;
+use crate::error::NodeError;
+use crate::health::SharedMonitor;
+use crate::health::consistency_check::pause_after;
+use crate::storage::log_store::{LogStore, LogStoreError};
+use crate::storage::small_files::SmallFiles;
+use crate::threads::lock::Locked as _;
+use crate::threads::panic_supervisor::Supervisor;
+use crate::threads::system;
+
+/// The pause between two syncs of `acknowledged`. With their duration, it bounds the age of a transaction that a power
+/// loss and damage together can remove unnoticed.
+const SYNC_PAUSE: Duration = Duration::from_millis(500);
+
+/// The length of a log up to which it is scrubbed once more when the server stops.
+const SCRUBBED_AT_STOP: u64 = 64 << 20;
+
+/// Works until this is dropped.
+pub(crate) struct Scrubber {
+    _goes_on: [SyncSender<()>; 2],
+}
+
+impl Scrubber {
+    pub(crate) fn start(
+        log: Arc<Mutex<LogStore>>,
+        files: Arc<SmallFiles>,
+        monitor: SharedMonitor,
+        supervisor: &Supervisor,
+        events: &mpsc::Sender<WorkerEvent>,
+    ) -> Scrubber {
+        type Work = Box<dyn FnOnce(Receiver<()>) -> Result<(), LogStoreError> + Send>;
+        let start = |name, work: Work| {
+            let ((goes_on, ended), events) = (sync_channel(0), events.clone());
+            let run = move || {
+                if let Err(error) = work(ended) {
+                    tracing::error!(%error, "cannot write the log");
+                    system::report(&events, WorkerEvent::Failed(NodeError::Disk(error)));
+                }
+            };
+            supervisor.thread(name, run).expect("the system has room for a thread");
+            goes_on
+        };
+        let acknowledged = log.locked().acknowledged_file();
+        let sync = move |ended: Receiver<()>| {
+            while system::receive(&ended, SYNC_PAUSE) == Err(RecvTimeoutError::Timeout) {
+                acknowledged.sync()?;
+            }
+            Ok(())
+        };
+        let scrub = move |ended: Receiver<()>| {
+            let mut took = Duration::ZERO;
+            while system::receive(&ended, pause_after(took)) == Err(RecvTimeoutError::Timeout) {
+                let began = Instant::now();
+                scrub(&log, &files, &monitor, &|| ended.try_recv() == Err(TryRecvError::Empty))?;
+                took = began.elapsed();
+            }
+            // This is the last moment at which the log is in memory.
+            let is_short = log.locked().extents().iter().all(|it| it.end <= SCRUBBED_AT_STOP);
+            scrub(&log, &files, &monitor, &|| is_short)
+        };
+        Scrubber {
+            _goes_on: [
+                start("raft-sync", Box::new(sync)),
+                start("raft-scrub-log", Box::new(scrub)),
+            ],
+        }
+    }
+}
+
+fn scrub(
+    log: &Mutex<LogStore>,
+    files: &SmallFiles,
+    monitor: &SharedMonitor,
+    is_wanted: &dyn Fn() -> bool,
+) -> Result<(), LogStoreError> {
+    let (directory, mut extents) = (&*files.directory, log.locked().extents());
+    extents.retain(|it| it.is_damaged(directory, is_wanted));
+    let scrubbed = log.locked().repair(directory, &extents)?;
+    let report = |name: &str, obstacle: Option<&std::io::Error>| {
+        let path = directory.path(name);
+        monitor.lock().note_disk_damage(match obstacle {
+            None => {
+                format!("{} was damaged or missing, and was rewritten from memory", path.display())
+            }
+            Some(error) => format!(
+                "{} is damaged or missing, and cannot be rewritten: {error}",
+                path.display()
+            ),
+        });
+    };
+    scrubbed.files.iter().for_each(|name| report(name, scrubbed.obstacle.as_ref()));
+    for (name, outcome) in files.scrub() {
+        report(name, outcome.err().as_ref());
+    }
+    Ok(())
+}
