@@ -8,7 +8,6 @@
 //!   of times, and heartbeats use no budget.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use itertools::Itertools;
@@ -23,7 +22,6 @@ use raft_view::history::{Fact, History};
 use raft_view::properties::{PropertySet, WitnessSet};
 use raft_view::protocol::{Protocol, SharedProtocol};
 use raft_view::verdict::Network;
-use serde::{Deserialize, Serialize};
 
 use crate::cluster::budget::Used;
 use crate::cluster::local_action::LocalAction;
@@ -39,7 +37,12 @@ use crate::node_properties::can_recover::KnownRecoveries;
 use crate::property_checks::{
     CheckedAction, check_cluster, check_graphs, check_recovery, check_stability,
 };
+use crate::query::Query;
+use crate::query::evaluation::State;
+use crate::query::goals::Goals;
+use crate::query::reads::{Reads, after_run};
 use crate::script::Start;
+pub use crate::viewed_server::ViewedServer;
 
 /// The cluster of a configuration over one of the two networks.
 pub struct BoundedCluster {
@@ -51,42 +54,10 @@ pub struct BoundedCluster {
     restarts_apart: bool,
     ends_search: PropertySet,
     growth: Option<Growth>,
-}
-
-/// A server, with the view of it that the properties of the cluster use.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(from = "Server", into = "Server")]
-pub struct ViewedServer {
-    /// The server.
-    pub server: Server,
-    view: UnfoldedServer,
-}
-
-impl From<Server> for ViewedServer {
-    fn from(server: Server) -> ViewedServer {
-        let view = UnfoldedServer::of(&server);
-        ViewedServer { server, view }
-    }
-}
-
-impl From<ViewedServer> for Server {
-    fn from(viewed: ViewedServer) -> Server {
-        viewed.server
-    }
-}
-
-impl PartialEq for ViewedServer {
-    fn eq(&self, other: &ViewedServer) -> bool {
-        self.server == other.server
-    }
-}
-
-impl Eq for ViewedServer {}
-
-impl Hash for ViewedServer {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.server.hash(hasher);
-    }
+    goals: Goals,
+    records_reads: bool,
+    /// The properties that are not reported.
+    skipped: PropertySet,
 }
 
 /// An action of a server, with the number of the proposal or read if it is one.
@@ -198,6 +169,9 @@ impl BoundedCluster {
             restarts_apart: false,
             ends_search: PropertySet::all().that_end_search(),
             growth: None,
+            goals: Goals::default(),
+            records_reads: false,
+            skipped: PropertySet::default(),
         }
     }
 
@@ -206,6 +180,32 @@ impl BoundedCluster {
     #[must_use]
     pub fn with_restarts_apart(self) -> BoundedCluster {
         BoundedCluster { restarts_apart: true, ..self }
+    }
+
+    /// Evaluates queries in every state, and gives up the reductions that could hide a state from them.
+    pub(crate) fn with_queries(mut self, queries: &[Query]) -> BoundedCluster {
+        let footprint = Query::footprint(queries);
+        self.renamings.retain(|it| footprint.named.iter().all(|id| it.id(*id) == *id));
+        self.restarts_apart |= footprint.sees_restarts;
+        BoundedCluster { goals: Query::goals(queries), records_reads: footprint.sees_reads, ..self }
+    }
+
+    pub(crate) fn skipping(self, skipped: PropertySet) -> BoundedCluster {
+        BoundedCluster { skipped, ..self }
+    }
+
+    /// Returns whether a crash and its restart are one step.
+    pub(crate) fn fuses_restarts(&self) -> bool {
+        self.network == Network::Any && self.config.bounds.crashes == ANY && !self.restarts_apart
+    }
+
+    /// Does what [`any_network_actions`] does, for a run of this system.
+    pub(crate) fn plain_actions(&self, steps: Vec<RunStep<BoundedCluster>>) -> Vec<Action> {
+        plain_actions(&self.config, &*self.protocol, steps, self.fuses_restarts())
+    }
+
+    fn findings(&self, (broken, witnessed): (PropertySet, WitnessSet)) -> Findings {
+        findings((broken.without(self.skipped), witnessed))
     }
 
     /// Lets a search go on after a property is broken.
@@ -263,17 +263,27 @@ impl System for BoundedCluster {
     type Fact = Fact;
 
     fn initial(&self) -> Initial<Self> {
-        let Start { cluster, used, broken, .. } = self.config.script().start(&*self.protocol);
+        let Start { mut cluster, used, broken, actions } =
+            self.config.script().start(&*self.protocol);
+        if self.records_reads {
+            cluster = after_run(&self.config.settings, &*self.protocol, &actions);
+        }
+        let sent = cluster.in_flight().cloned().collect();
+        let servers = cluster.servers.into_iter().map(ViewedServer::from).collect_vec();
+        let reads = Reads::of(&cluster.history);
+        let mut findings =
+            self.goals.findings(State::new(&servers.iter().collect_vec(), &cluster.history, reads));
+        findings.extend(self.findings((broken, WitnessSet::default())));
         Initial {
-            sent: cluster.in_flight().cloned().collect(),
-            servers: cluster.servers.into_iter().map(ViewedServer::from).collect(),
+            sent,
+            servers,
             used: match self.network {
                 // Repetitions are counted by the network.
                 Network::Bounded => Used { duplicates: 0, ..used },
                 Network::Any => Used { heartbeats: 0, duplicates: 0, ..used },
             },
             history: cluster.history,
-            findings: Findings { broken: broken.bits(), witnessed: 0 },
+            findings,
         }
     }
 
@@ -324,12 +334,16 @@ impl System for BoundedCluster {
             server: ViewedServer::from(after),
             sent: reaction.sent,
             facts: reaction.facts,
-            findings: findings((broken, witnessed)),
+            findings: self.findings((broken, witnessed)),
         })
     }
 
     fn record(&self, history: &mut History, fact: &Fact) -> Findings {
-        Findings { broken: broken_by(history.record(fact)).bits(), witnessed: 0 }
+        let broken = broken_by(history.record(fact));
+        if self.records_reads {
+            Reads::of_step(std::slice::from_ref(fact), broken).add_to(history);
+        }
+        self.findings((broken, WitnessSet::default()))
     }
 
     fn check(&self, servers: &[&ViewedServer], history: &History) -> Findings {
@@ -337,7 +351,7 @@ impl System for BoundedCluster {
         for (view, server) in views.iter_mut().zip(servers) {
             *view = &server.view;
         }
-        findings(check_cluster(&views[..servers.len()], history))
+        self.findings(check_cluster(&views[..servers.len()], history))
     }
 
     fn affects_check(&self, before: &ViewedServer, after: &ViewedServer) -> bool {
@@ -345,6 +359,10 @@ impl System for BoundedCluster {
     }
 
     fn examines(&self) -> bool {
+        self.examines_messages() || !self.goals.is_empty()
+    }
+
+    fn examines_messages(&self) -> bool {
         let stability = self.config.settings.stability;
         let hands_over = self.config.bounds.transfers > 0;
         let recovers = self.config.recover || self.config.recover_on_any_graph;
@@ -357,25 +375,29 @@ impl System for BoundedCluster {
         in_flight: &[&Envelope],
         history: &History,
     ) -> Findings {
+        let mut all = self.goals.findings(State::new(servers, history, Reads::of(history)));
+        if !self.examines_messages() {
+            return all;
+        }
         let servers = servers.iter().map(|server| server.server.clone()).collect();
         let mut cluster = Cluster { servers, network: BTreeMap::new(), history: history.clone() };
         for message in in_flight {
             cluster.put((*message).clone());
         }
         let (settings, protocol) = (&self.config.settings, &*self.protocol);
-        let mut all = findings(check_stability(settings, protocol, &cluster));
+        all.extend(self.findings(check_stability(settings, protocol, &cluster)));
         if self.config.recover {
             let known = &self.known_recoveries;
-            all.extend(findings(check_recovery(settings, protocol, &cluster, known)));
+            all.extend(self.findings(check_recovery(settings, protocol, &cluster, known)));
         }
         if self.config.recover_on_any_graph {
-            all.extend(findings(check_graphs(settings, protocol, &cluster)));
+            all.extend(self.findings(check_graphs(settings, protocol, &cluster)));
         }
         all
     }
 
     fn ends_search(&self) -> u64 {
-        self.ends_search.bits()
+        self.ends_search.bits() | self.goals.targets()
     }
 
     fn is_endless(&self) -> bool {
@@ -449,10 +471,19 @@ pub fn any_network_actions(
     protocol: &dyn Protocol,
     steps: Vec<RunStep<BoundedCluster>>,
 ) -> Vec<Action> {
+    plain_actions(config, protocol, steps, true)
+}
+
+fn plain_actions(
+    config: &BoundedConfig,
+    protocol: &dyn Protocol,
+    steps: Vec<RunStep<BoundedCluster>>,
+    adds_restarts: bool,
+) -> Vec<Action> {
     let Start { cluster, actions: mut all, .. } = config.script().start(protocol);
     let steps = actions(config, protocol, steps).split_off(all.len());
     let with_restart = |step: Action| {
-        let restart = restart_after(config, &step);
+        let restart = restart_after(config, &step).filter(|_| adds_restarts);
         std::iter::once(step).chain(restart)
     };
     let steps: Vec<Action> = steps.into_iter().flat_map(with_restart).collect();
@@ -493,12 +524,13 @@ pub(crate) fn check_servers(servers: &[&ViewedServer], history: &History) -> Fin
 
 /// Returns the properties of the bits of findings.
 pub fn broken_properties(bits: u64) -> PropertySet {
-    PropertySet::from_bits(bits)
+    PropertySet::from_bits(bits & PropertySet::all().bits())
 }
 
 /// Returns the witnesses of the bits of findings.
 pub fn reached_witnesses(bits: u64) -> WitnessSet {
-    WitnessSet::from_bits(bits)
+    // There is one witness for each property.
+    WitnessSet::from_bits(bits & PropertySet::all().bits())
 }
 
 /// Returns the restart that is one step with a crash, if servers crash any number of times over any network.

@@ -12,6 +12,7 @@
 //! | [`searches`], [`check`] | the searches, and one configuration from start to verdict |
 //! | [`runs`] | runs that are replayed from a trace, explained, or made step by step |
 //! | [`damage`] | a run of a whole cluster in which a broken obligation does damage |
+//! | [`query`], [`mistake`] | the language of invariants and questions, and errors in a text |
 //! | [`scenario`] | clusters that start from given logs, and questions about them |
 //! | [`baseline`] | the behaviour that was accepted last, and the differences from it |
 //! | [`asked_rules`], [`decisive_answers`], [`coverage`], [`rule_map`] | which rules of Raft made a difference |
@@ -33,15 +34,18 @@ mod fingerprint;
 mod former_paths;
 mod growth;
 mod message_relevance;
+pub mod mistake;
 pub mod mutants;
 pub mod node_properties;
 pub mod property_checks;
+pub mod query;
 pub mod rule_map;
 pub mod runs;
 pub mod scenario;
 mod script;
 pub mod searches;
 pub mod stateright_model;
+mod viewed_server;
 
 #[doc(hidden)]
 pub use former_paths::*;

@@ -17,6 +17,7 @@ mod coverage;
 mod decisive_answers;
 mod features;
 mod graphs;
+mod invariants;
 mod node_log;
 mod pictures;
 mod questions;

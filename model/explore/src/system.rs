@@ -74,6 +74,12 @@ pub trait System: Send + Sync {
         false
     }
 
+    /// Returns whether [`examine`](System::examine) reads the messages in flight. If not, a search may skip it for servers and
+    /// a history that it has examined before.
+    fn examines_messages(&self) -> bool {
+        true
+    }
+
     /// Returns the properties whose violation ends a search, as bits.
     fn ends_search(&self) -> u64 {
         u64::MAX

@@ -66,6 +66,26 @@ struct Header {
     version: u64,
     settings: Settings,
     about: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    subject: Option<Subject>,
+}
+
+/// What a replay needs to know of a trace that a user's query has produced.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Subject {
+    /// The invariant that the last state violates.
+    pub invariant: Option<String>,
+    /// The id of the mutant that the servers run.
+    pub mutant: Option<String>,
+}
+
+impl Subject {
+    /// Returns the subject in the text of a trace, if it has a valid header with one.
+    pub fn of(text: &str) -> Option<Subject> {
+        read_header(1, bare(text.lines().find(|line| !is_blank(line))?)).ok()?.subject
+    }
 }
 
 /// A line after the header: a step, or the end.
@@ -93,13 +113,23 @@ impl ClusterTrace {
     ///
     /// The errors of `out`.
     pub fn write(&self, mut out: impl Write) -> io::Result<()> {
-        self.write_lines(&mut out)
+        self.write_lines(None, &mut out)
+    }
+
+    /// Writes the trace with a subject in its header.
+    ///
+    /// # Errors
+    ///
+    /// The errors of `out`.
+    pub fn write_with(&self, subject: Subject, mut out: impl Write) -> io::Result<()> {
+        self.write_lines(Some(subject), &mut out)
     }
 
     // Not generic, so that it is compiled once.
-    fn write_lines(&self, out: &mut dyn Write) -> io::Result<()> {
+    fn write_lines(&self, subject: Option<Subject>, out: &mut dyn Write) -> io::Result<()> {
         let (settings, about) = (self.settings.clone(), self.about.clone());
-        let header = Header { schema: SCHEMA.to_owned(), version: VERSION, settings, about };
+        let header =
+            Header { schema: SCHEMA.to_owned(), version: VERSION, settings, about, subject };
         writeln!(out, "{}", serde_json::to_string(&header)?)?;
         for (step, action) in (1..).zip(&self.actions) {
             let line = Line { step: Some(step), action: Some(action.clone()), end: None };

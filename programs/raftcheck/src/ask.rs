@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use raft_checker::cluster::server::Server;
-use raft_checker::scenario::ask::{Answered, Answers, Verdict, ask, ask_mutant, replay};
+use raft_checker::scenario::ask::{Answered, Answers, Vacuous, Verdict, answer, replay};
 use raft_checker::scenario::catalog;
-use raft_checker::scenario::file::Scenario;
+use raft_checker::scenario::file::{QueriedScenario, Scenario};
 use raft_checker::scenario::question::Answer;
 use raft_cli::output::Output;
 use raft_cli::quantity::count;
@@ -26,6 +26,7 @@ struct Json<'a> {
     exit_code: u8,
     scenarios_not_begun: Vec<&'a str>,
     scenarios: &'a [Answers],
+    vacuous: &'a [Vacuous],
 }
 
 pub(crate) fn run(folder: Option<&Path>, args: &AskArgs) -> Result<Exit, Failure> {
@@ -35,45 +36,68 @@ pub(crate) fn run(folder: Option<&Path>, args: &AskArgs) -> Result<Exit, Failure
     let registry = raft_checker::mutants::all();
     let mutant = args.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
     let (mut out, json) = args.json.open()?;
-    let mut watch = Watch::new(&args.search);
+    let mut watch = Watch::new(&args.search).with_memory_limit();
     let threads = args.search.threads.number();
-    let mut all = Vec::new();
-    for scenario in &scenarios {
+    let (mut all, mut all_vacuous) = (Vec::new(), Vec::new());
+    for queried @ QueriedScenario { scenario, questions, .. } in &scenarios {
         if watch.is_interrupted() {
             break;
         }
         let place = format!("{} ({} of {})", scenario.name(), all.len() + 1, scenarios.len());
-        let explore = |control: &_| match mutant {
-            None => ask(scenario, threads, control),
-            Some(mutant) => ask_mutant(mutant.clone(), scenario, threads, control),
+        let ((answers, vacuous), _) =
+            watch.run(&place, |control| answer(queried, mutant.cloned(), threads, control));
+        out.print(&describe(scenario, &answers, &vacuous));
+        let is_surprise = |place: &usize| {
+            let answered = &answers.questions[*place];
+            let is_claimed = answered.expected.is_none() && questions[*place].is_invariant();
+            mutant.is_none()
+                && !answered.witnesses.is_empty()
+                && (is_claimed || answered.is_wrong())
         };
-        let (answers, _) = watch.run(&place, explore);
-        out.print(&describe(scenario, &answers));
-        if let Some(answered) = shown.and_then(|place| answers.questions.get(place)) {
-            show_runs(&mut out, scenario, answered, args.table.width())?;
+        if let Some(place) = shown.or_else(|| (0..questions.len()).find(is_surprise)) {
+            show_runs(&mut out, scenario, &answers.questions[place], args.table.width())?;
+            writeln!(
+                out,
+                "This is question {}. `--show N` prints the run of another.\n",
+                place + 1
+            );
         }
+        all_vacuous.extend(vacuous);
         all.push(answers);
     }
-    let not_begun = scenarios[all.len()..].iter().map(Scenario::name).collect();
-    let exit = exit(&all, &scenarios);
-    let report = Json { exit_code: exit.code(), scenarios_not_begun: not_begun, scenarios: &all };
+    let not_begun = scenarios[all.len()..].iter().map(QueriedScenario::name).collect();
+    let exit =
+        exit(&all, &scenarios).min(if all_vacuous.is_empty() { Exit::Fine } else { Exit::Vacuous });
+    let report = Json {
+        exit_code: exit.code(),
+        scenarios_not_begun: not_begun,
+        scenarios: &all,
+        vacuous: &all_vacuous,
+    };
     let written = json.write(&report);
+    for Vacuous { scenario, question, reason, .. } in &all_vacuous {
+        writeln!(
+            out,
+            "{}",
+            wrap(&format!("VACUOUS: question {question} of {scenario}: {reason}."), "")
+        );
+    }
     out.print(&sum_up(&all, &report.scenarios_not_begun));
     written?;
     out.finish()?;
     Ok(exit)
 }
 
-fn choose(names: &[String]) -> Result<Vec<Scenario>, Failure> {
+fn choose(names: &[String]) -> Result<Vec<QueriedScenario>, Failure> {
     if names.is_empty() {
-        return Ok(catalog::embedded()?);
+        return Ok(catalog::all()?);
     }
-    let found = names.iter().map(|name| catalog::find(name));
+    let found = names.iter().map(|name| catalog::open(name));
     Ok(found.collect::<Result<Vec<_>, _>>()?)
 }
 
 /// Returns the place of the question to show, counted from 0.
-fn shown(scenarios: &[Scenario], number: u16) -> Result<usize, Failure> {
+fn shown(scenarios: &[QueriedScenario], number: u16) -> Result<usize, Failure> {
     let [scenario] = scenarios else {
         return Err(Failure::NotForAllScenarios { option: "--show" });
     };
@@ -86,7 +110,7 @@ fn shown(scenarios: &[Scenario], number: u16) -> Result<usize, Failure> {
 }
 
 /// Describes a scenario and its answers.
-fn describe(scenario: &Scenario, answers: &Answers) -> String {
+fn describe(scenario: &Scenario, answers: &Answers, vacuous: &[Vacuous]) -> String {
     let about = wrap(scenario.config.about.trim(), "    ");
     let states = count(answers.states);
     let all = if answers.complete { "All " } else { "" };
@@ -94,7 +118,7 @@ fn describe(scenario: &Scenario, answers: &Answers) -> String {
         "{all}{states} states were visited, over any network, in {:.1} s. Bounds: {}.",
         answers.seconds, answers.bounds
     );
-    let table = table::answers(answers);
+    let table = table::answers(answers, vacuous);
     format!("{}\n{about}\n\n{table}\n{}\n\n", answers.name, wrap(&explored, " "))
 }
 
@@ -122,7 +146,7 @@ fn show_runs(
     Ok(())
 }
 
-fn exit(all: &[Answers], scenarios: &[Scenario]) -> Exit {
+fn exit(all: &[Answers], scenarios: &[QueriedScenario]) -> Exit {
     match all.iter().map(Answers::verdict).min() {
         Some(Verdict::Wrong) => Exit::Violated,
         Some(Verdict::Incomplete) => Exit::Incomplete,

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use raft_checker::any_network::Scale;
 use raft_checker::baseline::behaviour::{Behaviour, Example};
 use raft_checker::baseline::{Baseline, Changes, Entry};
-use raft_checker::check::{Options, check_and_look};
+use raft_checker::check::{Checked, Options, Task, check_task};
 use raft_checker::config::BoundedConfig;
 use raft_cli::file::Destination;
-use raft_view::verdict::{Report, Verdict};
+use raft_view::verdict::Verdict;
 
 use crate::args::CheckArgs;
 use crate::failure::{Failure, refuse_without_effect};
@@ -48,18 +49,19 @@ impl Comparison {
     /// Explores a configuration, and compares it if it holds.
     pub(crate) fn explore(
         &mut self,
-        config: &BoundedConfig,
+        task: &Task<'_>,
         place: &str,
         options: Options,
         watch: &mut Watch<'_>,
-    ) -> Report {
+    ) -> Result<Checked, Failure> {
+        let config = task.config;
         let network = options.network.unwrap_or(config.network);
         let before =
             self.baseline.as_ref().and_then(|(_, baseline)| baseline.get(&config.name, network));
         let lists_all = self.transitions.is_some();
         let list =
             |step: &Example| lists_all || before.is_some_and(|entry| entry.has_example_like(step));
-        let Compared { report, entry, listed } = explore(config, place, options, watch, &list);
+        let Compared { checked, entry, listed } = explore(task, place, options, watch, &list)?;
         if let Some(entry) = entry.filter(|_| self.baseline.is_some()) {
             self.changes.extend(Changes::between(before, &entry, &listed));
             self.compared += 1;
@@ -67,7 +69,7 @@ impl Comparison {
         if lists_all {
             self.lines.extend(listed.iter().map(|step| line(config, step)));
         }
-        report
+        Ok(checked)
     }
 
     /// Returns the differences from the baseline.
@@ -90,31 +92,33 @@ impl Comparison {
 
 /// The result of an exploration. `entry` is none unless the configuration holds.
 pub(crate) struct Compared {
-    pub(crate) report: Report,
+    pub(crate) checked: Checked,
     pub(crate) entry: Option<Entry>,
     pub(crate) listed: BTreeSet<Example>,
 }
 
 /// Explores a configuration and lists the local transitions for which `list` returns true.
 pub(crate) fn explore(
-    config: &BoundedConfig,
+    task: &Task<'_>,
     place: &str,
     options: Options,
     watch: &mut Watch<'_>,
     list: &(dyn Fn(&Example) -> bool + Sync),
-) -> Compared {
+) -> Result<Compared, Failure> {
     let threads = options.threads;
-    let ((report, behaviour), peak_bytes) = watch.run(place, |control| {
+    let ((checked, behaviour), peak_bytes) = watch.run(place, |control| {
         let mut behaviour = Behaviour::default();
-        let report = check_and_look(config, options, control, &mut |transitions| {
-            behaviour = Behaviour::of(config, transitions, threads, list);
+        let checked = check_task(task, options, &Scale::default(), control, &mut |transitions| {
+            behaviour = Behaviour::of(task.config, transitions, threads, list);
         });
-        (report, behaviour)
+        (checked, behaviour)
     });
-    let report = Report { peak_bytes, ..report };
+    let mut checked = checked?;
+    checked.report.peak_bytes = peak_bytes;
     let listed = behaviour.listed.clone();
-    let entry = Entry::new(&report, behaviour).filter(|_| report.verdict == Verdict::Holds);
-    Compared { report, entry, listed }
+    let entry =
+        Entry::new(&checked.report, behaviour).filter(|_| checked.report.verdict == Verdict::Holds);
+    Ok(Compared { checked, entry, listed })
 }
 
 fn line(config: &BoundedConfig, step: &Example) -> String {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raft_checker::baseline::{Baseline, Changes};
 use raft_checker::bounded_network::stateright;
-use raft_checker::check::{Options, Strategy};
+use raft_checker::check::{Options, Strategy, Task};
 use raft_checker::config::{Catalog, Tier};
 use raft_cli::file::Destination;
 use raft_cli::output::Output;
@@ -21,7 +21,8 @@ use crate::{baseline_changes, table};
 /// them hold.
 pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failure> {
     let catalog = Catalog::open(folder)?;
-    let configs = catalog.choose(&args.names, args.tier.map(Tier::from))?;
+    let chosen = catalog.choose_with_queries(&args.names, args.tier.map(Tier::from))?;
+    let configs: Vec<_> = chosen.iter().map(|it| it.config.clone()).collect();
     let exists = args.baseline.exists();
     let mut baseline = if exists { Baseline::read(&args.baseline)? } else { Baseline::default() };
     let file = Destination::new(&args.baseline, exists)?;
@@ -35,7 +36,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failu
     let mut watch = Watch::new(&args.search);
     let mut reports = Vec::new();
     let mut changed: Vec<Changes> = Vec::new();
-    for config in &configs {
+    for task @ Task { config, .. } in chosen.iter().map(Task::new) {
         if watch.is_interrupted() {
             break;
         }
@@ -43,13 +44,13 @@ pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failu
         let network = config.network;
         let before = baseline.get(&config.name, network);
         let list = |step: &_| before.is_some_and(|entry| entry.has_example_like(step));
-        let Compared { report, entry, listed } =
-            explore(config, &place, options, &mut watch, &list);
+        let Compared { checked, entry, listed } =
+            explore(&task, &place, options, &mut watch, &list)?;
         if let Some(entry) = entry {
             changed.extend(Changes::between(before, &entry, &listed));
             baseline.set(entry);
         }
-        reports.push(report);
+        reports.push(checked.report);
     }
     out.print(&table::results(&reports, options.strategy));
     let exit = Total::new(&reports, &configs, &[]).exit();

@@ -1,16 +1,23 @@
 //! `raftcheck check`: explores configurations and reports the verdict.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use raft_checker::any_network::{Hosts, Scale};
 use raft_checker::bounded_network::stateright;
-use raft_checker::check::{Options, Strategy, check, check_at_scale};
-use raft_checker::config::{BoundedConfig, Catalog, Tier};
+use raft_checker::check::{Checked, Options, QueryReport, Strategy, Task, check_task};
+use raft_checker::claim::claim;
+use raft_checker::config::{BoundedConfig, Catalog, QueriedConfig};
 use raft_checker::control::StopReason;
+use raft_checker::mutants::Mutant;
 use raft_cli::options::shell_word;
+use raft_cli::output::Output;
 use raft_cli::text;
+use raft_support::quantity::counted;
+use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
+use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Report, Verdict};
 
 use crate::args::{CheckArgs, StrategyArg};
@@ -20,9 +27,9 @@ use crate::counterexample::{self, Traces};
 use crate::failure::{Failure, refuse_without_effect};
 use crate::growth_limit::GrowthLimit;
 use crate::mpi_job::Job;
-use crate::table;
 use crate::verdict::Total;
 use crate::watch::Watch;
+use crate::{chosen_configs, memory, mutants, queries, stopped_search, table};
 
 /// The time limit of random runs, if the user gives none.
 const SIMULATION_TIME: Duration = Duration::from_secs(10);
@@ -53,66 +60,58 @@ pub(crate) fn run_watched(
 ) -> Result<Exit, Failure> {
     let is_alone = of_job.is_none();
     let is_silent = of_job.as_ref().is_some_and(|hosts| hosts.place().0 > 0);
-    let is_simulation = args.strategy == Some(StrategyArg::Simulation);
-    let useless_seed = args.seed.is_some() && !is_simulation;
-    refuse_without_effect(useless_seed, "--seed", "without --strategy simulation")?;
-    let configs = Catalog::open(folder)?.choose(&args.names, args.tier.map(Tier::from))?;
-    let network = args.network.map(Network::from);
-    let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
-    let useless_strategy = args.strategy.is_some() && configs.iter().all(is_any);
-    refuse_without_effect(useless_strategy, "--strategy", "without --network bounded")?;
-    let scale = scale(&args.scale, of_job, &configs, network)?;
+    let (catalog, registry) = (Catalog::open(folder)?, raft_checker::mutants::all());
+    let chosen = chosen_configs::choose(&catalog, args)?;
+    let configs: Vec<_> = chosen.iter().map(|it| it.config.clone()).collect();
+    let mutant = args.own.mutant.as_ref().map(|id| mutants::find(&registry, id)).transpose()?;
+    let options = options(args, &configs)?;
+    let scale = scale(&args.scale, of_job, &configs, options.network)?;
     let reached_limit = match &scale {
         Some(Scale { checkpoints, hosts, .. }) => {
             ReachedLimit::open(checkpoints.as_ref(), hosts.as_ref(), &args.search)?
         }
         None => None,
     };
-    let (threads, symmetry) = (args.search.threads.number(), !args.no_symmetry);
-    let options = Options { strategy: strategy(args), threads, symmetry, network };
     if is_silent {
+        let task = task(&chosen[0], args, mutant);
         let report =
-            explore(&configs[0], &configs[0].name, options, (scale.as_ref(), None), watch)?;
+            explore(&task, &configs[0].name, options, (scale.as_ref(), None), watch)?.report;
         reached_limit.map_or(Ok(()), |limit| limit.note(&report))?;
         return Ok(Total::new(&[report], &configs, &[]).exit());
     }
     let mut comparison = Comparison::open(args)?;
-    refuse_without_effect(is_simulation && comparison.is_some(), "--baseline", "with random runs")?;
     let (mut out, json, junit) = args.junit.open_with(&args.json)?;
     let traces = Traces::open(args.traces.as_deref())?;
+    chosen_configs::save(&chosen, args)?;
 
-    let mut reports = Vec::new();
-    let mut not_kept = None;
-    for config in &configs {
+    let (mut results, mut not_kept) = (Results { mutant, ..Results::default() }, None);
+    for queried @ QueriedConfig { config, .. } in &chosen {
         // The others of a job wait for this process. It tells them of an interrupt in the first round.
         if is_alone && watch.is_interrupted() {
             break;
         }
-        let place = format!("{} ({} of {})", config.name, reports.len() + 1, configs.len());
+        let place = format!("{} ({} of {})", config.name, results.reports.len() + 1, configs.len());
         if let Err(error) = config.check_script() {
             writeln!(out, "SKIPPED a line: {error}");
         }
+        let is_built_in =
+            folder.is_none() && !args.has_overrides() && catalog.all().contains(config);
+        watch.default_memory_limit = (!is_built_in).then(memory::default_limit);
         watch.growth_limit =
             growth_limit(args, config).filter(|_| folder.is_none() && scale.is_none());
-        let mut report =
-            explore(config, &place, options, (scale.as_ref(), comparison.as_mut()), watch)?;
-        let kept = traces.store(&mut report);
-        let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&report));
-        not_kept = not_kept.or(kept.and(noted).err());
-        reports.push(report);
+        let how = (scale.as_ref(), comparison.as_mut());
+        let checked = explore(&task(queried, args, mutant), &place, options, how, watch)?;
+        let noted = reached_limit.as_ref().map_or(Ok(()), |limit| limit.note(&checked.report));
+        not_kept = not_kept.or(results.add(checked, config, args, &traces).and(noted).err());
     }
     let changes = comparison.as_ref().map_or(&[][..], Comparison::changes);
-    let total = Total::new(&reports, &configs, changes);
+    let total = Total::new(&results.reports, &configs, changes)
+        .with_queries(&results.queries, args.has_overrides());
     let written = json.write(&total.json()).and(junit.write(&total.suite()));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
-    out.print(&table::results(&reports, options.strategy));
-    let is_first = args.scale.process.unwrap_or_default() == 0;
-    if is_first {
-        counterexample::print(&mut out, &reports, &traces, &|name| by_name(folder, args, name));
-    } else if total.exit() == Exit::Violated {
-        writeln!(out, "\nProcess 0 shows the run.");
-    }
-    out.print(&total.show(options.symmetry));
+    results.print(&mut out, folder, args, &traces)?;
+    out.print(&total.show());
+    out.print(&stopped_search::advice(&results.reports, &configs, &args.scale));
     if let Some(comparison) = comparison.as_ref().filter(|_| total.verdict() == Verdict::Holds) {
         out.print(&comparison.show());
     }
@@ -122,50 +121,154 @@ pub(crate) fn run_watched(
     not_kept.map_or_else(|| Ok(total.exit()), Err)
 }
 
+/// What the configurations have shown so far.
+#[derive(Default)]
+struct Results<'a> {
+    mutant: Option<&'a Mutant>,
+    reports: Vec<Report>,
+    queries: Vec<QueryReport>,
+    /// The bounds and the reductions of checks that the user has defined.
+    notes: Vec<String>,
+}
+
+impl Results<'_> {
+    /// Adds a result even if its runs cannot be stored.
+    fn add(
+        &mut self,
+        checked: Checked,
+        config: &BoundedConfig,
+        args: &CheckArgs,
+        traces: &Traces,
+    ) -> Result<(), Failure> {
+        let Checked { mut report, mut queries, lost_reductions, .. } = checked;
+        let stored = traces
+            .store(&mut report)
+            .and(queries.iter_mut().try_for_each(|it| queries::store(it, self.mutant, traces)));
+        let violated = queries.iter().find(|it| it.verdict == Verdict::Violated);
+        report.trace = report.trace.or_else(|| violated?.trace.clone());
+        if (args.has_overrides() || !queries.is_empty()) && report.network == config.network {
+            self.notes.push(format!(
+                "{}: {}, {}.",
+                config.name,
+                counted(config.settings.servers, "server"),
+                claim(config)
+            ));
+        }
+        self.notes.extend(lost_reductions);
+        self.reports.push(report);
+        self.queries.extend(queries);
+        stored
+    }
+
+    fn print(
+        &self,
+        out: &mut Output,
+        folder: Option<&Path>,
+        args: &CheckArgs,
+        traces: &Traces,
+    ) -> Result<(), Failure> {
+        out.print(&table::results(&self.reports, strategy(args)));
+        let can_save =
+            args.has_overrides() && self.reports.len() == 1 && args.bounds.except.is_empty();
+        let last = match (&args.own.save, self.mutant) {
+            (Some(path), _) => Some(format!(
+                "Saved. To repeat it: raftcheck check {}",
+                shell_word(&path.to_string_lossy())
+            )),
+            (_, Some(it)) => Some(format!(
+                "Mutant {}: {}. The built-in properties are skipped.",
+                it.id, it.wrong
+            )),
+            _ => can_save.then(|| "To keep this check as a file, add --save my.toml.".to_owned()),
+        };
+        for (place, note) in self.notes.iter().chain(&last).enumerate() {
+            writeln!(out, "{}{}", if place == 0 { "\n" } else { "" }, wrap(note, ""));
+        }
+        if args.scale.process.unwrap_or_default() == 0 {
+            counterexample::print(out, &self.reports, traces, &|name| by_name(folder, args, name));
+        } else if self.reports.iter().any(|it| it.verdict == Verdict::Violated) {
+            writeln!(out, "\nProcess 0 shows the run.");
+        }
+        queries::print(out, &self.queries, self.mutant, traces)
+    }
+}
+
+fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failure> {
+    let is_simulation = args.strategy == Some(StrategyArg::Simulation);
+    refuse_without_effect(
+        args.seed.is_some() && !is_simulation,
+        "--seed",
+        "without --strategy simulation",
+    )?;
+    let compares = args.baseline.is_some() || args.transitions.is_some();
+    refuse_without_effect(is_simulation && compares, "--baseline", "with random runs")?;
+    let network = args.network.map(Network::from);
+    let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
+    let useless_strategy = args.strategy.is_some() && configs.iter().all(is_any);
+    refuse_without_effect(useless_strategy, "--strategy", "without --network bounded")?;
+    let (threads, symmetry) = (args.search.threads.number(), !args.no_symmetry);
+    Ok(Options { strategy: strategy(args), threads, symmetry, network })
+}
+
+fn task<'a>(queried: &'a QueriedConfig, args: &CheckArgs, mutant: Option<&Mutant>) -> Task<'a> {
+    let mut task = Task::new(queried);
+    task.skipped = args.bounds.except.iter().copied().collect();
+    if let Some(mutant) = mutant {
+        // A built-in property would end the search before the user's invariant is put to the test.
+        task.skipped = PropertySet::all();
+        task.mutant = Some(Arc::new(mutant.clone()));
+    }
+    task
+}
+
 /// Explores one configuration: at scale, or with a comparison, or plainly.
 fn explore(
-    config: &BoundedConfig,
+    task: &Task<'_>,
     place: &str,
     options: Options,
-    how: (Option<&Scale>, Option<&mut Comparison>),
+    (scale, comparison): (Option<&Scale>, Option<&mut Comparison>),
     watch: &mut Watch<'_>,
-) -> Result<Report, Failure> {
-    let mut report = match how {
-        (Some(scale), _) => {
-            let (report, peak_bytes) =
-                watch.run(place, |it| check_at_scale(config, options, scale, it));
-            Report { peak_bytes, ..report? }
-        }
-        (None, None) => {
-            let (report, peak_bytes) = watch.run(place, |it| check(config, options, it));
-            Report { peak_bytes, ..report }
-        }
-        (None, Some(comparison)) => comparison.explore(config, place, options, watch),
+) -> Result<Checked, Failure> {
+    let mut checked = if let Some(comparison) = comparison {
+        comparison.explore(task, place, options, watch)?
+    } else {
+        let scale = scale.cloned().unwrap_or_default();
+        let (checked, peak_bytes) =
+            watch.run(place, |it| check_task(task, options, &scale, it, &mut |_| {}));
+        let mut checked = checked?;
+        checked.report.peak_bytes = peak_bytes;
+        checked
     };
     if let Some(limit) = watch.growth_limit
-        && report.incomplete_because == Some(StopReason::MemoryLimit.sentence())
+        && checked.report.incomplete_because == Some(StopReason::MemoryLimit.sentence())
     {
-        report.incomplete_because = Some(limit.sentence());
+        checked.report.incomplete_because = Some(limit.sentence());
     }
-    Ok(report)
+    Ok(checked)
 }
 
 /// Returns the limit of a built-in configuration that is explored as for its baseline, unless the user sets limits.
 fn growth_limit(args: &CheckArgs, config: &BoundedConfig) -> Option<GrowthLimit> {
     let is_built_in = args.names.is_empty() || args.names.contains(&config.name);
-    let is_as_usual = args.network.is_none() && args.strategy.is_none() && !args.no_symmetry;
+    let is_as_usual = args.network.is_none()
+        && args.strategy.is_none()
+        && !args.no_symmetry
+        && !args.has_overrides();
     let has_limits = args.search.time_limit.is_some() || args.search.memory_limit.is_some();
     GrowthLimit::of(&config.name).filter(|_| is_built_in && is_as_usual && !has_limits)
 }
 
-/// Returns the arguments that make another command find the configuration of that name.
-fn by_name(folder: Option<&Path>, args: &CheckArgs, name: &str) -> String {
+/// Returns the arguments that make another command find the configuration of that name, if it has a file.
+fn by_name(folder: Option<&Path>, args: &CheckArgs, name: &str) -> Option<String> {
+    if args.has_overrides() {
+        return args.own.save.as_ref().map(|it| shell_word(&it.to_string_lossy()));
+    }
     let is_file = |path: &&String| text::name(Path::new(path)) == name;
     let config = shell_word(args.names.iter().find(is_file).map_or(name, String::as_str));
-    match folder {
+    Some(match folder {
         Some(folder) => format!("{config} --configs {}", shell_word(&folder.to_string_lossy())),
         None => config,
-    }
+    })
 }
 
 fn strategy(args: &CheckArgs) -> Strategy {

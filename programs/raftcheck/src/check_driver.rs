@@ -32,7 +32,7 @@ pub(crate) fn run(
     if mpi_job::is_launched() {
         complain("MPI does not share the search of a driver, so each process does all of it.");
     }
-    let bounds = args.bounds.bounds()?;
+    let bounds = args.bounds.bounds(Bounds::default())?;
     let options = Options {
         threads: args.search.threads.number(),
         symmetry: !args.no_symmetry,
@@ -46,7 +46,8 @@ pub(crate) fn run(
     let traces = Traces::open(args.traces.as_deref())?;
 
     let search = |control: &_| pipe.check(&bounds, &options, control);
-    let (report, peak_bytes) = Watch::new(&args.search).with_drivers().run("driver", search);
+    let (report, peak_bytes) =
+        Watch::new(&args.search).with_drivers().with_memory_limit().run("driver", search);
     let mut report = report.map_err(|error| match error {
         CheckError::Bounds(reason) => Failure::Bounds(reason),
         CheckError::Search(error) => error.into(),

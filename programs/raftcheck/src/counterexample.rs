@@ -12,7 +12,7 @@ use raft_support::text_width;
 use raft_trace::ClusterTrace;
 use raft_view::properties::Property;
 use raft_view::table::table;
-use raft_view::verdict::{Network, Report, Verdict};
+use raft_view::verdict::{Network, Report};
 
 use crate::failure::Failure;
 
@@ -20,7 +20,7 @@ use crate::failure::Failure;
 const FOLDER: &str = "raftcheck-traces";
 
 /// The extension of a trace.
-const TRACE: &str = "jsonl";
+pub(crate) const TRACE: &str = "jsonl";
 
 /// The folder in which runs of violations are stored, or the error if there is none.
 pub(crate) struct Traces(Result<PathBuf, FileError>);
@@ -116,9 +116,9 @@ pub(crate) fn print(
     out: &mut Output,
     reports: &[Report],
     traces: &Traces,
-    by_name: &dyn Fn(&str) -> String,
+    by_name: &dyn Fn(&str) -> Option<String>,
 ) {
-    let violated = || reports.iter().filter(|report| report.verdict == Verdict::Violated);
+    let violated = || reports.iter().filter(|report| report.property.is_some());
     let steps = |report: &&Report| {
         report.violation.as_ref().map_or(usize::MAX, |violation| violation.trace.actions.len())
     };
@@ -175,7 +175,7 @@ fn print_never_asked(out: &mut Output, reports: &[Report]) {
     }
 }
 
-fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> String) {
+fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option<String>) {
     writeln!(out, "\n{} is VIOLATED", report.name);
     let Some(violation) = &report.violation else {
         writeln!(out, "    The limits left no time to make a trace; run again with more.");
@@ -206,7 +206,9 @@ fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> String
         writeln!(out, "\nGo on with");
         writeln!(out, "    raftcheck replay {trace}");
         writeln!(out, "    raftcheck replay {trace} --svg run.svg");
-        writeln!(out, "    raftcheck step-through {}", by_name(&report.name));
+        if let Some(config) = by_name(&report.name) {
+            writeln!(out, "    raftcheck step-through {config}");
+        }
     }
 }
 

@@ -92,6 +92,11 @@ impl<'t> Drawing<'t> {
         Drawing { explanation, ..Drawing::of_run(&replay.run, "A script") }
     }
 
+    /// Shows the violation of a user's invariant, instead of the built-in properties.
+    pub(crate) fn with_violation(self, run: run::Run, explanation: String) -> Drawing<'t> {
+        Drawing { run, explanation, ..self }
+    }
+
     /// Adds to the explanation what was not judged, if anything.
     pub(crate) fn with_caveat(mut self, caveat: Option<&str>) -> Drawing<'t> {
         self.explanation.extend(caveat.map(|text| wrap_to(text, "", WIDTH)));

@@ -1,13 +1,14 @@
 //! Failures outside the model, and their messages.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use miette::{LabeledSpan, MietteDiagnostic, NamedSource};
 use raft_checker::any_network::{CheckpointError, PeerError, SearchError};
 use raft_checker::baseline::BaselineError;
-use raft_checker::config::ConfigError;
+use raft_checker::config::{ConfigError, ConfigErrors};
+use raft_checker::mistake::Mistake;
 use raft_checker::scenario::file::ScenarioError;
-use raft_checker::scenario::mistake::Mistake;
 use raft_cli::file::FileError;
 use raft_cli::options::did_you_mean;
 use raft_cli::output::{Output, PrintError, complain, complain_with_help, complain_with_source};
@@ -23,6 +24,10 @@ pub(crate) enum Failure {
     Config(#[from] ConfigError),
     #[error(transparent)]
     Scenario(#[from] ScenarioError),
+    #[error("{} errors", .0.len())]
+    Several(Vec<Failure>),
+    #[error("{source_name}: {}", mistake.message)]
+    Query { source_name: &'static str, text: String, mistake: Mistake },
     #[error("{option} is for one scenario")]
     NotForAllScenarios { option: &'static str },
     #[error("{scenario} has no question {number}")]
@@ -81,6 +86,12 @@ pub(crate) enum Failure {
     Tla(#[from] raft_tla::Error),
 }
 
+impl From<ConfigErrors> for Failure {
+    fn from(errors: ConfigErrors) -> Failure {
+        Failure::Several(errors.into_vec().into_iter().map(Failure::Config).collect())
+    }
+}
+
 impl Failure {
     /// Returns the failure for a file, or a named run, whose content cannot be used.
     pub(crate) fn unusable(path: impl Into<PathBuf>, reason: &impl ToString) -> Failure {
@@ -97,6 +108,10 @@ impl Failure {
             }
             Failure::Scenario(ScenarioError::Mistake { path, text, mistake }) => {
                 complain_about(path, text, mistake);
+            }
+            Failure::Several(all) => all.iter().for_each(Failure::print),
+            Failure::Query { source_name, text, mistake } => {
+                complain_about(Path::new(source_name), text, mistake);
             }
             Failure::Tla(error @ raft_tla::Error::Tlc(_)) => complain(error),
             Failure::Driver(error) => complain(Obstacle::Driver(error.clone())),
@@ -148,7 +163,7 @@ impl Failure {
         Some(match self {
             Failure::NotForAllScenarios { .. } => "name one; nothing was explored",
             Failure::Config(ConfigError::Bounds { .. }) => {
-                "change the numbers in the file; nothing was explored"
+                "change the numbers in the file or the flags; nothing was explored"
             }
             Failure::Bounds(_) => "`raftcheck check --help` lists the bounds; nothing was explored",
             Failure::ConfigWithDriver { .. } => {
@@ -236,12 +251,31 @@ pub(crate) fn refuse_without_effect(
 fn complain_about(path: &Path, text: &str, mistake: &Mistake) {
     let Mistake { span, message, help } = mistake;
     let (line, column) = line_and_column(text, span.start);
+    let message = &message[..message.floor_char_boundary(MOST_SHOWN)];
+    let (text, span) = excerpt(text, span);
     let place = format!("{}:{line}:{column}: {message}", path.display());
-    let mut diagnostic =
-        MietteDiagnostic::new(place).with_label(LabeledSpan::at(span.clone(), "here"));
+    let mut diagnostic = MietteDiagnostic::new(place).with_label(LabeledSpan::at(span, "here"));
     diagnostic.help.clone_from(help);
-    let source = NamedSource::new(path.display().to_string(), text.to_owned());
+    let source = NamedSource::new(path.display().to_string(), text);
     complain_with_source(&miette::Report::new(diagnostic).with_source_code(source));
+}
+
+/// The most bytes of a message or of a line that an error shows in full.
+const MOST_SHOWN: usize = 400;
+
+/// If a text has very long lines, returns only the surroundings of a place, on the line with the same number.
+fn excerpt(text: &str, span: &Range<usize>) -> (String, Range<usize>) {
+    const CONTEXT: usize = 40;
+    if text.lines().all(|line| line.len() <= MOST_SHOWN) {
+        return (text.to_owned(), span.clone());
+    }
+    let (before, after) = text.split_at(text.floor_char_boundary(span.start));
+    let (left, right) =
+        (before.rsplit('\n').next().unwrap_or(""), after.lines().next().unwrap_or(""));
+    let left = "\n".repeat(before.matches('\n').count())
+        + &left[left.ceil_char_boundary(left.len().saturating_sub(CONTEXT))..];
+    let right = &right[..right.floor_char_boundary(CONTEXT)];
+    (format!("{left}{right}"), left.len()..left.len() + span.len().min(right.len()))
 }
 
 /// Reads a file that people write; `-` is standard input.

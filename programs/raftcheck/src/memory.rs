@@ -32,6 +32,17 @@ impl Memory {
     }
 }
 
+/// Returns the default limit in bytes: half of what the machine or its container has, or 4 GB where that is unknown.
+pub(crate) fn default_limit() -> u64 {
+    let read = |path, name| field(&fs::read_to_string(path).ok()?, name);
+    let sizes = [
+        read("/proc/meminfo", "MemTotal:").map(|kib| kib * 1024),
+        read("/sys/fs/cgroup/memory.max", ""),
+        read("/sys/fs/cgroup/memory/memory.limit_in_bytes", ""),
+    ];
+    sizes.into_iter().flatten().min().map_or(4_000_000_000, |it| it / 2)
+}
+
 fn of_descendants() -> u64 {
     let folders = fs::read_dir("/proc").into_iter().flatten().flatten();
     let processes = folders.filter_map(|folder| {

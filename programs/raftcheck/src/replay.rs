@@ -2,23 +2,27 @@
 
 use std::path::Path;
 
-use raft_checker::runs::replay::Replay;
+use raft_checker::query::{self, Query};
 use raft_checker::runs::trace_file;
 use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::output::Output;
 use raft_cli::text::printable;
+use raft_core::Paper;
 use raft_driver::parts::LEASE_IS_NOT_JUDGED;
 use raft_driver::{Driver as _, Pipe, ReplayError, Style, Trace, TraceError};
 use raft_hunt::Script;
 use raft_support::text_width::wrap;
 use raft_tla::counterexample::{Counterexample, is_of_tlc};
+use raft_trace::Subject;
 use raft_view::exit_code::Exit;
+use raft_view::protocol::Protocol;
+use raft_view::table::table;
 
 use crate::args::ReplayArgs;
 use crate::counterexample::show;
 use crate::drawing::{Drawing, Files};
 use crate::failure::{Failure, refuse_without_effect};
-use crate::scripts;
+use crate::{mutants, queries, scripts};
 
 pub(crate) fn run(folder: Option<&Path>, args: &ReplayArgs) -> Result<Exit, Failure> {
     refuse_without_effect(folder.is_some(), "--configs", "on a trace")?;
@@ -61,8 +65,31 @@ fn on_raft_core(
         Err(_) if is_of_tlc(text) => raft_tla::counterexample::read(text)?,
         Err(source) => return Err(Failure::Trace { path: path(), source }),
     };
-    let replay = Replay::run(&trace.settings, &trace.actions)
-        .map_err(|source| Failure::unusable(path(), &source))?;
+    let (subject, registry) = (Subject::of(text).unwrap_or_default(), raft_checker::mutants::all());
+    let mutant = subject.mutant.map(|id| mutants::find(&registry, &id)).transpose()?;
+    let replay =
+        queries::replay(&trace, mutant).map_err(|source| Failure::unusable(path(), &source))?;
+    if let Some(text) = subject.invariant {
+        let invariant =
+            Query::parse(query::Kind::Invariant, &text, trace.settings.servers).map_err(
+                |mistake| Failure::Query { source_name: "the trace's invariant", text, mistake },
+            )?;
+        if let Some(values) =
+            invariant.values_after(&trace, mutant.map_or(&Paper as &dyn Protocol, |it| it))
+        {
+            let headline = wrap(&format!("The invariant `{}` is VIOLATED.", invariant.text), "");
+            let (run, verdict) = (
+                queries::violating(&replay),
+                format!("{headline}\n{}", queries::values(&replay, &values)),
+            );
+            out.print(&format!(
+                "{}\n{verdict}",
+                table(run.clone(), args.table.width(), out.has_colours())
+            ));
+            Drawing::of_replay(&replay, &trace.about).with_violation(run, verdict).write(files)?;
+            return Ok(Exit::Violated);
+        }
+    }
     Drawing::of_replay(&replay, &trace.about).write(files)?;
     writeln!(out, "{}\n", printable(&trace.about));
     show(out, &replay, args.table.width());

@@ -32,15 +32,15 @@ const MOST_BYTES_DISCARDED: usize = 64 * MOST_BYTES;
 
 pub(crate) fn run(folder: Option<&Path>, args: &StepThroughArgs) -> Result<Exit, Failure> {
     let catalog = Catalog::open(folder)?;
-    let mut api = Api::new(catalog.all().to_vec(), scenario::catalog::embedded()?);
+    let mut api = Api::new(catalog.all().to_vec(), scenario::catalog::all()?);
     if let Some(name) = &args.config {
-        match (catalog.find(name), scenario::catalog::find(name)) {
+        match (catalog.find(name), scenario::catalog::open(name)) {
             (Err(_), Ok(scenario)) => api.begin_with_scenario(scenario),
             (config, _) => api.begin_with_configuration(&config?),
         }
     }
     if let Some(name) = &args.scenario {
-        api.begin_with_scenario(scenario::catalog::find(name)?);
+        api.begin_with_scenario(scenario::catalog::open(name)?);
     }
     let failed = |source| Failure::Serve { address: args.address, source };
     let listener = std::net::TcpListener::bind(args.address).map_err(failed)?;

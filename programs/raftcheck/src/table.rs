@@ -3,7 +3,7 @@
 use raft_checker::check::Strategy;
 use raft_checker::claim::claim;
 use raft_checker::config::BoundedConfig;
-use raft_checker::scenario::ask::{Answered, Answers};
+use raft_checker::scenario::ask::{Answered, Answers, Vacuous};
 use raft_checker::scenario::question::Answer;
 use raft_cli::quantity::count;
 use raft_cli::text::printable;
@@ -19,7 +19,7 @@ use crate::measurement::Measurement;
 pub(crate) fn rate(transitions: u64, seconds: f64) -> String {
     #[expect(clippy::cast_precision_loss, reason = "a rate needs two digits")]
     let rate = transitions as f64 / seconds.max(1e-9) / 1e6;
-    format!("{rate:.1} M/s")
+    if rate < 1.0 { format!("{:.1} k/s", rate * 1e3) } else { format!("{rate:.1} M/s") }
 }
 
 /// Returns the table of what was explored, with a line for each configuration. `strategy` is that
@@ -94,7 +94,7 @@ pub(crate) fn witnesses(reports: &[Report]) -> String {
 }
 
 /// Returns the table of the answers of a scenario. A long question goes on in the next line.
-pub(crate) fn answers(answers: &Answers) -> String {
+pub(crate) fn answers(answers: &Answers, vacuous: &[Vacuous]) -> String {
     let rows = || answers.questions.iter().map(answer);
     let widest = |column: usize| rows().map(|row| row[column].len()).max().unwrap_or(0).max(10);
     // The number, and a blank on each side of every column but for the first and the last one.
@@ -103,6 +103,11 @@ pub(crate) fn answers(answers: &Answers) -> String {
     let rows = rows().zip(&answers.questions).enumerate().map(|(place, (row, answered))| {
         let question = wrapped(&printable(&answered.ask), width).join("\n");
         let [answer, expected, known] = row;
+        let known = if vacuous.iter().any(|it| it.question == place + 1) {
+            "VACUOUS".to_owned()
+        } else {
+            known
+        };
         [(place + 1).to_string(), question, answer, expected, known]
     });
     table(&["", "question", "answer", "expected", "known from"], rows, ..1)

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 
 use itertools::Itertools as _;
 use raft_checker::baseline::Changes;
+use raft_checker::check::QueryReport;
 use raft_checker::config::BoundedConfig;
 use raft_cli::options::shell_word;
 use raft_cli::quantity::{bytes, count};
@@ -15,7 +16,7 @@ use raft_view::verdict::{Network, Report, Verdict};
 use serde::Serialize;
 
 use crate::suite::{Case, Suite};
-use crate::table;
+use crate::{queries, table};
 
 /// The total of all reports.
 pub(crate) struct Total<'a> {
@@ -26,6 +27,9 @@ pub(crate) struct Total<'a> {
     missed: PropertySet,
     /// The differences from the baseline.
     changes: &'a [Changes],
+    queries: &'a [QueryReport],
+    /// Whether the user has defined the check, so that the built-in properties are not its main subject.
+    is_brief: bool,
 }
 
 /// The JSON report.
@@ -40,6 +44,7 @@ pub(crate) struct Json<'a> {
     configs_not_begun: &'a [&'a str],
     baseline_changes: &'a [Changes],
     configs: &'a [Report],
+    queries: &'a [QueryReport],
 }
 
 impl<'a> Total<'a> {
@@ -57,7 +62,13 @@ impl<'a> Total<'a> {
             tested: all(|report| &report.properties_tested),
             missed: all(|report| &report.properties_missed),
             changes,
+            queries: &[],
+            is_brief: false,
         }
+    }
+
+    pub(crate) fn with_queries(self, queries: &'a [QueryReport], has_overrides: bool) -> Total<'a> {
+        Total { queries, is_brief: has_overrides || !queries.is_empty(), ..self }
     }
 
     /// Returns the worst of the verdicts.
@@ -82,6 +93,12 @@ impl<'a> Total<'a> {
     pub(crate) fn suite(&self) -> Suite {
         let case = |report: &Report| {
             let reason = report.property.map(Property::name).or(report.incomplete_because);
+            let query = self
+                .queries
+                .iter()
+                .find(|it| it.config == report.name && it.verdict == report.verdict);
+            let headline = query.map(queries::headline);
+            let reason = reason.or(headline.as_deref());
             let message = [Some(report.verdict.name()), reason].into_iter().flatten().join(": ");
             let details =
                 report.trace.as_ref().map(|it| format!("raftcheck replay {}", shell_word(it)));
@@ -112,15 +129,27 @@ impl<'a> Total<'a> {
             configs_not_begun: &self.not_begun,
             baseline_changes: self.changes,
             configs: self.reports,
+            queries: self.queries,
         }
     }
 
     /// Returns the text with the numbers, the witnesses and the verdict, which comes last.
-    pub(crate) fn show(&self, symmetry: bool) -> String {
-        let mut out = self.numbers(symmetry);
+    pub(crate) fn show(&self) -> String {
+        let mut out = self.numbers();
         match self.verdict() {
             Verdict::Violated => out += "VIOLATED: see above.\n",
             Verdict::Incomplete => out += &self.incomplete(),
+            Verdict::Vacuous if self.missed.is_empty() => {
+                out += "VACUOUS: a query was not put to the test; see above.\n";
+            }
+            Verdict::Holds if self.is_brief => {
+                let own = if self.queries.is_empty() { "" } else { "your queries, and " };
+                let (tested, all) = (self.tested.iter().count(), Property::ALL.len());
+                let _ = writeln!(
+                    out,
+                    "HOLDS within these bounds: {own}the {tested} of {all} built-in properties that were tested."
+                );
+            }
             Verdict::Vacuous => {
                 let _ = writeln!(out, "\n{}", table::witnesses(self.reports));
                 out += &self.vacuous();
@@ -135,7 +164,7 @@ impl<'a> Total<'a> {
         out
     }
 
-    fn numbers(&self, symmetry: bool) -> String {
+    fn numbers(&self) -> String {
         let reports = self.reports;
         let sum = |field: fn(&Report) -> u64| reports.iter().map(field).sum::<u64>();
         let states = count(sum(|report| report.distinct_states));
@@ -144,7 +173,7 @@ impl<'a> Total<'a> {
         let seconds: f64 = reports.iter().map(|report| report.seconds).sum();
         let odds: f64 = reports.iter().map(|report| report.collision_odds).sum();
         let blocked = count(sum(|report| report.blocked_by_in_flight));
-        let folded = if symmetry {
+        let folded = if reports.iter().any(|it| it.symmetry.is_some()) {
             format!("{unfolded} without folding renamed servers")
         } else {
             "none folded".to_owned()

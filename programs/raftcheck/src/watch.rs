@@ -15,7 +15,7 @@ use raft_support::watchdog::watched;
 use crate::args::SearchArgs;
 use crate::growth_limit::GrowthLimit;
 use crate::measurement::Sample;
-use crate::memory::Memory;
+use crate::memory::{self, Memory};
 use crate::{side_by_side, table};
 
 /// A watcher of searches.
@@ -27,6 +27,8 @@ pub(crate) struct Watch<'a> {
     samples: Vec<Sample>,
     /// The limit of the next search, beside those of the user.
     pub(crate) growth_limit: Option<GrowthLimit>,
+    /// The memory limit of the next search in bytes, unless the user sets one.
+    pub(crate) default_memory_limit: Option<u64>,
 }
 
 /// The most samples of a search. Then every other one is dropped.
@@ -42,12 +44,18 @@ impl<'a> Watch<'a> {
             memory: Memory::default(),
             samples: Vec::new(),
             growth_limit: None,
+            default_memory_limit: None,
         }
     }
 
     /// Counts the memory of drivers as well.
     pub(crate) fn with_drivers(self) -> Watch<'a> {
         Watch { memory: Memory::with_descendants(), ..self }
+    }
+
+    /// Limits the memory also if the user does not.
+    pub(crate) fn with_memory_limit(self) -> Watch<'a> {
+        Watch { default_memory_limit: Some(memory::default_limit()), ..self }
     }
 
     /// Returns whether the user wants the program to end.
@@ -148,7 +156,8 @@ impl<'a> Watch<'a> {
         }
         let is_too_large =
             self.growth_limit.is_some_and(|it| it.is_passed(&control.progress, elapsed));
-        if is_too_large || self.limits.memory_limit.is_some_and(|limit| memory >= limit.as_u64()) {
+        let limit = self.limits.memory_limit.map(|it| it.as_u64()).or(self.default_memory_limit);
+        if is_too_large || limit.is_some_and(|limit| memory >= limit) {
             control.stop(StopReason::MemoryLimit);
         }
     }

@@ -169,11 +169,11 @@ fn the_readme_has_at_most_700_words() {
 }
 
 #[test]
-fn each_of_the_six_tutorials_has_at_most_1200_words() {
+fn each_of_the_seven_tutorials_has_at_most_1200_words() {
     let summary = std::fs::read_to_string(repository("docs/SUMMARY.md")).unwrap();
     let tutorials = summary.lines().filter(|line| line.starts_with("- [Tutorial"));
     let links: Vec<_> = tutorials.filter_map(|line| line.split(['(', ')']).nth(1)).collect();
-    assert_eq!(links.len(), 6);
+    assert_eq!(links.len(), 7);
     for link in links {
         assert!(words(Path::new("docs").join(link)) <= 1200, "{link} is too long");
     }

@@ -30,7 +30,7 @@ pub enum Kind {
 
 /// Each kind, with its signature, its name, and what reads it. A signature is a text without blanks that no
 /// file of a later kind contains.
-const KINDS: [(Kind, &str, &str, &str); 12] = [
+const KINDS: [(Kind, &str, &str, &str); 13] = [
     (
         Kind::Trace,
         r#""schema":"raft-cluster-trace""#,
@@ -49,6 +49,7 @@ const KINDS: [(Kind, &str, &str, &str); 12] = [
     (Kind::Baseline, "\n[[configuration]]", "a baseline", "`raftcheck check --baseline`"),
     (Kind::Plan, "\n[[check]]", "the plan of the gate", "`raftgate run`"),
     (Kind::Configuration, "\ntier=", "a bounded configuration", "`raftcheck check`"),
+    (Kind::Configuration, "\n[bounds", "a bounded configuration", "`raftcheck check`"),
     (Kind::Bounds, "\nterms=", "a file of bounds", "`raftcheck check --driver COMMAND --bounds`"),
     (Kind::Bounds, "\nvoters=", "a file of bounds", "`raftcheck check --driver COMMAND --bounds`"),
     (Kind::Server, "\n[[members]]", "the configuration of a server", "`raftd run`"),

@@ -160,7 +160,7 @@ impl Bounds {
     }
 
     /// Lets each action that may happen any number of times happen so often at most.
-    pub(crate) fn limit_free_actions(&mut self, times: u8) {
+    pub fn limit_free_actions(&mut self, times: u8) {
         for bound in [&mut self.crashes, &mut self.snapshots, &mut self.transfers] {
             if *bound == ANY {
                 *bound = times;
@@ -183,7 +183,7 @@ impl Bounds {
 }
 
 /// Returns the command of the proposal after `proposals` others: `a`, `b`, .. `z`, `a1`, ..
-fn value(proposals: u8) -> Bytes {
+pub(crate) fn value(proposals: u8) -> Bytes {
     let letter = char::from(b'a' + proposals % 26);
     match proposals / 26 {
         0 => Bytes::from(letter.to_string().as_str()),

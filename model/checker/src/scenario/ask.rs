@@ -7,16 +7,18 @@ use raft_core::Paper;
 use raft_explore::any_network::{Exploration, Options, explore};
 use raft_explore::control::{Control, StopReason};
 use raft_trace::Action;
-use raft_view::properties::{Property, PropertySet};
+use raft_view::properties::Property;
 use raft_view::protocol::{Protocol, SharedProtocol};
 use serde::Serialize;
 
 use super::asked_cluster::AskedCluster;
-use super::file::{Asked, Scenario};
-use super::predicate::Predicate;
+use super::file::{QueriedScenario, Scenario, ScenarioQuery};
 use super::question::Answer;
 use crate::bounded_cluster::{broken_properties, with_repetitions};
 use crate::mutants::Mutant;
+use crate::query::formula::Formula;
+use crate::query::goals::Goals;
+use crate::query::vacuity::{Horizon, failed_premise};
 use crate::runs::replay::{Replay, ReplayError};
 use crate::script::Start;
 
@@ -41,6 +43,18 @@ pub struct Answers {
     pub broken: Vec<Property>,
     /// Wall time.
     pub seconds: f64,
+}
+
+/// An answer that holds only because a premise is never true, or because the bounds exclude what it is about.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Vacuous {
+    /// The name of the scenario.
+    pub scenario: String,
+    /// The question, counted from 1.
+    pub question: usize,
+    /// The premise or the bound, in a sentence.
+    pub reason: String,
 }
 
 /// The answer to a question.
@@ -103,9 +117,7 @@ impl Answers {
 ///
 /// If no threads can be started.
 pub fn ask(scenario: &Scenario, threads: usize, control: &Control) -> Answers {
-    let paper: SharedProtocol = Arc::new(Paper);
-    let cluster = AskedCluster::new(scenario, paper.clone(), goals(&scenario.questions));
-    answer(scenario, &paper, cluster, threads, control)
+    answer(&QueriedScenario::of(scenario), None, threads, control).0
 }
 
 /// Explores a scenario whose servers have a mistake, and answers its questions. The exploration goes on where
@@ -120,55 +132,70 @@ pub fn ask_mutant(
     threads: usize,
     control: &Control,
 ) -> Answers {
-    let mutant: SharedProtocol = Arc::new(mutant);
-    let cluster = AskedCluster::new(scenario, mutant.clone(), goals(&scenario.questions));
-    answer(scenario, &mutant, cluster.going_on(), threads, control)
+    answer(&QueriedScenario::of(scenario), Some(mutant), threads, control).0
 }
 
-fn answer(
-    scenario: &Scenario,
-    protocol: &SharedProtocol,
-    cluster: AskedCluster,
+/// Does what [`ask`] or [`ask_mutant`] does, for the whole query language. Also returns which answers are vacuous.
+///
+/// # Panics
+///
+/// If no threads can be started.
+pub fn answer(
+    queried: &QueriedScenario,
+    mutant: Option<Mutant>,
     threads: usize,
     control: &Control,
-) -> Answers {
-    let started = Instant::now();
-    let goals = goals(&scenario.questions);
-    let until_broken = (0..goals.len()).fold(0, |bits, goal| bits | 1 << AskedCluster::bit(goal));
-    let system = Arc::new(cluster);
-    let options = Options { threads, symmetry: false, until_broken, ..Options::default() };
-    let mut explored = explore(&system, options, control);
-    if !explored.outcome.removals_hold {
-        // The removal of dead messages is not sound for this code, so the search keeps all messages.
-        explored = explore(&system, Options { prune: false, ..options }, control);
-    }
-    let outcome = &explored.outcome;
-    let reached = |goal: usize| outcome.findings.broken & 1 << AskedCluster::bit(goal) != 0;
-    let questions = scenario.questions.iter().map(|asked| {
-        let goals: Vec<usize> =
-            asked.question.goals().iter().map(|g| position(&goals, g)).collect();
-        let decided: Vec<bool> = goals.iter().map(|goal| reached(*goal)).collect();
-        let runs = goals.into_iter().filter(|goal| reached(*goal));
+) -> (Answers, Vec<Vacuous>) {
+    let (QueriedScenario { scenario, questions }, started, goes_on) =
+        (queried, Instant::now(), mutant.is_some());
+    let protocol = mutant.map_or::<SharedProtocol, _>(Arc::new(Paper), |it| Arc::new(it));
+    let search = |prune| {
+        let cluster = AskedCluster::with_goals(scenario, protocol.clone(), goals(questions));
+        let until_broken = cluster.goals.targets();
+        let options =
+            Options { threads, symmetry: false, prune, until_broken, ..Options::default() };
+        explore(&Arc::new(if goes_on { cluster.going_on() } else { cluster }), options, control)
+    };
+    // If the removal of dead messages is not sound for this code, the search keeps all messages.
+    let explored =
+        Some(search(true)).filter(|it| it.outcome.removals_hold).unwrap_or_else(|| search(false));
+    let (outcome, goals) = (&explored.outcome, &explored.system().goals);
+    let is_reached = |goal: &Formula| outcome.findings.broken & goals.bit(goal) != 0;
+    let answered = |asked: &ScenarioQuery| {
+        let own = asked.form.goals();
+        let run = |goal| witness(scenario, &*protocol, &explored, goals.bit(goal).trailing_zeros());
         Answered {
             ask: asked.text.clone(),
-            answer: asked.question.answer(&decided, outcome.complete),
+            answer: asked
+                .form
+                .answer(&own.iter().map(is_reached).collect::<Vec<_>>(), outcome.complete),
             expected: asked.expected,
-            witnesses: runs
-                .filter_map(|goal| witness(scenario, &**protocol, &explored, goal))
-                .collect(),
+            witnesses: own.iter().filter_map(run).collect(),
         }
-    });
-    let properties = outcome.findings.broken & PropertySet::all().bits();
-    Answers {
+    };
+    let horizon = Horizon::new(&scenario.config.settings, &scenario.config.bounds, &scenario.start);
+    let vacuous = |(question, asked): (_, &ScenarioQuery)| {
+        let goal = asked
+            .form
+            .goals()
+            .into_iter()
+            .next()
+            .filter(|it| outcome.complete && !is_reached(it))?;
+        let premise = || failed_premise(&goal, |it| goals.is_witnessed(it, outcome.findings));
+        let reason = horizon.excludes(&goal, true).or_else(premise)?;
+        Some(Vacuous { scenario: scenario.name().to_owned(), question, reason })
+    };
+    let answers = Answers {
         name: scenario.name().to_owned(),
         bounds: scenario.bounds(),
-        questions: questions.collect(),
+        questions: questions.iter().map(answered).collect(),
         states: outcome.kept.states,
         complete: outcome.complete,
         incomplete_because: control.stopped().map(StopReason::sentence),
-        broken: broken_properties(properties).iter().collect(),
+        broken: broken_properties(outcome.findings.broken).iter().collect(),
         seconds: started.elapsed().as_secs_f64(),
-    }
+    };
+    (answers, (1..).zip(questions).filter_map(vacuous).collect())
 }
 
 /// Replays the run of a witness.
@@ -181,28 +208,24 @@ pub fn replay(scenario: &Scenario, witness: &Witness) -> Result<Replay, ReplayEr
 }
 
 /// Returns the goals of all questions, each once.
-fn goals(questions: &[Asked]) -> Vec<Predicate> {
+fn goals(questions: &[ScenarioQuery]) -> Goals {
     let mut goals = Vec::new();
-    for goal in questions.iter().flat_map(|asked| asked.question.goals()) {
+    for goal in questions.iter().flat_map(|asked| asked.form.goals()) {
         if !goals.contains(&goal) {
             goals.push(goal);
         }
     }
-    goals
+    Goals::new(goals, questions.iter().flat_map(|it| it.form.premises()).collect())
 }
 
-fn position(goals: &[Predicate], goal: &Predicate) -> usize {
-    goals.iter().position(|known| known == goal).unwrap_or(usize::MAX)
-}
-
-/// Returns the run to a goal that was reached.
+/// Returns the run to a goal, if it was reached.
 fn witness(
     scenario: &Scenario,
     protocol: &dyn Protocol,
     explored: &Exploration<AskedCluster>,
-    goal: usize,
+    bit: u32,
 ) -> Option<Witness> {
-    let steps = explored.run_to(AskedCluster::bit(goal))?;
+    let steps = explored.run_to(bit)?;
     let steps: Vec<Action> = steps.into_iter().map(AskedCluster::action).collect();
     let Start { cluster, actions, .. } = scenario.after_script(protocol);
     let steps = with_repetitions(&scenario.config.settings, protocol, cluster, &steps);

@@ -22,8 +22,9 @@ use super::file::Scenario;
 use super::predicate::{Predicate, Reads};
 use crate::bounded_cluster::{BoundedCluster, NumberedAction, ViewedServer, check_servers};
 use crate::cluster::budget::Used;
-use crate::cluster::server::Server;
 use crate::cluster::{Cluster, place};
+use crate::query::evaluation::State;
+use crate::query::goals::Goals;
 use crate::script::Start;
 
 /// The cluster of a scenario, with the predicates that are looked for.
@@ -34,7 +35,7 @@ pub struct AskedCluster {
     places: Vec<usize>,
     used: Used,
     scenario: Scenario,
-    predicates: Vec<Predicate>,
+    pub(super) goals: Goals,
     /// Whether the search goes on when a property is broken.
     goes_on: bool,
 }
@@ -73,6 +74,15 @@ impl AskedCluster {
         protocol: SharedProtocol,
         predicates: Vec<Predicate>,
     ) -> AskedCluster {
+        let targets = predicates.into_iter().map(|it| it.formula()).collect();
+        AskedCluster::with_goals(scenario, protocol, Goals::new(targets, Vec::new()))
+    }
+
+    pub(super) fn with_goals(
+        scenario: &Scenario,
+        protocol: SharedProtocol,
+        goals: Goals,
+    ) -> AskedCluster {
         let Start { mut cluster, used, .. } = scenario.after_script(&*protocol);
         cluster.network.retain(|message, _| scenario.gets_through(message));
         AskedCluster {
@@ -82,7 +92,7 @@ impl AskedCluster {
             start: cluster,
             used: Used { heartbeats: 0, duplicates: 0, ..used },
             scenario: scenario.clone(),
-            predicates,
+            goals,
             goes_on: false,
         }
     }
@@ -224,13 +234,8 @@ impl System for AskedCluster {
         let viewed = AskedCluster::servers(places);
         let mut findings = check_servers(&viewed, &history.history);
         findings.witnessed = 0;
-        let servers: Vec<&Server> = viewed.iter().map(|viewed| &viewed.server).collect();
         let reads = Reads { served: history.read_served, stale: history.stale_read_served };
-        for (place, predicate) in self.predicates.iter().enumerate() {
-            if predicate.holds(&servers, &history.history, reads) {
-                findings.broken |= 1 << AskedCluster::bit(place);
-            }
-        }
+        findings.extend(self.goals.findings(State::new(&viewed, &history.history, reads)));
         findings
     }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use raft_cli::name::{Meant, name_or_file};
 
-use super::file::{Scenario, ScenarioError};
+use super::file::{QueriedScenario, Scenario, ScenarioError};
 use crate::embedded::embedded;
 
 /// Returns the scenarios of `specs/scenarios` as they were when the program was built.
@@ -16,7 +16,7 @@ use crate::embedded::embedded;
 ///
 /// [`ScenarioError`] of the first one that cannot be used.
 #[inline]
-pub fn embedded() -> Result<Vec<Scenario>, ScenarioError> {
+pub fn all() -> Result<Vec<QueriedScenario>, ScenarioError> {
     EMBEDDED.iter().map(parse).collect()
 }
 
@@ -26,21 +26,41 @@ pub fn embedded() -> Result<Vec<Scenario>, ScenarioError> {
 ///
 /// [`ScenarioError::Unknown`] with the nearest names, or the error of the file.
 #[inline]
-pub fn find(name: &str) -> Result<Scenario, ScenarioError> {
+pub fn open(name: &str) -> Result<QueriedScenario, ScenarioError> {
     let unknown = |nearest| ScenarioError::Unknown { name: name.to_owned(), nearest };
     match name_or_file(name, EMBEDDED.iter().map(|(name, _)| *name)) {
         Meant::Known(known) => {
             let found = EMBEDDED.iter().find(|(name, _)| *name == known);
             found.map_or_else(|| Err(unknown(Vec::new())), parse)
         }
-        Meant::File(path) => Scenario::read(path),
+        Meant::File(path) => QueriedScenario::read(path),
         Meant::Nothing(nearest) => Err(unknown(nearest)),
     }
 }
 
+/// Does what [`all`] does, for scenarios that a [`Scenario`] can express.
+///
+/// # Errors
+///
+/// Also if it cannot.
 #[inline]
-fn parse((name, text): &(&str, &str)) -> Result<Scenario, ScenarioError> {
-    Scenario::parse(Path::new(&format!("specs/scenarios/{name}.toml")), text)
+pub fn embedded() -> Result<Vec<Scenario>, ScenarioError> {
+    all()?.into_iter().map(QueriedScenario::into_scenario).collect()
+}
+
+/// Does what [`open`] does, for a scenario that a [`Scenario`] can express.
+///
+/// # Errors
+///
+/// Also if it cannot.
+#[inline]
+pub fn find(name: &str) -> Result<Scenario, ScenarioError> {
+    open(name)?.into_scenario()
+}
+
+#[inline]
+fn parse((name, text): &(&str, &str)) -> Result<QueriedScenario, ScenarioError> {
+    QueriedScenario::parse(Path::new(&format!("specs/scenarios/{name}.toml")), text)
 }
 
 /// Names and texts of the files of `specs/scenarios`.

@@ -11,7 +11,7 @@ use itertools::Itertools;
 use raft_cli::file_kind::{Kind, mistaken};
 use raft_cli::options::{did_you_mean, similar};
 use raft_cli::text;
-use raft_core::{LeaderStability, Limits, NodeId, Paper};
+use raft_core::{Limits, NodeId, Paper};
 use raft_support::quantity::counted;
 use raft_trace::{Action, ApplyMode, DiskMode, Envelope, Settings};
 use raft_view::bounds::{in_words, number_or_any};
@@ -21,15 +21,16 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::message_kind::MessageKind;
-use super::mistake::Mistake;
-use super::parser::{question, server_number};
-use super::question::{Answer, MOST_GOALS, Question};
+use super::parser::{form, inexpressible};
+use super::question::{Answer, Form, MOST_GOALS, Question};
 use super::servers::{ServerStart, check_names, cluster};
 use crate::claim::budgets;
 use crate::cluster::Cluster;
 use crate::cluster::budget::{Bounds, Members};
-use crate::config::{BoundedConfig, READS_WAITING, Tier, wrong_members};
+use crate::config::{BoundedConfig, READS_WAITING, Stability, Tier, wrong_members};
+use crate::mistake::{Mistake, inside};
 use crate::node_properties::unfolded;
+use crate::query::parser::server_number;
 use crate::script::Start;
 
 /// The most servers of a scenario.
@@ -67,6 +68,25 @@ pub struct Asked {
     pub expected: Option<Answer>,
 }
 
+/// A scenario whose questions may use the whole query language.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct QueriedScenario {
+    /// Everything but the questions.
+    pub scenario: Scenario,
+    /// The questions.
+    pub questions: Vec<ScenarioQuery>,
+}
+
+/// A question of a [`QueriedScenario`].
+#[derive(Clone, Debug)]
+pub struct ScenarioQuery {
+    /// Its text, in one line.
+    pub text: String,
+    pub(super) form: Form,
+    pub(super) expected: Option<Answer>,
+}
+
 /// The reason why a scenario cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ScenarioError {
@@ -102,9 +122,13 @@ pub enum ScenarioError {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct File {
+    #[serde(default)]
     about: String,
-    leaves_out: String,
+    leaves_out: Option<String>,
+    #[serde(default)]
     source: String,
+    #[serde(default)]
+    stability: Stability,
     batch: Option<Spanned<usize>>,
     window: Option<Spanned<usize>>,
     disk: Option<DiskMode>,
@@ -127,9 +151,10 @@ struct File {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FileBounds {
+    #[serde(alias = "terms")]
     max_term: Spanned<u64>,
     election_timeouts: Option<u8>,
-    #[serde(default)]
+    #[serde(default, alias = "commands")]
     proposals: u8,
     #[serde(default)]
     reads: u8,
@@ -137,6 +162,8 @@ struct FileBounds {
     crashes: u8,
     #[serde(default, with = "number_or_any")]
     snapshots: u8,
+    #[serde(default, with = "number_or_any")]
+    transfers: u8,
     #[serde(default)]
     changes: u8,
     #[serde(default)]
@@ -150,14 +177,14 @@ struct FileQuestion {
     answer: Option<Spanned<String>>,
 }
 
-impl Scenario {
+impl QueriedScenario {
     /// Reads a scenario from the text of its file.
     ///
     /// # Errors
     ///
     /// [`ScenarioError::Mistake`].
     #[inline]
-    pub fn parse(path: &Path, text: &str) -> Result<Scenario, ScenarioError> {
+    pub fn parse(path: &Path, text: &str) -> Result<QueriedScenario, ScenarioError> {
         let mistake = |mistake| ScenarioError::Mistake {
             path: path.to_owned(),
             text: text.to_owned(),
@@ -178,10 +205,71 @@ impl Scenario {
     ///
     /// [`ScenarioError::Io`] or [`ScenarioError::Mistake`].
     #[inline]
-    pub fn read(path: &Path) -> Result<Scenario, ScenarioError> {
+    pub fn read(path: &Path) -> Result<QueriedScenario, ScenarioError> {
         let text = text::read_settings(path)
             .map_err(|source| ScenarioError::Io { path: path.to_owned(), source })?;
-        Scenario::parse(path, &text)
+        QueriedScenario::parse(path, &text)
+    }
+
+    /// Returns its name, which is that of its file.
+    pub fn name(&self) -> &str {
+        self.scenario.name()
+    }
+
+    pub(super) fn of(scenario: &Scenario) -> QueriedScenario {
+        let query = |it: &Asked| ScenarioQuery {
+            text: it.text.clone(),
+            form: Form::of(&it.question),
+            expected: it.expected,
+        };
+        QueriedScenario {
+            scenario: scenario.clone(),
+            questions: scenario.questions.iter().map(query).collect(),
+        }
+    }
+
+    pub(super) fn into_scenario(self) -> Result<Scenario, ScenarioError> {
+        let asked = |ScenarioQuery { text, form, expected }| match form.into_question() {
+            Some(question) => Ok(Asked { text, question, expected }),
+            None => Err(ScenarioError::Mistake {
+                path: self.scenario.name().into(),
+                mistake: inexpressible(&text),
+                text,
+            }),
+        };
+        Ok(Scenario {
+            questions: self.questions.into_iter().map(asked).try_collect()?,
+            ..self.scenario
+        })
+    }
+}
+
+impl ScenarioQuery {
+    /// Returns whether it is an `always` or `never`, so that a run which decides it is a counterexample.
+    pub fn is_invariant(&self) -> bool {
+        matches!(self.form, Form::Always(_) | Form::Never(_))
+    }
+}
+
+impl Scenario {
+    /// Reads a scenario from the text of its file.
+    ///
+    /// # Errors
+    ///
+    /// As for [`QueriedScenario::parse`], and if a [`Question`] cannot express one of its questions.
+    #[inline]
+    pub fn parse(path: &Path, text: &str) -> Result<Scenario, ScenarioError> {
+        QueriedScenario::parse(path, text)?.into_scenario()
+    }
+
+    /// Reads a scenario from a file; `-` is standard input.
+    ///
+    /// # Errors
+    ///
+    /// As for [`parse`](Scenario::parse), and [`ScenarioError::Io`].
+    #[inline]
+    pub fn read(path: &Path) -> Result<Scenario, ScenarioError> {
+        QueriedScenario::read(path)?.into_scenario()
     }
 
     /// Returns its name, which is that of its file.
@@ -237,7 +325,7 @@ impl Scenario {
 }
 
 impl File {
-    fn into_scenario(self, name: String, text: &str) -> Result<Scenario, Mistake> {
+    fn into_scenario(self, name: String, text: &str) -> Result<QueriedScenario, Mistake> {
         self.check_numbers(text)?;
         let names: Vec<&str> = self.servers.keys().map(|name| name.get_ref().as_str()).collect();
         let keys: Vec<&Spanned<String>> = self.servers.keys().collect();
@@ -256,25 +344,25 @@ impl File {
         }
         let in_value = |(place, mistake): (usize, Mistake)| inside(text, values[place], mistake);
         let start = cluster(&settings, &starts).map_err(in_value)?;
-        let questions = self.questions(text, servers)?;
+        let mut questions = self.questions(text, servers)?;
         let bounds = self.bounds.with_any_network();
         if let Some(reason) = wrong_members(&settings, &bounds) {
             return Err(Mistake::new(place_of(text, "[bounds]"), reason));
         }
         let stay_down = self.stay_down.iter().map(|name| server(text, name, servers));
-        let mut scenario = Scenario {
+        let scenario = Scenario {
             source: self.source.clone(),
             start,
             election_timeouts: self.bounds.election_timeouts,
             partition: self.groups(text, servers)?,
             lost: self.lost.iter().map(|name| message_kind(text, name)).try_collect()?,
             stay_down: stay_down.try_collect()?,
-            questions,
+            questions: Vec::new(),
             config: BoundedConfig {
                 name,
                 tier: Tier::Smoke,
                 about: self.about.clone(),
-                leaves_out: self.leaves_out.clone(),
+                leaves_out: self.leaves_out.clone().unwrap_or_default(),
                 properties: None,
                 settings,
                 network: Network::Any,
@@ -287,10 +375,12 @@ impl File {
         };
         let start = self.check_script(text, &scenario)?;
         let logs: Vec<_> = start.servers.iter().map(|server| unfolded(server.log())).collect();
-        for asked in &mut scenario.questions {
-            asked.question = asked.question.clone().with_logs(&logs);
+        for asked in &mut questions {
+            if let Form::Fate(fate, _) = &mut asked.form {
+                *fate = fate.clone().with_logs(&logs);
+            }
         }
-        Ok(scenario)
+        Ok(QueriedScenario { scenario, questions })
     }
 
     /// Returns the settings, with the defaults for what the file leaves out.
@@ -305,7 +395,7 @@ impl File {
             servers,
             spares: self.spares.clone().map_or(0, Spanned::into_inner),
             limits: Limits { batch, window, reads: READS_WAITING },
-            stability: LeaderStability::off(),
+            stability: self.stability.into(),
             disk: self.disk.unwrap_or(DiskMode::Atomic),
             apply: self.apply.unwrap_or(ApplyMode::AtOnce),
         })
@@ -322,19 +412,19 @@ impl File {
         if !(1..=64).contains(max_term.get_ref()) {
             return Err(Mistake::new(max_term.span(), "max_term must be between 1 and 64"));
         }
-        if self.leaves_out.trim().is_empty() {
+        if self.leaves_out.as_ref().is_some_and(|it| it.trim().is_empty()) {
             let message = "leaves-out must say what the bounds leave out";
             return Err(Mistake::new(place_of(text, "leaves-out"), message));
         }
         Ok(())
     }
 
-    fn questions(&self, text: &str, servers: u64) -> Result<Vec<Asked>, Mistake> {
+    fn questions(&self, text: &str, servers: u64) -> Result<Vec<ScenarioQuery>, Mistake> {
         let mut goals = 0;
         let mut all = Vec::new();
         for question in &self.question {
             let asked = question.parse(text, servers)?;
-            goals += asked.question.goals().len();
+            goals += asked.form.goals().len().max(asked.form.premises().len());
             if goals > MOST_GOALS {
                 let message = "these are too many questions for one exploration";
                 let help = format!(
@@ -399,7 +489,7 @@ impl FileBounds {
             reads: self.reads,
             crashes: self.crashes,
             snapshots: self.snapshots,
-            transfers: 0,
+            transfers: self.transfers,
             changes: self.changes,
             members: self.members.clone(),
             heartbeats: u8::MAX,
@@ -410,11 +500,11 @@ impl FileBounds {
 }
 
 impl FileQuestion {
-    fn parse(&self, text: &str, servers: u64) -> Result<Asked, Mistake> {
-        let asked = question(self.ask.get_ref(), servers);
-        let question = asked.map_err(|mistake| inside(text, &self.ask, mistake))?;
+    fn parse(&self, text: &str, servers: u64) -> Result<ScenarioQuery, Mistake> {
+        let asked = form(self.ask.get_ref(), servers);
+        let form = asked.map_err(|mistake| inside(text, &self.ask, mistake))?;
         let expected = self.answer.as_ref().map(|answer| {
-            let possible = question.possible_answers();
+            let possible = form.possible_answers();
             let found = possible.iter().find(|known| known.name() == answer.get_ref().as_str());
             found.copied().ok_or_else(|| {
                 let names: Vec<&str> = possible.iter().map(|known| known.name()).collect();
@@ -424,7 +514,7 @@ impl FileQuestion {
         });
         let expected = expected.transpose()?;
         let text = self.ask.get_ref().split_whitespace().join(" ");
-        Ok(Asked { text, question, expected })
+        Ok(ScenarioQuery { text, form, expected })
     }
 }
 
@@ -446,21 +536,6 @@ fn server(text: &str, name: &Spanned<String>, servers: u64) -> Result<NodeId, Mi
             .with_help(format!("the servers are n1 to n{servers}"));
         inside(text, name, mistake)
     })
-}
-
-/// Moves a mistake in a value to its place in the file. The value begins after its quotes, unless it
-/// has escapes; then the whole value is the place.
-fn inside(text: &str, value: &Spanned<String>, mistake: Mistake) -> Mistake {
-    let span = value.span();
-    let found = text.get(span.clone()).and_then(|whole| whole.find(value.get_ref().as_str()));
-    let span = match found {
-        Some(begin) => {
-            let begin = span.start + begin;
-            begin + mistake.span.start..begin + mistake.span.end
-        }
-        None => span,
-    };
-    Mistake { span, ..mistake }
 }
 
 /// Returns the place of the first occurrence of a word.

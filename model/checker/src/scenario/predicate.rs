@@ -1,10 +1,19 @@
-//! Statements about a cluster that are true or false in a state.
+//! The predicates that compare with constants only, as a public syntax tree. They are a subset of [the query
+//! language](crate::query), which evaluates them.
 
-use raft_core::{Entry, Index, Log, NodeId, Role, Term};
+use itertools::Itertools as _;
+use raft_core::{Entry, Index, NodeId, Term};
 use raft_view::history::History;
-use raft_view::snapshot_data::decode;
 
 use crate::cluster::server::Server;
+use crate::query::evaluation::State;
+pub use crate::query::formula::Comparison;
+use crate::query::formula::Number::{Literal, Of};
+use crate::query::formula::{
+    self, Domain, Field, Formula, Operand, Quantifier, Sequence, Status, Variable,
+};
+pub use crate::query::reads::Reads;
+use crate::viewed_server::ViewedServer;
 
 /// A statement about a state of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,134 +106,158 @@ pub enum Number {
     Last,
 }
 
-/// A comparison of two numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Comparison {
-    /// They are equal.
-    Equal,
-    /// They differ.
-    Different,
-    /// The first one is less.
-    Less,
-    /// The first one is at most the second one.
-    AtMost,
-    /// The first one is greater.
-    Greater,
-    /// The first one is at least the second one.
-    AtLeast,
-}
-
-/// What the history of a run says about reads.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Reads {
-    /// A read was served.
-    pub served: bool,
-    /// A read was served that did not see everything.
-    pub stale: bool,
-}
-
 impl Predicate {
     /// Returns whether it is true in a state.
     pub fn holds(&self, servers: &[&Server], history: &History, reads: Reads) -> bool {
-        let holds = |part: &Predicate| part.holds(servers, history, reads);
+        let servers = servers.iter().map(|it| ViewedServer::from((*it).clone())).collect_vec();
+        State::new(&servers.iter().collect_vec(), history, reads).satisfies(&self.formula())
+    }
+
+    pub(super) fn formula(&self) -> Formula {
         match self {
-            Predicate::And(a, b) => holds(a) && holds(b),
-            Predicate::Or(a, b) => holds(a) || holds(b),
-            Predicate::Not(a) => !holds(a),
-            Predicate::Servers(who, claim) => who.satisfies(claim, servers),
-            Predicate::Committed(place) => {
-                place.of(&history.decided).is_some_and(|decided| place.accepts(&decided.entry))
+            Predicate::And(a, b) => Formula::And(vec![a.formula(), b.formula()]),
+            Predicate::Or(a, b) => Formula::Or(vec![a.formula(), b.formula()]),
+            Predicate::Not(a) => a.formula().negated(),
+            Predicate::Servers(who, claim) => {
+                let server = formula::Server::Variable(0);
+                let claim = claim.formula(server);
+                let (quantifier, body) = match who {
+                    // A predicate that a program has built may name a server that does not exist.
+                    Who::One(id) => (
+                        Quantifier::Any,
+                        Formula::And(vec![
+                            Formula::Same(server, formula::Server::Named(*id)),
+                            claim,
+                        ]),
+                    ),
+                    Who::Anybody => (Quantifier::Any, claim),
+                    Who::Majority => (Quantifier::Majority, claim),
+                    Who::Everybody => (Quantifier::All, claim),
+                };
+                let variable = Variable { name: String::new(), slot: 0, domain: Domain::Servers };
+                Formula::Quantified(quantifier, variable, Box::new(body))
             }
+            Predicate::Committed(place) => place.formula(Sequence::Decided),
             Predicate::CommittedOtherThan(log) => {
-                history.decided.iter().zip(log).any(|(decided, entry)| decided.entry != *entry)
+                let places = (1..)
+                    .zip(log)
+                    .map(|(at, it)| Place { index: Index(at), entry: Wanted::Other(it.clone()) });
+                Formula::Or(places.map(|it| it.formula(Sequence::Decided)).collect())
             }
-            Predicate::ReadServed => reads.served,
-            Predicate::StaleReadServed => reads.stale,
+            Predicate::ReadServed => Formula::ReadServed,
+            Predicate::StaleReadServed => Formula::StaleReadServed,
         }
     }
-}
 
-impl Who {
-    fn satisfies(self, claim: &Claim, servers: &[&Server]) -> bool {
-        let count = || servers.iter().filter(|server| claim.is_true_of(server)).count();
-        match self {
-            Who::One(id) => {
-                servers.iter().any(|server| server.id == id && claim.is_true_of(server))
+    /// Returns none for a formula outside the subset.
+    pub(super) fn of(formula: &Formula) -> Option<Predicate> {
+        let joined = |parts: &[Formula], join: fn(_, _) -> Predicate| {
+            parts.iter().map(Predicate::of).reduce(|a, b| Some(join(Box::new(a?), Box::new(b?))))?
+        };
+        Some(match formula {
+            Formula::And(parts) => joined(parts, Predicate::And)?,
+            Formula::Or(parts) => joined(parts, Predicate::Or)?,
+            Formula::Not(inner) => Predicate::Not(Box::new(Predicate::of(inner)?)),
+            Formula::ReadServed => Predicate::ReadServed,
+            Formula::StaleReadServed => Predicate::StaleReadServed,
+            Formula::Quantified(quantifier, variable, claim) if variable.name.is_empty() => {
+                let who = match quantifier {
+                    Quantifier::All => Who::Everybody,
+                    Quantifier::Any => Who::Anybody,
+                    Quantifier::Majority => Who::Majority,
+                };
+                Predicate::Servers(who, Claim::of(claim)?.1)
             }
-            Who::Anybody => count() > 0,
-            Who::Majority => 2 * count() > servers.len(),
-            Who::Everybody => count() == servers.len(),
-        }
+            atom => match (Place::of(atom), Claim::of(atom)) {
+                (Some((Sequence::Decided, place)), _) => Predicate::Committed(place),
+                (_, Some((formula::Server::Named(id), claim))) => {
+                    Predicate::Servers(Who::One(id), claim)
+                }
+                _ => return None,
+            },
+        })
     }
 }
 
 impl Claim {
-    fn is_true_of(&self, server: &Server) -> bool {
-        let (node, term, log) = (server.node(), server.current_term(), server.log());
-        let commit = node.map_or(Index::ZERO, |node| node.commit_index);
-        let in_term = |wanted: &Option<Term>| wanted.is_none_or(|wanted| wanted == term);
+    fn formula(&self, server: formula::Server) -> Formula {
+        let is =
+            |status, term: Option<Term>| Formula::Is(server, status, term.map(|it| Literal(it.0)));
         match self {
-            Claim::Leads(wanted) => server.is_leader() && in_term(wanted),
-            Claim::Campaigns(wanted) => {
-                node.is_some_and(|node| matches!(node.role, Role::Candidate { .. }))
-                    && in_term(wanted)
+            Claim::Leads(term) => is(Status::Leader, *term),
+            Claim::Campaigns(term) => is(Status::Candidate, *term),
+            Claim::IsUp => is(Status::Up, None),
+            Claim::IsDown => is(Status::Down, None),
+            Claim::VotedFor(id) => Formula::VotedFor(server, Some(formula::Server::Named(*id))),
+            Claim::At(place) => place.formula(Sequence::Log(server)),
+            Claim::Committed(place) => place.formula(Sequence::Committed(server)),
+            Claim::Applied(place) => place.formula(Sequence::Applied(server)),
+            Claim::Number(number, how, value) => {
+                Formula::Numbers(Of(server, number.field()), *how, Literal(*value))
             }
-            Claim::VotedFor(candidate) => {
-                let vote = node.map_or(server.disk.voted_for, |node| node.voted_for);
-                vote == Some(*candidate)
+        }
+    }
+
+    fn of(atom: &Formula) -> Option<(formula::Server, Claim)> {
+        Some(match *atom {
+            Formula::Is(it, Status::Leader, None) => (it, Claim::Leads(None)),
+            Formula::Is(it, Status::Leader, Some(Literal(term))) => {
+                (it, Claim::Leads(Some(Term(term))))
             }
-            Claim::IsUp => node.is_some(),
-            Claim::IsDown => node.is_none(),
-            Claim::At(place) => place.is_in(log),
-            Claim::Committed(place) => commit >= place.index && place.is_in(log),
-            Claim::Applied(place) => {
-                place.of(&server.state_machine).is_some_and(|entry| place.accepts(entry))
+            Formula::Is(it, Status::Candidate, None) => (it, Claim::Campaigns(None)),
+            Formula::Is(it, Status::Candidate, Some(Literal(term))) => {
+                (it, Claim::Campaigns(Some(Term(term))))
             }
-            Claim::Number(field, comparison, wanted) => {
-                let number = match field {
-                    Number::Term => term.0,
-                    Number::Commit => commit.0,
-                    Number::Applied => server.applied().0,
-                    Number::Last => log.last_index().0,
-                };
-                comparison.holds(number, *wanted)
+            Formula::Is(it, Status::Up, None) => (it, Claim::IsUp),
+            Formula::Is(it, Status::Down, None) => (it, Claim::IsDown),
+            Formula::VotedFor(it, Some(formula::Server::Named(id))) => (it, Claim::VotedFor(id)),
+            Formula::Numbers(Of(it, field), how, Literal(value)) => {
+                let numbers = [Number::Term, Number::Commit, Number::Applied, Number::Last];
+                (it, Claim::Number(numbers.into_iter().find(|it| it.field() == field)?, how, value))
             }
+            _ => match Place::of(atom)? {
+                (Sequence::Log(it), place) => (it, Claim::At(place)),
+                (Sequence::Committed(it), place) => (it, Claim::Committed(place)),
+                (Sequence::Applied(it), place) => (it, Claim::Applied(place)),
+                (Sequence::Decided, _) => return None,
+            },
+        })
+    }
+}
+
+impl Number {
+    fn field(self) -> Field {
+        match self {
+            Number::Term => Field::Term,
+            Number::Commit => Field::Commit,
+            Number::Applied => Field::Applied,
+            Number::Last => Field::Last,
         }
     }
 }
 
 impl Place {
-    /// Returns the item at this index of a list that begins with index 1.
-    fn of<'l, T>(&self, list: &'l [T]) -> Option<&'l T> {
-        list.get(usize::try_from(self.index.0.checked_sub(1)?).ok()?)
-    }
-
-    fn accepts(&self, entry: &Entry) -> bool {
+    fn formula(&self, sequence: Sequence) -> Formula {
+        let place = formula::Place(sequence, Literal(self.index.0));
         match &self.entry {
-            Wanted::Any => true,
-            Wanted::This(wanted) => entry == wanted,
-            Wanted::Other(unwanted) => entry != unwanted,
+            Wanted::Any => Formula::Filled(place),
+            Wanted::This(entry) => Formula::Entries(place, true, Operand::Literal(entry.clone())),
+            Wanted::Other(entry) => Formula::Entries(place, false, Operand::Literal(entry.clone())),
         }
     }
 
-    /// Returns whether a log has an acceptable entry there, maybe inside its snapshot.
-    fn is_in(&self, log: &Log) -> bool {
-        if self.index > log.base().index {
-            return log.entry(self.index).is_some_and(|entry| self.accepts(entry));
-        }
-        self.of(&decode(&log.snapshot().handle)).is_some_and(|entry| self.accepts(entry))
-    }
-}
-
-impl Comparison {
-    fn holds(self, a: u64, b: u64) -> bool {
-        match self {
-            Comparison::Equal => a == b,
-            Comparison::Different => a != b,
-            Comparison::Less => a < b,
-            Comparison::AtMost => a <= b,
-            Comparison::Greater => a > b,
-            Comparison::AtLeast => a >= b,
-        }
+    fn of(atom: &Formula) -> Option<(Sequence, Place)> {
+        let (place, entry) = match atom {
+            Formula::Filled(place) => (place, Wanted::Any),
+            Formula::Entries(place, true, Operand::Literal(it)) => {
+                (place, Wanted::This(it.clone()))
+            }
+            Formula::Entries(place, false, Operand::Literal(it)) => {
+                (place, Wanted::Other(it.clone()))
+            }
+            _ => return None,
+        };
+        let formula::Place(sequence, Literal(index)) = *place else { return None };
+        Some((sequence, Place { index: Index(index), entry }))
     }
 }

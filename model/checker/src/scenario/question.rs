@@ -1,13 +1,12 @@
 //! Questions about a scenario, and their answers.
 
 use raft_core::{Entry, Index};
-use raft_view::properties::Property;
 use serde::Serialize;
 
 use super::predicate::{Place, Predicate, Wanted};
-
-/// The most goals of the questions of one scenario. Each is a bit beside those of the properties.
-pub const MOST_GOALS: usize = 64 - Property::ALL.len();
+use crate::query::formula::Formula;
+pub use crate::query::goals::MOST_GOALS;
+use crate::query::vacuity::premises;
 
 /// A question about all states that can be reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,14 +66,7 @@ impl Answer {
 impl Question {
     /// Returns its possible answers.
     pub fn possible_answers(&self) -> &'static [Answer] {
-        match self {
-            Question::Can(_) | Question::Never(_) | Question::Always(_) => {
-                &[Answer::Yes, Answer::No]
-            }
-            Question::Fate { .. } => {
-                &[Answer::Survives, Answer::Vanishes, Answer::Either, Answer::Undecided]
-            }
-        }
+        Form::of(self).possible_answers()
     }
 
     /// Returns the question about a cluster that starts with these logs, each from index 1 on.
@@ -114,17 +106,83 @@ impl Question {
     /// Returns the answer, given which of its [goals](Question::goals) were reached and whether every
     /// state was visited; none if it is still open.
     pub fn answer(&self, reached: &[bool], complete: bool) -> Option<Answer> {
+        Form::of(self).answer(reached, complete)
+    }
+}
+
+/// A question in the whole query language.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Form {
+    Can(Formula),
+    Never(Formula),
+    Always(Formula),
+    /// A [`Question::Fate`], and a further condition.
+    Fate(Question, Option<Formula>),
+}
+
+impl Form {
+    pub(super) fn of(question: &Question) -> Form {
+        match question {
+            Question::Can(it) => Form::Can(it.formula()),
+            Question::Never(it) => Form::Never(it.formula()),
+            Question::Always(it) => Form::Always(it.formula()),
+            Question::Fate { .. } => Form::Fate(question.clone(), None),
+        }
+    }
+
+    /// Returns none if a [`Predicate`] cannot express it.
+    pub(super) fn into_question(self) -> Option<Question> {
+        match self {
+            Form::Can(it) => Predicate::of(&it).map(Question::Can),
+            Form::Never(it) => Predicate::of(&it).map(Question::Never),
+            Form::Always(it) => Predicate::of(&it).map(Question::Always),
+            Form::Fate(Question::Fate { entry, index, below, .. }, Some(it)) => {
+                Some(Question::Fate { entry, index, below, condition: Some(Predicate::of(&it)?) })
+            }
+            Form::Fate(fate, _) => Some(fate),
+        }
+    }
+
+    /// Returns the formulas whose reachability decides it.
+    pub(super) fn goals(&self) -> Vec<Formula> {
+        match self {
+            Form::Can(it) | Form::Never(it) => vec![it.clone()],
+            Form::Always(it) => vec![it.clone().negated()],
+            Form::Fate(fate, condition) => {
+                let goal = |it: &Predicate| {
+                    Formula::And([it.formula()].into_iter().chain(condition.clone()).collect())
+                };
+                fate.goals().iter().map(goal).collect()
+            }
+        }
+    }
+
+    /// Returns the formulas that have to be reachable, or the answer is vacuous.
+    pub(super) fn premises(&self) -> Vec<Formula> {
+        premises(&self.goals()[0]).into_iter().map(|(_, it)| it).collect()
+    }
+
+    pub(super) fn possible_answers(&self) -> &'static [Answer] {
+        match self {
+            Form::Can(_) | Form::Never(_) | Form::Always(_) => &[Answer::Yes, Answer::No],
+            Form::Fate(..) => {
+                &[Answer::Survives, Answer::Vanishes, Answer::Either, Answer::Undecided]
+            }
+        }
+    }
+
+    pub(super) fn answer(&self, reached: &[bool], complete: bool) -> Option<Answer> {
         let yes_or_no = |yes| Some(if yes { Answer::Yes } else { Answer::No });
         match (self, reached) {
-            (Question::Can(_), [true]) => yes_or_no(true),
-            (Question::Never(_) | Question::Always(_), [true]) => yes_or_no(false),
-            (Question::Fate { .. }, [true, true]) => Some(Answer::Either),
+            (Form::Can(_), [true]) => yes_or_no(true),
+            (Form::Never(_) | Form::Always(_), [true]) => yes_or_no(false),
+            (Form::Fate(..), [true, true]) => Some(Answer::Either),
             _ if !complete => None,
-            (Question::Can(_), _) => yes_or_no(false),
-            (Question::Never(_) | Question::Always(_), _) => yes_or_no(true),
-            (Question::Fate { .. }, [true, false]) => Some(Answer::Survives),
-            (Question::Fate { .. }, [false, true]) => Some(Answer::Vanishes),
-            (Question::Fate { .. }, _) => Some(Answer::Undecided),
+            (Form::Can(_), _) => yes_or_no(false),
+            (Form::Never(_) | Form::Always(_), _) => yes_or_no(true),
+            (Form::Fate(..), [true, false]) => Some(Answer::Survives),
+            (Form::Fate(..), [false, true]) => Some(Answer::Vanishes),
+            (Form::Fate(..), _) => Some(Answer::Undecided),
         }
     }
 }

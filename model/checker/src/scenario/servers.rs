@@ -11,10 +11,10 @@ use raft_trace::{Action, Settings};
 use raft_view::history::{Decided, History};
 use raft_view::snapshot_data::encode;
 
-use super::mistake::Mistake;
-use super::parser::entry;
 use crate::cluster::server::Server;
 use crate::cluster::{self, Cluster};
+use crate::mistake::Mistake;
+use crate::query::parser::entry;
 
 /// The latest term that a start may have.
 const LATEST_TERM: u64 = 64;

@@ -11,8 +11,13 @@ fn a_mistake_in_a_question_has_its_place_and_advice() {
         ("cann n1 leads", 0..4, "\"cann\" is not possible here", "did you mean can?"),
         ("can n1 leeds", 7..12, "\"leeds\" is not possible here", "did you mean leads?"),
         ("can anybdy leads", 4..10, "\"anybdy\" is not possible here", "did you mean anybody?"),
-        ("can (n1 leads", 13..13, "the question ends too early", "it goes on with ), and or or"),
-        ("can n1 leads)", 12..13, "\")\" is not possible here", "possible here: and or or"),
+        (
+            "can (n1 leads",
+            13..13,
+            "the query ends too early",
+            "expected `)`, `and`, `or`, `implies`",
+        ),
+        ("can n1 leads)", 12..13, "\")\" is not possible here", "expected `and`, `or`, `implies`"),
         ("can n9 leads", 4..6, "there is no such server", "the servers are n1 to n3"),
         ("can n1 voted for n0", 17..19, "there is no such server", "the servers are n1 to n3"),
     ] {
@@ -24,7 +29,7 @@ fn a_mistake_in_a_question_has_its_place_and_advice() {
     for (text, span, message) in [
         ("can n1 at 0", 10..11, "\"0\" is not an index, from 1 on"),
         ("can committed 1 = 7", 18..19, "\"7\" is not an entry, such as x2 or -2"),
-        ("can n1 term =", 13..13, "the question ends before a number"),
+        ("can n1 term =", 13..13, "the query ends before a number"),
         ("can n1 leads & n2 leads", 13..14, "'&' is not part of the language"),
     ] {
         let mistake = question(text, 3).expect_err(text);

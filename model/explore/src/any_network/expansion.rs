@@ -37,6 +37,8 @@ pub(crate) struct Expansion<'a, S: System> {
     /// The search gives up when all of these properties are broken, unless there are none.
     pub(crate) until_broken: u64,
     pub(crate) expanded: AtomicU64,
+    /// The steps that this process has taken since it started.
+    pub(crate) steps: AtomicU64,
     pub(crate) observed: Mutex<Observed>,
     /// One for each thread.
     pub(crate) recent: Box<[Mutex<RecentStates>]>,
@@ -140,6 +142,7 @@ impl<S: System> Expansion<'_, S> {
             }
         }
         self.expanded.fetch_add(expanded, Ordering::Relaxed);
+        self.steps.fetch_add(steps, Ordering::Relaxed);
         self.control.progress.add(new.waiting.len() as u64, steps);
         new
     }

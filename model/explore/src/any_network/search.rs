@@ -57,8 +57,8 @@ impl Default for Options {
 
 /// The result of a search.
 pub struct Outcome<S: System> {
-    /// The kept states, in numbers. Their steps and their hash are counted only if everything was
-    /// explored.
+    /// The kept states, in numbers. Unless everything was explored, there is no hash, and the steps are those taken
+    /// since the search started or resumed.
     pub kept: Kept,
     /// The number of expanded states, including those that were subsumed later.
     pub expanded: u64,
@@ -215,6 +215,7 @@ pub fn explore_at_scale<S: System>(
         most_expanded: options.most_expanded,
         until_broken: options.until_broken,
         expanded: AtomicU64::new(0),
+        steps: AtomicU64::new(0),
         observed: Mutex::new(Observed::default()),
         recent: (0..options.threads.max(1)).map(|_| Mutex::new(RecentStates::new())).collect(),
         process: place,
@@ -230,9 +231,13 @@ fn sum_up<S: System>(
     complete: bool,
     peers: &mut Peers,
 ) -> Result<Exploration<S>, SearchError> {
-    let Expansion { inboxes, antichains, expanded, observed, .. } = expansion;
+    let Expansion { inboxes, antichains, expanded, steps, observed, .. } = expansion;
     let system = &inboxes.cache.system;
-    let kept = if complete { antichains.count(&inboxes) } else { antichains.count_roughly() };
+    let kept = if complete {
+        antichains.count(&inboxes)
+    } else {
+        Kept { steps: steps.into_inner(), ..antichains.count_roughly() }
+    };
     let kept = peers.share(kept)?.into_iter().fold(Kept::default(), add);
     let observed = observed.into_inner().unwrap_or_else(PoisonError::into_inner);
     let (observed, expanded) = merge_results::observed(peers, observed, expanded.into_inner())?;

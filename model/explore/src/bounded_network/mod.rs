@@ -59,7 +59,13 @@ pub struct Model<S: System> {
     action_ids: ConcurrentMap,
     actions: boxcar::Vec<Box<[(Label, UsedId)]>>,
     observed: Observed,
+    /// A direct-mapped cache with fingerprints of the servers and histories in which [`System::examine`] found nothing
+    /// broken. Empty if that depends on messages.
+    examined: Box<[AtomicU64]>,
 }
+
+/// The size of [`Model::examined`].
+const EXAMINED: usize = 1 << 17;
 
 /// The observations of the whole exploration.
 #[derive(Default)]
@@ -83,7 +89,9 @@ pub(crate) enum Next {
 impl<S: System> Model<S> {
     /// Makes the model of a system.
     pub fn new(system: Arc<S>, bounds: Bounds, symmetry: bool) -> Model<S> {
+        let cached = if system.examines() && !system.examines_messages() { EXAMINED } else { 0 };
         Model {
+            examined: std::iter::repeat_with(AtomicU64::default).take(cached).collect(),
             bounds,
             cache: Cache::new(system, symmetry, false),
             action_ids: ConcurrentMap::new(),
@@ -339,11 +347,22 @@ impl<S: System> Model<S> {
         if !system.examines() {
             return state.broken;
         }
+        let key = state
+            .servers
+            .iter()
+            .fold(mix(!u64::from(state.history)), |key, id| mix(key ^ u64::from(*id)));
+        let slot = usize::try_from(key % EXAMINED as u64).ok().and_then(|it| self.examined.get(it));
+        if slot.is_some_and(|it| it.load(Ordering::Relaxed) == key) {
+            return state.broken;
+        }
         let servers = self.server_ids(state).iter().map(|id| self.cache.server(*id));
         let in_flight = state.network.messages().iter().map(|id| self.cache.message(*id));
         let (servers, in_flight): (Vec<_>, Vec<_>) = (servers.collect(), in_flight.collect());
         let examined = system.examine(&servers, &in_flight, self.cache.history(state.history));
         findings.extend(examined);
+        if let Some(slot) = slot.filter(|_| examined.broken == 0) {
+            slot.store(key, Ordering::Relaxed);
+        }
         state.broken | examined.broken & system.ends_search()
     }
 

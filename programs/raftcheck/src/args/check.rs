@@ -15,7 +15,7 @@ use crate::junit::JunitArgs;
 
 const EXAMPLES: &str = "\
 Examples:
-  raftcheck check --driver ./my-driver --commands 0   Your own Raft: elections only
+  raftcheck check --servers 2 --terms 3               raft-core, within your own bounds
   raftcheck check --driver ./my-driver --reads 1      Your own Raft: with a command and a read
   raftcheck check election-3 my.toml                  raft-core, in two configurations";
 
@@ -52,6 +52,9 @@ pub(crate) struct CheckArgs {
     #[arg(long)]
     pub(crate) no_symmetry: bool,
 
+    #[command(flatten, next_help_heading = ONLY_CONFIGURATIONS)]
+    pub(crate) own: OwnArgs,
+
     /// Check all configurations in this tier; smoke selects the default configurations
     #[arg(long, value_name = "TIER", help_heading = ONLY_CONFIGURATIONS)]
     pub(crate) tier: Option<TierArg>,
@@ -79,6 +82,38 @@ pub(crate) struct CheckArgs {
 
     #[command(flatten)]
     pub(crate) scale: ScaleArgs,
+}
+
+/// The options with which a user defines a check of raft-core, beside the bounds.
+#[derive(Debug, Default, PartialEq, clap::Args)]
+#[group(conflicts_with = "driver")]
+pub(crate) struct OwnArgs {
+    /// Must be true in every state, for example 'n1 applied <= n1 commit' (docs/query-language.md); may be repeated
+    #[arg(long, value_name = "PREDICATE")]
+    pub(crate) invariant: Vec<String>,
+
+    /// Must be true in some state, for example 'n1 leads and n2 leads'; may be repeated
+    #[arg(long, value_name = "PREDICATE")]
+    pub(crate) reachable: Vec<String>,
+
+    /// Let servers ask for pre-votes before they start a term
+    #[arg(long)]
+    pub(crate) pre_vote: bool,
+
+    /// Inject a bug of `raftcheck mutants --list`, and check only your invariants and reachability queries
+    #[arg(long, value_name = "ID", conflicts_with_all = ["checkpoint", "resume", "hosts"])]
+    pub(crate) mutant: Option<String>,
+
+    /// Write the bounds and queries to a new configuration file, then check them
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["mutant", "except"])]
+    pub(crate) save: Option<PathBuf>,
+}
+
+impl CheckArgs {
+    /// Returns whether flags define the configuration or change a named one.
+    pub(crate) fn has_overrides(&self) -> bool {
+        self.bounds != BoundsArgs::default() || self.own != OwnArgs::default()
+    }
 }
 
 /// The options for a search that is long, or too large for one machine.

@@ -41,10 +41,9 @@ impl DriverArgs {
     }
 }
 
-/// What is explored and checked with a driver.
-#[derive(Debug, Default, clap::Args)]
-#[command(next_help_heading = HEADING)]
-#[group(requires = "driver")]
+/// What is explored and checked.
+#[derive(Debug, Default, PartialEq, clap::Args)]
+#[command(next_help_heading = "Bounds: for raft-core, over a named configuration, or for a driver")]
 pub(crate) struct BoundsArgs {
     /// Read bounds from a TOML or JSON file; the options below override it
     #[arg(long, value_name = "FILE")]
@@ -62,7 +61,7 @@ pub(crate) struct BoundsArgs {
     #[arg(long, value_name = "N", value_parser = number)]
     commands: Option<u8>,
 
-    /// Maximum number of crashes with restart [default: any]
+    /// Maximum number of crashes with restart [default: 0; any for a driver]
     #[arg(long, value_name = "N|any", value_parser = number_or_any)]
     crashes: Option<u8>,
 
@@ -91,10 +90,10 @@ pub(crate) struct BoundsArgs {
     check_quorum: bool,
 
     /// Never fail a blocking RPC that is in flight
-    #[arg(long)]
+    #[arg(long, requires = "driver")]
     no_failing_calls: bool,
 
-    /// States from which to check that the cluster can recover (bounded liveness) [default: all]
+    /// States from which to check that the cluster can recover (bounded liveness) [default: none; all for a driver]
     #[arg(long, value_enum, value_name = "STATES")]
     recovery: Option<RecoveryArg>,
 
@@ -103,11 +102,11 @@ pub(crate) struct BoundsArgs {
     pub(crate) except: Vec<Property>,
 
     /// Test every path to each view (the state a driver reports), not a sample, to detect hidden state; slower
-    #[arg(long)]
+    #[arg(long, requires = "driver")]
     pub(crate) compare_all: bool,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 enum RecoveryArg {
     None,
     Sample,
@@ -116,8 +115,8 @@ enum RecoveryArg {
 
 impl BoundsArgs {
     /// Returns the bounds: those of the options, or else of the file, or else the defaults.
-    pub(crate) fn bounds(&self) -> Result<Bounds, Failure> {
-        let file = self.bounds.as_deref().map(read_bounds).transpose()?.unwrap_or_default();
+    pub(crate) fn bounds(&self, defaults: Bounds) -> Result<Bounds, Failure> {
+        let file = self.bounds.as_deref().map(read_bounds).transpose()?.unwrap_or(defaults);
         let has_members = !self.members.is_empty();
         refuse_without_effect(
             has_members && self.changes == Some(0),

@@ -20,7 +20,7 @@ pub(crate) struct SearchArgs {
     #[arg(long, value_name = "TIME", value_parser = positive_duration)]
     pub(crate) time_limit: Option<Duration>,
 
-    /// Stop when the process uses this much memory, for example 4GB
+    /// Stop when the process uses this much memory, for example 4GB [default: half of the machine's, for your own bounds]
     #[arg(long, value_name = "SIZE")]
     pub(crate) memory_limit: Option<ByteSize>,
 }

@@ -20,8 +20,8 @@ use raft_checker::config::BoundedConfig;
 use raft_checker::control::{Control, StopReason};
 use raft_checker::runs::stepper::Stepper;
 use raft_checker::runs::trace_file;
-use raft_checker::scenario::ask::{Witness, ask};
-use raft_checker::scenario::file::Scenario;
+use raft_checker::scenario::ask::{Witness, answer};
+use raft_checker::scenario::file::QueriedScenario;
 use raft_checker::scenario::question::Answer as AnswerToQuestion;
 use raft_cli::options::{did_you_mean, similar};
 use raft_support::watchdog::watched;
@@ -43,7 +43,7 @@ const FIRST: &str = "election-3";
 /// What can be asked.
 pub(crate) struct Api {
     configs: Vec<BoundedConfig>,
-    scenarios: Vec<Scenario>,
+    scenarios: Vec<QueriedScenario>,
     /// The start to begin with.
     first: Start,
     /// Held while a search runs: one at a time has all threads.
@@ -95,7 +95,7 @@ struct TraceRequest {
 impl Api {
     /// Takes the configurations and the scenarios to choose from. The page begins with [`FIRST`], or with
     /// the first configuration.
-    pub(crate) fn new(configs: Vec<BoundedConfig>, scenarios: Vec<Scenario>) -> Api {
+    pub(crate) fn new(configs: Vec<BoundedConfig>, scenarios: Vec<QueriedScenario>) -> Api {
         let first = configs.iter().find(|config| config.name == FIRST).or(configs.first());
         let first = first.map(|config| config.name.clone()).unwrap_or_default();
         let first = Start::Configuration(first);
@@ -113,7 +113,7 @@ impl Api {
     }
 
     /// Begins with a scenario, which may be another one than those to choose from.
-    pub(crate) fn begin_with_scenario(&mut self, named: Scenario) {
+    pub(crate) fn begin_with_scenario(&mut self, named: QueriedScenario) {
         self.first = Start::Scenario(named.name().to_owned());
         self.scenarios.retain(|scenario| scenario.name() != named.name());
         self.scenarios.insert(0, named);
@@ -163,8 +163,8 @@ impl Api {
             })
         };
         let configurations: Vec<Value> = self.configs.iter().map(describe).collect();
-        let describe = |scenario: &Scenario| {
-            let questions = scenario.questions.iter().map(|asked| asked.text.as_str());
+        let describe = |QueriedScenario { scenario, questions, .. }: &QueriedScenario| {
+            let questions = questions.iter().map(|asked| asked.text.as_str());
             json!({
                 "name": scenario.name(),
                 "about": scenario.config.about,
@@ -179,7 +179,7 @@ impl Api {
     fn view(&self, request: &ViewRequest) -> Result<Value, Refused> {
         let stepper = match &request.start {
             Start::Configuration(name) => Stepper::new(self.find(name)?),
-            Start::Scenario(name) => Stepper::of_scenario(self.find_scenario(name)?),
+            Start::Scenario(name) => Stepper::of_scenario(&self.find_scenario(name)?.scenario),
             Start::Trace(settings) => Stepper::of_run(settings, &request.actions)?,
         };
         let view = stepper.view(&request.actions, request.at.unwrap_or(usize::MAX));
@@ -217,9 +217,9 @@ impl Api {
             return Err(Refused::bad("the scenario has no such question"));
         }
         let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let answers = self.search(|control| ask(scenario, threads, control))?;
+        let answers = self.search(|control| answer(scenario, None, threads, control).0)?;
         let answered = &answers.questions[request.question];
-        let script = Stepper::of_scenario(scenario).script().len();
+        let script = Stepper::of_scenario(&scenario.scenario).script().len();
         let after_script = |witness: &Witness| witness.actions[script..].to_vec();
         let runs: Vec<Vec<Action>> = answered.witnesses.iter().map(after_script).collect();
         Ok(json!({ "answer": answered.answer.map(AnswerToQuestion::name), "runs": runs }))
@@ -237,8 +237,8 @@ impl Api {
         Ok(within(SEARCH_TIME, search))
     }
 
-    fn find_scenario(&self, name: &str) -> Result<&Scenario, Refused> {
-        named(&self.scenarios, Scenario::name, "scenario", name)
+    fn find_scenario(&self, name: &str) -> Result<&QueriedScenario, Refused> {
+        named(&self.scenarios, QueriedScenario::name, "scenario", name)
     }
 
     /// Finds a configuration by its name. A name is no path here: the page may not read files.

@@ -236,7 +236,7 @@ fn wrong_bounds_and_options_without_effect_are_refused() {
     ] {
         assert_says(&python.check(options), 2, &[message]);
     }
-    for option in ["--terms=1", "--compare-all", "--driver-timeout=1s"] {
+    for option in ["--no-failing-calls", "--compare-all", "--driver-timeout=1s"] {
         assert_says(&raftcheck(&["check", option], python.path()), 2, &["--driver <COMMAND>"]);
     }
 }

@@ -11,6 +11,7 @@ mod files;
 mod hunt;
 #[cfg(target_os = "linux")]
 mod init;
+mod invariants;
 mod kubernetes;
 mod obligations;
 mod options;

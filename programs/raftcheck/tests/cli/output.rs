@@ -108,7 +108,7 @@ fn the_version_names_the_program() {
 fn the_program_knows_no_folder_of_the_machine_that_built_it() {
     // The debug information of this build names such a folder, and so do the reports of panics in
     // libraries. The program itself uses only the paths that its code shows and opens.
-    let sources = include_str!("../../../../model/checker/src/config.rs");
+    let sources = include_str!("../../../../model/checker/src/config/catalog.rs");
     let program = sources.split("#[cfg(test)]").next().expect("the program");
     assert!(!program.contains("CARGO_MANIFEST_DIR"));
     // In a folder without the sources, the program has all configurations.

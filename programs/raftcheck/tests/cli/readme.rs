@@ -1,21 +1,50 @@
-//! The README shows what the model checker prints.
+//! The README and the tutorials show what the model checker prints.
 
-use raft_testing::{assert_exit, repository, stdout};
+use itertools::Itertools as _;
+use raft_testing::{repository, stdout};
 
 use crate::support::raftcheck;
 
-/// Returns the words of the table's header and row, without the time.
-fn table(text: &str) -> Vec<Vec<&str>> {
-    let lines =
-        text.lines().filter(|it| it.starts_with(" configuration ") || it.starts_with(" figure-3 "));
-    lines.map(|line| line.split_whitespace().take(8).collect()).collect()
+/// Returns a line without its alignment, and without the time at the end of a table's row.
+fn words(line: &str) -> String {
+    let time = if line.ends_with(" s") { 2 } else { 0 };
+    line.split_whitespace().dropping_back(time).join(" ")
+}
+
+/// Runs the checks of a page in order, and looks for each line that the page shows below them.
+fn assert_shows_what_is_printed(page: &str, program: &str) {
+    let (text, folder) =
+        (std::fs::read_to_string(repository(page)).unwrap(), tempfile::tempdir().unwrap());
+    let examples = text.split(&format!("$ {program} check ")).skip(1).collect_vec();
+    assert!(!examples.is_empty());
+    for example in examples {
+        let (command, shown) = example.split_once('\n').unwrap();
+        let parts = command.split('\'').zip([false, true].into_iter().cycle());
+        let arguments =
+            parts.flat_map(
+                |(it, is_quoted)| {
+                    if is_quoted { vec![it] } else { it.split_whitespace().collect() }
+                },
+            );
+        let arguments = ["check", "--threads", "1"].into_iter().chain(arguments).collect_vec();
+        let printed = stdout(&raftcheck(&arguments, folder.path()));
+        for line in shown.lines().take_while(|it| !it.starts_with("```")) {
+            assert!(
+                printed.lines().map(words).contains(&words(line)),
+                "{line}\nis not in\n{printed}"
+            );
+        }
+    }
 }
 
 #[test]
-fn the_table_of_figure_3_is_that_of_the_readme() {
-    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
-    let output = raftcheck(&["check", "figure-3"], tempfile::tempdir().unwrap().path());
-    assert_exit(&output, 0);
-    assert_eq!(table(&readme).len(), 2);
-    assert_eq!(table(&stdout(&output)), table(&readme));
+fn the_readme_shows_what_its_check_prints() {
+    assert_shows_what_is_printed("README.md", "cargo run --release --");
+}
+
+#[test]
+fn the_tutorials_show_what_their_checks_print() {
+    for page in ["docs/your-own-invariant.md", "docs/verification.md"] {
+        assert_shows_what_is_printed(page, "raftcheck");
+    }
 }

@@ -9,7 +9,7 @@ use super::*;
 const PAGE_OF_ADDRESS: &str = "http://127.0.0.1:3000";
 
 fn api() -> Api {
-    let scenarios = catalog::embedded().expect("they are sound");
+    let scenarios = catalog::all().expect("they are sound");
     Api::new(Catalog::embedded().expect("they are sound").all().to_vec(), scenarios)
 }
 

@@ -1,0 +1,223 @@
+//! The search of a task over each of the two networks, and the search for a shortest run.
+
+use std::sync::Arc;
+
+use raft_core::Rule;
+use raft_explore::any_network::{self, Kept, Scale, SearchError};
+use raft_explore::bounded_network::level_bfs::{self, Goal};
+use raft_explore::bounded_network::path::{self, Path};
+use raft_explore::bounded_network::{Counts, stateright};
+use raft_explore::control::Control;
+use raft_explore::{Findings, System as _};
+use raft_trace::Action;
+use raft_view::verdict::Network;
+
+use super::task::{Options, Strategy, Task};
+use crate::asked_rules::Noting;
+use crate::bounded_cluster::{
+    BoundedCluster, BoundedModel, actions, as_actions, broken_properties, down_within_steps,
+    model_of,
+};
+use crate::cluster::server::Server;
+use crate::fingerprint::fingerprint;
+
+/// A receiver of the local transitions of an exploration that has come to its end: one of each class
+/// that differs only by a renaming of the servers.
+pub type Look<'a> = dyn FnMut(&mut dyn Iterator<Item = (&Server, Action)>) + 'a;
+
+/// A run from the first start of the cluster on.
+pub(super) struct FoundRun {
+    pub(super) actions: Vec<Action>,
+    /// The properties and invariants that its last step breaks, as bits.
+    pub(super) broken: u64,
+    /// Whether it is known to be a shortest one.
+    pub(super) shortest: bool,
+}
+
+/// What an exploration has found.
+pub(super) struct Explored {
+    pub(super) network: Network,
+    pub(super) counts: Counts,
+    pub(super) kept: Option<Kept>,
+    pub(super) local_transitions: u64,
+    pub(super) findings: Findings,
+    pub(super) blocked: u64,
+    pub(super) rules_asked: Option<Vec<Rule>>,
+    /// Whether a property is broken. `run` may still be none, if the limits left no time to find it.
+    pub(super) violated: bool,
+    pub(super) run: Option<FoundRun>,
+    pub(super) complete: bool,
+    /// The part of a server that grows without end.
+    pub(super) growing_counter: Option<String>,
+}
+
+/// A `scale` is only for any network.
+pub(super) fn explore(
+    task: &Task<'_>,
+    options: Options,
+    scale: &Scale,
+    control: &Control,
+    look: &mut Look<'_>,
+) -> Result<Explored, SearchError> {
+    match options.network.unwrap_or(task.config.network) {
+        Network::Any => over_any_network(task, options, scale, control, look),
+        Network::Bounded => Ok(over_bounded_network(task, options, control, look)),
+    }
+}
+
+fn over_any_network(
+    task: &Task<'_>,
+    options: Options,
+    scale: &Scale,
+    control: &Control,
+    look: &mut Look<'_>,
+) -> Result<Explored, SearchError> {
+    // A checkpoint or another process has to belong to the same program and the same configuration.
+    let identity =
+        fingerprint((scale.identity, format!("{:?}", (task.config, task.queries, task.skipped))));
+    let scale = Scale { identity, ..scale.clone() };
+    let rules = Noting::default();
+    let system = || Arc::new(task.system(Network::Any, Arc::new(rules.clone())).watching_growth());
+    let Options { threads, symmetry, .. } = options;
+    let how = any_network::Options { threads, symmetry, ..any_network::Options::default() };
+    let mut explored = any_network::explore_at_scale(&system(), how, &scale, control)?;
+    if !explored.outcome.removals_hold {
+        // The removal of dead messages is not sound for this code, so the search keeps all messages.
+        // The checkpoints are those of the search that removes messages.
+        let all = any_network::Options { prune: false, ..how };
+        let scale = Scale { checkpoints: None, ..scale.clone() };
+        explored = any_network::explore_at_scale(&system(), all, &scale, control)?;
+    }
+    if explored.outcome.complete {
+        let transitions = explored.local_transitions();
+        let down = down_within_steps(
+            task.config,
+            if explored.system().fuses_restarts() { &transitions } else { &[] },
+        );
+        let restarts = down.iter().map(|server| (server, Action::Restart { server: server.id }));
+        look(&mut as_actions(transitions).chain(restarts));
+    }
+    let violation = explored.outcome.violation.take();
+    let (outcome, system) = (&explored.outcome, explored.system());
+    let broken = broken_properties(outcome.findings.broken);
+    let mut run = violation.map(|(steps, broken)| FoundRun {
+        actions: system.plain_actions(steps),
+        broken,
+        shortest: false,
+    });
+    let is_first = scale.hosts.as_ref().is_none_or(|hosts| hosts.place().0 == 0);
+    if is_first && !broken.is_empty() {
+        // If the bounded network is enough to break a property, it gives a shortest run.
+        let level = Options { strategy: Strategy::Level, ..options };
+        run = over_bounded_network(task, level, control, &mut |_| {}).run.or(run);
+    }
+    let is_part = scale.hosts.is_some()
+        || scale.checkpoints.is_some_and(|c| c.start != any_network::Start::Beginning);
+    // This process does not know the rules that were asked in other processes, or before a checkpoint.
+    let rules_asked = (!is_part).then(|| rules.asked());
+    Ok(Explored {
+        network: Network::Any,
+        counts: Counts {
+            distinct: outcome.kept.states,
+            orbit: outcome.kept.unfolded,
+            transitions: outcome.kept.steps,
+            hash: outcome.kept.hash,
+            depth: None,
+        },
+        kept: Some(outcome.kept),
+        local_transitions: outcome.local_transitions,
+        findings: outcome.findings,
+        blocked: 0,
+        rules_asked,
+        violated: outcome.findings.broken & system.ends_search() != 0,
+        run,
+        complete: outcome.complete,
+        growing_counter: system.growing_counter().map(str::to_owned),
+    })
+}
+
+fn over_bounded_network(
+    task: &Task<'_>,
+    options: Options,
+    control: &Control,
+    look: &mut Look<'_>,
+) -> Explored {
+    let rules = Noting::default();
+    let model = Arc::new(model_of(
+        task.system(Network::Bounded, Arc::new(rules.clone())),
+        options.symmetry,
+    ));
+    let (counts, complete, violated, run) = match options.strategy {
+        Strategy::Level => {
+            let outcome = level_bfs::search(&model, Goal::Violation, options.threads, control);
+            let run = |depth| run_of_depth(task, Goal::Violation, depth, options, control);
+            let found_at = outcome.found_at;
+            (outcome.counts, outcome.complete, found_at.is_some(), found_at.and_then(run))
+        }
+        Strategy::Stateright(strategy) => {
+            let outcome = stateright::search(&model, strategy, options.threads, control);
+            // A run of stateright need not be a shortest one. Look for one, as far as the limits allow.
+            let run = outcome.violation.map(|path| {
+                let shortest = shortest_run(task, Goal::Violation, options, control);
+                shortest.unwrap_or_else(|| run_of_path(task, path, false))
+            });
+            (outcome.counts, outcome.complete, run.is_some(), run)
+        }
+    };
+    let mut findings = model.findings();
+    findings.extend(model.system().initial().findings);
+    let noted = broken_properties(findings.broken);
+    // A rejection or a halt does not end a search. It gets a run if no other property is broken.
+    let run = run.or_else(|| {
+        let property = noted.iter().next().filter(|_| complete)?;
+        shortest_run(task, Goal::Breaks(property.bit()), options, control)
+    });
+    if complete {
+        look(&mut as_actions(model.local_transitions()));
+    }
+    Explored {
+        network: Network::Bounded,
+        counts,
+        kept: None,
+        local_transitions: model.local_transitions().len() as u64,
+        findings,
+        blocked: model.blocked(),
+        rules_asked: Some(rules.asked()),
+        violated,
+        run,
+        complete,
+        growing_counter: None,
+    }
+}
+
+/// Finds a shortest run to a goal, by a search in level order.
+fn shortest_run(
+    task: &Task<'_>,
+    goal: Goal,
+    options: Options,
+    control: &Control,
+) -> Option<FoundRun> {
+    let outcome = level_bfs::search(&fresh(task, options), goal, options.threads, control);
+    run_of_depth(task, goal, outcome.found_at?, options, control)
+}
+
+/// Finds a run to a goal that a search in level order has reached at this depth.
+pub(super) fn run_of_depth(
+    task: &Task<'_>,
+    goal: Goal,
+    depth: u64,
+    options: Options,
+    control: &Control,
+) -> Option<FoundRun> {
+    let path = path::shortest(&fresh(task, options), goal, depth, control)?;
+    Some(run_of_path(task, path, true))
+}
+
+fn run_of_path(task: &Task<'_>, path: Path<BoundedCluster>, shortest: bool) -> FoundRun {
+    let actions = actions(task.config, &*task.protocol(), path.steps);
+    FoundRun { actions, broken: path.broken, shortest }
+}
+
+pub(super) fn fresh(task: &Task<'_>, options: Options) -> BoundedModel {
+    model_of(task.system(Network::Bounded, task.protocol()), options.symmetry)
+}

@@ -1,0 +1,241 @@
+//! One configuration from start to verdict.
+
+mod exploration;
+mod query_reports;
+mod task;
+
+use std::time::{Duration, Instant};
+
+use itertools::Itertools as _;
+use raft_explore::any_network::{Scale, SearchError};
+use raft_explore::bounded_network::level_bfs::{self, Goal};
+use raft_explore::bounded_network::stateright;
+use raft_explore::control::{Control, StopReason};
+use raft_trace::{Action, ClusterTrace};
+use raft_view::bounds::ANY;
+use raft_view::properties::{Property, PropertySet, Witness};
+use raft_view::verdict::Network;
+pub use raft_view::verdict::{Report, Verdict, Violation};
+
+use crate::bounded_cluster::{broken_properties, reached_witnesses};
+use crate::config::BoundedConfig;
+pub use exploration::Look;
+use exploration::{Explored, FoundRun, explore, fresh, run_of_depth};
+pub use query_reports::QueryReport;
+pub use task::{Options, Strategy, Task};
+
+/// The result of a [`Task`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Checked {
+    /// Its verdict includes the queries. Its property and its run are those of a built-in property.
+    pub report: Report,
+    /// The result for each query.
+    pub queries: Vec<QueryReport>,
+    /// A sentence for each reduction that was switched off, because it would be unsound for the queries.
+    pub lost_reductions: Vec<String>,
+}
+
+/// Checks a task, and shows what its servers did. A `scale` other than the default is only for any network.
+///
+/// # Errors
+///
+/// If a process is lost, or if a checkpoint cannot be written or read.
+///
+/// # Panics
+///
+/// If no threads can be started.
+pub fn check_task(
+    task: &Task<'_>,
+    options: Options,
+    scale: &Scale,
+    control: &Control,
+    look: &mut Look<'_>,
+) -> Result<Checked, SearchError> {
+    let started = Instant::now();
+    let explored = explore(task, options, scale, control, look)?;
+    let mut queries = query_reports::reports(task, &explored);
+    let (symmetry, lost_reductions) =
+        query_reports::lost_reductions(task, options, explored.network);
+    let mut report =
+        report(task, Options { symmetry, ..options }, explored, control, started.elapsed());
+    if report.verdict == Verdict::Holds && queries.iter().any(|it| it.verdict == Verdict::Vacuous) {
+        report.verdict = Verdict::Vacuous;
+    }
+    // A search at scale is too large to repeat for an example.
+    if scale.hosts.is_none() && scale.checkpoints.is_none() {
+        for query in &mut queries {
+            query_reports::add_run(query, task, options, control);
+        }
+    }
+    Ok(Checked { report, queries, lost_reductions })
+}
+
+/// Checks one configuration under the paper's rules.
+///
+/// # Panics
+///
+/// If no threads can be started.
+pub fn check(config: &BoundedConfig, options: Options, control: &Control) -> Report {
+    check_and_look(config, options, control, &mut |_| {})
+}
+
+/// Checks one configuration, and shows what its servers did.
+///
+/// # Panics
+///
+/// If no threads can be started.
+pub fn check_and_look(
+    config: &BoundedConfig,
+    options: Options,
+    control: &Control,
+    look: &mut Look<'_>,
+) -> Report {
+    let checked =
+        check_task(&Task::without_queries(config), options, &Scale::default(), control, look);
+    checked.expect("without other processes and checkpoints nothing fails").report
+}
+
+/// Checks one configuration over any network, with other processes or with checkpoints. The identity
+/// in `scale` is that of the program.
+///
+/// # Errors
+///
+/// If a process is lost, or if a checkpoint cannot be written or read.
+///
+/// # Panics
+///
+/// If no threads can be started.
+pub fn check_at_scale(
+    config: &BoundedConfig,
+    options: Options,
+    scale: &Scale,
+    control: &Control,
+) -> Result<Report, SearchError> {
+    let options = Options { network: Some(Network::Any), ..options };
+    Ok(check_task(&Task::without_queries(config), options, scale, control, &mut |_| {})?.report)
+}
+
+fn report(
+    Task { config, skipped, .. }: &Task<'_>,
+    options: Options,
+    explored: Explored,
+    control: &Control,
+    elapsed: Duration,
+) -> Report {
+    let Explored { network, counts, complete, violated, findings, run, .. } = explored;
+    let (noted, witnessed) =
+        (broken_properties(findings.broken), reached_witnesses(findings.witnessed));
+    let run = run.filter(|it| !broken_properties(it.broken).is_empty());
+    let tested = PropertySet::tested_by(witnessed).without(*skipped);
+    let missed = config
+        .properties
+        .filter(|_| complete)
+        .unwrap_or_default()
+        .without(tested)
+        .without(*skipped);
+    let verdict = if violated || !noted.is_empty() {
+        Verdict::Violated
+    } else if !complete {
+        Verdict::Incomplete
+    } else if missed.is_empty() {
+        Verdict::Holds
+    } else {
+        Verdict::Vacuous
+    };
+    let mut all = run.as_ref().map(|run| broken_properties(run.broken)).unwrap_or_default();
+    all.extend(noted);
+    let mut all = all.iter();
+    Report {
+        name: config.name.clone(),
+        verdict,
+        incomplete_because: (verdict == Verdict::Incomplete)
+            .then(|| why_incomplete(explored.growing_counter.as_deref(), options, control)),
+        network,
+        any_crashes: config.bounds.crashes == ANY && network == config.network,
+        server_tuples: explored.kept.map(|kept| kept.tuples),
+        states_hash: (complete && !violated).then(|| format!("{:016x}", counts.hash)),
+        distinct_states: counts.distinct,
+        symmetry: options.symmetry.then_some("servers"),
+        orbit_states: counts.orbit,
+        transitions: counts.transitions,
+        local_transitions: explored.local_transitions,
+        depth: counts.depth.filter(|_| verdict != Verdict::Incomplete),
+        seconds: elapsed.as_secs_f64(),
+        peak_bytes: 0,
+        blocked_by_in_flight: explored.blocked,
+        collision_odds: match network {
+            // Its states are compared as they are.
+            Network::Any => 0.0,
+            Network::Bounded => collision_odds(counts.distinct),
+        },
+        witnesses: witnessed.iter().collect(),
+        properties_required: config.properties.map(|properties| properties.iter().collect()),
+        properties_tested: tested.iter().collect(),
+        properties_not_tested: PropertySet::all().without(tested).iter().collect(),
+        properties_missed: missed.iter().collect(),
+        property: all.next(),
+        also_broken: all.collect(),
+        trace: None,
+        rules_asked: explored.rules_asked,
+        violation: run.map(|FoundRun { actions, broken, shortest }| {
+            let names = broken_properties(broken).iter().map(Property::name).join(", ");
+            let about = format!("{} breaks {names}", config.name);
+            Violation { trace: trace(config, actions, &about), shortest }
+        }),
+    }
+}
+
+fn why_incomplete(growing: Option<&str>, options: Options, control: &Control) -> &'static str {
+    if let Some(counter) = growing {
+        let advice = "bound the action that raises it, or use --network bounded";
+        // Reports hold static texts, so this one is leaked, once for a check.
+        return format!("{counter} grows without end; {advice}").leak();
+    }
+    let is_simulation =
+        matches!(options.strategy, Strategy::Stateright(stateright::Strategy::Simulation { .. }));
+    match control.stopped() {
+        Some(StopReason::Interrupted) => StopReason::Interrupted.sentence(),
+        _ if is_simulation => "a simulation visits states again, and never all of them",
+        Some(reason) => reason.sentence(),
+        None => "the search did not come to its end",
+    }
+}
+
+/// Returns the probability that two of `n` fingerprints of 64 bits are equal: n^2 / 2^65.
+fn collision_odds(distinct: u64) -> f64 {
+    #[expect(clippy::cast_precision_loss, reason = "odds need two digits")]
+    let distinct = distinct as f64;
+    distinct * distinct / 2f64.powi(65)
+}
+
+/// Makes a trace of a run of a configuration.
+pub fn trace(config: &BoundedConfig, actions: Vec<Action>, about: &str) -> ClusterTrace {
+    ClusterTrace { settings: config.settings.clone(), about: about.to_owned(), actions }
+}
+
+/// Finds a shortest run that reaches a witness. Returns `None` if no run within the bounds reaches
+/// it.
+///
+/// # Errors
+///
+/// The reason why the search was stopped.
+pub fn witness_run(
+    config: &BoundedConfig,
+    witness: Witness,
+    options: Options,
+    control: &Control,
+) -> Result<Option<ClusterTrace>, StopReason> {
+    let (task, goal) = (&Task::without_queries(config), Goal::Witness(witness.bit()));
+    let outcome = level_bfs::search(&fresh(task, options), goal, options.threads, control);
+    if let Some(reason) = control.stopped() {
+        return Err(reason);
+    }
+    let run = outcome.found_at.and_then(|depth| run_of_depth(task, goal, depth, options, control));
+    // The search for the path may have been interrupted.
+    if control.is_interrupted() {
+        return Err(StopReason::Interrupted);
+    }
+    let about = format!("{} reaches {}", config.name, witness.name());
+    Ok(run.map(|run| trace(config, run.actions, &about)))
+}

@@ -1,0 +1,130 @@
+//! The verdict on each invariant and reachability query.
+
+use itertools::Itertools as _;
+use raft_explore::System as _;
+use raft_explore::any_network::Scale;
+use raft_explore::control::Control;
+use raft_trace::ClusterTrace;
+use raft_view::verdict::{Network, Verdict};
+use serde::Serialize;
+
+use super::exploration::{Explored, explore};
+use super::task::{Options, Task};
+use crate::cluster::Cluster;
+use crate::query::vacuity::{Horizon, failed_premise};
+use crate::query::{Kind, Query};
+
+/// The result for a query. The names of the fields are those of the JSON report.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct QueryReport {
+    /// The name of the configuration.
+    pub config: String,
+    /// The query.
+    #[serde(flatten)]
+    pub query: Query,
+    /// A reachability query that no state satisfies is vacuous: the bounds miss what they were meant to cover.
+    pub verdict: Verdict,
+    /// Why it is vacuous.
+    pub reason: Option<String>,
+    /// The values that decide it at the end of the run.
+    pub values: Vec<String>,
+    /// The file with the run. The code that writes the file fills it in.
+    pub trace: Option<String>,
+    /// A run that violates the invariant, or reaches what was asked for.
+    #[serde(skip)]
+    pub run: Option<ClusterTrace>,
+}
+
+pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> {
+    let (config, goals) = (task.config, Query::goals(task.queries));
+    let start = Cluster::boot(&config.settings, &*task.protocol());
+    let horizon = Horizon::new(&config.settings, &config.bounds, &start);
+    let was_true = |it: &_| goals.is_witnessed(it, explored.findings);
+    let report = |query: &Query| {
+        let (run, values) = deciding_run(task, query, explored).unzip();
+        let (goal, is_exhaustive) = (&query.goal, explored.complete && !explored.violated);
+        let (verdict, reason) = match query.kind {
+            Kind::Invariant if run.is_some() || explored.findings.broken & goals.bit(goal) != 0 => {
+                (Verdict::Violated, None)
+            }
+            Kind::Reachable if run.is_some() || was_true(goal) => (Verdict::Holds, None),
+            _ if !is_exhaustive => (Verdict::Incomplete, None),
+            Kind::Invariant => {
+                let reason =
+                    horizon.excludes(goal, true).or_else(|| failed_premise(goal, was_true));
+                (if reason.is_some() { Verdict::Vacuous } else { Verdict::Holds }, reason)
+            }
+            Kind::Reachable => {
+                let otherwise = "it is true in no state within the bounds".to_owned();
+                (Verdict::Vacuous, horizon.excludes(goal, true).or(Some(otherwise)))
+            }
+        };
+        let (config, query, values) =
+            (config.name.clone(), query.clone(), values.unwrap_or_default());
+        QueryReport { config, query, verdict, reason, values, trace: None, run }
+    };
+    task.queries.iter().map(report).collect()
+}
+
+/// Finds the run for a query that is decided and has none yet, by a search that stops at its goal.
+pub(super) fn add_run(
+    report: &mut QueryReport,
+    task: &Task<'_>,
+    options: Options,
+    control: &Control,
+) {
+    let decided =
+        if report.query.kind == Kind::Invariant { Verdict::Violated } else { Verdict::Holds };
+    if report.verdict != decided || report.run.is_some() {
+        return;
+    }
+    let alone = Task {
+        queries: &[Query { kind: Kind::Invariant, ..report.query.clone() }],
+        ..task.clone()
+    };
+    let explored = explore(&alone, options, &Scale::default(), control, &mut |_| {});
+    if let Some((run, values)) = explored.ok().and_then(|it| deciding_run(task, &report.query, &it))
+    {
+        (report.run, report.values) = (Some(run), values);
+    }
+}
+
+/// Returns the run of a search, if its replay on the plain cluster decides the query.
+fn deciding_run(
+    task: &Task<'_>,
+    query: &Query,
+    explored: &Explored,
+) -> Option<(ClusterTrace, Vec<String>)> {
+    let verb = if query.kind == Kind::Invariant { "violates" } else { "reaches" };
+    let run = ClusterTrace {
+        settings: task.config.settings.clone(),
+        about: format!("{} {verb} `{}`", task.config.name, query.text),
+        actions: explored.run.as_ref()?.actions.clone(),
+    };
+    query.values_after(&run, &*task.protocol()).map(|values| (run, values))
+}
+
+/// Returns whether any symmetry is left, and a sentence for each reduction that a task gives up.
+pub(super) fn lost_reductions(
+    task: &Task<'_>,
+    options: Options,
+    network: Network,
+) -> (bool, Vec<String>) {
+    let [usual, own] =
+        [&Task::without_queries(task.config), task].map(|it| it.system(network, it.protocol()));
+    let (before, left) = (usual.renamings().len(), own.renamings().len());
+    let named = Query::footprint(task.queries).named.iter().join(", ");
+    let symmetry = (options.symmetry && left < before).then(|| match left {
+        1 => format!("Symmetry reduction is off, because a query names {named}."),
+        _ => format!("Symmetry reduction leaves out {named}, which a query names."),
+    });
+    let restarts = (usual.fuses_restarts() && !own.fuses_restarts()).then(|| {
+        "A crash and its restart are separate steps, because a query can tell them apart."
+            .to_owned()
+    });
+    (
+        options.symmetry && (left > 1 || left == before),
+        symmetry.into_iter().chain(restarts).collect(),
+    )
+}

@@ -1,0 +1,76 @@
+//! What a check explores, and how.
+
+use std::sync::Arc;
+
+use raft_core::Paper;
+use raft_explore::bounded_network::stateright;
+use raft_view::properties::PropertySet;
+use raft_view::protocol::SharedProtocol;
+use raft_view::verdict::Network;
+
+use crate::bounded_cluster::BoundedCluster;
+use crate::config::{BoundedConfig, QueriedConfig};
+use crate::query::Query;
+
+/// The way to go through the states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Strategy {
+    /// A breadth-first search, level by level.
+    Level,
+    /// One of stateright's strategies.
+    Stateright(stateright::Strategy),
+}
+
+/// The options of a check.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// The way to go through the states.
+    pub strategy: Strategy,
+    /// The number of threads.
+    pub threads: usize,
+    /// Whether to use symmetry reduction: states that differ by a renaming of the servers count as one.
+    pub symmetry: bool,
+    /// The network, if it is not the one of the configuration.
+    pub network: Option<Network>,
+}
+
+/// A configuration, and what is checked in it.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Task<'a> {
+    /// The cluster and its bounds.
+    pub config: &'a BoundedConfig,
+    /// The invariants and reachability queries.
+    pub queries: &'a [Query],
+    /// The built-in properties that are not checked.
+    pub skipped: PropertySet,
+    /// What the servers run instead of the paper's rules.
+    pub mutant: Option<SharedProtocol>,
+}
+
+impl<'a> Task<'a> {
+    /// Checks the queries and all built-in properties of a [valid](QueriedConfig::validate) configuration.
+    pub fn new(queried: &'a QueriedConfig) -> Task<'a> {
+        Task { queries: &queried.queries, ..Task::without_queries(&queried.config) }
+    }
+
+    pub(super) fn without_queries(config: &'a BoundedConfig) -> Task<'a> {
+        Task { config, queries: &[], skipped: PropertySet::default(), mutant: None }
+    }
+
+    pub(super) fn protocol(&self) -> SharedProtocol {
+        self.mutant.clone().unwrap_or_else(|| Arc::new(Paper))
+    }
+
+    /// Returns the system whose servers run `rules`, unless there is a mutant.
+    pub(super) fn system(&self, network: Network, rules: SharedProtocol) -> BoundedCluster {
+        let system = BoundedCluster::running(
+            self.config.clone(),
+            network,
+            self.mutant.clone().unwrap_or(rules),
+        );
+        let system = system.with_queries(self.queries).skipping(self.skipped);
+        // A mutant may restart with something else than its disk holds.
+        if self.mutant.is_some() { system.with_restarts_apart() } else { system }
+    }
+}

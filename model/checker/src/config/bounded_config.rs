@@ -1,0 +1,268 @@
+//! A bounded configuration, and what makes it valid.
+
+use std::path::PathBuf;
+
+use raft_core::{NodeId, Paper};
+use raft_explore::MAX_SERVERS;
+use raft_explore::bounded_network::MAX_IN_FLIGHT;
+use raft_trace::Settings;
+use raft_view::properties::{Property, PropertySet};
+use raft_view::verdict::Network;
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::Cluster;
+use crate::cluster::budget::{Bounds, Members};
+use crate::cluster::rename::Renaming;
+use crate::node_properties::recovers_on_any_graph;
+use crate::script::{BadLine, Script};
+
+/// A group of configurations, by the time that they take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Tier {
+    /// The default configurations, for every change: all together at most a minute on two cores.
+    Smoke,
+    /// All together at most half an hour.
+    Nightly,
+    /// As long as it takes.
+    Deep,
+}
+
+impl Tier {
+    /// Returns its name on the command line.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Tier::Smoke => "smoke",
+            Tier::Nightly => "nightly",
+            Tier::Deep => "deep",
+        }
+    }
+}
+
+/// A cluster, its bounds and what they leave out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BoundedConfig {
+    /// Its name, which is that of its file.
+    pub name: String,
+    /// Its group, by the time that it takes.
+    pub tier: Tier,
+    /// What it is for.
+    pub about: String,
+    /// What its bounds leave out, in words.
+    pub leaves_out: String,
+    /// The properties that it is for: to explore it without testing one of them is a failure. None if
+    /// the file does not say.
+    pub properties: Option<PropertySet>,
+    /// The cluster.
+    pub settings: Settings,
+    /// The network that a check explores. If that is any network, the bounds on messages and heartbeats apply only
+    /// to mutants and to the search for a shortest run.
+    pub network: Network,
+    /// The tier in which a check explores any network as well, if the network has bounds.
+    pub any_network_in: Option<Tier>,
+    /// How much may happen.
+    pub bounds: Bounds,
+    /// Whether to check in every state that every majority can recover from it.
+    pub recover: bool,
+    /// Whether to check in every state that a leader is elected and stays on every graph of links.
+    pub recover_on_any_graph: bool,
+    /// What happens before the search begins, line by line; empty if it begins with the first start
+    /// of the cluster.
+    pub script: Vec<String>,
+}
+
+/// The reason why a configuration cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ConfigError {
+    /// The file or folder cannot be read.
+    #[error("cannot read {path}: {source}")]
+    Io {
+        /// The file or folder.
+        path: PathBuf,
+        /// The reason.
+        source: std::io::Error,
+    },
+    /// The file is not TOML of the right form.
+    #[error("{path}: {message}")]
+    Syntax {
+        /// The file.
+        path: PathBuf,
+        /// Its contents.
+        text: String,
+        /// The place of the mistake in the contents, in bytes.
+        span: std::ops::Range<usize>,
+        /// The mistake.
+        message: String,
+    },
+    /// Numbers that cannot be explored.
+    #[error("{name}: {reason}")]
+    Bounds {
+        /// The configuration.
+        name: String,
+        /// The mistake in the numbers.
+        reason: String,
+    },
+    /// A line of the script names no action that is possible there.
+    #[error(
+        "{name}: step {step} of the script, {line:?}, is not possible; possible are: {possible}"
+    )]
+    Script {
+        /// The configuration.
+        name: String,
+        /// The line's place, counted from 1.
+        step: usize,
+        /// The line.
+        line: String,
+        /// The actions that are possible there.
+        possible: String,
+    },
+    /// No configuration has this name.
+    #[error("there is no configuration {name:?}")]
+    Unknown {
+        /// The name.
+        name: String,
+        /// Names with a similar spelling, if there are any.
+        nearest: Vec<String>,
+    },
+    /// No configuration belongs to this tier.
+    #[error("no configuration belongs to the tier {0}")]
+    EmptyTier(&'static str),
+}
+
+/// The number of reads that a leader of a bounded cluster keeps waiting at most; higher than any
+/// bound on reads.
+pub(crate) const READS_WAITING: usize = 1024;
+
+impl BoundedConfig {
+    /// Checks whether every line of its script is possible with the transition functions as they
+    /// are. A search skips the lines that are not, so that changed functions can be explored as
+    /// well.
+    ///
+    /// # Errors
+    ///
+    /// The first line that is not possible.
+    pub fn check_script(&self) -> Result<(), ConfigError> {
+        let bad = |line: BadLine| ConfigError::Script {
+            name: self.name.clone(),
+            step: line.step,
+            line: line.line,
+            possible: line.possible.join("; "),
+        };
+        self.script().check(&Cluster::boot(&self.settings, &Paper)).map_err(bad)?;
+        let waiting = self.script().start(&Paper).cluster.in_flight().count();
+        if waiting > self.bounds.in_flight {
+            let reason = format!(
+                "the script ends with {waiting} messages on the network, and in_flight = {}",
+                self.bounds.in_flight
+            );
+            return Err(ConfigError::Bounds { name: self.name.clone(), reason });
+        }
+        Ok(())
+    }
+
+    /// Returns the renamings of the servers that symmetry reduction may use. Entries, snapshots and
+    /// the history contain the members of the cluster and are not renamed, so each set of members that can
+    /// occur has to stay as it is.
+    pub fn renamings(&self) -> Vec<Renaming> {
+        let founders = self.settings.founders();
+        let wanted =
+            self.bounds.members.iter().flat_map(|members| [&members.voters, &members.learners]);
+        let sets: Vec<_> = std::iter::once(&founders).chain(wanted).collect();
+        let keeps = |renaming: &Renaming| sets.iter().all(|set| renaming.set(set) == **set);
+        Renaming::all(self.settings.servers).into_iter().filter(keeps).collect()
+    }
+
+    /// Returns the script that leads to the start of the search.
+    pub(crate) fn script(&self) -> Script<'_> {
+        Script { settings: &self.settings, bounds: &self.bounds, lines: &self.script }
+    }
+
+    /// Returns whether the file says that it is for this property.
+    fn is_for(&self, property: Property) -> bool {
+        self.properties.is_some_and(|properties| properties.contains(property))
+    }
+
+    /// Returns every reason why it cannot be explored, each with the key of its file.
+    pub(super) fn problems(&self) -> Vec<(&'static str, String)> {
+        let (Settings { servers, spares, limits, .. }, Bounds { in_flight, max_term, .. }) =
+            (&self.settings, &self.bounds);
+        let has_servers = (1..=MAX_SERVERS as u64).contains(servers);
+        let (others, most) = (
+            usize::try_from(*servers).unwrap_or(0).saturating_sub(1),
+            recovers_on_any_graph::MOST_SERVERS,
+        );
+        let mut all =
+            Vec::from_iter(wrong_members(&self.settings, &self.bounds).map(|it| ("bounds", it)));
+        let mut refuse = |key, is_wrong: bool, reason: &str| {
+            all.extend(is_wrong.then(|| (key, reason.to_owned())));
+        };
+        refuse(
+            "servers",
+            !has_servers,
+            &format!("servers = {servers}; between 1 and {MAX_SERVERS} can be explored"),
+        );
+        for (key, limit) in [("batch", limits.batch), ("window", limits.window)] {
+            refuse(
+                key,
+                limit == 0,
+                &format!("{key} must be at least 1, or nothing is ever replicated"),
+            );
+        }
+        refuse(
+            "max_term",
+            !(1..=64).contains(max_term),
+            &format!("max_term = {max_term}; it must be between 1 and 64"),
+        );
+        let room = format!(
+            "in_flight = {in_flight}; it must be at least {others}, so that a candidate can ask everybody at once, \
+             and at most {MAX_IN_FLIGHT}"
+        );
+        refuse("in_flight", has_servers && !(others..=MAX_IN_FLIGHT).contains(in_flight), &room);
+        refuse(
+            "spares",
+            has_servers && spares >= servers,
+            "at least one server must not be a spare",
+        );
+        refuse(
+            "leaves-out",
+            self.leaves_out.trim().is_empty(),
+            "leaves-out must say what the bounds leave out",
+        );
+        let is_any_twice = self.any_network_in.is_some() && self.network == Network::Any;
+        refuse(
+            "any-network-in",
+            is_any_twice,
+            "any-network-in is for a configuration with a bounded network",
+        );
+        for (property, key, is_set) in [
+            (Property::CanRecover, "recover", self.recover),
+            (Property::RecoversOnAnyGraph, "recover-on-any-graph", self.recover_on_any_graph),
+        ] {
+            let reason = format!("it is for {}, which needs {key} = true", property.name());
+            refuse("properties", self.is_for(property) && !is_set, &reason);
+        }
+        let reason = format!(
+            "recover-on-any-graph is for pre-vote with check quorum, and for at most {most} servers"
+        );
+        refuse(
+            "recover-on-any-graph",
+            self.recover_on_any_graph && !recovers_on_any_graph::is_claimed(&self.settings),
+            &reason,
+        );
+        all
+    }
+}
+
+/// Returns the reason why an operator cannot ask for the members of some bounds, if there is one.
+pub(crate) fn wrong_members(settings: &Settings, bounds: &Bounds) -> Option<String> {
+    let Bounds { changes, members, .. } = bounds;
+    if (*changes > 0) == members.is_empty() {
+        return Some("changes and members belong together".to_owned());
+    }
+    let known = |id: &NodeId| (1..=settings.servers).contains(&id.0);
+    let named = |wanted: &Members| wanted.voters.union(&wanted.learners).all(known);
+    let fine =
+        |wanted: &Members| !wanted.voters.is_empty() && wanted.voters.is_disjoint(&wanted.learners);
+    let wrong = members.iter().any(|wanted| !named(wanted) || !fine(wanted));
+    wrong.then(|| "members must be servers of the cluster, with a voter, each once".to_owned())
+}

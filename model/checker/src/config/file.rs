@@ -1,0 +1,378 @@
+//! The file of a configuration: its keys, their defaults, and its errors.
+
+use std::path::Path;
+
+use itertools::Itertools as _;
+use raft_cli::file_kind::{self, mistaken};
+use raft_cli::text;
+use raft_core::{LeaderStability, Limits};
+use raft_explore::MAX_SERVERS;
+use raft_trace::{ApplyMode, DiskMode, Settings};
+use raft_view::bounds::number_or_any;
+use raft_view::properties::Property;
+use raft_view::verdict::Network;
+use serde::{Deserialize, Serialize};
+use toml::Spanned;
+
+use super::bounded_config::{BoundedConfig, ConfigError, READS_WAITING, Tier};
+use super::recovering_toml::{self, MOST_ERRORS, place_of};
+use crate::cluster::budget::{Bounds, Members};
+use crate::mistake::{Mistake, inside};
+use crate::query::{Kind, Query};
+
+/// A configuration with its invariants and reachability queries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct QueriedConfig {
+    /// The cluster and its bounds.
+    pub config: BoundedConfig,
+    /// The queries.
+    pub queries: Vec<Query>,
+}
+
+/// All reasons why a configuration cannot be used. There is at least one.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.iter().join("\n"))]
+pub struct ConfigErrors(Vec<ConfigError>);
+
+/// The file, word for word.
+#[derive(Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+struct File {
+    tier: Tier,
+    about: String,
+    leaves_out: String,
+    properties: Option<Vec<Property>>,
+    invariants: Vec<Spanned<String>>,
+    reachable: Vec<Spanned<String>>,
+    servers: u64,
+    spares: u64,
+    batch: usize,
+    window: usize,
+    disk: DiskMode,
+    apply: ApplyMode,
+    network: Option<Network>,
+    any_network_in: Option<Tier>,
+    recover: bool,
+    recover_on_any_graph: bool,
+    script: Vec<String>,
+    stability: Stability,
+    bounds: FileBounds,
+}
+
+/// The table `[stability]`.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Stability {
+    pre_vote: bool,
+    check_quorum: bool,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct FileBounds {
+    #[serde(alias = "terms")]
+    max_term: Option<Terms>,
+    #[serde(alias = "commands")]
+    proposals: Option<Entries>,
+    #[serde(deserialize_with = "number_or_any::reads")]
+    reads: u8,
+    #[serde(with = "number_or_any")]
+    crashes: u8,
+    #[serde(with = "number_or_any")]
+    snapshots: u8,
+    #[serde(with = "number_or_any")]
+    transfers: u8,
+    changes: Option<Entries>,
+    heartbeats: Option<u8>,
+    duplicates: Option<u8>,
+    in_flight: Option<usize>,
+    members: Vec<Members>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Terms(#[serde(deserialize_with = "number_or_any::terms")] u64);
+
+#[derive(Serialize, Deserialize)]
+struct Entries(#[serde(deserialize_with = "number_or_any::entries")] u8);
+
+impl Default for File {
+    fn default() -> File {
+        File {
+            tier: Tier::Smoke,
+            about: String::new(),
+            leaves_out: "Everything beyond its bounds.".to_owned(),
+            properties: None,
+            invariants: Vec::new(),
+            reachable: Vec::new(),
+            servers: 3,
+            spares: 0,
+            batch: 1,
+            window: 2,
+            disk: DiskMode::Atomic,
+            apply: ApplyMode::AtOnce,
+            network: None,
+            any_network_in: None,
+            recover: false,
+            recover_on_any_graph: false,
+            script: Vec::new(),
+            stability: Stability::default(),
+            bounds: FileBounds::default(),
+        }
+    }
+}
+
+impl From<Stability> for LeaderStability {
+    fn from(Stability { pre_vote, check_quorum }: Stability) -> LeaderStability {
+        LeaderStability { pre_vote, check_quorum }
+    }
+}
+
+impl File {
+    fn into_config(self, name: String) -> BoundedConfig {
+        let File { servers, spares, batch, window, disk, apply, bounds, .. } = self;
+        let FileBounds {
+            reads,
+            crashes,
+            snapshots,
+            transfers,
+            heartbeats,
+            duplicates,
+            in_flight,
+            ..
+        } = bounds;
+        let is_bounded = heartbeats.or(duplicates).is_some() || in_flight.is_some();
+        let limits = Limits { batch, window, reads: READS_WAITING };
+        BoundedConfig {
+            name,
+            tier: self.tier,
+            about: self.about,
+            leaves_out: self.leaves_out,
+            properties: self.properties.map(|it| it.into_iter().collect()),
+            settings: Settings {
+                servers,
+                spares,
+                limits,
+                stability: self.stability.into(),
+                disk,
+                apply,
+            },
+            network: self.network.unwrap_or(if is_bounded {
+                Network::Bounded
+            } else {
+                Network::Any
+            }),
+            any_network_in: self.any_network_in,
+            bounds: Bounds {
+                max_term: bounds.max_term.map_or(2, |it| it.0),
+                proposals: bounds.proposals.map_or(1, |it| it.0),
+                reads,
+                crashes,
+                snapshots,
+                transfers,
+                changes: bounds.changes.map_or((!bounds.members.is_empty()).into(), |it| it.0),
+                members: bounds.members,
+                heartbeats: heartbeats.unwrap_or(1),
+                duplicates: duplicates.unwrap_or(0),
+                in_flight: in_flight
+                    .unwrap_or(usize::try_from(servers.saturating_sub(1)).unwrap_or(0).max(2)),
+            },
+            recover: self.recover,
+            recover_on_any_graph: self.recover_on_any_graph,
+            script: self.script,
+        }
+    }
+
+    fn of(QueriedConfig { config, queries }: QueriedConfig) -> File {
+        let (Settings { servers, spares, limits, stability, disk, apply }, bounds) =
+            (config.settings, config.bounds);
+        let texts = |kind| {
+            queries
+                .iter()
+                .filter(|it| it.kind == kind)
+                .map(|it| Spanned::new(0..0, it.text.clone()))
+                .collect()
+        };
+        File {
+            tier: config.tier,
+            about: config.about,
+            leaves_out: config.leaves_out,
+            properties: config.properties.map(|it| it.iter().collect()),
+            invariants: texts(Kind::Invariant),
+            reachable: texts(Kind::Reachable),
+            servers,
+            spares,
+            batch: limits.batch,
+            window: limits.window,
+            disk,
+            apply,
+            network: Some(config.network),
+            any_network_in: config.any_network_in,
+            recover: config.recover,
+            recover_on_any_graph: config.recover_on_any_graph,
+            script: config.script,
+            stability: Stability {
+                pre_vote: stability.pre_vote,
+                check_quorum: stability.check_quorum,
+            },
+            bounds: FileBounds {
+                max_term: Some(Terms(bounds.max_term)),
+                proposals: Some(Entries(bounds.proposals)),
+                reads: bounds.reads,
+                crashes: bounds.crashes,
+                snapshots: bounds.snapshots,
+                transfers: bounds.transfers,
+                changes: Some(Entries(bounds.changes)),
+                heartbeats: Some(bounds.heartbeats),
+                duplicates: Some(bounds.duplicates),
+                in_flight: Some(bounds.in_flight),
+                members: bounds.members,
+            },
+        }
+    }
+}
+
+impl QueriedConfig {
+    /// Returns the configuration in which every key has its default.
+    pub fn named(name: &str) -> QueriedConfig {
+        QueriedConfig { config: File::default().into_config(name.to_owned()), queries: Vec::new() }
+    }
+
+    /// Reads a configuration from the text of its file.
+    ///
+    /// # Errors
+    ///
+    /// Up to 20 of [`ConfigError::Syntax`] and [`ConfigError::Bounds`].
+    #[inline]
+    pub fn parse(path: &Path, text: &str) -> Result<QueriedConfig, ConfigErrors> {
+        let located = |Mistake { span, message, help }| {
+            let message = [message].into_iter().chain(help).join("; ");
+            ConfigError::Syntax { path: path.to_owned(), text: text.to_owned(), span, message }
+        };
+        let (file, mut mistakes) = recovering_toml::read::<File>(text);
+        let is_unread = !mistakes.is_empty() || text.trim().is_empty();
+        if let Some(other) =
+            is_unread.then(|| mistaken(text, file_kind::Kind::Configuration)).flatten()
+        {
+            return Err(located(Mistake::new(
+                mistakes.first().map_or(0..0, |it| it.span.clone()),
+                other,
+            ))
+            .into());
+        }
+        // The number of servers may be among the keys that are wrong.
+        let servers =
+            if is_unread || file.servers == 0 { MAX_SERVERS as u64 } else { file.servers };
+        let parse = |kind| {
+            move |it: &Spanned<String>| {
+                Query::parse(kind, it.get_ref(), servers).map_err(|why| inside(text, it, why))
+            }
+        };
+        let results = file
+            .invariants
+            .iter()
+            .map(parse(Kind::Invariant))
+            .chain(file.reachable.iter().map(parse(Kind::Reachable)));
+        let queries = results.filter_map(|it| it.map_err(|why| mistakes.push(why)).ok()).collect();
+        let queried = QueriedConfig { config: file.into_config(text::name(path)), queries };
+        mistakes.sort_by_key(|it| it.span.start);
+        let problems = queried.problems().map(|(key, reason)| {
+            let line = place_of(text, key)
+                .map(|it| format!(" (line {})", text[..it.start].split('\n').count()));
+            ConfigError::Bounds {
+                name: queried.config.name.clone(),
+                reason: reason + &line.unwrap_or_default(),
+            }
+        });
+        ConfigErrors::unless_empty(mistakes.into_iter().map(located).chain(problems))?;
+        Ok(queried)
+    }
+
+    /// Reads a configuration from a file; `-` is standard input.
+    ///
+    /// # Errors
+    ///
+    /// As for [`parse`](QueriedConfig::parse), and [`ConfigError::Io`].
+    #[inline]
+    pub fn read(path: &Path) -> Result<QueriedConfig, ConfigErrors> {
+        let text = text::read_settings(path)
+            .map_err(|source| ConfigError::Io { path: path.to_owned(), source })?;
+        QueriedConfig::parse(path, &text)
+    }
+
+    /// Checks whether it can still be explored after its fields were changed.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::Bounds`] for each reason why not.
+    pub fn validate(&self) -> Result<(), ConfigErrors> {
+        let servers = self.config.settings.servers;
+        let stranger = Query::footprint(&self.queries).named.pop_last().filter(|it| it.0 > servers);
+        let stranger = stranger.map(|id| format!("a query names {id}, and servers = {servers}"));
+        let reasons = self.problems().map(|(_, reason)| reason).chain(stranger);
+        ConfigErrors::unless_empty(
+            reasons.map(|reason| ConfigError::Bounds { name: self.config.name.clone(), reason }),
+        )
+    }
+
+    /// Returns the text of a file with every key.
+    ///
+    /// # Panics
+    ///
+    /// If a number is beyond the range of TOML.
+    #[inline]
+    pub fn to_toml(&self) -> String {
+        toml::to_string(&File::of(self.clone())).expect("a configuration is a table")
+    }
+
+    fn problems(&self) -> impl Iterator<Item = (&'static str, String)> {
+        self.config
+            .problems()
+            .into_iter()
+            .chain(Query::excess(&self.queries).map(|it| ("invariants", it)))
+    }
+}
+
+impl BoundedConfig {
+    /// Reads a configuration from the text of its file, **without its queries**. [`QueriedConfig`] keeps them.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::Syntax`] or [`ConfigError::Bounds`].
+    #[inline]
+    pub fn parse(path: &Path, text: &str) -> Result<BoundedConfig, ConfigError> {
+        QueriedConfig::parse(path, text).map(|it| it.config).map_err(ConfigErrors::first)
+    }
+
+    /// Does the same with a file; `-` is standard input.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError`], except [`ConfigError::Unknown`].
+    #[inline]
+    pub fn read(path: &Path) -> Result<BoundedConfig, ConfigError> {
+        QueriedConfig::read(path).map(|it| it.config).map_err(ConfigErrors::first)
+    }
+}
+
+impl ConfigErrors {
+    /// Returns the errors.
+    pub fn into_vec(self) -> Vec<ConfigError> {
+        self.0
+    }
+
+    pub(super) fn first(mut self) -> ConfigError {
+        self.0.swap_remove(0)
+    }
+
+    fn unless_empty(errors: impl Iterator<Item = ConfigError>) -> Result<(), ConfigErrors> {
+        let errors = errors.take(MOST_ERRORS).collect_vec();
+        if errors.is_empty() { Ok(()) } else { Err(ConfigErrors(errors)) }
+    }
+}
+
+impl From<ConfigError> for ConfigErrors {
+    fn from(error: ConfigError) -> ConfigErrors {
+        ConfigErrors(vec![error])
+    }
+}

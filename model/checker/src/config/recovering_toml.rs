@@ -1,0 +1,66 @@
+//! Reads a TOML document past its errors, so that all of them can be reported at once.
+
+use std::ops::Range;
+
+use itertools::Itertools as _;
+use serde::de::DeserializeOwned;
+use toml::de::{DeTable, DeValue, Deserializer};
+
+use crate::mistake::Mistake;
+
+/// The most errors that are reported for a file.
+pub(super) const MOST_ERRORS: usize = 20;
+
+/// Returns the value without the keys that are wrong, and the first error of each line. All keys of `T` must be optional.
+pub(super) fn read<T: DeserializeOwned + Default>(text: &str) -> (T, Vec<Mistake>) {
+    // Text that was copied from a web page has non-breaking spaces. Two blanks keep all offsets.
+    let blanks = text.replace('\u{a0}', "  ");
+    let (mut table, mut errors) = DeTable::parse_recoverable(&blanks);
+    errors.truncate(MOST_ERRORS);
+    let value = loop {
+        let error = match T::deserialize(Deserializer::from(table.clone())) {
+            Ok(value) => break value,
+            Err(error) => error,
+        };
+        let is_removed = error.span().is_some_and(|it| remove(table.get_mut(), it.start));
+        errors.push(error);
+        if !is_removed || errors.len() >= MOST_ERRORS {
+            break T::default();
+        }
+    };
+    let mistakes = errors.iter().map(|error| {
+        let Range { start, end } = error.span().unwrap_or_default();
+        let span = text.floor_char_boundary(start)..text.ceil_char_boundary(end);
+        let help = text[span.start..]
+            .starts_with(['“', '”', '‘', '’'])
+            .then(|| "use straight quotes".to_owned());
+        Mistake { span, message: error.message().to_owned(), help }
+    });
+    (value, mistakes.unique_by(|it| text[..it.span.start].rfind('\n')).collect())
+}
+
+/// Removes the innermost key whose name or value contains a byte. Returns whether there was one.
+fn remove(table: &mut DeTable<'_>, at: usize) -> bool {
+    for (_, value) in table.iter_mut() {
+        if let DeValue::Table(inner) = value.get_mut()
+            && remove(inner, at)
+        {
+            return true;
+        }
+    }
+    let found = table.iter().find(|(key, value)| {
+        key.span().contains(&at) || (value.span().start..=value.span().end).contains(&at)
+    });
+    found.map(|(key, _)| key.clone()).and_then(|key| table.remove(&key)).is_some()
+}
+
+/// Returns the place of a key, at the top or in a table.
+#[inline]
+pub(super) fn place_of(text: &str, name: &str) -> Option<Range<usize>> {
+    let top = DeTable::parse_recoverable(text).0.into_inner();
+    let tables = top.values().filter_map(|it| it.get_ref().as_table());
+    top.keys()
+        .chain(tables.flat_map(DeTable::keys))
+        .find(|it| it.get_ref() == name)
+        .map(toml::Spanned::span)
+}

@@ -1,0 +1,113 @@
+//! The words of a query, and the errors for those that are out of place.
+
+use std::ops::Range;
+
+use itertools::Itertools as _;
+use raft_cli::options::{did_you_mean, similar};
+
+use crate::mistake::Mistake;
+
+/// The most bytes of a query.
+const MOST_BYTES: usize = 16 << 10;
+
+/// The most characters of a word that an error repeats.
+const MOST_QUOTED: usize = 30;
+
+/// A cursor over the words, numbers and signs of a text.
+pub(crate) struct Tokens<'a> {
+    text: &'a str,
+    spans: Vec<Range<usize>>,
+    taken: usize,
+}
+
+impl<'a> Tokens<'a> {
+    pub(super) fn of(text: &'a str) -> Result<Tokens<'a>, Mistake> {
+        if text.len() > MOST_BYTES {
+            let end = text.floor_char_boundary(MOST_BYTES);
+            let message =
+                format!("the query has {} bytes, and the limit is {MOST_BYTES}", text.len());
+            return Err(Mistake::new(end..end, message).with_help("split it, or use `forall`"));
+        }
+        let (mut spans, mut start) = (Vec::new(), 0);
+        while let Some(first) = text[start..].chars().next() {
+            let mut span = start..start + first.len_utf8();
+            let rest = &text[span.end..];
+            span.end += match first {
+                '<' | '>' | '!' if rest.starts_with('=') => 1,
+                '=' if rest.starts_with(['=', '>']) => return Err(foreign(text, start..start + 2)),
+                '(' | ')' | '=' | '<' | '>' | '+' | ',' | ':' => 0,
+                _ if first.is_whitespace() => 0,
+                _ if first.is_alphanumeric() || first == '-' => {
+                    rest.find(|it: char| !it.is_alphanumeric() && it != '_').unwrap_or(rest.len())
+                }
+                _ => return Err(foreign(text, span)),
+            };
+            start = span.end;
+            spans.extend((!first.is_whitespace()).then_some(span));
+        }
+        Ok(Tokens { text, spans, taken: 0 })
+    }
+
+    /// Returns the next token, which is empty at the end.
+    pub(super) fn peek(&self) -> &'a str {
+        &self.text[self.span()]
+    }
+
+    pub(super) fn peek_second(&self) -> &'a str {
+        self.spans.get(self.taken + 1).map_or("", |it| &self.text[it.clone()])
+    }
+
+    pub(super) fn span(&self) -> Range<usize> {
+        self.spans.get(self.taken).cloned().unwrap_or(self.text.len()..self.text.len())
+    }
+
+    /// Returns the text from a byte up to the next token, in one line.
+    pub(super) fn since(&self, start: usize) -> String {
+        self.text[start..self.span().start].split_whitespace().join(" ")
+    }
+
+    /// Takes the next token if it has a meaning.
+    pub(crate) fn take<T>(&mut self, meaning: impl FnOnce(&'a str) -> Option<T>) -> Option<T> {
+        meaning(self.peek()).inspect(|_| self.taken += 1)
+    }
+
+    pub(crate) fn accept(&mut self, word: &str) -> bool {
+        self.take(|it| (it == word).then_some(())).is_some()
+    }
+
+    /// Takes the next token, which must be one of these.
+    pub(crate) fn one_of(&mut self, words: &[&str]) -> Result<&'a str, Mistake> {
+        self.take(|it| words.contains(&it).then_some(it)).ok_or_else(|| self.unexpected(words))
+    }
+
+    /// Checks that nothing is left, where one of these words could follow.
+    pub(crate) fn end(&self, words: &[&str]) -> Result<(), Mistake> {
+        if self.peek().is_empty() { Ok(()) } else { Err(self.unexpected(words)) }
+    }
+
+    pub(crate) fn expected(&self, what: &str) -> Mistake {
+        match self.quoted() {
+            Some(found) => Mistake::new(self.span(), format!("{found:?} is not {what}")),
+            None => Mistake::new(self.span(), format!("the query ends before {what}")),
+        }
+    }
+
+    pub(super) fn unexpected(&self, words: &[&str]) -> Mistake {
+        let all = format!("expected {}", words.iter().map(|it| format!("`{it}`")).join(", "));
+        let Some(found) = self.quoted() else {
+            return Mistake::new(self.span(), "the query ends too early").with_help(all);
+        };
+        let help = did_you_mean(&similar(&found, words.iter().copied()), &all);
+        Mistake::new(self.span(), format!("{found:?} is not possible here")).with_help(help)
+    }
+
+    fn quoted(&self) -> Option<String> {
+        Some(self.peek().chars().take(MOST_QUOTED).collect()).filter(|it: &String| !it.is_empty())
+    }
+}
+
+fn foreign(text: &str, span: Range<usize>) -> Mistake {
+    let message = format!("'{}' is not part of the language", text[span.clone()].escape_debug());
+    Mistake::new(span, message)
+        .with_help("write as in: n1 leads and not n2 term = 1 implies n2 commit <= n1 last")
+}

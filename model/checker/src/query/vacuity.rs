@@ -1,0 +1,181 @@
+//! Why it may mean nothing that a search has not reached its goal: a premise was never true (antecedent failure, Beatty and
+//! Bryant 1994), or the bounds alone exclude the goal.
+
+use raft_core::{Entry, Payload};
+use raft_trace::Settings;
+use raft_view::notation::describe_entry;
+
+use super::formula::{
+    Comparison, Field, Formula, Number, Operand, Place, Quantifier, Seat, Status,
+};
+use crate::cluster::Cluster;
+use crate::cluster::budget::{Bounds, value};
+use crate::node_properties::unfolded;
+
+/// Returns the text of each premise in a formula, and a closed formula that is true where that premise applies.
+pub(crate) fn premises(formula: &Formula) -> Vec<(&str, Formula)> {
+    let within = |inner, context: &dyn Fn(Formula) -> Formula| -> Vec<_> {
+        premises(inner).into_iter().map(|(text, it)| (text, context(it))).collect()
+    };
+    match formula {
+        Formula::Not(inner) => premises(inner),
+        Formula::And(parts) | Formula::Or(parts) => parts.iter().flat_map(premises).collect(),
+        Formula::Implies(parts, text) => {
+            let [premise, conclusion] = &**parts;
+            let mut all = within(conclusion, &|it| Formula::And(vec![premise.clone(), it]));
+            all.insert(0, (text, premise.clone()));
+            all
+        }
+        Formula::Quantified(_, variable, body) => {
+            within(body, &|it| Formula::Quantified(Quantifier::Any, variable.clone(), Box::new(it)))
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the reason for vacuity if a premise of a formula was never true.
+pub(crate) fn failed_premise(
+    formula: &Formula,
+    was_true: impl Fn(&Formula) -> bool,
+) -> Option<String> {
+    let failed = premises(formula).into_iter().find(|(_, it)| !was_true(it));
+    failed.map(|(text, _)| format!("the premise `{text}` is never true"))
+}
+
+/// What bounds allow from a start on, overestimated.
+pub(crate) struct Horizon<'a> {
+    settings: &'a Settings,
+    bounds: &'a Bounds,
+    start: &'a Cluster,
+    /// Those in the logs at the start.
+    entries: Vec<Entry>,
+    term: u64,
+    index: u64,
+}
+
+impl<'a> Horizon<'a> {
+    /// `start` is the cluster before its script, which is subject to the same bounds.
+    pub(crate) fn new(
+        settings: &'a Settings,
+        bounds: &'a Bounds,
+        start: &'a Cluster,
+    ) -> Horizon<'a> {
+        let servers = || start.servers.iter();
+        let term = servers().map(|it| it.current_term().0).fold(bounds.max_term, u64::max);
+        // Each leader appends a blank entry, and a membership change takes two.
+        let appended =
+            term.saturating_add(u64::from(bounds.proposals) + 2 * u64::from(bounds.changes));
+        let index =
+            servers().map(|it| it.log().last_index().0).max().unwrap_or(0).saturating_add(appended);
+        Horizon {
+            settings,
+            bounds,
+            start,
+            entries: servers().flat_map(|it| unfolded(it.log())).collect(),
+            term,
+            index,
+        }
+    }
+
+    /// Returns the reason why a formula has this truth value in no state, whatever Raft does.
+    pub(crate) fn excludes(&self, formula: &Formula, truth: bool) -> Option<String> {
+        let of = |part| self.excludes(part, truth);
+        match (formula, truth) {
+            (Formula::Not(inner), _) => self.excludes(inner, !truth),
+            (Formula::And(parts), true) | (Formula::Or(parts), false) => parts.iter().find_map(of),
+            (Formula::And(parts) | Formula::Or(parts), _) => {
+                parts.iter().map(of).reduce(Option::and)?
+            }
+            (Formula::Implies(parts, _), true) => {
+                self.excludes(&parts[0], false).and(of(&parts[1]))
+            }
+            (Formula::Implies(parts, _), false) => self.excludes(&parts[0], true).or(of(&parts[1])),
+            (Formula::Quantified(.., body), _) => of(body),
+            (Formula::Is(_, Status::Up, None), false) => self.status(Status::Down),
+            (Formula::Numbers(number, how, Number::Literal(limit)), _) => {
+                self.values(number, *limit, |it| how.holds(it, *limit) == truth)
+            }
+            (Formula::Numbers(Number::Literal(limit), how, number), _) => {
+                self.values(number, *limit, |it| how.holds(*limit, it) == truth)
+            }
+            (Formula::Is(server, status, term), true) => self.status(*status).or_else(|| {
+                let is_in_term = Formula::Numbers(
+                    Number::Of(*server, Field::Term),
+                    Comparison::Equal,
+                    term.clone()?,
+                );
+                self.excludes(&is_in_term, true)
+            }),
+            (Formula::Member(_, Seat::Learner, _), true) => {
+                no("learner", self.bounds.members.iter().all(|it| it.learners.is_empty()))
+            }
+            (Formula::Entries(place, true, Operand::Literal(entry)), true) => {
+                self.place(place).or(self.entry(entry))
+            }
+            (Formula::Filled(place) | Formula::Entries(place, ..), true) => self.place(place),
+            (Formula::ReadServed | Formula::StaleReadServed, true) => {
+                no("read", self.bounds.reads == 0)
+            }
+            _ => None,
+        }
+    }
+
+    fn status(&self, status: Status) -> Option<String> {
+        match status {
+            Status::Down => no(
+                "crash",
+                self.bounds.crashes == 0
+                    && self.start.servers.iter().all(|it| it.process.is_some()),
+            ),
+            Status::PreCandidate => no("pre-vote", !self.settings.stability.pre_vote),
+            Status::Joint => no("membership change", self.bounds.changes == 0),
+            _ => None,
+        }
+    }
+
+    /// Returns the reason why a number has no wanted value. `is_wanted` compares it with `limit`.
+    fn values(
+        &self,
+        number: &Number,
+        limit: u64,
+        is_wanted: impl Fn(u64) -> bool,
+    ) -> Option<String> {
+        let has_snapshots = self.bounds.snapshots > 0
+            || self.start.servers.iter().any(|it| it.log().base().index.0 > 0);
+        let (most, what) = match number {
+            Number::Of(_, Field::Term) | Number::TermAt(..) => {
+                (self.term, format!("term above {}", self.term))
+            }
+            Number::Of(_, Field::Snapshot) if !has_snapshots => (0, "snapshot".to_owned()),
+            Number::Of(_, field) => (
+                self.index.saturating_add(matches!(field, Field::Next(_)).into()),
+                format!("index above {}", self.index),
+            ),
+            _ => return None,
+        };
+        let is_wanted_beyond = is_wanted(limit) || is_wanted(u64::MAX);
+        no(&what, is_wanted_beyond && ![0, limit.min(most), most].into_iter().any(is_wanted))
+    }
+
+    fn place(&self, Place(_, index): &Place) -> Option<String> {
+        no(
+            &format!("index above {}", self.index),
+            matches!(index, Number::Literal(it) if *it > self.index),
+        )
+    }
+
+    fn entry(&self, entry: &Entry) -> Option<String> {
+        let is_proposed =
+            (0..self.bounds.proposals).any(|it| entry.payload == Payload::Command(value(it)));
+        let can_be_appended = (1..=self.term).contains(&entry.term.0)
+            && (entry.payload == Payload::Noop || is_proposed);
+        no(
+            &format!("entry {}", describe_entry(entry)),
+            !can_be_appended && !self.entries.contains(entry),
+        )
+    }
+}
+
+fn no(event: &str, is_excluded: bool) -> Option<String> {
+    is_excluded.then(|| format!("the bounds allow no {event}"))
+}

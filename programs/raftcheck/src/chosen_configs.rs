@@ -1,0 +1,134 @@
+//! The configurations that `raftcheck check` explores: the named ones or a default one, with the flags applied.
+
+use raft_checker::cluster::budget::{Bounds, Members};
+use raft_checker::config::{BoundedConfig, Catalog, Network, QueriedConfig, Tier};
+use raft_checker::query::{Kind, Query};
+use raft_cli::file::Destination;
+use raft_core::NodeId;
+use raft_driver::Recovery;
+
+use crate::args::CheckArgs;
+use crate::failure::{Failure, refuse_without_effect};
+
+/// The name of the configuration that flags alone define.
+const CUSTOM: &str = "custom";
+
+pub(crate) fn choose(catalog: &Catalog, args: &CheckArgs) -> Result<Vec<QueriedConfig>, Failure> {
+    let named = || catalog.choose_with_queries(&args.names, args.tier.map(Tier::from));
+    if !args.has_overrides() {
+        return Ok(named()?);
+    }
+    refuse_without_effect(
+        args.baseline.is_some(),
+        "--baseline",
+        "with bounds or queries as flags",
+    )?;
+    let mut all = if args.names.is_empty() && args.tier.is_none() {
+        vec![QueriedConfig::named(CUSTOM)]
+    } else {
+        named()?
+    };
+    for it in &mut all {
+        override_bounds(&mut it.config, args)?;
+        it.validate()?;
+        for (kind, flag, texts) in [
+            (Kind::Invariant, "--invariant", &args.own.invariant),
+            (Kind::Reachable, "--reachable", &args.own.reachable),
+        ] {
+            for text in texts {
+                let query = Query::parse(kind, text, it.config.settings.servers);
+                it.queries.push(query.map_err(|mistake| Failure::Query {
+                    source_name: flag,
+                    text: text.clone(),
+                    mistake,
+                })?);
+            }
+        }
+        it.validate()?;
+        refuse_without_effect(
+            args.own.mutant.is_some() && it.queries.is_empty(),
+            "--mutant",
+            "without a query",
+        )?;
+    }
+    Ok(all)
+}
+
+/// Writes the file of `--save`, if it is wanted.
+pub(crate) fn save(configs: &[QueriedConfig], args: &CheckArgs) -> Result<(), Failure> {
+    let Some(path) = &args.own.save else { return Ok(()) };
+    refuse_without_effect(configs.len() > 1, "--save", "with several configurations")?;
+    Ok(Destination::new(path, false)?.write(configs[0].to_toml().as_bytes())?)
+}
+
+fn override_bounds(config: &mut BoundedConfig, args: &CheckArgs) -> Result<(), Failure> {
+    if let Some(network) = args.network.map(Network::from).filter(|it| *it != config.network) {
+        // As without other flags, the bounded network takes the "any" of the file as once.
+        if network == Network::Bounded {
+            config.bounds.limit_free_actions(1);
+        }
+        (config.network, config.any_network_in) = (network, None);
+    }
+    let (before, flags) = (config.clone(), args.bounds.bounds(as_flags(config))?);
+    refuse_without_effect(
+        flags.recovery == Recovery::Sample,
+        "--recovery sample",
+        "without --driver",
+    )?;
+    let ids = |ids: &[u64]| ids.iter().copied().map(NodeId).collect();
+    config.bounds = Bounds {
+        max_term: flags.terms,
+        proposals: flags.commands,
+        reads: flags.reads,
+        crashes: flags.crashes,
+        snapshots: flags.snapshots,
+        transfers: flags.transfers,
+        changes: flags.changes,
+        members: flags
+            .members
+            .iter()
+            .map(|it| Members { voters: ids(&it.voters), learners: ids(&it.learners) })
+            .collect(),
+        // A candidate must be able to ask everybody at once.
+        in_flight: config
+            .bounds
+            .in_flight
+            .max(usize::try_from(flags.servers.saturating_sub(1)).unwrap_or(0)),
+        ..config.bounds
+    };
+    config.settings.servers = flags.servers;
+    config.settings.stability.check_quorum = flags.check_quorum;
+    config.settings.stability.pre_vote |= args.own.pre_vote;
+    config.recover = flags.recovery == Recovery::All;
+    // What the file says it tests and omits was true of its own bounds.
+    if *config != before {
+        let BoundedConfig { about, leaves_out, properties, .. } =
+            QueriedConfig::named(CUSTOM).config;
+        (config.about, config.leaves_out, config.properties) = (about, leaves_out, properties);
+    }
+    Ok(())
+}
+
+fn as_flags(
+    BoundedConfig { settings, bounds, recover, .. }: &BoundedConfig,
+) -> raft_driver::Bounds {
+    let members = bounds.members.iter().map(|it| {
+        let [voters, learners] =
+            [&it.voters, &it.learners].map(|ids| ids.iter().map(|id| id.0).collect());
+        raft_driver::Members { voters, learners }
+    });
+    raft_driver::Bounds {
+        servers: settings.servers,
+        terms: bounds.max_term,
+        commands: bounds.proposals,
+        crashes: bounds.crashes,
+        snapshots: bounds.snapshots,
+        reads: bounds.reads,
+        transfers: bounds.transfers,
+        changes: bounds.changes,
+        members: members.collect(),
+        check_quorum: settings.stability.check_quorum,
+        failing_calls: false,
+        recovery: if *recover { Recovery::All } else { Recovery::None },
+    }
+}
