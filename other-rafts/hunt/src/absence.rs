@@ -34,6 +34,12 @@ enum Plot {
     Unheard,
 }
 
+impl Plot {
+    fn cuts_off_leader(self) -> bool {
+        matches!(self, Plot::Overwritten | Plot::Unheard)
+    }
+}
+
 #[derive(Clone, Copy)]
 pub(crate) struct Absence {
     pub(crate) server: u64,
@@ -51,7 +57,12 @@ impl Absence {
 
 impl Walk<'_, '_> {
     /// Lets a cluster work, cuts a minority off, and lets the others go on without it. That needs a leader.
-    pub(crate) fn absence(&mut self, theme: Theme) -> Result<Option<Absence>, Stop> {
+    /// The plot chooses the server, unless it is given as `absent`.
+    pub(crate) fn absence(
+        &mut self,
+        theme: Theme,
+        absent: Option<u64>,
+    ) -> Result<Option<Absence>, Stop> {
         let all = self.cluster.ids().collect_vec();
         let Some(leader) = self.leader_among(&all, Group::ALL)? else { return Ok(None) };
         if self.cluster.roster.has_joiners() && self.happens(Mostly) {
@@ -59,11 +70,11 @@ impl Walk<'_, '_> {
             self.admit(leader)?;
             self.settle(leader, Group::ALL)?;
         }
-        let plot = self.plot(theme);
-        let server = if matches!(plot, Plot::Overwritten | Plot::Unheard) {
+        let plot = self.plot(theme, absent.map(|it| it == leader));
+        let server = if plot.cuts_off_leader() {
             leader
         } else {
-            self.other_than(leader)
+            absent.unwrap_or_else(|| self.other_than(leader))
         };
         let companion = match plot {
             Plot::Misled => leader,
@@ -91,7 +102,8 @@ impl Walk<'_, '_> {
         })
     }
 
-    fn plot(&mut self, theme: Theme) -> Plot {
+    /// Draws a plot. `leads` says whether the absent server is the leader, if that is settled.
+    fn plot(&mut self, theme: Theme, leads: Option<bool>) -> Plot {
         let size = self.cluster.size();
         let weights = [
             (Plot::Missed, 2, true),
@@ -99,7 +111,9 @@ impl Walk<'_, '_> {
             (Plot::Unheard, if size == 5 { 4 } else { 1 }, self.capabilities.has(Feature::Reads)),
             (Plot::Misled, 4, size == 5 || (size == 4 && theme.members)),
         ];
-        let possible = weights.into_iter().filter(|(.., is_possible)| *is_possible);
+        let possible = weights.into_iter().filter(|(plot, _, is_possible)| {
+            *is_possible && leads.is_none_or(|it| it == plot.cuts_off_leader())
+        });
         self.pick(&possible.flat_map(|(plot, weight, _)| vec![plot; weight]).collect_vec())
     }
 
@@ -341,6 +355,13 @@ impl Walk<'_, '_> {
     fn request(&mut self, leader: u64, theme: Theme, rate: Rate) -> Result<(), Stop> {
         let changes = theme.members && self.happens(rate);
         if changes { self.change(leader, None) } else { self.propose(leader) }
+    }
+
+    /// Lets all servers commit a command or a change. The leader may compact its log then.
+    pub(crate) fn commit_request(&mut self, leader: u64, theme: Theme) -> Result<(), Stop> {
+        self.request(leader, theme, Half)?;
+        self.settle(leader, Group::ALL)?;
+        self.may_snapshot(leader, theme, Half)
     }
 
     /// Like [`Walk::request`], but a change is mostly one that some servers can commit alone.

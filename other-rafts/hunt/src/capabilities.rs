@@ -127,6 +127,24 @@ impl Optional {
     }
 }
 
+/// What a member is in a cluster that has a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Seat {
+    Leader,
+    Follower,
+    Learner,
+}
+
+impl Seat {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Seat::Leader => "leader",
+            Seat::Follower => "follower",
+            Seat::Learner => "learner",
+        }
+    }
+}
+
 /// What a calm cluster has shown of a driver.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Capabilities {
@@ -138,6 +156,8 @@ pub(crate) struct Capabilities {
     /// The clusters with joiners that are worth a hunt.
     pub(crate) growing: Vec<Roster>,
     pub(crate) features: Vec<Feature>,
+    /// The seats at which a read has ended. A driver may ignore reads at the others.
+    pub(crate) readers: Vec<Seat>,
     /// The optional inputs that it has taken.
     pub(crate) taken: BTreeSet<Optional>,
     /// The inputs that the driver does not know: it fails at the first one.

@@ -35,6 +35,8 @@ pub enum Check {
     RetryCountsOnce,
     /// The election timer of a follower runs out if it hears no leader and grants no vote.
     TimerRunsOut,
+    /// After a recovery, a read that is retried is served or refused.
+    ReadEnds,
 }
 
 /// What the breach of a check means for the users of a Raft. The worst comes first.
@@ -72,6 +74,7 @@ impl Check {
             Check::RefusedIsNeverApplied => "refused-is-never-applied",
             Check::RetryCountsOnce => "retry-counts-once",
             Check::TimerRunsOut => "timer-runs-out",
+            Check::ReadEnds => "read-ends",
         }
     }
 
@@ -118,6 +121,9 @@ impl Check {
             Check::TimerRunsOut => {
                 "A follower that hears no leader and grants no vote for an election timeout campaigns (Figure 2, Followers)."
             }
+            Check::ReadEnds => {
+                "Under a stable leader, a read that is retried is served or refused (8; thesis 6.4)."
+            }
         };
         sentence.to_owned()
     }
@@ -139,9 +145,9 @@ impl Check {
             | Check::RefusedIsNeverApplied
             | Check::RetryCountsOnce => Harm::Damage,
             Check::Property(P::NobodyHalts) | Check::Own(_) => Harm::Halt,
-            Check::Property(P::CanRecover | P::TransferEnds) | Check::MembersCanChange => {
-                Harm::Stall
-            }
+            Check::Property(P::CanRecover | P::TransferEnds)
+            | Check::MembersCanChange
+            | Check::ReadEnds => Harm::Stall,
             Check::Property(P::Monotonic) | Check::NextAboveMatch | Check::TimerRunsOut => {
                 Harm::Slip
             }

@@ -46,6 +46,8 @@ pub(crate) struct Cluster {
     pub(crate) ledger: Ledger,
     pub(crate) clocks: Option<Clocks>,
     pub(crate) events: Vec<Event>,
+    /// The reads that were neither served nor refused: the server that was asked, and the id.
+    pub(crate) open_reads: Vec<(u64, u64)>,
     /// The number of steps. An event with a mishap in it is two.
     pub(crate) steps: usize,
     /// What the run has broken, in its order: each slip once, the first obligation, and what has ended the run.
@@ -118,6 +120,7 @@ impl Cluster {
             ledger,
             clocks: conventions.timing.map(Clocks::new),
             events: Vec::new(),
+            open_reads: Vec::new(),
             steps: 0,
             breaches: Vec::new(),
             later_breaches: Vec::new(),
@@ -183,6 +186,11 @@ impl Cluster {
             .iter()
             .filter(|it| matches!(&it.trigger, Trigger::Local(input) if is_it(input)))
             .count()
+    }
+
+    /// Returns the id for a new read, unless a script has used the last one.
+    pub(crate) fn next_read(&self) -> Option<u64> {
+        self.events.iter().filter_map(Event::read).max().unwrap_or(0).checked_add(1)
     }
 
     /// Returns the number of things that a copy of it holds.
@@ -351,6 +359,7 @@ impl Cluster {
         match (input, &mut self.ledger.clients) {
             (Input::Read { id }, _) => {
                 self.ledger.history.common.record(&Fact::ReadBegan(ReadId(*id)));
+                self.open_reads.push((server, *id));
             }
             (Input::Propose { command }, Some(clients)) => clients.propose(command),
             _ => {}
@@ -400,6 +409,8 @@ impl Cluster {
             return Ok(());
         }
         self.match_requests(taken.server, output, host).map_err(|misuse| misuse.at(taken.path))?;
+        let served = output.reads.iter().map(|read| &read.id);
+        self.open_reads.retain(|(_, id)| !served.clone().chain(&output.refused_reads).contains(id));
         tally.count(output, host, self.voids_lease().is_none());
         if self.story.is_some() {
             self.replies.extend(reaction.replies().map(|text| (self.steps - 1, text)));

@@ -37,7 +37,7 @@ impl Walk<'_, '_> {
 
     /// Lets a job end at a server of a group, unless it is left waiting. Returns whether one has.
     pub(crate) fn finish_job(&mut self, group: Group) -> Result<bool, Stop> {
-        let busy = self.cluster.up().filter(|id| group.has(*id));
+        let busy = self.cluster.up().filter(|id| group.has(*id) && self.stalled != Some(*id));
         let jobs = busy.flat_map(|id| self.cluster.host(id).jobs.iter().map(move |job| (id, job)));
         // Some kinds lag at some servers for a whole run, so that the others get on.
         let (lag, salt) = (u64::from(self.mix.host.lag), self.salt);

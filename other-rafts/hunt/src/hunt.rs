@@ -21,7 +21,7 @@ use crate::reach::Reach;
 use crate::report::{FEWEST_STEPS, Replay, Report};
 use crate::script::{Script, Trigger};
 use crate::searches::{self, Search};
-use crate::survey::survey;
+use crate::survey::{survey, survey_for_replay};
 use crate::walk::Goal;
 
 /// A start of the drivers that takes longer is mentioned in the report.
@@ -382,7 +382,7 @@ fn follow_exactly(
 pub fn replay(driver: &dyn Driver, script: &Script) -> Result<Replay, Error> {
     let mut hosts = Hosts::new(driver);
     let size = script.roster.servers;
-    let capabilities = survey(&mut hosts, &Vec::from_iter(is_size(size).then_some(size)))?;
+    let capabilities = survey_for_replay(&mut hosts, is_size(size).then_some(size))?;
     let surveyed = std::mem::take(&mut hosts.tally);
     let mut cluster = follow_exactly(&mut hosts, &capabilities, script, true)?;
     let (tally, replies) = (hosts.tally, cluster.replies.clone());

@@ -9,7 +9,7 @@
 //! | real servers and their network | `clock`, `path`, `network`, `reaction`, `tally`, `hosts` |
 //! | what a step breaks | `protocol`, `check`, `judge` |
 //! | one run | `script_text`, `script`, `conventions`, `step`, `cluster`, `follow`, `capabilities`, `recovery`, `survey` |
-//! | long runs | `mix`, `shapes`, `situations`, `pairs`, `mishaps`, `walk`, `host_moves`, `moves`, `absence`, `overlap`, `reach`, `long_run`, `long_runs` |
+//! | long runs | `mix`, `shapes`, `situations`, `pairs`, `mishaps`, `walk`, `host_moves`, `moves`, `absence`, `overlap`, `late_job`, `reach`, `long_run`, `long_runs` |
 //! | findings | `incident`, `finding`, `board` |
 //! | the hunt | `options`, `hunter`, `lender`, `searches`, `hunt`, `report`, `show` |
 
@@ -28,6 +28,7 @@ mod hunt;
 mod hunter;
 mod incident;
 mod judge;
+mod late_job;
 mod lender;
 mod long_run;
 mod long_runs;

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use itertools::Itertools as _;
+use raft_driver::Input;
 
 use crate::absence::Absence;
 use crate::capabilities::Feature;
@@ -22,6 +23,9 @@ const PLAIN_STEPS: usize = 200;
 
 /// The ways in which one run lets its pair meet. They share the steps that prepare it.
 const OVERLAPS: usize = 3;
+
+/// The most episodes that a late job outlasts.
+const EPISODES: usize = 3;
 
 pub(crate) struct LongRun<'r, 'd> {
     pub(crate) walk: Walk<'r, 'd>,
@@ -82,7 +86,7 @@ impl LongRun<'_, '_> {
 
     /// Lets a server be absent, come back, and show in several ways what it has made of that.
     pub(crate) fn absence(&mut self, theme: Theme) -> Result<(), Stop> {
-        let Some(absence) = self.walk.absence(theme)? else { return Ok(()) };
+        let Some(absence) = self.walk.absence(theme, None)? else { return Ok(()) };
         if self.walk.capabilities.has(Feature::Reads) && self.walk.cluster.leads(absence.server) {
             (0..3).try_for_each(|_| self.aside(|run| run.walk.stale_read(absence.server)))?;
         }
@@ -100,6 +104,29 @@ impl LongRun<'_, '_> {
             self.aside(|run| run.walk.sequel(absence).and_then(|()| run.takeover(absence)))?;
         }
         self.takeover(absence)
+    }
+
+    /// Keeps a job waiting for some episodes. After each, it ends in a copy of the cluster.
+    pub(crate) fn late_job(&mut self, theme: Theme) -> Result<(), Stop> {
+        let Some(server) = self.walk.begin_late_job(theme)? else { return Ok(()) };
+        for _ in 0..EPISODES {
+            if !self.walk.has_job(server) {
+                break;
+            }
+            self.walk.episode(server, theme)?;
+            self.aside(|run| {
+                run.walk.end_late_job(server)?;
+                run.sometimes_recover(server)?;
+                // Only a restart shows what the job has done to the disk, and the next write may repair that.
+                run.walk.give(server, Input::Restart { writes: None })?;
+                run.sometimes_recover(server)
+            })?;
+        }
+        Ok(())
+    }
+
+    fn sometimes_recover(&mut self, server: u64) -> Result<(), Stop> {
+        if self.walk.chance(15) { self.try_recovery(server, 50) } else { Ok(()) }
     }
 
     /// Lets a rare pair of activities meet, and the leader fail then.

@@ -30,6 +30,9 @@ const ABSENCE_SHARE: u64 = 45;
 /// that. The shares above are of the other steps.
 const OVERLAP_SHARE: u64 = 20;
 
+/// The share of the steps that late jobs have, in percent, where a driver has jobs. Like overlaps, they take it first.
+const LATE_JOB_SHARE: u64 = 15;
+
 /// The most clusters that runs for damage keep, for one number of servers and one theme.
 const ROOM_FOR_DAMAGE: usize = 300;
 
@@ -46,7 +49,7 @@ struct Ground {
     steps: u64,
     steps_in_recovery: u64,
     /// The steps of the runs of each [`Kind`].
-    steps_by_kind: [u64; 4],
+    steps_by_kind: [u64; 5],
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,6 +62,8 @@ enum Kind {
     Moves,
     /// A rare pair of features, and a failover.
     Overlap,
+    /// A job that waits while the cluster moves on.
+    LateJob,
 }
 
 pub(crate) struct LongRuns {
@@ -172,7 +177,7 @@ impl LongRuns {
         let Some(place) = place.or_else(least) else { return Ok(Vec::new()) };
         let (ground, is_given) = (&mut grounds[place], given.is_some());
         let Means { hosts, capabilities, reach } = means;
-        let kind = if *is_plain { Kind::Plain } else { ground.due(*goal) };
+        let kind = if *is_plain { Kind::Plain } else { ground.due(*goal, capabilities) };
         let (mut cluster, rare) =
             given.map_or_else(|| ground.beginning(kind, *goal, rng), |it| (it, None));
         let may_recover = ground.may_recover() || (kind == Kind::Plain && !*is_plain);
@@ -181,6 +186,7 @@ impl LongRuns {
             Kind::Plain if *is_plain => Mix::plain(capabilities),
             Kind::Plain => Mix::plain(capabilities).within(theme),
             Kind::Absence | Kind::Overlap => Mix::draw(rng, capabilities, theme).mild(),
+            Kind::LateJob => Mix::draw(rng, capabilities, theme).sparing_jobs(),
             Kind::Moves => Mix::draw(rng, capabilities, theme),
         };
         let (began, longest, goal) = (hosts.steps, shapes.longest(), *goal);
@@ -198,6 +204,7 @@ impl LongRuns {
             goal,
             is_timed: theme.is_timed,
             salt,
+            stalled: None,
             ongoing: Vec::new(),
         };
         let mut run = LongRun {
@@ -215,6 +222,7 @@ impl LongRuns {
             _ if kind == Kind::Plain => run.plain(),
             _ if kind == Kind::Absence => run.absence(theme),
             _ if kind == Kind::Overlap => run.overlaps(theme),
+            _ if kind == Kind::LateJob => run.late_job(theme),
             Some((server, chosen)) => run.after_rare_step(server, chosen),
             None => run.moves(2..=4),
         });
@@ -268,7 +276,7 @@ impl Ground {
             weight,
             steps: 0,
             steps_in_recovery: 0,
-            steps_by_kind: [0; 4],
+            steps_by_kind: [0; 5],
         }
     }
 
@@ -285,7 +293,7 @@ impl Ground {
             return (cluster, Some((server, chosen)));
         }
         // The plot of an absence mostly needs a cluster that works.
-        let is_first = matches!(kind, Kind::Plain | Kind::Overlap)
+        let is_first = matches!(kind, Kind::Plain | Kind::Overlap | Kind::LateJob)
             || (kind == Kind::Absence && goal == Goal::Cause && rng.u8(..4) > 0);
         (if is_first { self.shapes.first().clone() } else { self.shapes.choose(rng) }, None)
     }
@@ -294,31 +302,37 @@ impl Ground {
         self.steps += steps;
         self.steps_by_kind[kind as usize] += steps;
         self.steps_in_recovery += match kind {
-            Kind::Overlap => 0,
+            Kind::Overlap | Kind::LateJob => 0,
             Kind::Absence => in_recovery / 2,
             Kind::Plain | Kind::Moves => in_recovery,
         };
     }
 
-    fn steps_beside_overlaps(&self) -> u64 {
-        self.steps - self.steps_by_kind[Kind::Overlap as usize]
+    /// Returns the steps without those of the kinds that take their share first.
+    fn remaining_steps(&self) -> u64 {
+        self.steps
+            - self.steps_by_kind[Kind::Overlap as usize]
+            - self.steps_by_kind[Kind::LateJob as usize]
     }
 
     fn may_recover(&self) -> bool {
-        self.steps_in_recovery <= self.steps_beside_overlaps() * RECOVERY_SHARE / 100
+        self.steps_in_recovery <= self.remaining_steps() * RECOVERY_SHARE / 100
     }
 
     /// Returns the kind of run that has had less than its share.
-    fn due(&self, goal: Goal) -> Kind {
+    fn due(&self, goal: Goal, capabilities: &Capabilities) -> Kind {
         let lacks = |kind, share| {
-            let all = if kind == Kind::Overlap { self.steps } else { self.steps_beside_overlaps() };
+            let goes_first = matches!(kind, Kind::Overlap | Kind::LateJob);
+            let all = if goes_first { self.steps } else { self.remaining_steps() };
             self.steps_by_kind[kind as usize] * 100 < all * share
         };
         let overlaps = if self.theme.is_timed { 2 } else { u64::from(self.theme.members) };
+        let has_jobs = capabilities.has(Feature::Jobs);
         match goal {
             Goal::Cause if lacks(Kind::Plain, PLAIN_SHARE) => Kind::Plain,
             Goal::Cause if lacks(Kind::Absence, ABSENCE_SHARE) => Kind::Absence,
             Goal::Cause if lacks(Kind::Overlap, overlaps * OVERLAP_SHARE) => Kind::Overlap,
+            Goal::Cause if has_jobs && lacks(Kind::LateJob, LATE_JOB_SHARE) => Kind::LateJob,
             Goal::Damage if lacks(Kind::Absence, ABSENCE_SHARE / 3) => Kind::Absence,
             _ => Kind::Moves,
         }

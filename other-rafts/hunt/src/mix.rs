@@ -179,6 +179,11 @@ impl Mix {
         Mix { order, delay, seldom, mostly, host, ..Mix::default() }
     }
 
+    /// Returns the mix without further holds, and without the crashes and errors that would drop a waiting job.
+    pub(crate) fn sparing_jobs(self) -> Mix {
+        Mix { host: HostMix { hold: 0, cut: 0, error: 0, ..self.host }, ..self.mild() }
+    }
+
     /// Returns the mix without the features that a theme lacks.
     pub(crate) fn within(self, theme: Theme) -> Mix {
         let snapshot = if theme.snapshots { self.snapshot } else { 0 };

@@ -1,11 +1,12 @@
 //! Finds out what a driver offers, by trying each input once in a calm cluster.
 
+use raft_core::NodeId;
 use raft_driver::{DriverError, Input, Role};
 use raft_support::printable::printable_line;
 use raft_support::text_width::cut;
 use raft_view::obligations::whole_log::configurations;
 
-use crate::capabilities::{Capabilities, Feature, Optional};
+use crate::capabilities::{Capabilities, Feature, Optional, Seat};
 use crate::check::Harm;
 use crate::cluster::{Cluster, Stimulus};
 use crate::conventions::Conventions;
@@ -38,6 +39,20 @@ pub(crate) fn survey(hosts: &mut Hosts<'_>, sizes: &[u64]) -> Result<Capabilitie
     survey_once(hosts, sizes)
 }
 
+/// Returns what a driver offers for a script with so many servers, if that is a valid number.
+pub(crate) fn survey_for_replay(
+    hosts: &mut Hosts<'_>,
+    size: Option<u64>,
+) -> Result<Capabilities, DriverError> {
+    let capabilities = survey(hosts, size.as_slice())?;
+    let mut survey = Survey { hosts, capabilities };
+    // Reads that hang with a sole voter would seem unsupported in so small a cluster, although a hunt reports them.
+    if size == Some(1) || (size == Some(2) && survey.capabilities.conventions.asks_any_server) {
+        survey.try_readers(USUAL);
+    }
+    Ok(survey.capabilities)
+}
+
 fn survey_once(hosts: &mut Hosts<'_>, sizes: &[u64]) -> Result<Capabilities, DriverError> {
     let connection = hosts.connection(1)?;
     let (about, offers) = (connection.about(), connection.offers());
@@ -61,6 +76,9 @@ fn survey_once(hosts: &mut Hosts<'_>, sizes: &[u64]) -> Result<Capabilities, Dri
     }
     for &size in sizes {
         survey.try_size(size, size == usual || sizes.len() < MOST_SERVERS);
+    }
+    if survey.capabilities.has(Feature::Reads) {
+        survey.try_readers(usual);
     }
     survey.add_offers(sizes);
     survey.capabilities.conventions.recovers_quietly = shows_commits;
@@ -182,6 +200,41 @@ impl Survey<'_, '_> {
         }
         self.capabilities.features = found.into_iter().filter(|it| it.1).map(|it| it.0).collect();
         Ok(())
+    }
+
+    fn try_readers(&mut self, size: u64) {
+        // The long runs will meet whatever goes wrong here.
+        let seats = self.readers(size).unwrap_or_default();
+        self.capabilities.readers.extend(seats);
+    }
+
+    /// Returns the seats at which a read ends in a calm cluster of this size.
+    fn readers(&mut self, size: u64) -> Result<Vec<Seat>, DriverError> {
+        let conventions = self.capabilities.conventions;
+        let new = Cluster::start(self.hosts, Roster::of_founders(size), conventions)?;
+        let mut calm = self.calm(new)?;
+        let Some(leader) = calm.ids().find(|id| calm.leads(*id)) else { return Ok(Vec::new()) };
+        let other = leader % size + 1;
+        let mut seats = Vec::new();
+        seats.extend(self.ends_read(&calm, leader)?.then_some(Seat::Leader));
+        if conventions.asks_any_server && other != leader {
+            seats.extend(self.ends_read(&calm, other)?.then_some(Seat::Follower));
+            let voters = calm.ids().filter(|id| *id != other).collect();
+            self.give(&mut calm, leader, Input::ChangeMembers { voters, learners: vec![other] })?;
+            self.settle(&mut calm)?;
+            if calm.members(other).learners.contains(&NodeId(other)) {
+                seats.extend(self.ends_read(&calm, other)?.then_some(Seat::Learner));
+            }
+        }
+        Ok(seats)
+    }
+
+    fn ends_read(&mut self, calm: &Cluster, server: u64) -> Result<bool, DriverError> {
+        let mut cluster = calm.clone();
+        self.give(&mut cluster, server, Input::Read { id: 1 })?;
+        let was_asked = cluster.steps > calm.steps;
+        self.settle(&mut cluster)?;
+        Ok(was_asked && cluster.open_reads.is_empty())
     }
 
     fn try_members(&mut self, calm: &Cluster, leader: u64, other: u64) -> [(Feature, bool); 2] {

@@ -18,7 +18,7 @@ use crate::pairs::{Activity, Pair};
 use crate::path::hash;
 use crate::reach::Reach;
 use crate::reaction::Reaction;
-use crate::script::{Event, Trigger};
+use crate::script::Trigger;
 use crate::situations::{self, Situations};
 
 /// The most commands, reads and changes of the members in a run.
@@ -100,6 +100,8 @@ pub(crate) struct Walk<'w, 'd> {
     pub(crate) is_timed: bool,
     /// A number that decides which jobs and which clocks are slow in this run.
     pub(crate) salt: u64,
+    /// The server with a [late job](crate::late_job). None of its held jobs ends by chance.
+    pub(crate) stalled: Option<u64>,
     /// The activities since the last commit.
     pub(crate) ongoing: Vec<Activity>,
 }
@@ -355,9 +357,8 @@ impl Walk<'_, '_> {
     }
 
     pub(crate) fn read(&mut self, leader: u64) -> Result<(), Stop> {
-        let id =
-            self.cluster.events.iter().filter_map(Event::read).max().unwrap_or(0).saturating_add(1);
-        if id <= MOST_READS { self.give(leader, Input::Read { id }) } else { Ok(()) }
+        let id = self.cluster.next_read().filter(|id| *id <= MOST_READS);
+        id.map_or(Ok(()), |id| self.give(leader, Input::Read { id }))
     }
 
     /// Asks a leader for [other members](Walk::changed_members).

@@ -2,11 +2,11 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raft_driver::{Control, Input, Offers, Output, Raft, Server as _, StopReason};
+use raft_driver::{Control, Input, Output, Server as _, StopReason};
 use raft_hunt::{Error, Feature, Finding, Script, hunt_with, replay};
 
 use crate::embedding::{Embedding, Flaw};
-use crate::subjects::{Host, Hosted, hunt, mutant, names, steps, until_first};
+use crate::subjects::{Host, Hosted, Offering, hunt, mutant, names, steps, until_first};
 
 /// Hunts until a finding has this name, as its cause or its effect. Its script has to show the same again.
 fn finds(flaw: Flaw, name: &str) -> Finding {
@@ -135,23 +135,6 @@ fn a_script_that_needs_what_the_driver_does_not_offer_is_refused() {
     for text in ["n1 holds: write", "n1 waits 5 ms", "founders 2\nn1 election timeout"] {
         let result = replay(&Host::plain(), &Script::parse(text).unwrap());
         assert!(matches!(result, Err(Error::NotPossible { step: 1, .. })), "{text}");
-    }
-}
-
-/// A host with other offers than it has.
-struct Offering(Host, fn(&mut Offers));
-
-impl Raft for Offering {
-    type Server = Hosted;
-
-    fn start(&self, id: u64, servers: &[u64]) -> Hosted {
-        self.0.start(id, servers)
-    }
-
-    fn offers(&self) -> Offers {
-        let mut offers = Offers::default();
-        self.1(&mut offers);
-        offers
     }
 }
 

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use raft_checker::config::Catalog;
-use raft_driver::{Control, Driver, Input, Output, Raft, RaftCore, RaftCoreServer, Server, View};
+use raft_driver::{
+    Control, Driver, Input, Offers, Output, Raft, RaftCore, RaftCoreServer, Server, View,
+};
 use raft_hunt::{Method, Options, Report, hunt_with};
 use raft_view::protocol::Protocol;
 
@@ -85,5 +87,22 @@ impl Server for Hosted {
         let mut view = self.server.view();
         (self.host.view)(self, &mut view);
         view
+    }
+}
+
+/// A host with other offers than it has.
+pub(crate) struct Offering(pub(crate) Host, pub(crate) fn(&mut Offers));
+
+impl Raft for Offering {
+    type Server = Hosted;
+
+    fn start(&self, id: u64, servers: &[u64]) -> Hosted {
+        self.0.start(id, servers)
+    }
+
+    fn offers(&self) -> Offers {
+        let mut offers = Offers::default();
+        self.1(&mut offers);
+        offers
     }
 }

@@ -1,5 +1,7 @@
 //! An attempt of a cluster to recover, under the fair schedule of raft-driver, and to go on working afterwards.
 
+mod reads;
+
 use std::sync::Arc;
 
 use itertools::Itertools as _;
@@ -170,7 +172,8 @@ impl Attempt<'_, '_> {
         if self.trial.manner == Manner::Timed {
             return self.recover_in_time();
         }
-        self.recover()?;
+        let leader = self.recover()?;
+        self.read_everywhere(leader)?;
         if self.trial.goes_on
             && capabilities.has(Feature::Members)
             && !capabilities.conventions.hides_members
@@ -286,15 +289,18 @@ impl Attempt<'_, '_> {
                 return Err(End::of(&Stall::TooLate { timeouts: stated }));
             }
             let timers = self.trial.up.iter().filter_map(|id| self.cluster.host(*id).timer);
-            let (ms, first) = (timers.fold(next_care - now, u64::min), self.first_new_letter());
-            self.trial
-                .up
-                .iter()
-                .try_for_each(|id| self.step(*id, HostInput::Wait { ms }.into()))?;
-            self.deliver_from(first)?;
+            let ms = timers.fold(next_care - now, u64::min);
+            self.pass_time(ms)?;
             now += ms;
         }
         Ok(())
+    }
+
+    /// Lets all servers that are up wait, and delivers what they send.
+    fn pass_time(&mut self, ms: u64) -> Result<(), End> {
+        let first = self.first_new_letter();
+        self.trial.up.iter().try_for_each(|id| self.step(*id, HostInput::Wait { ms }.into()))?;
+        self.deliver_from(first)
     }
 
     /// Asks for the removal of a follower, as long as there are three voters. That has worked in a calm cluster.
