@@ -254,11 +254,12 @@ impl QueriedConfig {
         if let Some(other) =
             is_unread.then(|| mistaken(text, file_kind::Kind::Configuration)).flatten()
         {
-            return Err(located(Mistake::new(
-                mistakes.first().map_or(0..0, |it| it.span.clone()),
-                other,
-            ))
-            .into());
+            let span = mistakes.first().map_or(0..0, |it| it.span.clone());
+            let is_bounds = mistaken(text, file_kind::Kind::Bounds).is_none();
+            let help = is_bounds.then(|| {
+                "in a configuration, bounds such as `terms` belong below `[bounds]`".to_owned()
+            });
+            return Err(located(Mistake { span, message: other, help }).into());
         }
         // The number of servers may be among the keys that are wrong.
         let servers =

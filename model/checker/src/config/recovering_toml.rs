@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use itertools::Itertools as _;
 use serde::de::DeserializeOwned;
+use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer};
 
 use crate::mistake::Mistake;
@@ -48,10 +49,20 @@ fn remove(table: &mut DeTable<'_>, at: usize) -> bool {
             return true;
         }
     }
-    let found = table.iter().find(|(key, value)| {
-        key.span().contains(&at) || (value.span().start..=value.span().end).contains(&at)
-    });
+    let found = table.iter().find(|(key, value)| key.span().contains(&at) || contains(value, at));
     found.map(|(key, _)| key.clone()).and_then(|key| table.remove(&key)).is_some()
+}
+
+/// The span of a table with a header covers only that header.
+fn contains(value: &Spanned<DeValue<'_>>, at: usize) -> bool {
+    let is_inside = match value.get_ref() {
+        DeValue::Array(items) => items.iter().any(|it| contains(it, at)),
+        DeValue::Table(table) => {
+            table.iter().any(|(key, it)| key.span().contains(&at) || contains(it, at))
+        }
+        _ => false,
+    };
+    is_inside || (value.span().start..=value.span().end).contains(&at)
 }
 
 /// Returns the place of a key, at the top or in a table.
@@ -62,5 +73,5 @@ pub(super) fn place_of(text: &str, name: &str) -> Option<Range<usize>> {
     top.keys()
         .chain(tables.flat_map(DeTable::keys))
         .find(|it| it.get_ref() == name)
-        .map(toml::Spanned::span)
+        .map(Spanned::span)
 }

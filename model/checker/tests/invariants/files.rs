@@ -15,9 +15,10 @@ fn the_network_is_bounded_only_if_the_file_bounds_it() {
 
 #[test]
 fn all_errors_of_a_file_are_reported_at_once() {
-    let file = "sevrers = 3\nbatch = 0\ndisk = slow\ninvariants = ['n1 leeds']\n[bounds]\nreads = -1\nterms = 0\ncrashs = 1";
+    let file = "sevrers = 3\nbatch = 0\ndisk = slow\ninvariants = ['n1 leeds']\n[bounds]\nreads = -1\nterms = 0\ncrashs = 1\n[[bounds.members]]\nvoter = [1]";
     let errors = QueriedConfig::parse(Path::new("test.toml"), file).unwrap_err().into_vec();
-    let wanted = ["sevrers", "quote", "leads?", "-1", "crashs", "(line 2)", "max_term = 0"];
+    let wanted =
+        ["sevrers", "quote", "leads?", "-1", "crashs", "`voter`", "(line 2)", "max_term = 0"];
     assert_eq!(errors.len(), wanted.len(), "{errors:#?}");
     for (error, word) in errors.iter().zip(wanted) {
         assert!(error.to_string().contains(word), "{error}");
