@@ -275,18 +275,18 @@ impl QueriedConfig {
             .map(parse(Kind::Invariant))
             .chain(file.reachable.iter().map(parse(Kind::Reachable)));
         let queries = results.filter_map(|it| it.map_err(|why| mistakes.push(why)).ok()).collect();
-        let queried = QueriedConfig { config: file.into_config(text::name(path)), queries };
+        let whole = QueriedConfig { config: file.into_config(text::name(path)), queries };
         mistakes.sort_by_key(|it| it.span.start);
-        let problems = queried.problems().map(|(key, reason)| {
+        let problems = whole.problems().map(|(key, reason)| {
             let line = place_of(text, key)
                 .map(|it| format!(" (line {})", text[..it.start].split('\n').count()));
             ConfigError::Bounds {
-                name: queried.config.name.clone(),
+                name: whole.config.name.clone(),
                 reason: reason + &line.unwrap_or_default(),
             }
         });
         ConfigErrors::unless_empty(mistakes.into_iter().map(located).chain(problems))?;
-        Ok(queried)
+        Ok(whole)
     }
 
     /// Reads a configuration from a file; `-` is standard input.
