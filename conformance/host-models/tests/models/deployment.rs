@@ -178,10 +178,10 @@ impl Deployment {
                 self.writes += 1;
             }
             Operation::Bootstrap(pod) => {
-                Server::bootstrap(self.config(pod).discovery_timeout(PATIENCE)).await.ok()?
+                Server::bootstrap(self.config(pod).discovery_timeout(PATIENCE)).await.ok()?;
             }
             Operation::RemoveServer(at, pod) => {
-                self.server(at)?.remove_server(self.server(pod)?.id()).await.ok()?
+                self.server(at)?.remove_server(self.server(pod)?.id()).await.ok()?;
             }
             Operation::RemoveDead(at) => {
                 let runs = |id| {
@@ -196,7 +196,7 @@ impl Deployment {
                 Server::restore(self.config(pod), Cursor::new(self.backup.clone()))
                     .await
                     .map(drop)
-                    .ok()?
+                    .ok()?;
             }
         }
         Some(())
