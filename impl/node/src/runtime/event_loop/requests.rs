@@ -48,6 +48,8 @@ impl EventLoop {
     }
 
     pub(super) fn call(&mut self, now: Duration, (call, caller): PendingCall) {
+        // The caller may have seen the fence already, in an alarm or as the result of `join`.
+        self.follow_lifecycle();
         if let Some(fence) = &self.fence {
             let _ = caller.send(Err(CallError::Fenced(fence.to_string())));
             return;
