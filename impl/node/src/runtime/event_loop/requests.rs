@@ -10,6 +10,7 @@ use crate::membership::MemberChangeError;
 impl EventLoop {
     pub(super) fn request(&mut self, request: Request) {
         let now = self.now();
+        self.follow_lifecycle();
         match request {
             // A fenced leader that votes alone would need no message to commit.
             Request::Propose(_, answer) if self.fence.is_some() => {
