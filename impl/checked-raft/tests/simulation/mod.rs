@@ -9,6 +9,7 @@ mod replacing;
 mod results;
 mod slow_links;
 mod snapshot_files;
+mod speeds;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, RwLock};

@@ -13,7 +13,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use raft_core::Term;
+use raft_core::{Message, Term};
 
 use super::forwarded::Forwarded;
 use super::wire::{self, Frame, HEADER, Header, WireError};
@@ -59,6 +59,7 @@ impl serde::Serialize for Slice<'_> {
 pub struct Outbox {
     frames: VecDeque<Frame>,
     calls: VecDeque<Forwarded>,
+    entry_bytes: usize,
     call_bytes: usize,
     /// For each lane, the frame that is being sent in fragments, and the number of bytes that have left.
     begun: [Option<(Scratch, usize)>; 2],
@@ -99,7 +100,7 @@ impl Window {
 impl Default for Outbox {
     fn default() -> Outbox {
         let (calls, begun) = Default::default();
-        Outbox { frames: [PING].into(), calls, call_bytes: 0, begun, heartbeat: None, window: None }
+        Outbox { frames: [PING].into(), calls, entry_bytes: 0, call_bytes: 0, begun, heartbeat: None, window: None }
     }
 }
 
@@ -110,6 +111,7 @@ impl Outbox {
             Frame::Raft(message) => wire::heartbeat_after(message, LARGE),
             _ => None,
         };
+        self.entry_bytes += entry_bytes(&frame);
         self.frames.push_back(frame);
         self.frames.extend(heartbeat.map(Frame::Raft));
     }
@@ -117,6 +119,12 @@ impl Outbox {
     /// Returns the number of Raft's frames that wait.
     pub(crate) fn frames(&self) -> usize {
         self.frames.len()
+    }
+
+    /// Returns the bytes of the entries, calls and replies that wait.
+    #[doc(hidden)]
+    pub fn bytes(&self) -> usize {
+        self.entry_bytes + self.call_bytes
     }
 
     /// Queues calls or replies, unless too many wait.
@@ -158,6 +166,7 @@ impl Outbox {
         if self.begun[Lane::Raft as usize].is_some() {
             self.heartbeat.iter().for_each(|heartbeat| wire::encode(heartbeat, out));
         } else if let Some(frame) = self.frames.pop_front() {
+            self.entry_bytes -= entry_bytes(&frame);
             self.begin(Lane::Raft, out, |out| wire::encode(&frame, out));
             if let Frame::Raft(message) = &frame {
                 self.heartbeat = wire::heartbeat_before(message, FRAGMENT).map(Frame::Raft);
@@ -197,6 +206,11 @@ impl Outbox {
         wire::encode_body(&(TAG, lane, Slice(&frame[sent..end])), out);
         self.begun[lane as usize] = (end < frame.len()).then_some((frame, end));
     }
+}
+
+fn entry_bytes(frame: &Frame) -> usize {
+    let Frame::Raft(Message::AppendEntries(request)) = frame else { return 0 };
+    request.entries.iter().map(wire::entry_bytes).sum()
 }
 
 /// The receiving side of one connection: the fragments that have arrived on each lane.

@@ -217,7 +217,7 @@ impl Header {
 }
 
 /// Returns the maximum number of bytes that an entry takes in a frame.
-fn entry_bytes(entry: &Entry) -> usize {
+pub(super) fn entry_bytes(entry: &Entry) -> usize {
     match &entry.payload {
         Payload::Noop => 16,
         Payload::Command(command) => 32 + command.as_slice().len(),

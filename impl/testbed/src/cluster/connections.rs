@@ -1,5 +1,5 @@
-//! Connections with a [bandwidth](super::Network::bandwidth), and with the flow control of production. Their buffers have
-//! no limit, which is the worst case: what a server has written delays all that it writes later.
+//! Connections with a [bandwidth](super::Network::bandwidth), and with the flow control of production. Their buffers are
+//! large, which is the worst case: what a server has written delays all that it writes later.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,6 +14,9 @@ use super::event::{ConnectionId, Event};
 use crate::application::Application;
 use crate::failure::Failure;
 use crate::server::frames;
+
+/// A socket accepts bytes until it takes this long to send them.
+const BUFFERED: Duration = Duration::from_secs(2);
 
 struct Connection {
     id: ConnectionId,
@@ -34,6 +37,11 @@ impl Connections {
     /// Breaks the connections of a server that is gone.
     pub(super) fn forget(&mut self, server: NodeId) {
         self.open.retain(|(from, to), _| *from != server && *to != server);
+    }
+
+    /// Returns the bytes that wait in the outboxes of a server.
+    pub(super) fn queued_bytes(&self, server: NodeId) -> usize {
+        self.open.values().filter(|it| it.id.from == server).map(|it| it.outbox.bytes()).sum()
     }
 
     fn get(&mut self, id: ConnectionId) -> Option<&mut Connection> {
@@ -75,10 +83,13 @@ impl<A: Application> Cluster<A> {
     fn transmit(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.get(id) else { return };
         let mut bytes = Vec::new();
-        while connection.outbox.write(self.now, &mut bytes) {}
+        let duration = |bytes: &[u8]| self.network.transmission(id.from, id.to, bytes.len() as u64);
+        while connection.busy_until.saturating_sub(self.now) + duration(&bytes) < BUFFERED
+            && connection.outbox.write(self.now, &mut bytes)
+        {}
         for frame in split_into_frames(&bytes) {
             let begins = connection.busy_until.max(self.now);
-            connection.busy_until = begins + self.network.transmission(frame.len() as u64);
+            connection.busy_until = begins + duration(frame);
             let arrival = Event::Transmitted(connection.id, frame.to_vec());
             self.events.push(connection.busy_until + connection.latency, arrival);
         }
@@ -93,6 +104,7 @@ impl<A: Application> Cluster<A> {
         if !self.network.connects(from, to) || !self.is_up(to) {
             self.connections.open.remove(&(from, to));
         }
+        self.transmit(id);
         let Some(connection) = self.connections.get(id) else { return Ok(()) };
         let whole = if Reassembly::is_fragment(&frame[HEADER..]) {
             connection.fragments.add(&frame[HEADER..])?.map(|(_, whole)| whole)

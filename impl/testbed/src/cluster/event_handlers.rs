@@ -216,25 +216,27 @@ impl<A: Application> Cluster<A> {
 
     fn see_to_orders(&mut self, id: NodeId) {
         let host = &mut self.hosts[place(id)];
-        let incarnation = host.incarnation;
+        let (incarnation, speeds) = (host.incarnation, host.troubles.speeds);
         let Some(running) = &mut host.running else { return };
         if running.free.disk && !running.writes.is_empty() {
             running.free.disk = false;
             host.volatile.committing = running.writes.len();
-            let time = self.now + self.options.disk.pick(&mut self.random);
+            let time = self.now + self.options.disk.pick(&mut self.random) + speeds.fsync;
             self.events.push(time, Event::Commit { server: id, incarnation });
         }
         if running.free.machine && !running.tasks.is_empty() {
             running.free.machine = false;
-            let restores = matches!(running.tasks.front(), Some(Task::Restore(_)));
             let time = self.options.apply.pick(&mut self.random);
-            let time = self.now + if restores { time * 10 } else { time };
+            let time = self.now + match running.tasks.front() {
+                Some(Task::Apply { entries, .. }) => time + entries.iter().map(|_| speeds.apply).sum(),
+                _ => time * 10 + speeds.apply,
+            };
             self.events.push(time, Event::Apply { server: id, incarnation });
         }
         if running.storing.is_some() && !host.volatile.storing {
             host.volatile.storing = true;
             self.record(Action::StartSnapshot { server: id });
-            let time = self.now + self.options.disk.pick(&mut self.random) * 5;
+            let time = self.now + (self.options.disk.pick(&mut self.random) + speeds.fsync) * 5;
             self.events.push(time, Event::Store { server: id, incarnation });
         }
     }

@@ -28,12 +28,25 @@ pub enum Survives {
     Anything,
 }
 
+/// The speeds of one server. Its times are added to those in the [options](super::Options).
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Speeds {
+    /// The time of an fsync.
+    pub fsync: Duration,
+    /// The time that the state machine takes for each entry.
+    pub apply: Duration,
+    /// The bytes per second of each of its links, if the network has a [bandwidth](super::Network::bandwidth).
+    pub link: Option<NonZeroU64>,
+}
+
 /// The troubles of a machine that outlast its process.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Troubles {
     pub(super) free_space: Option<u64>,
     pub(super) disk_bandwidth: Option<NonZeroU64>,
     pub(super) machine_stalls: bool,
+    pub(super) speeds: Speeds,
 }
 
 /// The state of a machine that each start of its process resets.

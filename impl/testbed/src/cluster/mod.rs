@@ -15,6 +15,7 @@ pub mod host;
 pub mod network;
 mod snapshot_time;
 mod snapshot_transfer;
+mod speeds;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -47,6 +47,8 @@ pub struct Network {
     /// The bytes per second of each direction between two servers. With it, messages travel as over TCP: one after the
     /// other, and they are lost only when their connection is cut or one of its servers crashes.
     pub bandwidth: Option<NonZeroU64>,
+    /// For each server, the bandwidth of its links, if it has one of its own.
+    pub(super) links: Vec<Option<NonZeroU64>>,
     slow: Vec<bool>,
     /// Whether the direction from one server to another is cut.
     cut: Vec<Vec<bool>>,
@@ -65,6 +67,7 @@ impl Network {
             snapshot_frames: None,
             slowness: Duration::ZERO,
             bandwidth: None,
+            links: vec![None; servers],
             slow: vec![false; servers],
             cut: vec![vec![false; servers]; servers],
         }
@@ -110,8 +113,9 @@ impl Network {
     }
 
     /// Returns the time for which this many bytes occupy a link.
-    pub(super) fn transmission(&self, bytes: u64) -> Duration {
-        Duration::from_nanos(self.bandwidth.map_or(0, |rate| bytes * 1_000_000_000 / rate))
+    pub(super) fn transmission(&self, from: NodeId, to: NodeId, bytes: u64) -> Duration {
+        let rates = [self.bandwidth, self.links[place(from)], self.links[place(to)]];
+        Duration::from_nanos(rates.into_iter().flatten().min().map_or(0, |rate| bytes * 1_000_000_000 / rate))
     }
 
     /// Picks the latency of a message that arrives.

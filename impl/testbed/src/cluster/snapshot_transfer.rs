@@ -144,7 +144,7 @@ impl<A: Application> Cluster<A> {
         };
         let bytes = self.counters.bytes - sent_before;
         let time = self.network.latency(from, to, &mut self.random)
-            + self.network.transmission(bytes).max(self.snapshot_time(to, bytes));
+            + self.network.transmission(from, to, bytes).max(self.snapshot_time(to, bytes));
         match progress {
             Ok(true) => {
                 self.transfers.expected.remove(&(from, to));

@@ -1,0 +1,233 @@
+//! Disks, links and state machines of any speed, under any number of clients.
+//!
+//! A quorum is always fast enough to commit within the request timeout. The other servers can be far slower.
+
+use std::time::Duration;
+
+use checked_raft::node::Bounds;
+use checked_raft::node::storage::log_store::Sizes;
+use checked_raft::{CallError, NodeId};
+use raft_testbed::application::ExchangeId;
+use raft_testbed::cluster::host::{Speeds, Survives};
+use raft_testbed::cluster::Options;
+use raft_testing::{at_night, size};
+use rand::RngExt;
+use rand::rngs::SmallRng;
+use rand::seq::SliceRandom;
+
+use super::{MS, Run, SECOND, command};
+
+/// The default memory budget, divided by 512.
+const BUDGET: u64 = 4 << 20;
+
+/// Idle clients submit at this interval, up to this many at a time.
+const TICK: Duration = Duration::from_millis(100);
+const BURST: u32 = 20;
+
+/// The time over which results are counted.
+const PERIOD: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+struct Tally {
+    succeeded: u32,
+    overloaded: u32,
+    failed: u32,
+}
+
+/// Clients with one command each in flight.
+struct Load {
+    run: Run,
+    /// The servers that the clients use.
+    servers: Vec<NodeId>,
+    clients: u32,
+    bytes: u32,
+    calls: Vec<ExchangeId>,
+}
+
+impl Load {
+    fn new(servers: u64, seed: u64, clients: u32, bytes: u32) -> Load {
+        let usual = Options::new(servers, seed);
+        let bounds = Bounds {
+            log_bytes: BUDGET / 2,
+            snapshot_log_bytes: usual.bounds.snapshot_log_bytes / 512,
+            compaction_patience: usual.bounds.compaction_patience / 512,
+            ..usual.bounds
+        };
+        let mut run = Run::new(Options { bounds, log_sizes: Sizes::default(), ..usual });
+        run.cluster.network.bandwidth = 1_000_000_000.try_into().ok();
+        Load { servers: run.cluster.leaders(), run, clients, bytes, calls: Vec::new() }
+    }
+
+    fn slow_down_all(&mut self, speeds: Speeds) {
+        self.run.cluster.ids().for_each(|id| self.run.cluster.set_speeds(id, speeds));
+    }
+
+    /// Runs for a [`PERIOD`]. No server may exceed its memory budget.
+    fn period(&mut self) -> Tally {
+        let Load { run, servers, clients, bytes, calls } = self;
+        let (end, mut tally, command) = (run.cluster.now() + PERIOD, Tally::default(), command(0, *bytes as usize, 0));
+        while run.cluster.now() < end {
+            for _ in (calls.len()..*clients as usize).take(BURST as usize) {
+                let server = servers[run.random.random_range(0..servers.len())];
+                calls.push(run.begin(server, &command));
+            }
+            run.pass(TICK);
+            calls.retain(|call| !run.results.contains_key(call));
+            for result in std::mem::take(&mut run.results).into_values() {
+                match result {
+                    Ok(_) => tally.succeeded += 1,
+                    Err(CallError::Overloaded) => tally.overloaded += 1,
+                    Err(_) => tally.failed += 1,
+                }
+            }
+            for id in run.cluster.ids() {
+                let queued = run.cluster.queued_bytes(id) as u64;
+                assert!(queued <= BUDGET, "over budget: {id} holds {queued} bytes");
+            }
+        }
+        println!("{tally:?}, term {}, led by {:?}", self.term(), self.run.cluster.leaders());
+        tally
+    }
+
+    fn worst_of(&mut self, periods: u32) -> u32 {
+        (0..periods).map(|_| self.period().succeeded).min().unwrap()
+    }
+
+    fn term(&self) -> u64 {
+        let running = self.run.cluster.ids().filter(|id| self.run.cluster.is_up(*id));
+        running.map(|id| self.run.node(id).current_term.0).max().unwrap()
+    }
+
+    /// Estimates how many commands servers of these speeds can complete in a period.
+    fn capacity(&self, speeds: Speeds) -> f64 {
+        let (fsync, apply, tick) = (speeds.fsync.as_secs_f64(), speeds.apply.as_secs_f64(), TICK.as_secs_f64());
+        // A snapshot takes five fsyncs, and has to keep up with the log.
+        let half_a_log = f64::from(u32::try_from(BUDGET / 4).unwrap() / (self.bytes + 100));
+        let limits = [f64::from(self.clients) / (tick + 2.0 * fsync + apply), 1.0 / apply, half_a_log / (10.0 * fsync)];
+        limits.into_iter().fold(f64::from(BURST) / tick, f64::min) * PERIOD.as_secs_f64()
+    }
+}
+
+/// Draws a number of which every order of magnitude is equally likely.
+fn magnitude(random: &mut SmallRng, least: u32, most: u32) -> u32 {
+    let upper = most >> random.random_range(0..(most / least).ilog2());
+    random.random_range(upper / 2..=upper)
+}
+
+fn random_speeds(random: &mut SmallRng, is_in_quorum: bool) -> Speeds {
+    let (fsync, apply, link) = if is_in_quorum { (2_000_000, 100_000, 2_500_000) } else { (30_000_000, 10_000_000, 2000) };
+    Speeds {
+        fsync: Duration::from_micros(magnitude(random, 200, fsync).into()),
+        apply: Duration::from_micros(magnitude(random, 50, apply).into()),
+        link: u64::from(magnitude(random, link, 100_000_000)).try_into().ok(),
+    }
+}
+
+#[test]
+fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_the_budget() {
+    for seed in raft_testing::seeds(size(4, at_night(16, 300))) {
+        let mut load = Load::new(if seed % 4 == 3 { 5 } else { 3 }, seed, 0, 0);
+        let Run { cluster, random, .. } = &mut load.run;
+        (load.clients, load.bytes) = (magnitude(random, 1, 2000), magnitude(random, 100, 2000));
+        let mut ids: Vec<NodeId> = cluster.ids().collect();
+        ids.shuffle(random);
+        load.servers = ids[..=ids.len() / 2].to_vec();
+        let common = random.random_ratio(1, 4).then(|| random_speeds(random, true));
+        let mut slowest = Speeds::default();
+        for id in ids {
+            let is_in_quorum = load.servers.contains(&id);
+            let speeds = common.unwrap_or_else(|| random_speeds(random, is_in_quorum));
+            println!("{id}: {speeds:?}");
+            cluster.set_speeds(id, speeds);
+            if is_in_quorum {
+                (slowest.fsync, slowest.apply) = (slowest.fsync.max(speeds.fsync), slowest.apply.max(speeds.apply));
+            }
+        }
+        let capacity = load.capacity(slowest);
+        println!("{} clients of {} bytes, capacity {capacity:.0}", load.clients, load.bytes);
+        load.worst_of(3);
+        let (term, worst) = (load.term(), load.worst_of(4));
+        assert!(load.term() <= term + 1, "terms keep growing");
+        // A leader stays unless it is several times slower than the others.
+        assert!(f64::from(worst) >= capacity / 8.0, "too few commands succeed");
+    }
+}
+
+#[test]
+fn with_fsyncs_of_two_seconds_everywhere_all_commands_succeed_under_one_leader() {
+    let mut load = Load::new(3, 1, 30, 100);
+    let term = load.term();
+    load.slow_down_all(Speeds { fsync: 2 * SECOND, ..Speeds::default() });
+    for tally in [(); 3].map(|()| load.period()) {
+        assert!(tally.succeeded >= 50 && tally.overloaded + tally.failed == 0);
+    }
+    assert_eq!(load.term(), term);
+}
+
+#[test]
+fn a_leader_is_elected_and_stays_however_slow_the_disks_are() {
+    for (seed, seconds) in (0..).zip([1, 2, 2, 3, 8]) {
+        let mut load = Load::new(5, seed, 0, 0);
+        let term = load.term();
+        load.slow_down_all(Speeds { fsync: seconds * SECOND, ..Speeds::default() });
+        load.run.cluster.crash(load.servers[0], Survives::All).unwrap();
+        load.worst_of(2 * seconds);
+        assert!(load.run.cluster.leaders().len() == 1 && load.term() <= term + 3);
+    }
+}
+
+#[test]
+fn a_leader_with_a_slow_disk_or_state_machine_hands_over_once() {
+    for (fsync, apply) in [(700, 0), (40, 0), (0, 300), (0, 20)] {
+        let mut load = Load::new(3, 1, 8, 100);
+        let (term, healthy) = (load.term(), load.worst_of(1));
+        load.run.cluster.set_speeds(load.servers[0], Speeds { fsync: fsync * MS, apply: apply * MS, link: None });
+        load.period();
+        assert!(load.worst_of(2) >= healthy * 9 / 10);
+        assert_eq!(load.term(), term + 1);
+    }
+}
+
+#[test]
+fn slowness_that_follows_the_leadership_causes_ever_fewer_transfers() {
+    let mut load = Load::new(3, 1, 1, 100);
+    let mut transfers_in = |periods| {
+        let term = load.term();
+        for _ in 0..periods {
+            load.slow_down_all(Speeds::default());
+            let leader = load.run.cluster.leaders()[0];
+            load.run.cluster.set_speeds(leader, Speeds { apply: 50 * MS, ..Speeds::default() });
+            load.period();
+        }
+        load.term() - term
+    };
+    assert!(transfers_in(50) > 3);
+    assert!(transfers_in(20) <= 3);
+}
+
+#[test]
+fn a_slow_follower_costs_no_throughput_and_catches_up_when_it_can() {
+    for (fsync, apply, link) in [(5000, 0, 0), (0, 100, 0), (0, 0, 5000)] {
+        let mut load = Load::new(3, 1, 8, 2000);
+        let ([leader, follower, _], healthy) = (load.run.servers(), load.worst_of(1));
+        let speeds = Speeds { fsync: fsync * MS, apply: apply * MS, link: link.try_into().ok() };
+        load.run.cluster.set_speeds(follower, speeds);
+        assert!(load.worst_of(6) >= healthy * 9 / 10);
+        load.slow_down_all(Speeds::default());
+        load.worst_of(2);
+        assert!(load.run.node(leader).commit_index.since(load.run.node(follower).last_applied) <= 16);
+    }
+}
+
+#[test]
+fn under_ten_times_its_capacity_a_service_stays_busy_and_rejects_the_rest_at_any_server() {
+    for places in [0..1, 1..2, 0..3] {
+        let mut load = Load::new(3, 1, 1000, 10);
+        load.servers = load.run.servers::<3>()[places].to_vec();
+        load.slow_down_all(Speeds { apply: 50 * MS, ..Speeds::default() });
+        load.period();
+        for tally in [(); 2].map(|()| load.period()) {
+            assert!(tally.succeeded >= 180 && tally.overloaded > 1000 && tally.failed == 0);
+        }
+    }
+}
