@@ -8,7 +8,7 @@ use std::time::Duration;
 use raft_core::NodeId;
 use raft_node::lifecycle::Mode;
 use raft_node::protocol::wire::{MAX_ADDRESS, MAX_CLUSTER_NAME, MAX_VOTERS};
-use raft_node::{Network, NodeError, Options, Transport};
+use raft_node::{Bounds, Network, NodeError, Options, Transport};
 
 /// Comes before the name of a service in that of its cluster. So a node without sessions neither opens its data nor
 /// talks to its servers.
@@ -19,6 +19,7 @@ const PREFIX: &str = "service ";
 pub struct Config {
     options: Options,
     listen: Option<SocketAddr>,
+    memory_budget: Option<u64>,
     pub(crate) folder: PathBuf,
     pub(crate) is_strict: bool,
     pub(crate) heals: bool,
@@ -50,6 +51,7 @@ impl Config {
         Config {
             options: Options { address, ..options },
             listen: None,
+            memory_budget: None,
             folder,
             is_strict: false,
             heals: false,
@@ -108,6 +110,15 @@ impl Config {
         Config { is_strict: true, ..self }
     }
 
+    /// Limits the memory that the server uses besides its state, in bytes: the log, and every queue and buffer. The default
+    /// is 2 GiB, and the minimum is 128 MiB. Give the process half as much again, for the allocator.
+    ///
+    /// A smaller budget rejects bursts of large commands sooner, and makes a lagging follower need a snapshot sooner.
+    pub fn memory_budget(mut self, bytes: u64) -> Config {
+        self.options.bounds.set_memory_budget(bytes);
+        Config { memory_budget: Some(bytes), ..self }
+    }
+
     /// Sets how long a server without data tries to [discover](Config::discover) its cluster before startup fails. The
     /// default is five minutes.
     pub fn discovery_timeout(self, discovery_timeout: Duration) -> Config {
@@ -163,6 +174,13 @@ impl Config {
         }
         if address.is_empty() && self.seeds.is_none() {
             let why = format!("{id} is no founder, so `Config::address` has to say where it is");
+            return Err(NodeError::Config(why));
+        }
+        if let Some(bytes) = self.memory_budget.filter(|it| *it < Bounds::LEAST_MEMORY_BUDGET) {
+            let least = Bounds::LEAST_MEMORY_BUDGET >> 20;
+            let why = format!(
+                "`memory_budget` is {bytes} bytes, and must be at least {least} MiB (`{least} << 20`)"
+            );
             return Err(NodeError::Config(why));
         }
         if let Some(why) = self.complaint() {

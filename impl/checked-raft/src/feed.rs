@@ -11,9 +11,8 @@ use tokio::sync::watch;
 use crate::encoding::{decode, decode_known_fields};
 use crate::replicated::Replicated;
 
-/// The number of commands that are kept for subscribers, and the bytes of these and their answers.
+/// The number of commands that are kept for subscribers.
 const COMMANDS: usize = 65_536;
-const BYTES: usize = 64 << 20;
 
 /// An event from a [`Subscription`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +92,9 @@ struct Recent {
     /// `commands` has all commands after this index.
     skipped: Index,
     commands: VecDeque<(Index, Kept)>,
+    /// The bytes of these commands and their answers, and the limit on that.
     bytes: usize,
+    limit: usize,
 }
 
 impl Recent {
@@ -110,7 +111,7 @@ impl Recent {
     fn push(&mut self, index: Index, kept: Kept) {
         self.bytes += kept.bytes();
         self.commands.push_back((index, kept));
-        while (self.commands.len() > COMMANDS || self.bytes > BYTES)
+        while (self.commands.len() > COMMANDS || self.bytes > self.limit)
             && let Some((index, oldest)) = self.commands.pop_front()
         {
             (self.skipped, self.bytes) = (index, self.bytes - oldest.bytes());
@@ -118,10 +119,13 @@ impl Recent {
     }
 }
 
-#[derive(Default)]
 pub(crate) struct Feed(watch::Sender<Recent>);
 
 impl Feed {
+    pub(crate) fn new(limit: usize) -> Feed {
+        Feed(watch::Sender::new(Recent { limit, ..Recent::default() }))
+    }
+
     /// Subscribes after an index, or after all that is applied.
     pub(crate) fn subscribe<S: Replicated>(&self, after: Option<Index>) -> Subscription<S> {
         self.0.send_if_modified(|recent| !std::mem::replace(&mut recent.is_wanted, true));
@@ -150,8 +154,9 @@ impl Feed {
     /// Notes that the state has reached an index without its commands.
     pub(crate) fn skip_to(&self, index: Index) {
         self.0.send_modify(|recent| {
-            let is_wanted = recent.is_wanted;
-            *recent = Recent { is_wanted, applied: index, skipped: index, ..Recent::default() };
+            let Recent { is_wanted, limit, .. } = *recent;
+            *recent =
+                Recent { is_wanted, limit, applied: index, skipped: index, ..Recent::default() };
         });
     }
 
@@ -166,9 +171,9 @@ mod tests {
 
     #[test]
     fn a_subscriber_meets_a_gap_exactly_when_its_next_command_is_beyond_a_limit() {
-        for (size, room) in [(0, COMMANDS as u64), (BYTES / 128, 64)] {
+        for (size, room) in [(0, COMMANDS as u64), (8, 64)] {
             let bytes = Bytes::from(vec![0; size]);
-            let mut recent = Recent { applied: Index(room + 1), ..Recent::default() };
+            let mut recent = Recent { applied: Index(room + 1), limit: 1024, ..Recent::default() };
             for index in 1..=room + 1 {
                 recent.push(Index(index), Kept { command: bytes.clone(), answer: bytes.clone() });
             }

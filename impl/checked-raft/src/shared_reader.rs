@@ -26,9 +26,10 @@ impl<S: Replicated> SharedReader<S> {
     pub(crate) fn tie(
         inner: Box<dyn StateMachine>,
         reader: S::Reader,
+        feed_bytes: usize,
     ) -> (Box<dyn StateMachine>, Arc<SharedReader<S>>) {
         let gate = ReadGate::new(if S::READ_EXCLUDES_APPLY { Duration::MAX } else { HEAD_START });
-        let feed = Feed::default();
+        let feed = Feed::new(feed_bytes);
         feed.skip_to(inner.applied());
         let shared = Arc::new(SharedReader { reader: RwLock::new(Some(reader)), gate, feed });
         (Box::new(Tied { inner, shared: shared.clone() }), shared)

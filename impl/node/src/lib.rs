@@ -137,6 +137,7 @@
 //! network may drop them. A full queue of requests refuses further requests, with an error which
 //! says that nothing was done.
 
+mod admission;
 pub mod applier;
 mod call;
 mod disaster_recovery;

@@ -170,7 +170,7 @@ impl<S: Replicated> Service<S> {
     /// Subscribes to the commands that this server applies from now on. Right after startup, these include commands
     /// replayed from the log.
     ///
-    /// After the first subscription, the server buffers its latest 65,536 commands, up to 64 MiB including their
+    /// After the first subscription, the server buffers its latest 65,536 commands, up to 64 MiB (less under a small memory budget) including their
     /// answers. A subscriber that falls further behind receives a [gap](crate::Event::Gap).
     pub fn subscribe(&self) -> Subscription<S> {
         self.0.reader.feed.subscribe(None)

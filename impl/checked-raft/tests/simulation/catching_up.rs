@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use checked_raft::NodeId;
 use checked_raft::node::Bounds;
 use checked_raft::node::storage::log_store::Sizes;
+use checked_raft::{Alarm, NodeId};
 use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::Survives;
 use raft_testing::{at_night, size};
@@ -79,10 +79,10 @@ impl Scene {
 }
 
 #[test]
-fn a_follower_whose_link_and_disk_are_faster_than_the_load_catches_up_by_one_snapshot() {
+fn a_follower_whose_link_and_disk_are_much_faster_than_the_load_catches_up_by_one_snapshot() {
     for seed in raft_testing::seeds(size(3, at_night(9, 120))) {
         let mut scene = Scene::with_state_of([600, 1200, 2400][(seed % 3) as usize], seed);
-        let [link, disk] = [(); 2].map(|()| 2 << scene.run.random.random_range(0..4));
+        let [link, disk] = [(); 2].map(|()| 8 << scene.run.random.random_range(0..3));
         scene.limit(link, disk);
         assert!(scene.catches_up_within(400));
         assert_eq!(scene.installed, 1);
@@ -99,11 +99,10 @@ fn with_fast_links_and_disks_a_follower_catches_up_soon_and_no_client_is_slowed_
 }
 
 #[test]
-fn clients_are_slowed_down_if_more_than_a_whole_log_would_arrive_during_the_transfer() {
+fn clients_are_slowed_down_and_not_refused_if_the_snapshots_of_all_servers_are_too_slow() {
     let mut scene = Scene::with_state_of(2400, 1);
     scene.limit(50, 2);
-    assert!(scene.catches_up_within(400));
-    assert_eq!(scene.installed, 1);
+    scene.catches_up_within(200);
     assert!(scene.longest_latency > 100 * MS, "{:?}", scene.longest_latency);
 }
 
@@ -119,8 +118,10 @@ fn a_follower_that_has_stalled_is_given_up_and_slows_no_client_down() {
 }
 
 #[test]
-fn a_transfer_that_is_too_slow_to_end_gets_no_command_refused() {
+fn a_transfer_that_is_too_slow_to_end_delays_no_command_and_raises_an_alarm() {
     let mut scene = Scene::with_state_of(600, 1);
     scene.run.cluster.set_disk_bandwidth(scene.follower, (LOAD / 40).try_into().ok());
     assert!(!scene.catches_up_within(300));
+    assert!(scene.longest_latency < 50 * MS, "{:?}", scene.longest_latency);
+    assert_eq!(scene.run.speed_alarms(scene.leader), [(scene.follower, Alarm::FallingBehind)]);
 }

@@ -18,7 +18,7 @@ use std::time::Duration;
 use checked_raft::disk::Entry;
 use checked_raft::node::startup::start_with_sessions;
 use checked_raft::node::{Call, Reply};
-use checked_raft::{CallError, NodeId, Replicated, State, encode};
+use checked_raft::{Alarm, CallError, NodeId, Replicated, State, encode};
 use raft_core::Node;
 use raft_testbed::application::{Application, ExchangeId, Start};
 use raft_testbed::cluster::{Cluster, Options};
@@ -137,6 +137,10 @@ impl Run {
 
     fn node(&self, server: NodeId) -> &Node {
         self.cluster.running(server).unwrap().replica.stepper().node()
+    }
+
+    fn speed_alarms(&self, server: NodeId) -> Vec<(NodeId, Alarm)> {
+        self.cluster.running(server).unwrap().replica.speed_alarms(self.cluster.now())
     }
 
     /// Returns the leader, and then the followers.

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use checked_raft::node::Bounds;
 use checked_raft::node::storage::log_store::Sizes;
-use checked_raft::{CallError, NodeId};
+use checked_raft::{Alarm, CallError, NodeId};
 use raft_testbed::application::ExchangeId;
-use raft_testbed::cluster::host::{Speeds, Survives};
 use raft_testbed::cluster::Options;
+use raft_testbed::cluster::host::{Speeds, Survives};
 use raft_testing::{at_night, size};
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -65,7 +65,8 @@ impl Load {
     /// Runs for a [`PERIOD`]. No server may exceed its memory budget.
     fn period(&mut self) -> Tally {
         let Load { run, servers, clients, bytes, calls } = self;
-        let (end, mut tally, command) = (run.cluster.now() + PERIOD, Tally::default(), command(0, *bytes as usize, 0));
+        let (end, mut tally, command) =
+            (run.cluster.now() + PERIOD, Tally::default(), command(0, *bytes as usize, 0));
         while run.cluster.now() < end {
             for _ in (calls.len()..*clients as usize).take(BURST as usize) {
                 let server = servers[run.random.random_range(0..servers.len())];
@@ -100,10 +101,15 @@ impl Load {
 
     /// Estimates how many commands servers of these speeds can complete in a period.
     fn capacity(&self, speeds: Speeds) -> f64 {
-        let (fsync, apply, tick) = (speeds.fsync.as_secs_f64(), speeds.apply.as_secs_f64(), TICK.as_secs_f64());
+        let (fsync, apply, tick) =
+            (speeds.fsync.as_secs_f64(), speeds.apply.as_secs_f64(), TICK.as_secs_f64());
         // A snapshot takes five fsyncs, and has to keep up with the log.
         let half_a_log = f64::from(u32::try_from(BUDGET / 4).unwrap() / (self.bytes + 100));
-        let limits = [f64::from(self.clients) / (tick + 2.0 * fsync + apply), 1.0 / apply, half_a_log / (10.0 * fsync)];
+        let limits = [
+            f64::from(self.clients) / (tick + 2.0 * fsync + apply),
+            1.0 / apply,
+            half_a_log / (10.0 * fsync),
+        ];
         limits.into_iter().fold(f64::from(BURST) / tick, f64::min) * PERIOD.as_secs_f64()
     }
 }
@@ -115,7 +121,8 @@ fn magnitude(random: &mut SmallRng, least: u32, most: u32) -> u32 {
 }
 
 fn random_speeds(random: &mut SmallRng, is_in_quorum: bool) -> Speeds {
-    let (fsync, apply, link) = if is_in_quorum { (2_000_000, 100_000, 2_500_000) } else { (30_000_000, 10_000_000, 2000) };
+    let (fsync, apply, link) =
+        if is_in_quorum { (2_000_000, 100_000, 2_500_000) } else { (30_000_000, 10_000_000, 2000) };
     Speeds {
         fsync: Duration::from_micros(magnitude(random, 200, fsync).into()),
         apply: Duration::from_micros(magnitude(random, 50, apply).into()),
@@ -140,7 +147,8 @@ fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_t
             println!("{id}: {speeds:?}");
             cluster.set_speeds(id, speeds);
             if is_in_quorum {
-                (slowest.fsync, slowest.apply) = (slowest.fsync.max(speeds.fsync), slowest.apply.max(speeds.apply));
+                (slowest.fsync, slowest.apply) =
+                    (slowest.fsync.max(speeds.fsync), slowest.apply.max(speeds.apply));
             }
         }
         let capacity = load.capacity(slowest);
@@ -181,7 +189,10 @@ fn a_leader_with_a_slow_disk_or_state_machine_hands_over_once() {
     for (fsync, apply) in [(700, 0), (40, 0), (0, 300), (0, 20)] {
         let mut load = Load::new(3, 1, 8, 100);
         let (term, healthy) = (load.term(), load.worst_of(1));
-        load.run.cluster.set_speeds(load.servers[0], Speeds { fsync: fsync * MS, apply: apply * MS, link: None });
+        load.run.cluster.set_speeds(
+            load.servers[0],
+            Speeds { fsync: fsync * MS, apply: apply * MS, link: None },
+        );
         load.period();
         assert!(load.worst_of(2) >= healthy * 9 / 10);
         assert_eq!(load.term(), term + 1);
@@ -215,7 +226,9 @@ fn a_slow_follower_costs_no_throughput_and_catches_up_when_it_can() {
         assert!(load.worst_of(6) >= healthy * 9 / 10);
         load.slow_down_all(Speeds::default());
         load.worst_of(2);
-        assert!(load.run.node(leader).commit_index.since(load.run.node(follower).last_applied) <= 16);
+        assert!(
+            load.run.node(leader).commit_index.since(load.run.node(follower).last_applied) <= 16
+        );
     }
 }
 
@@ -230,4 +243,24 @@ fn under_ten_times_its_capacity_a_service_stays_busy_and_rejects_the_rest_at_any
             assert!(tally.succeeded >= 180 && tally.overloaded > 1000 && tally.failed == 0);
         }
     }
+}
+
+#[test]
+fn a_hung_disk_or_state_machine_is_named_by_an_alarm_until_it_recovers() {
+    let mut load = Load::new(3, 1, 1, 10);
+    let [leader, first, second] = load.run.servers();
+    let mut alarms_if = |hangs| {
+        load.run.cluster.set_disk_hangs(first, hangs);
+        load.run.cluster.set_machine_stalls(second, hangs);
+        load.period();
+        load.run.speed_alarms(leader)
+    };
+    let alarms = alarms_if(true);
+    let is_right = |(id, alarm): &(NodeId, Alarm)| match alarm {
+        Alarm::SlowDisk(_) => *id == first,
+        Alarm::SlowStateMachine(_) => *id == second,
+        _ => false,
+    };
+    assert!(alarms.len() == 2 && alarms.iter().all(is_right), "{alarms:?}");
+    assert_eq!(alarms_if(false), []);
 }

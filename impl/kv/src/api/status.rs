@@ -73,7 +73,7 @@ pub enum AlarmKind {
     Moved,
     /// Its disk is nearly full.
     LowSpace,
-    /// It applies entries too slowly, and takes no further ones for now.
+    /// Its disk or state machine is slow or hung, or it cannot keep up with the log.
     Slow,
     /// A kind of a later release.
     Other,

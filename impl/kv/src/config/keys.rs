@@ -126,6 +126,7 @@ pub const KEYS: &[Key] = &[
     key("", "request_timeout", "duration", Value("\"5s\""), "After this time a request is answered with outcome unknown."),
     key("", "keep_alive", "duration", Value("\"1m 15s\""), "How long a connection stays open without a request; 1 s to 24 h. Keep it above the idle timeout of a load balancer."),
     key("", "reserve_mib", "MiB", Value("16"), "Disk space kept free beyond the next snapshot's needs; below it, writes that add data get 507. At least 1."),
+    key("", "memory_mib", "MiB", Means("2048 plus the cache"), "Memory budget for the log, all queues and the cache, which gets at most an eighth. At least 128. Give the process half as much again."),
     key("", "strict_durability", "true or false", Value("false"), "Whether each log write waits for a second fsync, so that damage to the last second before a power loss is detected too."),
     key("members", "id", "number", Refused, "Unique server id, at least 1."),
     key("members", "peer", "host:port", Refused, "Where the other servers reach it."),

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::NodeId;
-use raft_node::{NodeError, NodeHandle, Options};
+use raft_node::{Bounds, NodeError, NodeHandle, Options};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
@@ -183,6 +183,7 @@ impl Server {
         self.introduce(&handle)?;
         handle.compare_states_regularly();
         let service = Service::new(config.clone(), handle.clone(), reader, metrics.clone());
+        service.bodies.limit_to(self.settings.serving.limit(Bounds::default()).client_bytes());
         ports.clients.serve(
             service.router_with(ports.certificates.as_ref().map(Certificates::for_forwarding)),
         );

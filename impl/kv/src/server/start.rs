@@ -30,9 +30,10 @@ pub(super) struct Started {
 /// Opens the data, after a look at whose it is, and starts the node. This can take minutes.
 pub(super) fn start(
     settings: &Settings,
-    options: Options,
+    mut options: Options,
     volume: &Arc<Volume>,
 ) -> Result<Started, ServerError> {
+    options.bounds = settings.serving.limit(options.bounds);
     RunningNode::check_identity(&options)?;
     volume.await_founders(|| RunningNode::agree_on_gap(&options, renumber))?;
     let path = options.data.clone();
@@ -44,8 +45,11 @@ pub(super) fn start(
         path,
         source,
     })?;
-    let (mut store, check) =
-        KvStore::open_checking(inside, settings.config.cache_mib << 20, CHECKED_AT_ONCE)?;
+    let (mut store, check) = KvStore::open_checking(
+        inside,
+        settings.serving.cache_bytes(settings.config.cache_mib),
+        CHECKED_AT_ONCE,
+    )?;
     store.stop_at_unknown_commands();
     if let Some(identity) = RunningNode::stored_identity(&options)? {
         store.claim(&identity)?;

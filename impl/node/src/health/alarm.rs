@@ -1,5 +1,7 @@
 //! Alarms: problems with a member that need an operator. The status of raft-kv lists them as `findings`.
 
+use std::time::Duration;
+
 use raft_core::Index;
 
 use super::space::Space;
@@ -31,7 +33,7 @@ pub enum Alarm {
     Moved(Address),
     /// The member's free disk space is at most twice its reserve.
     LowSpace(Space),
-    /// Backpressure: the member's state machine lags so far that the member temporarily accepts no entries.
+    /// Backpressure: the member's disk or state machine lags so far that the member temporarily accepts no entries.
     Slow,
     /// The member's latest snapshot could not be written. Contains the state machine's error. The member retries, and
     /// its log grows in the meantime.
@@ -55,4 +57,12 @@ pub enum Alarm {
     /// One of this server's files was corrupt or missing. Contains the file, and whether it was repaired. The alarm lasts ten
     /// minutes after the last damage, because the disk should be inspected.
     DiskDamaged(String),
+    /// The member's disk is slow or hung. Contains the time that a write took, or has taken so far. Check the disk's latency.
+    SlowDisk(Duration),
+    /// The member's state machine is slow or hung. Contains the time that a call took, or has taken so far. Look for a
+    /// blocked `apply`, or for a long query that holds the state.
+    SlowStateMachine(Duration),
+    /// The member is too slow for the load, so the leader has compacted entries that it lacks. It catches up from a snapshot
+    /// when it can. Until then, one more failure can stall the cluster. Check its link, disk and CPU.
+    FallingBehind,
 }

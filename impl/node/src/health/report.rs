@@ -46,7 +46,7 @@ pub(crate) struct HealthReport {
     /// What its digest leaves out. Encoded after `takes_calls`, for the same reason.
     #[serde(skip)]
     pub(crate) order: Order,
-    /// The server of whose state its own is a copy. Encoded last, for the same reason.
+    /// The server of whose state its own is a copy. Encoded after `order`, for the same reason.
     #[serde(skip)]
     pub(crate) copied_from: Option<NodeId>,
 }
@@ -73,7 +73,7 @@ impl HealthReport {
             }
             _ => None,
         };
-        let ServerHealth { log, pace, .. } = self.health.unwrap_or_default();
+        let ServerHealth { log, pace, speed, .. } = self.health.unwrap_or_default();
         wire::encode_body(
             &(
                 TAG,
@@ -83,7 +83,7 @@ impl HealthReport {
                 self.takes_calls,
                 unordered,
                 log,
-                (pace, self.copied_from),
+                (pace, self.copied_from, speed),
             ),
             out,
         );
@@ -100,8 +100,9 @@ impl HealthReport {
         let (unordered, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (log, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (pace, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let copied_from = postcard::from_bytes(rest).unwrap_or_default();
-        let health = Option::map(health, |health| ServerHealth { log, pace, ..health });
+        let (copied_from, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let speed = postcard::from_bytes(rest).unwrap_or_default();
+        let health = Option::map(health, |health| ServerHealth { log, pace, speed, ..health });
         let mut report = HealthReport { health, release, takes_calls, copied_from, ..report };
         if let Some((_, digest)) = &mut report.digest
             && let Some(unordered) = unordered

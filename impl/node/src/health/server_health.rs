@@ -1,5 +1,7 @@
 //! The part of a health report that the replica uses: fitness to lead, backlog and free space.
 
+use std::time::Duration;
+
 use raft_core::Index;
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +40,34 @@ pub struct ServerHealth {
     /// It follows `log`, for the same reason.
     #[serde(skip)]
     pub(crate) pace: PaceHealth,
+    /// It comes last, for the same reason.
+    #[serde(skip)]
+    pub(crate) speed: SpeedHealth,
+}
+
+/// How fast a server works.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SpeedHealth {
+    pub(crate) disk: JobHealth,
+    pub(crate) machine: JobHealth,
+    /// Whether its term or vote is not durable yet.
+    pub(crate) syncs_vote: bool,
+    /// How long its latest snapshot has blocked its state machine.
+    pub(crate) snapshot_pause: Option<Duration>,
+}
+
+/// The times of a disk's writes, or of a state machine's batches.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct JobHealth {
+    /// The time of the last job, or of the running one if that is longer already.
+    pub(crate) latest: Duration,
+    /// The time that even the smallest job takes.
+    pub(crate) overhead: Duration,
+    /// The means over the last second that had any jobs.
+    pub(crate) per_job: Duration,
+    pub(crate) per_entry: Duration,
+    /// The time of a job, if that needs an operator.
+    pub(crate) alarm: Option<Duration>,
 }
 
 /// How a server's log and its snapshots keep up with each other.
@@ -45,7 +75,7 @@ pub struct ServerHealth {
 pub(crate) struct PaceHealth {
     /// The rate of snapshots that its log needs, in bytes per second.
     pub(crate) needed_rate: u64,
-    /// How full its log is, in thousandths. It is 0 while snapshots fail, because no delay would make room.
+    /// How full its log is without what it could compact, in thousandths. It is 0 while snapshots fail, because no delay would make room.
     pub(crate) pressure: u32,
     /// The part of a snapshot that its state machine has read.
     pub(crate) restored_bytes: u64,
@@ -62,8 +92,9 @@ pub(crate) struct LogHealth {
 impl ServerHealth {
     /// Returns whether servers that know the `former` health should be told at once.
     pub fn is_news(&self, former: &ServerHealth) -> bool {
-        let urgent =
-            |it: &ServerHealth| (it.fitness, it.refuses_entries, it.takes_snapshot, it.log);
+        let urgent = |it: &ServerHealth| {
+            (it.fitness, it.refuses_entries, it.takes_snapshot, it.log, it.speed.syncs_vote)
+        };
         urgent(self) != urgent(former)
     }
 }

@@ -1,7 +1,7 @@
 //! The sending side: one task for each other server, which keeps a connection to that server.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::NodeId;
@@ -21,13 +21,6 @@ use crate::protocol::wire::{BATCH_BYTES, Hello, Purpose, WireError};
 use crate::storage::log_store::Identity;
 use crate::threads::lock::Locked as _;
 use crate::threads::panic_supervisor::Supervisor;
-
-/// The maximum number of messages in the queue to one server. Further messages are dropped, as a
-/// network may drop them.
-const QUEUE: usize = 4096;
-
-/// The number of messages that are taken from that queue at a time.
-const BATCH: usize = 64;
 
 /// The first wait between two attempts to connect. Each further wait is twice as long.
 const RETRY: Duration = Duration::from_millis(20);
@@ -154,17 +147,31 @@ impl Dialler {
     }
 }
 
+/// What waits to be sent to one server.
 #[derive(Debug)]
-enum Outgoing {
-    Message(PeerMessage),
-    HealthReport(Box<HealthReport>),
-    Forwarded(Forwarded),
+struct Outgoing {
+    outbox: Outbox,
+    /// The latest health report. It may overtake messages. No message overtakes it.
+    report: Option<HealthReport>,
+}
+
+impl Outgoing {
+    /// Appends what may leave, up to about [`LARGE`] bytes. Returns whether there may be more.
+    fn write(&mut self, now: Duration, out: &mut Vec<u8>) -> bool {
+        if let Some(report) = self.report.take() {
+            report.encode(out);
+        }
+        while out.len() < LARGE && self.outbox.write(now, out) {}
+        out.len() >= LARGE
+    }
 }
 
 /// A queue of messages to one server.
 #[derive(Debug)]
 pub(crate) struct Link {
-    queue: mpsc::Sender<Outgoing>,
+    outgoing: Arc<Mutex<Outgoing>>,
+    /// Wakes the task, which ends when this is dropped.
+    wake: mpsc::Sender<()>,
     /// Whether the last attempt to connect has failed.
     fails: Arc<AtomicBool>,
     sent: Counter,
@@ -172,15 +179,19 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// Starts to connect, and keeps connecting for as long as the link exists. Must be called on a
-    /// Tokio runtime.
-    pub(crate) fn start(dialler: Dialler, supervisor: &Supervisor) -> Link {
-        let (queue, messages) = mpsc::channel(QUEUE);
+    /// Starts to connect, and keeps connecting for as long as the link exists. About `limit` bytes of entries may wait.
+    /// Must be called on a Tokio runtime.
+    pub(crate) fn start(dialler: Dialler, limit: usize, supervisor: &Supervisor) -> Link {
+        let outgoing =
+            Arc::new(Mutex::new(Outgoing { outbox: Outbox::with_limit(limit), report: None }));
+        let (wake, woken) = mpsc::channel(1);
         let peer = dialler.hello.to.0.to_string();
         let fails = Arc::new(AtomicBool::new(false));
-        supervisor.task("raft-link", keep_connected(dialler, messages, fails.clone()));
+        supervisor
+            .task("raft-link", keep_connected(dialler, outgoing.clone(), woken, fails.clone()));
         Link {
-            queue,
+            outgoing,
+            wake,
             fails,
             sent: recorder::counter!("raft_messages_sent_total", "peer" => peer.clone()),
             dropped: recorder::counter!("raft_messages_dropped_total", "peer" => peer),
@@ -192,38 +203,46 @@ impl Link {
         self.fails.load(Ordering::Relaxed)
     }
 
+    /// Returns whether anything was queued that the task has not seen yet.
     pub(crate) fn has_queued(&self) -> bool {
-        self.queue.capacity() < QUEUE
+        self.wake.capacity() == 0
     }
 
-    /// Queues a health report. If the queue is full, the next one says the same.
+    fn queue<T>(&self, add: impl FnOnce(&mut Outgoing) -> T) -> T {
+        let result = add(&mut self.outgoing.locked());
+        // The send fails only if the task is about to wake anyway.
+        let _ = self.wake.try_send(());
+        result
+    }
+
+    /// Queues a health report, in the place of an earlier one.
     pub(crate) fn send_report(&self, report: HealthReport) {
-        let _ = self.queue.try_send(Outgoing::HealthReport(Box::new(report)));
+        self.queue(|it| it.report = Some(report));
     }
 
     /// Queues calls or their replies. If the queue is full, the calls are made again.
     pub(crate) fn forward(&self, forwarded: Forwarded) {
-        let _ = self.queue.try_send(Outgoing::Forwarded(forwarded));
+        self.queue(|it| it.outbox.push_calls(forwarded));
     }
 
-    /// Queues a message, or drops it if the queue is full.
+    /// Queues a message, or as much of it as fits.
     pub(crate) fn send(&self, message: PeerMessage) {
-        match self.queue.try_send(Outgoing::Message(message)) {
-            Ok(()) => self.sent.increment(1),
-            Err(_) => self.dropped.increment(1),
-        }
+        let mut frames = message.frames(BATCH_BYTES).into_iter();
+        let fits = self.queue(|it| frames.all(|frame| it.outbox.try_push_frame(frame)));
+        if fits { &self.sent } else { &self.dropped }.increment(1);
     }
 }
 
 async fn keep_connected(
     dialler: Dialler,
-    mut messages: mpsc::Receiver<Outgoing>,
+    outgoing: Arc<Mutex<Outgoing>>,
+    mut woken: mpsc::Receiver<()>,
     fails: Arc<AtomicBool>,
 ) {
     let peer = dialler.hello.to;
     let mut wait = RETRY;
     let mut last_error = String::new();
-    while !messages.is_closed() {
+    while !woken.is_closed() {
         let attempt = dialler.dial().await;
         fails.store(attempt.is_err(), Ordering::Relaxed);
         let error = match attempt {
@@ -234,7 +253,7 @@ async fn keep_connected(
                 (wait, last_error) = (RETRY, String::new());
                 // The kernel notices that a TCP connection is dead. Another stream may stall for ever.
                 let has_keepalive = matches!(dialler.connector, Connector::Program(_));
-                match pass_on(connection, &mut messages, has_keepalive).await {
+                match pass_on(connection, &outgoing, &mut woken, has_keepalive).await {
                     Ok(()) => return,
                     Err(error) => error,
                 }
@@ -246,7 +265,9 @@ async fn keep_connected(
         tokio::time::sleep(if refused { REFUSED_RETRY } else { wait }).await;
         wait = (wait * 2).min(LONGEST_RETRY);
         // The messages in the queue are out of date by now.
-        while messages.try_recv().is_ok() {}
+        let mut outgoing = outgoing.locked();
+        outgoing.outbox.reset();
+        outgoing.report = None;
     }
 }
 
@@ -262,18 +283,19 @@ fn complain(peer: NodeId, address: &str, error: &NetError, last: &mut String) {
 /// Sends messages until the connection breaks or the link is dropped.
 async fn pass_on(
     connection: Connection,
-    messages: &mut mpsc::Receiver<Outgoing>,
+    outgoing: &Mutex<Outgoing>,
+    woken: &mut mpsc::Receiver<()>,
     has_keepalive: bool,
 ) -> Result<(), NetError> {
     let _open = OpenConnection::new("outgoing");
     if !has_keepalive {
-        return send_all(connection, messages, None).await;
+        return send_all(connection, outgoing, woken, None).await;
     }
     let pongs = Notify::new();
     let stalls = async { while tokio::time::timeout(STALLED, pongs.notified()).await.is_ok() {} };
     tokio::select! {
         biased;
-        end = send_all(connection, messages, Some(&pongs)) => end,
+        end = send_all(connection, outgoing, woken, Some(&pongs)) => end,
         () = stalls => Err(NetError::Slow),
     }
 }
@@ -281,18 +303,26 @@ async fn pass_on(
 /// If somebody waits for `pongs`, this also sends keepalives.
 async fn send_all(
     mut connection: Connection,
-    messages: &mut mpsc::Receiver<Outgoing>,
+    outgoing: &Mutex<Outgoing>,
+    woken: &mut mpsc::Receiver<()>,
     pongs: Option<&Notify>,
 ) -> Result<(), NetError> {
     connection.send(&WANTS_REPORTS).await?;
-    let (began, mut outbox, mut batch) = (Instant::now(), Outbox::default(), Vec::new());
+    let began = Instant::now();
+    let keepalive = |out: &mut Vec<u8>| outgoing.locked().outbox.keepalive(out);
     let mut keepalives = tokio::time::interval(KEEPALIVE);
     keepalives.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        let has_more = connection.send_from(&mut outbox, began.elapsed()).await?;
+        let mut has_more = false;
+        connection
+            .send_other(|out| has_more = outgoing.locked().write(began.elapsed(), out))
+            .await?;
+        if has_more {
+            tokio::task::yield_now().await;
+        }
         // On a slow link, a burst can wait in buffers for longer than `STALLED`. So there are keepalives within it.
         if pongs.is_some() && connection.unprobed >= LARGE {
-            connection.send_keepalive(&mut outbox).await?;
+            connection.send_keepalive(keepalive).await?;
         }
         tokio::select! {
             biased;
@@ -300,26 +330,16 @@ async fn send_all(
             // never greet again to learn of it.
             pong = connection.receive_pong() => {
                 pong?;
-                outbox.pong(began.elapsed());
+                outgoing.locked().outbox.pong(began.elapsed());
                 pongs.inspect(|pongs| pongs.notify_one());
             }
-            _ = keepalives.tick(), if pongs.is_some() => connection.send_keepalive(&mut outbox).await?,
-            count = messages.recv_many(&mut batch, BATCH), if outbox.frames() < BATCH => {
-                if count == 0 && !has_more {
+            _ = keepalives.tick(), if pongs.is_some() => connection.send_keepalive(keepalive).await?,
+            wake = woken.recv() => {
+                if wake.is_none() && !has_more {
                     return Ok(());
                 }
             }
             () = std::future::ready(()), if has_more => {}
-        }
-        for outgoing in batch.drain(..) {
-            match outgoing {
-                Outgoing::Message(message) => {
-                    message.frames(BATCH_BYTES).into_iter().for_each(|it| outbox.push_frame(it));
-                }
-                // It may overtake messages. No message overtakes it.
-                Outgoing::HealthReport(it) => connection.send_other(|out| it.encode(out)).await?,
-                Outgoing::Forwarded(calls) => outbox.push_calls(calls),
-            }
         }
     }
 }

@@ -44,7 +44,7 @@ pub use stream::{Peer, certificate_name};
 pub use tls::Security;
 pub use transport::Transport;
 
-use crate::protocol::flow_control::{Outbox, Reassembly};
+use crate::protocol::flow_control::Reassembly;
 use crate::protocol::wire::{self, Frame, HEADER, Header, Hello, WireError};
 use crate::scratch::Scratch;
 
@@ -157,26 +157,14 @@ impl Connection {
         self.send_other(|out| out.push(PONG)).await
     }
 
-    async fn send_keepalive(&mut self, outbox: &mut Outbox) -> Result<(), NetError> {
+    async fn send_keepalive(&mut self, encode: impl FnOnce(&mut Vec<u8>)) -> Result<(), NetError> {
         self.unprobed = 0;
-        self.send_other(|out| outbox.keepalive(out)).await
+        self.send_other(encode).await
     }
 
     /// Sends one frame.
     async fn send(&mut self, frame: &Frame) -> Result<(), NetError> {
         self.send_other(|out| wire::encode(frame, out)).await
-    }
-
-    /// Sends what may leave an outbox, up to about [`LARGE`] bytes. Returns whether there may be more.
-    async fn send_from(&mut self, outbox: &mut Outbox, now: Duration) -> Result<bool, NetError> {
-        self.buffer.clear();
-        while self.buffer.len() < LARGE && outbox.write(now, &mut self.buffer) {}
-        let has_more = self.buffer.len() >= LARGE;
-        self.send_buffer().await?;
-        if has_more {
-            tokio::task::yield_now().await;
-        }
-        Ok(has_more)
     }
 
     /// Sends the bytes that `encode` writes.

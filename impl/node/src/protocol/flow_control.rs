@@ -7,6 +7,8 @@
 //! - The fragments of an AppendEntries have heartbeats between them, which the follower answers at once.
 //! - Calls have a window. A [`PING`] follows each 64 KiB of them, and the receiver answers it with one byte,
 //!   a *pong*. So calls wait here, where Raft's messages pass them, and not in the buffers of the network.
+//! - Each lane is bounded in bytes, because queued entries outlive the compaction of the log. The excess is dropped, as a
+//!   network may drop it, and is sent again later.
 //!
 //! Earlier releases ignore a ping, and know no fragments. So frames stay whole until the first pong.
 
@@ -33,8 +35,11 @@ pub const PING: Frame = Frame::LeaderAlive(Term::ZERO);
 const DELAY: Duration = Duration::from_millis(50);
 const LEAST_WINDOW: usize = 2;
 
-/// The bytes of calls and replies that may wait. Further ones are dropped, and are asked for again.
-const WAITING_CALLS: usize = 64 << 20;
+/// The number of Raft's frames that may wait: a window of entries that travel one by one, and heartbeats.
+const FRAMES: usize = 16_384;
+
+/// Calls or replies may wait up to this many bytes, even under a lower limit. A router forwards half as many at a time.
+const LEAST_CALLS: usize = 8 << 20;
 
 /// The bytes of entries that a heartbeat follows.
 const LARGE: usize = 256 << 10;
@@ -57,10 +62,13 @@ impl serde::Serialize for Slice<'_> {
 /// The sending side of one connection.
 #[derive(Debug)]
 pub struct Outbox {
+    limit: usize,
     frames: VecDeque<Frame>,
     calls: VecDeque<Forwarded>,
     entry_bytes: usize,
     call_bytes: usize,
+    /// Whether entries were dropped behind those that wait. Later ones would be rejected, and only waste the link.
+    has_gap: bool,
     /// For each lane, the frame that is being sent in fragments, and the number of bytes that have left.
     begun: [Option<(Scratch, usize)>; 2],
     /// What goes between the fragments of Raft's lane.
@@ -99,26 +107,57 @@ impl Window {
 
 impl Default for Outbox {
     fn default() -> Outbox {
-        let (calls, begun) = Default::default();
-        Outbox { frames: [PING].into(), calls, entry_bytes: 0, call_bytes: 0, begun, heartbeat: None, window: None }
+        Outbox::with_limit(64 << 20)
     }
 }
 
 impl Outbox {
-    /// Queues a frame of Raft. These have no window, so the caller has to limit their number.
-    pub fn push_frame(&mut self, frame: Frame) {
-        let heartbeat = match &frame {
-            Frame::Raft(message) => wire::heartbeat_after(message, LARGE),
-            _ => None,
-        };
-        self.entry_bytes += entry_bytes(&frame);
-        self.frames.push_back(frame);
-        self.frames.extend(heartbeat.map(Frame::Raft));
+    /// Creates an outbox in which each lane holds about this many bytes.
+    #[doc(hidden)]
+    pub fn with_limit(limit: usize) -> Outbox {
+        Outbox {
+            limit,
+            frames: [PING].into(),
+            calls: VecDeque::new(),
+            entry_bytes: 0,
+            call_bytes: 0,
+            has_gap: false,
+            begun: Default::default(),
+            heartbeat: None,
+            window: None,
+        }
     }
 
-    /// Returns the number of Raft's frames that wait.
-    pub(crate) fn frames(&self) -> usize {
-        self.frames.len()
+    /// Forgets everything, for the next connection.
+    pub(crate) fn reset(&mut self) {
+        *self = Outbox::with_limit(self.limit);
+    }
+
+    /// Queues a frame of Raft, unless too much waits.
+    pub fn push_frame(&mut self, frame: Frame) {
+        self.try_push_frame(frame);
+    }
+
+    /// Queues a frame of Raft, and returns whether there was room.
+    pub(crate) fn try_push_frame(&mut self, frame: Frame) -> bool {
+        let bytes = entry_bytes(&frame);
+        self.has_gap &= self.entry_bytes > 0;
+        if self.frames.len() >= FRAMES || bytes > 0 && self.has_gap {
+            return false;
+        }
+        let fits = bytes == 0 || self.entry_bytes <= self.limit;
+        // In the place of dropped entries, the follower rejects the heartbeat, and the leader resends them without delay.
+        let heartbeat = match &frame {
+            Frame::Raft(message) => wire::heartbeat_after(message, if fits { LARGE } else { 0 }),
+            _ => None,
+        };
+        if fits {
+            self.entry_bytes += bytes;
+            self.frames.push_back(frame);
+        }
+        self.has_gap |= !fits;
+        self.frames.extend(heartbeat.map(Frame::Raft));
+        fits
     }
 
     /// Returns the bytes of the entries, calls and replies that wait.
@@ -129,7 +168,7 @@ impl Outbox {
 
     /// Queues calls or replies, unless too many wait.
     pub fn push_calls(&mut self, calls: Forwarded) {
-        if self.call_bytes < WAITING_CALLS {
+        if self.call_bytes < self.limit.max(LEAST_CALLS) {
             self.call_bytes += calls.bytes();
             self.calls.push_back(calls);
         }
@@ -316,6 +355,20 @@ mod tests {
         assert_eq!(arrivals(&mut outbox), [PING; LEAST_WINDOW].map(Some));
         outbox.push_frame(append(1, &[]));
         assert_eq!(arrivals(&mut outbox), [Some(append(1, &[]))]);
+    }
+
+    #[test]
+    fn beyond_its_limit_an_outbox_drops_entries_until_it_has_drained_but_no_heartbeats() {
+        let mut outbox = Outbox::with_limit(100);
+        for frame in [append(1, &[200]), append(2, &[1]), append(3, &[1]), append(4, &[])] {
+            outbox.push_frame(frame);
+        }
+        assert_eq!(
+            arrivals(&mut outbox),
+            [PING, append(1, &[200]), append(3, &[]), append(4, &[])].map(Some)
+        );
+        outbox.push_frame(append(2, &[1]));
+        assert_eq!(arrivals(&mut outbox), [Some(append(2, &[1]))]);
     }
 
     #[test]

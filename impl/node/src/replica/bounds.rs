@@ -19,7 +19,8 @@ pub struct Bounds {
     /// snapshot from the leader and one beside an idle log pass at 4 times that.
     /// Under load, the rate rises to 16 times the growth of the log.
     pub snapshot_rate: u64,
-    /// Commands are delayed when the log takes half of this many bytes, and refused when it takes all.
+    /// Commands are delayed when half of this many bytes of the log are in no snapshot, and refused when the log takes all.
+    /// This is half of the [memory budget](Bounds::set_memory_budget), and the limits of all queues follow from it.
     pub log_bytes: u64,
     /// Commands are refused when this many are under way.
     pub unanswered: usize,
@@ -29,13 +30,44 @@ pub struct Bounds {
     /// Commands are refused, and entries from a leader dropped, when the state machine is this many
     /// entries behind, or an eighth of `log_bytes`, unless it restores a snapshot.
     pub apply_backlog: u64,
-    /// A disk that has not finished a write for this time counts as one that hangs. A leader with such a disk
-    /// can send heartbeats, but apply and answer nothing, so it hands over. Any other server with such a
-    /// disk is silent.
+    /// A leader whose disk or state machine has not finished a job for this time transfers its leadership, if other servers
+    /// are several times faster. When all are slow, it stays.
     ///
-    /// The same time applies to a call of the leader's state machine. The leader hands over after it only if another
-    /// server has applied the same entries three times as fast: a command may be slow everywhere.
+    /// A job of three times this length raises an [alarm](crate::Alarm::SlowDisk), and so do three in a row of half this length.
     pub disk_timeout: Duration,
+}
+
+/// No queue gains anything from more bytes than these.
+const LONGEST_QUEUE: usize = 64 << 20;
+
+/// Room for a few of the largest commands or answers.
+const SHORTEST_CLIENT_QUEUE: usize = 8 << 20;
+
+impl Bounds {
+    /// The smallest [memory budget](Bounds::set_memory_budget) that holds with commands of any size, in bytes.
+    pub const LEAST_MEMORY_BUDGET: u64 = 128 << 20;
+
+    /// Limits the bytes that a server keeps in memory besides its state. The log gets half, and the queues share the rest.
+    /// The default is 2 GiB.
+    pub fn set_memory_budget(&mut self, bytes: u64) {
+        self.log_bytes = bytes / 2;
+    }
+
+    fn queue_bytes(&self) -> usize {
+        usize::try_from(self.log_bytes / 8).unwrap_or(usize::MAX).min(LONGEST_QUEUE)
+    }
+
+    /// Returns the limit of each queue of commands or answers, at which clients are rejected or answers are forgotten.
+    #[doc(hidden)]
+    pub fn client_bytes(&self) -> usize {
+        self.queue_bytes().max(SHORTEST_CLIENT_QUEUE)
+    }
+
+    /// Returns the limit of the queue to one of this many peers.
+    #[doc(hidden)]
+    pub fn link_bytes(&self, peers: usize) -> usize {
+        2 * self.queue_bytes() / peers.max(2)
+    }
 }
 
 impl Default for Bounds {

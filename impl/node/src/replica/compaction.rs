@@ -6,6 +6,7 @@ use std::time::Duration;
 use raft_core::{Index, Input, NodeId, Progress, Role, TermAt};
 use tracing::info;
 
+use super::applying::View;
 use super::effect::ReplicaEffect;
 use super::{Bounds, PASSED_OVER, Replica, Snapshotting};
 use crate::state_machine::SnapshotView;
@@ -49,8 +50,14 @@ impl Replica {
                         self.next_snapshot = now + PAUSE;
                     }
                     let (index, handle) = (name.last_included.index, name.handle());
+                    self.leave_followers_behind(now, index);
                     self.input(now, Input::SnapshotTaken { index, handle });
                     self.log_bytes = self.log_size.behind(self.stepper.node(), index);
+                } else if self.log_bytes >= self.bounds.log_bytes / 2
+                    && self.covered_bytes < self.bounds.log_bytes / 8 * 3
+                {
+                    // Otherwise giving up on the follower would leave a log that is long enough for backpressure.
+                    self.take_snapshot();
                 }
             }
         }
@@ -92,6 +99,7 @@ impl Replica {
     /// Takes a view from the state machine. Returns the effect to store it, or none if the view is
     /// obsolete.
     pub fn view(&mut self, view: Box<dyn SnapshotView>) -> Option<ReplicaEffect> {
+        self.applying.view = View::None;
         if let TermAt::Present(term) = self.stepper.node().log.term_at(view.index()) {
             return Some(ReplicaEffect::StoreSnapshot { view, term });
         }
@@ -106,6 +114,8 @@ impl Replica {
     pub fn snapshot_stored(&mut self, name: SnapshotName) {
         info!(index = %name.last_included.index, bytes = name.length, "snapshot taken");
         self.snapshotting = Snapshotting::Stored(name);
+        let behind = |index| self.log_size.behind(self.stepper.node(), index);
+        self.covered_bytes = behind(Index::ZERO) - behind(name.last_included.index);
         self.metrics.snapshot_bytes = name.length;
         self.wants_sync = !self.leads();
     }
@@ -163,7 +173,7 @@ impl Replica {
         };
         if self.stepper.node().last_applied > covered && !self.awaits_entry() {
             self.snapshotting = Snapshotting::Taking;
-            self.wants_view = true;
+            self.applying.view = View::Wanted;
         }
     }
 

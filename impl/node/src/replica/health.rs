@@ -8,6 +8,7 @@ use raft_core::{Index, Message, NodeId, Progress, Role};
 
 use super::backlog::bytes_between;
 use super::compaction::PAUSE;
+use super::speeds::LEAST_GAIN;
 use super::{Replica, Snapshotting};
 use crate::handle::NodeHandle;
 use crate::health::{Alarm, COST, Fitness, Headroom, LogHealth, Monitor, ServerHealth, Space};
@@ -19,9 +20,6 @@ const FRESH: Duration = Duration::from_secs(3);
 /// The entries that wait for the state machine may take [`Bounds::log_bytes`](crate::Bounds::log_bytes), divided by
 /// this.
 const BACKLOG_SHARE: u64 = 8;
-
-/// The factor by which another server has to be faster than a leader whose state machine is slow.
-const SPEED_UP: u32 = 3;
 
 impl Replica {
     /// Returns whether this server has applied what the leader had committed when it was first heard after the
@@ -60,6 +58,7 @@ impl Replica {
                 awaits_entry: self.awaits_entry(),
             },
             pace: self.pace(),
+            speed: self.speed(now),
         }
     }
 
@@ -73,9 +72,7 @@ impl Replica {
 
     /// Takes the health of another server. One that reports none is judged by its log alone.
     pub fn note_health(&mut self, now: Duration, from: NodeId, health: ServerHealth) {
-        if self.applies.is_some_and(|last| health.applied >= last) {
-            self.applied_elsewhere_in.get_or_insert(now.saturating_sub(self.applied_at));
-        }
+        self.applying.note_applied_elsewhere(now, health.applied);
         // The entries that the latest one names may still be on their way.
         if let Some((_, former)) = self.peer_health.insert(from, (now, health)) {
             self.applied_elsewhere = self.applied_elsewhere.max(former.applied);
@@ -97,11 +94,14 @@ impl Replica {
             || self.backlog.bytes > self.bounds.log_bytes / BACKLOG_SHARE
     }
 
-    /// Returns whether the state machine is too far behind for more entries from the leader. While it restores
+    /// Returns whether the disk or the state machine is too far behind for more entries from the leader. While the latter restores
     /// a snapshot, which can take long, only the size of the log counts: a follower that accepted no entries
     /// would not count for any majority.
     pub(super) fn refuses_entries(&self) -> bool {
-        let log_is_full = self.log_bytes >= self.bounds.log_bytes;
+        if self.unwritten_bytes > 2 * self.bounds.client_bytes() as u64 {
+            return true;
+        }
+        let log_is_full = self.log_bytes + self.replaced_bytes >= self.bounds.log_bytes;
         if self.restores() {
             return log_is_full;
         }
@@ -112,7 +112,11 @@ impl Replica {
     /// Returns whether a follower would drop this message. It would get all that it lacks after each heartbeat.
     pub(super) fn is_unwanted(&self, now: Duration, to: NodeId, message: &Message) -> bool {
         matches!(message, Message::AppendEntries(request) if !request.entries.is_empty())
-            && self.health_of(now, to).is_some_and(|it| it.refuses_entries)
+            && self.refuses_entries_at(now, to)
+    }
+
+    pub(crate) fn refuses_entries_at(&self, now: Duration, server: NodeId) -> bool {
+        self.health_of(now, server).is_some_and(|it| it.refuses_entries)
     }
 
     /// Takes the alarm of the consistency check about this server. One that differs from the majority does not lead.
@@ -143,20 +147,6 @@ impl Replica {
         self.fitness_if(now, self.machine_hangs(now))
     }
 
-    fn machine_hangs(&self, now: Duration) -> bool {
-        self.applies.is_some() && now.saturating_sub(self.applied_at) >= self.bounds.disk_timeout
-    }
-
-    /// Returns whether the state machine hangs at a task that takes another server much less time. A successor of a
-    /// release without health reports is believed to be faster.
-    fn is_outrun(&self, now: Duration) -> bool {
-        let is_fast = |time: Duration| now.saturating_sub(self.applied_at) >= time * SPEED_UP;
-        let is_untold = |(id, _)| self.health_of(now, id).is_none();
-        self.machine_hangs(now)
-            && (self.applied_elsewhere_in.is_some_and(is_fast)
-                || self.successor(now).is_some_and(is_untold))
-    }
-
     fn fitness_if(&self, now: Duration, machine_hangs: bool) -> Fitness {
         if self.cannot_serve(now) || machine_hangs || self.is_backlogged() {
             Fitness::Unable
@@ -182,7 +172,7 @@ impl Replica {
         self.answered.get(&follower).is_some_and(|time| now.saturating_sub(*time) <= within)
     }
 
-    /// Returns the voter that should take over: the fittest that answers, and of several the one that has least to
+    /// Returns the voter that should take over: the fittest that answers, then the fastest, and then the one that has least to
     /// fetch and to apply.
     pub(super) fn successor(&self, now: Duration) -> Option<(NodeId, Fitness)> {
         let node = self.stepper.node();
@@ -197,13 +187,15 @@ impl Replica {
             } else {
                 Fitness::Fit
             };
-            let ServerHealth { fitness, backlog_bytes, .. } = told.unwrap_or_default();
+            let ServerHealth { fitness, backlog_bytes, speed, .. } = told.unwrap_or_default();
+            let latency = speed.disk.per_job.saturating_add(speed.machine.per_job);
+            let slowness = (latency.as_micros() / LEAST_GAIN.as_micros() + 1).ilog2();
             let lacks = bytes_between(&node.log, matched, node.log.last_index());
-            (Reverse(fitness.min(seen)), lacks.saturating_add(backlog_bytes), *id)
+            (Reverse(fitness.min(seen)), slowness, lacks.saturating_add(backlog_bytes), *id)
         };
         let within = self.timers.longest_election();
         let can = |id| node.membership.voters.contains(&id) && self.has_answered(id, now, within);
-        let (Reverse(fitness), _, id) =
+        let (Reverse(fitness), .., id) =
             leadership.followers.iter().filter(|(id, _)| can(**id)).map(rank).min()?;
         (fitness > Fitness::Unable).then_some((id, fitness))
     }
@@ -211,7 +203,7 @@ impl Replica {
     /// Returns whether the clients gain if this leader hands over now.
     pub(super) fn has_better_successor(&self, now: Duration) -> bool {
         let is_at_least = |least| self.successor(now).is_some_and(|(_, fitness)| fitness >= least);
-        match self.fitness_if(now, self.is_outrun(now)) {
+        match self.fitness_if(now, self.is_machine_outrun(now)) {
             _ if self.cannot_serve(now) => is_at_least(Fitness::Drains),
             // Under a load that is too much for all, another leader would do no better.
             Fitness::Unable | Fitness::Drains | Fitness::Behind => {
@@ -221,7 +213,7 @@ impl Replica {
                 is_at_least(Fitness::Fit)
                     && self.headroom_of_majority(now).is_some_and(|it| it.bytes > 0)
             }
-            Fitness::Fit => false,
+            Fitness::Fit => self.leader_speed.is_too_slow() && is_at_least(Fitness::Behind),
         }
     }
 

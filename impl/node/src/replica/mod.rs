@@ -6,13 +6,16 @@
 //! production, the caller is one task with a few threads ([`RunningNode`](crate::RunningNode)). A
 //! test can run the same replica on a simulated disk, network and clock, one effect at a time.
 
+mod applying;
 mod backlog;
 mod bounds;
+mod command_queue;
 mod compaction;
 pub mod effect;
 mod followers;
 mod full_disk;
 mod health;
+mod job_times;
 mod leadership_transfer;
 mod log_size;
 mod lost_entries;
@@ -21,6 +24,7 @@ mod pacing;
 pub mod pending_requests;
 mod requests;
 mod scrub;
+mod speeds;
 mod stopping;
 pub mod timers;
 
@@ -28,33 +32,34 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raft_core::{
-    Bytes, HaltReason, Index, Input, LogPosition, Mark, Message, Node, NodeId, ReadId, Term,
-};
+use raft_core::{HaltReason, Index, Input, LogPosition, Mark, Message, Node, NodeId, ReadId, Term};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use tracing::warn;
 
-use crate::applier::{self, Done};
 use crate::handle::TransferError;
 use crate::health::{ServerHealth, Space};
 use crate::membership::{MemberChange, MemberChangeError, QueuedChange};
 use crate::metrics::{NodeMetrics, RoleSummary, log_bytes, rejected_message};
-use crate::node_stepper::{NodeStepper, Observe, ProposalId, Task};
+use crate::node_stepper::{NodeStepper, Observe, ProposalId};
 use crate::protocol::peer_message::PeerMessage;
 use crate::queue_map::QueueMap;
 use crate::storage::log_store::Durable;
 use crate::storage::restore_progress::RestoreProgress;
 use crate::storage::snapshot_store::SnapshotName;
 use crate::threads::lock::Locked as _;
+use applying::Applying;
 use backlog::Backlog;
 pub use bounds::Bounds;
+use command_queue::CommandQueue;
 use effect::{IdleWorkers, MemberChangeId, ReaderId, ReplicaEffect, TransferId};
+use job_times::{JobTimes, write_job};
 use leadership_transfer::LeadershipTransfer;
 use log_size::LogSize;
 use lost_entries::LostEntries;
 use pacing::CatchUp;
 use scrub::Scrub;
+use speeds::LeaderSpeed;
 use timers::{Timer, Timers, Timing};
 
 /// The maximum number of groups of reads that wait for a proof of leadership at the same time.
@@ -109,11 +114,9 @@ pub struct Replica {
     /// The unanswered requests of clients and their deadlines, by the number in their ids. A higher
     /// number never has an earlier deadline.
     open: QueueMap<(Duration, Request)>,
-    /// Commands that clients proposed since the last call of [`advance`](Replica::advance).
-    commands: Vec<(ProposalId, Bytes)>,
-    /// The time at which commands were last proposed, and the backpressure: the least time until the next ones.
-    commands_began: Duration,
-    delay: Duration,
+    commands: CommandQueue,
+    /// The part of a command's latency that does not depend on the load.
+    pub(crate) base_latency: Duration,
     waiting_reads: BTreeSet<ReaderId>,
     readers: BTreeMap<ReadId, BTreeSet<ReaderId>>,
     /// The transfer of the leadership whose outcome is not known yet.
@@ -157,18 +160,13 @@ pub struct Replica {
     pub(crate) reached_at: Option<String>,
     /// The last index of the log at each housekeeping of about the last second.
     log_ends: VecDeque<(Duration, Index)>,
-    /// The time at which the write that the disk is working on was begun.
-    writing_since: Option<Duration>,
+    disk: JobTimes,
+    applying: Applying,
+    leader_speed: LeaderSpeed,
     catching_up: BTreeMap<NodeId, CatchUp>,
+    /// The followers that were too slow for this leader to keep its log, until they have caught up.
+    left_behind: BTreeSet<NodeId>,
     restore: Option<RestoreProgress>,
-    /// The time at which the state machine was last given a task.
-    applied_at: Duration,
-    /// The last index of that task, while the state machine works on it.
-    applies: Option<Index>,
-    /// The time from the beginning of that task until another server has first reported that index as applied.
-    applied_elsewhere_in: Option<Duration>,
-    /// The time that it took for the task before.
-    apply_time: Duration,
     /// The highest index for which a read at this server waits.
     awaited: Index,
     snapshotting: Snapshotting,
@@ -179,7 +177,6 @@ pub struct Replica {
     /// The number of snapshots in a row that have failed.
     failed_snapshots: u32,
     scrub: Scrub,
-    wants_view: bool,
     wants_sync: bool,
     /// The new snapshot at the base of the log, and the write that stores this base, until that
     /// write is durable.
@@ -189,6 +186,14 @@ pub struct Replica {
     durable_base: Option<SnapshotName>,
     base: Index,
     log_bytes: u64,
+    /// The part of the log that a stored snapshot covers.
+    covered_bytes: u64,
+    /// The bytes that were appended since `log_bytes` was measured.
+    unmeasured_bytes: u64,
+    /// The bytes of the entries that are not durable yet.
+    unwritten_bytes: u64,
+    /// The size of the logs that a leader's snapshots have replaced. They wait for the state machine until the restore.
+    replaced_bytes: u64,
     log_size: LogSize,
     last_housekeeping: Duration,
     metrics: NodeMetrics,
@@ -218,9 +223,8 @@ impl Replica {
             observer,
             next_id: 0,
             open: QueueMap::default(),
-            commands: Vec::new(),
-            commands_began: now,
-            delay: Duration::ZERO,
+            commands: CommandQueue::default(),
+            base_latency: Duration::ZERO,
             waiting_reads: BTreeSet::new(),
             readers: BTreeMap::new(),
             pending_transfer: None,
@@ -245,25 +249,27 @@ impl Replica {
             may_campaign: true,
             reached_at: None,
             log_ends: VecDeque::new(),
-            writing_since: None,
+            disk: JobTimes::default(),
+            applying: Applying::default(),
+            leader_speed: LeaderSpeed::default(),
             catching_up: BTreeMap::new(),
+            left_behind: BTreeSet::new(),
             restore: None,
-            applied_at: now,
-            applies: None,
-            applied_elsewhere_in: None,
-            apply_time: Duration::ZERO,
             awaited: Index::ZERO,
             snapshotting: Snapshotting::Idle,
             next_snapshot: now,
             rests_until: now,
             failed_snapshots: 0,
             scrub: Scrub::default(),
-            wants_view: false,
             wants_sync: false,
             new_base: None,
             durable_base: None,
             base: node.log.base().index,
             log_bytes: log_bytes(node.log.entries()),
+            covered_bytes: 0,
+            unmeasured_bytes: 0,
+            unwritten_bytes: 0,
+            replaced_bytes: 0,
             log_size: LogSize::default(),
             last_housekeeping: now,
             metrics,
@@ -303,7 +309,7 @@ impl Replica {
         let timer = self.timers.next(self.stepper.node());
         let house = self.last_housekeeping + HOUSEKEEPING;
         let apply = if self.stepper.has_task() && idle.machine {
-            self.applied_at + APPLY_DELAY
+            self.applying.began + APPLY_DELAY
         } else {
             house
         };
@@ -335,16 +341,6 @@ impl Replica {
     /// Returns how long the disk took for the last write, up to one second.
     pub fn write_time(&self) -> Duration {
         self.timers.write_time()
-    }
-
-    pub(crate) fn apply_time(&self) -> Duration {
-        self.apply_time
-    }
-
-    /// Returns whether the disk has been writing for longer than [`Bounds::disk_timeout`].
-    fn disk_hangs(&self, now: Duration) -> bool {
-        let timeout = self.bounds.disk_timeout;
-        self.writing_since.is_some_and(|since| now.saturating_sub(since) >= timeout)
     }
 
     /// Makes the server leave the leadership to others, or ends that. A draining server starts an
@@ -380,10 +376,17 @@ impl Replica {
         self.end_transfer(now);
         self.end_member_changes();
         self.metrics.observe_leader(self.stepper.node());
+        if !self.leads() {
+            self.commands.forget_batches();
+        }
         self.backlog.update(self.stepper.node());
         let log = &self.stepper.node().log;
         if log.base().index > self.base {
             self.base = log.base().index;
+            self.covered_bytes = 0;
+            if self.restores() {
+                self.replaced_bytes += std::mem::take(&mut self.log_bytes);
+            }
             match SnapshotName::of(log.snapshot()) {
                 Ok(name) => {
                     self.metrics.snapshot_bytes = name.length;
@@ -402,21 +405,16 @@ impl Replica {
     /// Reports that a write and all writes before it are on the disk.
     pub fn durable(&mut self, now: Duration, durable: &Durable) {
         let mark = durable.mark();
-        if let Some(since) = self.writing_since.take() {
-            self.timers.set_write_time(now.saturating_sub(since).min(LONGEST_WRITE));
-        }
+        let had_entries = self.disk.end(now).is_some_and(|job| job.entries > 0);
+        self.timers.set_write_time(self.disk.last().min(LONGEST_WRITE));
+        let committed = self.stepper.node().commit_index;
         self.input(now, Input::Durable { mark });
+        self.leader_speed.was_overtaken |=
+            had_entries && committed >= self.stepper.node().durable_index();
         if let Some((_, name)) = self.new_base.take_if(|(write, _)| *write <= mark) {
             self.durable_base = Some(name);
             self.scrub.damaged.take_if(|index| *index < name.last_included.index);
         }
-    }
-
-    /// Reports that the state machine has completed its task.
-    pub fn applied(&mut self, now: Duration, done: Done) {
-        (self.applies, self.apply_time) = (None, now.saturating_sub(self.applied_at));
-        self.stepper.answer_applied(done.index, done.answers);
-        self.input(now, Input::Applied { index: done.index });
     }
 
     /// Handles a message from another server.
@@ -443,6 +441,7 @@ impl Replica {
                         if self.stepper.heeds_leader(from, request.term) =>
                     {
                         let (term, index) = (request.term, request.leader_commit);
+                        self.unmeasured_bytes += log_bytes(&request.entries);
                         self.backlog.hear_leader(LogPosition { term, index });
                     }
                     _ => {}
@@ -474,12 +473,17 @@ impl Replica {
         self.begin_reads(now);
         let random = self.random.random();
         while let Some(timer) = self.timers.expire(now, self.stepper.node(), random) {
-            if timer != Timer::Election || (self.may_campaign && !self.passes_over()) {
+            if timer != Timer::Election
+                || (self.may_campaign && !self.awaits_vote(now) && !self.passes_over())
+            {
                 self.input(now, timer.input());
             }
         }
         self.begin_member_changes(now);
-        if now.saturating_sub(self.last_housekeeping) >= HOUSEKEEPING {
+        // Large commands can fill a small log within that interval.
+        if now.saturating_sub(self.last_housekeeping) >= HOUSEKEEPING
+            || self.unmeasured_bytes > self.bounds.log_bytes / 32
+        {
             self.housekeeping(now, sending);
         }
     }
@@ -512,9 +516,8 @@ impl Replica {
     /// tasks only if the state machine is idle.
     pub fn effects(&mut self, now: Duration, idle: IdleWorkers) -> Vec<ReplicaEffect> {
         let mut effects = Vec::new();
-        // A server that does not lead and whose disk hangs is silent. Its answers would keep a leader in office
-        // that can commit nothing with it.
-        let is_silent = self.disk_hangs(now) && !self.leads();
+        let view = self.request_view(now);
+        let is_silent = self.is_silent(now);
         let sends = self.stepper.take_sends();
         for (to, message) in sends.into_iter().filter(|_| !is_silent) {
             let send = |message| ReplicaEffect::Send { to, message: PeerMessage::Message(message) };
@@ -525,9 +528,8 @@ impl Replica {
                     let message = PeerMessage::LeaderAlive(offer.term);
                     self.catching_up.entry(to).or_insert(CatchUp::new(now));
                     self.scrub_for(now, to);
-                    effects.extend(
-                        self.may_share_state().then_some(ReplicaEffect::SendSnapshot { to, offer }),
-                    );
+                    let is_wanted = self.may_share_state() && !self.refuses_entries_at(now, to);
+                    effects.extend(is_wanted.then_some(ReplicaEffect::SendSnapshot { to, offer }));
                     effects.push(ReplicaEffect::Send { to, message });
                 }
                 message if self.is_unwanted(now, to, &message) => {}
@@ -540,15 +542,13 @@ impl Replica {
         if idle.disk
             && let Some((mark, writes)) = self.stepper.take_writes()
         {
-            self.writing_since = Some(now);
+            self.disk.running = Some(write_job(now, &writes));
             effects.push(ReplicaEffect::Commit { mark, writes });
         }
         if idle.machine {
             effects.extend(self.next_task(now));
         }
-        if std::mem::take(&mut self.wants_view) {
-            effects.push(ReplicaEffect::TakeView);
-        }
+        effects.extend(view);
         if std::mem::take(&mut self.wants_sync) {
             effects.push(ReplicaEffect::SyncState);
         }
@@ -564,32 +564,9 @@ impl Replica {
         let ended = std::mem::take(&mut self.ended_transfers).into_iter();
         effects.extend(ended.map(|(id, result)| ReplicaEffect::AnswerTransfer(id, result)));
         self.answer_member_changes(&mut effects);
+        self.shed_load(now, &mut effects);
         self.give_up(now, &mut effects);
         effects
-    }
-
-    /// Returns an effect that joins the tasks which the state machine may begin. While no read waits for
-    /// a follower's state machine, it gets more entries at a time.
-    fn next_task(&mut self, now: Duration) -> Option<ReplicaEffect> {
-        let node = self.stepper.node();
-        let is_awaited = self.leads() || self.awaited > node.last_applied;
-        let is_full = node.commit_index.since(node.last_applied) >= applier::ENTRIES_AT_ONCE as u64;
-        if !is_awaited && !is_full && now.saturating_sub(self.applied_at) < APPLY_DELAY {
-            return None;
-        }
-        let mut task = self.stepper.take_task()?;
-        while let Some(next) = self.stepper.take_task() {
-            if let Some(next) = applier::join(&mut task, next) {
-                self.stepper.put_back(next);
-                break;
-            }
-        }
-        let last = match &task {
-            Task::Apply { first, entries } => first.prev().plus(entries.len()),
-            Task::Restore(snapshot) => snapshot.last_included_index,
-        };
-        (self.applied_at, self.applies, self.applied_elsewhere_in) = (now, Some(last), None);
-        Some(ReplicaEffect::Apply { task, alone: self.stepper.unanswered() <= 1 })
     }
 
     /// Measures the log, publishes metrics, and begins transfers, snapshots and compactions that are due.
@@ -599,10 +576,18 @@ impl Replica {
         let node = self.stepper.node();
         self.log_size.update(node, passed);
         self.log_bytes = self.log_size.behind(node, Index::ZERO);
-        self.delay = self.backpressure(now);
+        self.unwritten_bytes = self.log_size.behind(node, node.durable_index());
+        self.unmeasured_bytes = 0;
+        if !self.restores() {
+            self.replaced_bytes = 0;
+        }
+        self.commands.delay = self.backpressure(now);
+        self.base_latency = self.estimate_base_latency(now);
         self.metrics.publish(&self.stepper, |index| self.log_size.behind(node, index));
-        self.metrics.publish_pace(self.delay, self.restore.unwrap_or_default());
+        self.metrics.publish_pace(self.commands.delay, self.restore.unwrap_or_default());
         self.follow_catch_ups(now, sending);
+        self.applying.note_restored(now, self.restore.unwrap_or_default().restored_bytes);
+        self.compare_speeds(now);
         self.hand_over_if_due(now);
         self.append_if_awaited(now);
         self.compact_if_due(now, sending);

@@ -2,14 +2,15 @@
 //!
 //! 1. Snapshots are written, received and restored many times as fast as the log grows.
 //! 2. The leader keeps its log for a follower that was sent a snapshot, as long as that follower advances.
-//! 3. If the log passes half of its limit nevertheless, the leader delays commands: backpressure.
-//! 4. At seven eighths it gives the follower up, which begins again with the next snapshot. No command is refused for it.
+//! 3. At seven eighths of its limit it gives the follower up, which begins again with the next snapshot. No command is
+//!    delayed for it: a minority must not throttle the majority.
+//! 4. If the snapshots of the leader or of a quorum do not keep up, the leader delays commands: backpressure.
 
 use std::time::Duration;
 
 use raft_core::{Index, NodeId, Role};
 
-use super::Replica;
+use super::{Replica, Snapshotting};
 use crate::health::{PaceHealth, ServerHealth};
 use crate::storage::rate_limit::BURST_FACTOR;
 use crate::storage::restore_progress::RestoreProgress;
@@ -66,10 +67,24 @@ impl Replica {
     }
 
     pub(super) fn pace(&self) -> PaceHealth {
-        let fullness = self.log_bytes.saturating_mul(1000) / self.bounds.log_bytes.max(1);
-        let pressure = if self.snapshots_fail() { 0 } else { fullness.min(1000) as u32 };
+        let fullness = |bytes: u64| {
+            if self.snapshots_fail() {
+                0
+            } else {
+                (bytes.saturating_mul(1000) / self.bounds.log_bytes.max(1)).min(1000) as u32
+            }
+        };
+        let pressure = match self.snapshotting {
+            // Entries that are only kept for a follower can go at any time.
+            Snapshotting::Stored(_) => fullness(self.log_bytes.saturating_sub(self.covered_bytes)),
+            // This snapshot began at half of the log. Like any other, it has a quarter before commands are delayed.
+            Snapshotting::Taking if self.covered_bytes > 0 => {
+                (2 * fullness(self.log_bytes)).saturating_sub(1000)
+            }
+            Snapshotting::Taking | Snapshotting::Idle => fullness(self.log_bytes),
+        };
         let needed_rate = match self.log_size.growth {
-            _ if pressure > DELAYED.0 => u64::MAX,
+            _ if fullness(self.log_bytes) > DELAYED.0 => u64::MAX,
             // No client needs the disk.
             _ if self.due_index() == self.stepper.node().log.last_index() => {
                 self.bounds.snapshot_rate.saturating_mul(BURST_FACTOR)
@@ -99,8 +114,10 @@ impl Replica {
     /// Notes which followers have advanced, and forgets those that have caught up or are no members any more.
     pub(super) fn follow_catch_ups(&mut self, now: Duration, sending: bool) {
         let node = self.stepper.node();
-        let Role::Leader(leadership) = &node.role else { return };
+        let Role::Leader(leadership) = &node.role else { return self.left_behind.clear() };
         let due = self.due_index().max(self.base);
+        self.left_behind
+            .retain(|id| leadership.followers.get(id).is_some_and(|it| it.match_index < due));
         let mut catching_up = std::mem::take(&mut self.catching_up);
         catching_up.retain(|id, catch_up| {
             let Some(follower) = leadership.followers.get(id) else { return false };
@@ -113,6 +130,17 @@ impl Replica {
             health.applied < due
         });
         self.catching_up = catching_up;
+    }
+
+    /// Notes the followers that are up, and still need entries that are about to be compacted.
+    pub(super) fn leave_followers_behind(&mut self, now: Duration, index: Index) {
+        let Role::Leader(leadership) = &self.stepper.node().role else { return };
+        for (&id, follower) in &leadership.followers {
+            let lags = follower.match_index < index.min(self.due_index());
+            if lags && self.health_of(now, id).is_some() && self.left_behind.insert(id) {
+                tracing::warn!(follower = %id, "a follower cannot keep up, and will need a snapshot");
+            }
+        }
     }
 
     /// Returns the time for which a leader should hold commands. It rises with the cube of the pressure, so it settles
@@ -129,12 +157,5 @@ impl Replica {
         let (from, to) = DELAYED;
         let share = f64::from(pressure.clamp(from, to) - from) / f64::from(to - from);
         (self.bounds.request_timeout / 4).min(LONGEST_DELAY).mul_f64(share * share * share)
-    }
-
-    /// Returns the time at which the commands that are held may begin.
-    pub(super) fn commands_held_until(&self) -> Option<Duration> {
-        let are_held =
-            !self.commands.is_empty() && !self.delay.is_zero() && self.pending_transfer.is_none();
-        are_held.then(|| self.commands_began + self.delay)
     }
 }

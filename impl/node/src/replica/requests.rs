@@ -12,7 +12,6 @@ use super::{Bounds, PASSED_OVER, READ_GROUPS, Replica, Request};
 use crate::handle::{ProposeError, ReadError, TransferError};
 use crate::metrics::{transfer_ended, transfer_refused};
 use crate::node_stepper::{Answer, ProposalId};
-use crate::threads::lock::Locked as _;
 
 /// The maximum number of requests that wait for the outcome of one transfer. Further requests are
 /// refused.
@@ -20,7 +19,7 @@ const TRANSFERS: usize = 64;
 
 impl Replica {
     /// Accepts a client's command for replication. The command is proposed with the next
-    /// [`advance`](Self::advance), together with all other commands accepted before it. It is
+    /// [`advance`](Self::advance), together with all other commands accepted before it, unless too many are in flight. It is
     /// answered within [`Bounds::request_timeout`](crate::Bounds::request_timeout).
     ///
     /// # Errors
@@ -32,6 +31,7 @@ impl Replica {
         }
         if self.commands() >= self.bounds.unanswered
             || self.log_bytes >= self.bounds.log_bytes
+            || self.commands.bytes >= 2 * self.bounds.client_bytes()
             || self.is_backlogged()
         {
             self.metrics.overloaded();
@@ -40,7 +40,7 @@ impl Replica {
         self.next_id += 1;
         let id = ProposalId(self.next_id);
         self.open_request(now, Request::Proposal(id));
-        self.commands.push((id, command));
+        self.commands.push(id, command);
         Ok(id)
     }
 
@@ -69,7 +69,7 @@ impl Replica {
 
     /// Returns the number of commands that wait for their answer.
     pub fn commands(&self) -> usize {
-        self.stepper.unanswered() + self.commands.len()
+        self.stepper.unanswered() + self.commands.waiting()
     }
 
     /// Returns the number of reads that wait for their answer.
@@ -156,10 +156,15 @@ impl Replica {
         if !self.leads() || now < self.next_transfer || !self.has_better_successor(now) {
             return;
         }
-        if self.disk_hangs(now) {
-            let timeout = self.bounds.disk_timeout;
-            tracing::warn!("the disk has not finished a write for {timeout:?}; handing over");
+        if self.disk_hangs(now) || self.is_machine_outrun(now) || self.leader_speed.is_too_slow() {
+            let (write, apply) = (self.speed(now).disk.latest, self.speed(now).machine.latest);
+            tracing::warn!(
+                ?write,
+                ?apply,
+                "transferring leadership, because the followers are much faster"
+            );
         }
+        self.leader_speed.note_transfer();
         // Commands wait during a transfer, so one that fails must not be repeated at once.
         self.next_transfer = now + self.timers.timing().election_max * PASSED_OVER;
         self.transfer(now, None);
@@ -185,20 +190,6 @@ impl Replica {
         self.ended_transfers.extend(requests.into_iter().map(|id| (id, outcome.map(|()| to))));
     }
 
-    pub(super) fn begin_commands(&mut self, now: Duration) {
-        if self.commands.is_empty() || self.pending_transfer.is_some() {
-            return;
-        }
-        let commands = std::mem::take(&mut self.commands);
-        self.commands_began = now;
-        self.metrics.proposed(commands.len());
-        match &self.observer {
-            None => self.stepper.propose(commands, None),
-            Some(observer) => self.stepper.propose(commands, Some(&mut *observer.locked())),
-        }
-        self.after_step(now);
-    }
-
     /// Combines all waiting reads into one read of raft-core. Its proof of leadership begins after
     /// all of them have arrived.
     pub(super) fn begin_reads(&mut self, now: Duration) {
@@ -219,9 +210,7 @@ impl Replica {
         while let Some((_, oldest)) = self.open.pop_first_if(|_, (until, _)| *until <= now) {
             match oldest {
                 Request::Proposal(id) => {
-                    let waiting = self.commands.len();
-                    self.commands.retain(|(command, _)| *command != id);
-                    let error = if self.commands.len() < waiting {
+                    let error = if self.commands.withdraw(id) {
                         ProposeError::NotLeader { leader: self.other_leader() }
                     } else {
                         ProposeError::Unknown

@@ -27,7 +27,8 @@ use crate::threads::system;
 pub(crate) enum WorkerEvent {
     Durable(Durable),
     Applied(Done),
-    View(Box<dyn SnapshotView>),
+    /// With the time for which it has blocked the state machine.
+    View(Box<dyn SnapshotView>, Duration),
     /// The state at the index of a comparison, or none if the state machine has none to show.
     ViewFor(ComparisonId, Option<Box<dyn SnapshotView>>),
     /// With the time that its verification has taken.
@@ -346,7 +347,10 @@ fn do_tasks(
                 due.locked().is_queued = false;
                 report_due_view(&lock(), due, events).map(|()| None)
             }
-            Ok(MachineJob::View) => lock().view().map(WorkerEvent::View).map(Some),
+            Ok(MachineJob::View) => {
+                let (applier, began) = (lock(), system::now());
+                applier.view().map(|view| Some(WorkerEvent::View(view, system::now() - began)))
+            }
             Ok(MachineJob::SyncAnyway { _unfinished }) => lock().sync().map(|()| None),
             Ok(MachineJob::Sync) | Err(RecvTimeoutError::Timeout) => Ok(None),
             Err(RecvTimeoutError::Disconnected) => break,

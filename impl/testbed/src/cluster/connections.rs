@@ -56,7 +56,8 @@ impl<A: Application> Cluster<A> {
             *opened += 1;
             let id = ConnectionId { from, to, number: *opened };
             let latency = self.network.latency(from, to, &mut self.random);
-            let (outbox, fragments) = Default::default();
+            let outbox = Outbox::with_limit(self.options.bounds.link_bytes(self.hosts.len() - 1));
+            let fragments = Reassembly::default();
             let mut connection =
                 Connection { id, latency, busy_until: self.now, outbox, fragments };
             // In production, a connection is opened before it is needed.

@@ -227,10 +227,13 @@ impl<A: Application> Cluster<A> {
         if running.free.machine && !running.tasks.is_empty() {
             running.free.machine = false;
             let time = self.options.apply.pick(&mut self.random);
-            let time = self.now + match running.tasks.front() {
-                Some(Task::Apply { entries, .. }) => time + entries.iter().map(|_| speeds.apply).sum(),
-                _ => time * 10 + speeds.apply,
-            };
+            let time = self.now
+                + match running.tasks.front() {
+                    Some(Task::Apply { entries, .. }) => {
+                        time + entries.iter().map(|_| speeds.apply).sum()
+                    }
+                    _ => time * 10 + speeds.apply,
+                };
             self.events.push(time, Event::Apply { server: id, incarnation });
         }
         if running.storing.is_some() && !host.volatile.storing {

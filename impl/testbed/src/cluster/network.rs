@@ -115,7 +115,9 @@ impl Network {
     /// Returns the time for which this many bytes occupy a link.
     pub(super) fn transmission(&self, from: NodeId, to: NodeId, bytes: u64) -> Duration {
         let rates = [self.bandwidth, self.links[place(from)], self.links[place(to)]];
-        Duration::from_nanos(rates.into_iter().flatten().min().map_or(0, |rate| bytes * 1_000_000_000 / rate))
+        Duration::from_nanos(
+            rates.into_iter().flatten().min().map_or(0, |rate| bytes * 1_000_000_000 / rate),
+        )
     }
 
     /// Picks the latency of a message that arrives.

@@ -21,12 +21,15 @@ impl<A: Application> Cluster<A> {
     #[doc(hidden)]
     pub fn queued_bytes(&self, id: NodeId) -> usize {
         let Some(running) = self.running(id) else { return 0 };
-        let (stepper, base) = (running.replica.stepper(), running.replica.stepper().node().log.base());
+        let (stepper, base) =
+            (running.replica.stepper(), running.replica.stepper().node().log.base());
         let superseded = stepper.queues().tasks.into_iter().map(|(_, task)| match task {
             Task::Apply { first, entries } if *first <= base.index => command_bytes(entries),
             _ => 0,
         });
-        command_bytes(stepper.node().log.entries()) + superseded.sum::<usize>() + self.connections.queued_bytes(id)
+        command_bytes(stepper.node().log.entries())
+            + superseded.sum::<usize>()
+            + self.connections.queued_bytes(id)
     }
 }
 

@@ -66,7 +66,7 @@ impl SpaceManager {
             volume,
             usage,
             margin: serving.reserve_mib << 20,
-            write_buffer: (config.cache_mib as u64) << 19,
+            write_buffer: serving.cache_bytes(config.cache_mib) as u64 / 2,
             long_log: config.snapshots.log_mib << 21,
             snapshots: Mutex::default(),
         };

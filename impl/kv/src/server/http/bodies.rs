@@ -11,7 +11,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::reply::Refusal;
 use crate::command::MAX_VALUE;
 
-/// The maximum number of bytes of request bodies in memory at the same time. Further requests are
+/// The maximum number of bytes of request bodies in memory at the same time, with the default memory budget. Further requests are
 /// refused.
 const BODIES: usize = 64 << 20;
 
@@ -25,6 +25,11 @@ pub(crate) struct Bodies(Semaphore);
 impl Bodies {
     pub(crate) fn new() -> Bodies {
         Bodies(Semaphore::new(BODIES))
+    }
+
+    /// Lowers the limit, before the first request.
+    pub(crate) fn limit_to(&self, bytes: usize) {
+        self.0.forget_permits(BODIES.saturating_sub(bytes));
     }
 
     /// Takes room for some bytes, until the result is dropped.

@@ -50,7 +50,7 @@ pub struct Service {
     reader: KvReader,
     began: Instant,
     health: Arc<Health>,
-    bodies: Arc<Bodies>,
+    pub(crate) bodies: Arc<Bodies>,
     /// The threads that read the disk, if there are to be any.
     readers: Option<ReadPool>,
 }

@@ -130,6 +130,14 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
             AlarmKind::Slow,
             format!("{id} applies entries too slowly, and gets no more for now. Look at its disk."),
         ),
+        Alarm::SlowDisk(time) => (AlarmKind::Slow, slow(id, "log", time)),
+        Alarm::SlowStateMachine(time) => (AlarmKind::Slow, slow(id, "key-value store", time)),
+        Alarm::FallingBehind => (
+            AlarmKind::Slow,
+            format!(
+                "{id} is too slow for the load, and needs a snapshot. Check its link, disk and CPU."
+            ),
+        ),
         Alarm::SnapshotFailed(why) => (
             AlarmKind::SnapshotFailed,
             format!("{id} could not write a snapshot ({why}). It tries again, and its log grows."),
@@ -158,6 +166,12 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
         _ => return None,
     };
     Some(api::Alarm { server: id.0, kind, message })
+}
+
+fn slow(id: NodeId, part: &str, time: Duration) -> String {
+    format!(
+        "A write to the {part} of {id} has taken {time:.1?}. Check whether its disk is slow or hung."
+    )
 }
 
 fn low_space(id: NodeId, space: Space) -> String {

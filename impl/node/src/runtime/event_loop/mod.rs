@@ -367,7 +367,8 @@ impl EventLoop {
                 self.idle.machine = true;
                 self.replica.applied(self.now(), done);
             }
-            WorkerEvent::View(view) => {
+            WorkerEvent::View(view, pause) => {
+                self.replica.view_taken_in(self.now(), pause);
                 if let Some(effect) = self.replica.view(Box::new(BackgroundDrop::new(view))) {
                     self.execute(effect);
                 }

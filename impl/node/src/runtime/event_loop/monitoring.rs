@@ -7,7 +7,9 @@ use raft_core::NodeId;
 
 use super::EventLoop;
 use crate::handle::{NodeStatus, PeerStatus, Refusal, Replication, TICK};
-use crate::health::{Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, consistency_check};
+use crate::health::{
+    Alarm, ComparisonId, DIGEST_TIMEOUT, Digest, Monitor, SpeedHealth, consistency_check,
+};
 use crate::lifecycle::Fence;
 use crate::membership::{Address, MemberChange};
 use crate::net::{By, DialContext};
@@ -84,6 +86,7 @@ impl EventLoop {
         let health = self.replica.health(now);
         monitor.own.applied = health.applied;
         let former = monitor.own.health.replace(health);
+        log_slowness(&former.unwrap_or_default().speed, &health.speed);
         monitor.is_urgent |= former.is_none_or(|former| health.is_news(&former))
             || monitor.has_caught_up != self.replica.has_caught_up()
             || monitor.leads != self.replica.leads();
@@ -262,6 +265,7 @@ impl EventLoop {
         alarms
             .extend(monitor.moved.iter().map(|(id, address)| (*id, Alarm::Moved(address.clone()))));
         alarms.extend(self.shortages(&monitor));
+        alarms.extend(self.replica.speed_alarms(self.now()));
         let own = self.dial_context.identity.node;
         alarms.extend(self.snapshot_failure.clone().map(|why| (own, Alarm::SnapshotFailed(why))));
         let damage = self.replica.snapshot_damage(self.now());
@@ -295,9 +299,7 @@ impl EventLoop {
     /// Returns the members that lack space or will soon, whose state machines do not keep up, or whose logs are full.
     fn shortages(&self, monitor: &Monitor) -> Vec<(NodeId, Alarm)> {
         let low = monitor.spaces.iter().filter(|(_, space)| space.free / 2 <= space.reserve);
-        let is_slow = |id: &&NodeId| {
-            self.replica.health_of(self.now(), **id).is_some_and(|it| it.refuses_entries)
-        };
+        let is_slow = |id: &&NodeId| self.replica.refuses_entries_at(self.now(), **id);
         let slow = self.peers.keys().filter(is_slow).map(|id| (*id, Alarm::Slow));
         let servers = self.peers.keys().copied().chain([self.dial_context.identity.node]);
         let full = servers.filter(|id| self.replica.log_is_full_at(self.now(), *id));
@@ -321,5 +323,18 @@ impl EventLoop {
         }
         peer.refused = Some(reason);
         Some(Alarm::Refused(origin.to_string()))
+    }
+}
+
+/// Logs the alarms about this server's speed when they begin.
+fn log_slowness(former: &SpeedHealth, speed: &SpeedHealth) {
+    if let (None, Some(time)) = (former.disk.alarm, speed.disk.alarm) {
+        tracing::warn!(?time, "the disk is slow or hung; check its latency");
+    }
+    if let (None, Some(time)) = (former.machine.alarm, speed.machine.alarm) {
+        tracing::warn!(
+            ?time,
+            "the state machine is slow or hung; look for a blocked command or a long query"
+        );
     }
 }

@@ -47,7 +47,9 @@ impl EventLoop {
                 fallbacks: Arc::clone(&fallbacks),
                 ..self.dial_context.dialler(id, &address, purpose)
             };
-            let link = Link::start(dialler(Purpose::Messages), &self.workers.supervisor);
+            let limit =
+                self.replica.bounds().link_bytes(self.replica.stepper().node().peers().count());
+            let link = Link::start(dialler(Purpose::Messages), limit, &self.workers.supervisor);
             let (dialler, snapshot) = (dialler(Purpose::Snapshot), SnapshotLink::default());
             self.peers.insert(id, Peer { address, dialler, link, snapshot });
         }

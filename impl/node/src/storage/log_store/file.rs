@@ -273,12 +273,15 @@ impl File {
             window.forget_before(doubtful_from);
         }
         let doubtful = window.bytes(doubtful_from..end)?.to_vec();
-        let rest = window.bytes(end..usize::MAX)?;
-        let behind = (0..rest.len()).step_by(SECTOR).map(|place| &rest[place..]);
-        let highest = behind
-            .filter(|bytes| record::has_salt(bytes, salt))
-            .filter_map(|bytes| record::read(bytes).map(|found| found.number))
-            .fold(number, u64::max);
+        let has_torn_tail = record::resembles(window.bytes(end..end + SECTOR)?, number + 1, salt);
+        // What is left of the file's former turn can be longer than the log.
+        let mut highest = number;
+        for place in (end..window.length()).step_by(SECTOR) {
+            if record::has_salt(window.bytes(place..place + SECTOR)?, salt) {
+                highest = highest.max(window.record(place)?.map_or(0, |found| found.number));
+            }
+            window.forget_before(place);
+        }
         let has_parts = read >= parts;
         Ok(Some(FileContents {
             doubtful,
@@ -291,7 +294,7 @@ impl File {
             end,
             complete,
             has_parts,
-            has_torn_tail: record::resembles(rest, number + 1, salt),
+            has_torn_tail,
             highest,
         }))
     }

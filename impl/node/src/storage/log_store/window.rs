@@ -27,6 +27,10 @@ impl<'f> Window<'f> {
         Ok(Window { file, length, bytes: Vec::new(), offset: 0, needed_from: 0 })
     }
 
+    pub(super) fn length(&self) -> usize {
+        self.length
+    }
+
     /// Says that nothing before this offset, which has been read, is asked for any more.
     pub(super) fn forget_before(&mut self, offset: usize) {
         self.needed_from = offset;

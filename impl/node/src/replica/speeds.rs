@@ -1,0 +1,199 @@
+//! Slow is not dead: decisions that compare the speeds of servers.
+//!
+//! No absolute time tells a hung disk from a slow one. So a server is only worked around if a quorum of the *others* is
+//! several times faster. When all are slow, nothing would be gained, and the leader stays. These decisions only delay
+//! elections, drop messages and transfer leadership, so none of them can affect safety.
+
+use std::time::Duration;
+
+use raft_core::NodeId;
+
+use super::{Replica, Snapshotting};
+use crate::health::{Alarm, JobHealth, SpeedHealth};
+
+/// The factor by which others have to be faster on average.
+pub(super) const SPEED_UP: u32 = 3;
+
+/// The factor by which others have to be faster than a single write, which takes four fsyncs when the log changes files.
+const HANG_FACTOR: u32 = 5;
+
+/// The smallest gain per job that is worth a transfer. It is ten times this while the leader writes a snapshot, which ends by itself.
+pub(super) const LEAST_GAIN: Duration = Duration::from_millis(10);
+
+/// The time for which a reported speed is valid: a few reports, and less than a disk may hang.
+const CURRENT: Duration = Duration::from_millis(700);
+
+/// The time over which speeds are averaged.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// The number of periods in a row that a leader has to be slow. Each transfer doubles it, because the slowness may come
+/// with the leadership. [`REDEEMED`] periods as a fast leader reset it.
+const PATIENCE: u32 = 4;
+const DOUBLINGS: u32 = 10;
+const REDEEMED: u32 = 60;
+
+/// How this server's speed as leader has compared with that of its followers.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LeaderSpeed {
+    period_end: Duration,
+    /// Whether in this period the followers have committed entries before this server had written them.
+    pub(super) was_overtaken: bool,
+    /// The periods in a row in which its disk, and its state machine, were much slower.
+    slow_disk: u32,
+    slow_machine: u32,
+    /// The periods in a row in which neither was.
+    fast: u32,
+    doublings: u32,
+}
+
+impl LeaderSpeed {
+    pub(super) fn is_too_slow(&self) -> bool {
+        self.slow_disk.max(self.slow_machine) >= PATIENCE << self.doublings
+    }
+
+    pub(super) fn note_transfer(&mut self) {
+        self.doublings = DOUBLINGS.min(self.doublings + u32::from(self.is_too_slow()));
+    }
+}
+
+impl Replica {
+    pub(super) fn speed(&self, now: Duration) -> SpeedHealth {
+        SpeedHealth {
+            disk: self.disk.health(now, self.bounds.disk_timeout),
+            machine: self.machine_health(now),
+            syncs_vote: self.stepper.node().disk.unsynced_vote.is_some(),
+            snapshot_pause: self.applying.snapshot_pause,
+        }
+    }
+
+    pub(super) fn speed_of(&self, now: Duration, server: NodeId) -> Option<SpeedHealth> {
+        if server == self.stepper.node().id() {
+            return Some(self.speed(now));
+        }
+        let (time, health) = self.peer_health.get(&server)?;
+        (now.saturating_sub(*time) < CURRENT).then_some(health.speed)
+    }
+
+    fn has_quorum_without(
+        &self,
+        now: Duration,
+        server: NodeId,
+        is_fast: impl Fn(SpeedHealth) -> bool,
+    ) -> bool {
+        self.stepper
+            .node()
+            .membership
+            .has_majority(|id| id != server && self.speed_of(now, id).is_some_and(&is_fast))
+    }
+
+    /// Returns whether a quorum writes much faster than a server whose write has taken this long. Servers of a release
+    /// without health reports are believed to.
+    fn is_disk_outrun(&self, now: Duration, server: NodeId, time: Duration) -> bool {
+        self.peer_health.is_empty()
+            || self.has_quorum_without(now, server, |it| it.disk.latest <= time / HANG_FACTOR)
+    }
+
+    /// Returns whether a write has taken longer than [`Bounds::disk_timeout`](crate::Bounds::disk_timeout), and the cluster
+    /// does better without this disk.
+    pub(super) fn disk_hangs(&self, now: Duration) -> bool {
+        let time = self.disk.elapsed(now);
+        time >= self.bounds.disk_timeout && self.is_disk_outrun(now, self.stepper.node().id(), time)
+    }
+
+    /// Returns whether a follower stops answering. With a hung disk, it could keep a leader in office that reaches no quorum
+    /// of working disks, although there is one.
+    pub(super) fn is_silent(&self, now: Duration) -> bool {
+        let is_stuck = || {
+            self.stepper.node().commit_index < self.due_index()
+                || self.disk.elapsed(now) >= self.bounds.request_timeout
+        };
+        !self.leads() && self.disk_hangs(now) && is_stuck()
+    }
+
+    /// Returns whether an election is waiting for a disk that it needs. Another election would wait for the same disk, and
+    /// on slow disks none would ever end.
+    pub(super) fn awaits_vote(&self, now: Duration) -> bool {
+        let node = self.stepper.node();
+        node.peers().chain([node.id()]).filter(|id| node.membership.is_voter(*id)).any(|id| {
+            self.speed_of(now, id)
+                .is_some_and(|it| it.syncs_vote && !self.is_disk_outrun(now, id, it.disk.latest))
+        })
+    }
+
+    /// Ends a period if that is due, and compares a leader's speed with that of its followers.
+    pub(super) fn compare_speeds(&mut self, now: Duration) {
+        if now < self.leader_speed.period_end {
+            return;
+        }
+        let (has_written, has_applied) = (self.disk.end_period(), self.applying.times.end_period());
+        let (id, own, leads) = (self.stepper.node().id(), self.speed(now), self.leads());
+        let gain = LEAST_GAIN * if self.snapshotting == Snapshotting::Taking { 10 } else { 1 };
+        let is_faster = |other: JobHealth, own: JobHealth| {
+            other.per_job <= own.per_job / SPEED_UP
+                && other.per_job + gain <= own.per_job
+                && other.latest < own.per_job
+        };
+        // Servers cut the log into different batches, so the time of a job alone proves nothing.
+        let slow_disk = self.leader_speed.was_overtaken
+            && self.has_quorum_without(now, id, |it| is_faster(it.disk, own.disk));
+        let slow_machine = self.has_quorum_without(now, id, |it| {
+            is_faster(it.machine, own.machine)
+                && it.machine.per_entry <= own.machine.per_entry / SPEED_UP
+        });
+        let in_a_row =
+            |count: u32, is_measured: bool, holds: bool| match (leads, is_measured, holds) {
+                (true, true, true) => count.saturating_add(1),
+                (true, false, _) => count,
+                _ => 0,
+            };
+        let before = &self.leader_speed;
+        self.leader_speed = LeaderSpeed {
+            period_end: now + PERIOD,
+            was_overtaken: false,
+            slow_disk: in_a_row(before.slow_disk, has_written, slow_disk),
+            slow_machine: in_a_row(before.slow_machine, has_applied, slow_machine),
+            fast: in_a_row(before.fast, has_written, !slow_disk && !slow_machine),
+            doublings: if before.fast >= REDEEMED { 0 } else { before.doublings },
+        };
+    }
+
+    /// Returns the latency that even a light load has: at the disks of a quorum and at the leader's state machine, a command
+    /// waits for the running job and then for its own.
+    pub(super) fn estimate_base_latency(&self, now: Duration) -> Duration {
+        let node = self.stepper.node();
+        let fsync = |id| self.speed_of(now, id).map(|it| it.disk.overhead);
+        let suffices = |time: &Duration| {
+            node.membership.has_majority(|id| fsync(id).is_some_and(|it| it <= *time))
+        };
+        let of_quorum = node
+            .peers()
+            .chain([node.id()])
+            .filter_map(fsync)
+            .filter(suffices)
+            .min()
+            .unwrap_or_default();
+        let leader = node.known_leader().and_then(|id| self.speed_of(now, id)).unwrap_or_default();
+        of_quorum
+            .max(leader.disk.overhead)
+            .saturating_add(leader.machine.overhead)
+            .saturating_mul(2)
+    }
+
+    /// Returns the members whose disks or state machines are slow or hung, and the followers that cannot keep up.
+    #[doc(hidden)]
+    pub fn speed_alarms(&self, now: Duration) -> Vec<(NodeId, Alarm)> {
+        let node = self.stepper.node();
+        let alarms = |id| {
+            let SpeedHealth { disk, machine, .. } =
+                self.health_of(now, id).unwrap_or_default().speed;
+            let behind = self.left_behind.contains(&id).then_some(Alarm::FallingBehind);
+            let all = [
+                disk.alarm.map(Alarm::SlowDisk),
+                machine.alarm.map(Alarm::SlowStateMachine),
+                behind,
+            ];
+            all.into_iter().flatten().map(move |alarm| (id, alarm))
+        };
+        node.peers().chain([node.id()]).flat_map(alarms).collect()
+    }
+}
