@@ -10,6 +10,7 @@ mod example;
 mod feed;
 mod guide;
 mod pipes;
+mod slow_servers;
 mod split_brain;
 mod sqlite;
 mod streams;
