@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use tracing::warn;
 
 use super::incoming::{Credentials, Incoming, Places, greeting};
+use super::resolver::{self, OnLookupError};
 use super::stream::{Naming, Peer, Stream, certificate_name, host};
 use super::transport::Transport;
 use super::{Connection, GREETING, NetError, Security};
@@ -36,17 +37,26 @@ pub(crate) enum Port {
 }
 
 impl Connector {
-    /// Opens a stream. A host name is resolved each time. The server that it is `to` may be unknown.
+    /// Waits until a host name has been looked up once. Call it before the time limit of a handshake starts.
+    pub(super) async fn first_lookup(&self, address: &str) -> io::Result<()> {
+        match self {
+            Connector::Tcp(..) => resolver::first_lookup(address).await,
+            Connector::Program(_) => Ok(()),
+        }
+    }
+
+    /// Opens a stream. The server that it is `to` may be unknown.
     pub(super) async fn connect(
         &self,
         address: &str,
         to: Option<NodeId>,
+        on_error: OnLookupError,
     ) -> io::Result<Box<dyn Stream>> {
         let (security, naming) = match self {
             Connector::Program(transport) => return transport.dial(address).await,
             Connector::Tcp(security, naming) => (security, naming),
         };
-        let stream = TcpStream::connect(address).await?;
+        let stream = resolver::connect(address, on_error).await?;
         prepare(&stream)?;
         let Some(security) = security else { return Ok(Box::new(stream)) };
         let name = match (naming, to) {
@@ -64,7 +74,9 @@ impl Connector {
         inquiry: &Inquiry,
     ) -> Result<Answer, NetError> {
         let asking = async {
-            let mut connection = Connection::new(self.connect(address, expected).await?);
+            // Any server answers an inquiry, so a name that is gone must stay silent.
+            let stream = self.connect(address, expected, OnLookupError::Fail);
+            let mut connection = Connection::new(stream.await?);
             connection.send_other(|out| inquiry.encode(out)).await?;
             match connection.receive(MAX_ANSWER).await {
                 Err(error @ NetError::Wire(WireError::Body)) => {

@@ -54,13 +54,16 @@ async fn inquire(
     expected: Option<NodeId>,
     inquiry: Inquiry,
 ) -> (String, Answer) {
+    let silent = |error: super::NetError| Answer::Silent(printable(&error.to_string()));
+    if let Err(error) = connector.first_lookup(&address).await {
+        return (address, silent(error.into()));
+    }
     let mut attempts = JoinSet::new();
     loop {
         let (connector, at, inquiry) = (connector.clone(), address.clone(), inquiry.clone());
         attempts.spawn(async move { connector.inquire(&at, expected, &inquiry).await });
         if let Ok(Some(outcome)) = tokio::time::timeout(REPEAT, attempts.join_next()).await {
             let outcome = outcome.unwrap_or_else(|error| Err(std::io::Error::from(error).into()));
-            let silent = |error: super::NetError| Answer::Silent(printable(&error.to_string()));
             return (address, outcome.unwrap_or_else(silent));
         }
     }

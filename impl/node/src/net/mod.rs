@@ -13,6 +13,7 @@ mod inquirer;
 mod known_peers;
 mod listen;
 mod refusals;
+mod resolver;
 mod shared_lifecycle;
 mod snapshot;
 mod stream;
@@ -35,6 +36,7 @@ pub(crate) use inquirer::{Inquirer, LISTENING, REPEAT};
 pub(crate) use known_peers::KnownPeers;
 pub(crate) use listen::Listener;
 pub(crate) use refusals::{By, Refusals, printable};
+use resolver::OnLookupError;
 pub(crate) use shared_lifecycle::SharedLifecycle;
 use snapshot::Reception;
 pub(crate) use snapshot::SnapshotLink;
@@ -48,7 +50,7 @@ use crate::protocol::flow_control::{Outbox, Reassembly};
 use crate::protocol::wire::{self, Frame, HEADER, Header, Hello, WireError};
 use crate::scratch::Scratch;
 
-/// The time limit for the whole greeting.
+/// The time limit for the whole greeting, with connecting. The first lookup of a host name has its own.
 const GREETING: Duration = Duration::from_secs(3);
 
 /// The maximum length of the body of a frame in a greeting, in bytes.
@@ -117,8 +119,10 @@ impl Connection {
         hello: Hello,
         connector: &Connector,
     ) -> Result<Connection, NetError> {
+        connector.first_lookup(address).await?;
         let greeting = async {
-            let mut connection = Connection::new(connector.connect(address, Some(hello.to)).await?);
+            let stream = connector.connect(address, Some(hello.to), OnLookupError::UseKnown);
+            let mut connection = Connection::new(stream.await?);
             connection.send(&Frame::Hello(hello)).await?;
             match connection.receive(MAX_GREETING).await? {
                 Frame::Welcome => Ok(connection),
