@@ -7,16 +7,21 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict, dataclass
+from functools import partial
 from pathlib import Path
 
 import plot
 import report
 from report import OURS, PEERS, Row
+from scenarios import SCENARIOS
 
 HERE = Path(__file__).resolve().parent
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", HERE.parents[2] / "target")).resolve()
 WORK = TARGET / "throughput"
 OUR_PROGRAM, PEER_PROGRAM = TARGET / "release/examples/throughput", WORK / "peers"
+SLOW_FSYNC = WORK / "slow_fsync.so"
 
 SMALL = [(128, clients) for clients in (1, 64, 256, 1024, 4096)]
 LARGE = [(16_384, 64), (1_000_000, 1), (1_000_000, 16)]
@@ -26,6 +31,13 @@ CASES = {0: SMALL + LARGE, 2: DISTANT, 40: DISTANT}
 
 # An entry is encoded in 107 bytes, so the last one has 1 GiB.
 STATES = [("plain", 0), ("plain", 1_000_000), ("plain", 4_000_000), ("frozen", 10_050_000)]
+
+
+@dataclass(frozen=True)
+class Setup:
+    seconds: int
+    systems: list[str]
+    ours: Path
 
 
 def run(program: Path, *arguments: object, proxy: bool = False) -> list[Row]:
@@ -41,38 +53,60 @@ def run(program: Path, *arguments: object, proxy: bool = False) -> list[Row]:
     return [json.loads(line) for line in output.splitlines()]
 
 
-def peers(seconds: int) -> Iterator[Row]:
+def peers(setup: Setup) -> Iterator[Row]:
     for trip, cases in CASES.items():
         words = [f"{size}x{clients}" for size, clients in cases]
         with subprocess.Popen([PEER_PROGRAM, "proxy", str(trip)], stdin=subprocess.PIPE):
             for system in [OURS, *PEERS]:
-                program, mode = (OUR_PROGRAM, ["commands", "leader"]) if system == OURS else (PEER_PROGRAM, [system])
-                for case, row in zip(cases, run(program, *mode, seconds, *words, proxy=trip > 0), strict=True):
+                program, mode = (setup.ours, ["commands", "leader"]) if system == OURS else (PEER_PROGRAM, [system])
+                rows = run(program, *mode, setup.seconds, *words, proxy=trip > 0)
+                for case, row in zip(cases, rows, strict=True):
                     yield row | {"case": [trip, *case], "system": system}
 
 
-def calls(seconds: int) -> Iterator[Row]:
-    for row in run(OUR_PROGRAM, "floor", seconds):
+def calls(setup: Setup) -> Iterator[Row]:
+    for row in run(setup.ours, "floor", setup.seconds):
         yield row | {"case": [f"the floor: a round trip and {row['syncs']} fsync"], "clients": 1}
     for kind, place in [("commands", "follower"), ("reads", "leader"), ("reads", "follower")]:
-        rows = run(OUR_PROGRAM, kind, place, seconds, *(f"128x{clients}" for clients in report.CLIENTS))
+        rows = run(setup.ours, kind, place, setup.seconds, *(f"128x{clients}" for clients in report.CLIENTS))
         for clients, row in zip(report.CLIENTS, rows, strict=True):
             yield row | {"case": [f"{kind} at a {place}"], "clients": clients}
 
 
-def states(_seconds: int) -> Iterator[Row]:
+def states(setup: Setup) -> Iterator[Row]:
     for state in STATES:
-        yield run(OUR_PROGRAM, *state, 3)[0] | {"case": state}
+        yield run(setup.ours, *state, 3)[0] | {"case": state}
 
 
-def memory(_seconds: int) -> Iterator[Row]:
+def memory(setup: Setup) -> Iterator[Row]:
     for state in STATES[1:3]:
-        yield run(OUR_PROGRAM, *state, 1)[0] | {"case": state}
+        yield run(setup.ours, *state, 1)[0] | {"case": state}
 
 
-def join(_seconds: int) -> Iterator[Row]:
+def join(setup: Setup) -> Iterator[Row]:
     for megabytes in (100, 1074):
-        yield run(OUR_PROGRAM, "join", megabytes)[0] | {"case": [megabytes]}
+        yield run(setup.ours, "join", megabytes)[0] | {"case": [megabytes]}
+
+
+def run_scenario(setup: Setup, system: str, name: str) -> Row:
+    scenario = asdict(SCENARIOS[name]) | {"ports": 26600 + 10 * list(SCENARIOS).index(name)}
+    program, mode = (setup.ours, []) if system == OURS else (PEER_PROGRAM, [system])
+    environment = os.environ | ({"LD_PRELOAD": str(SLOW_FSYNC)} if system == OURS else {})
+    with tempfile.TemporaryDirectory(dir=WORK) as folder:
+        output = subprocess.check_output([program, folder, *mode, "slow", json.dumps(scenario)], env=environment)
+    healthy, faulty = map(json.loads, output.splitlines())
+    return {"case": [name], "system": system, "healthy": healthy, "faulty": faulty}
+
+
+def slow(setup: Setup) -> Iterator[Row]:
+    if sys.platform != "linux":
+        raise OSError("the part `slow` needs Linux")
+    subprocess.check_call(["cc", "-shared", "-fPIC", "-o", SLOW_FSYNC, HERE / "slow_fsync.c"])
+    # The scenarios mostly sleep, so they can run side by side.
+    with ThreadPoolExecutor(len(SCENARIOS)) as pool:
+        for system in setup.systems:
+            print(" ", system, file=sys.stderr)
+            yield from pool.map(partial(run_scenario, setup, system), SCENARIOS)
 
 
 PARTS = {
@@ -81,16 +115,20 @@ PARTS = {
     "states": (states, report.states),
     "memory": (memory, report.memory),
     "join": (join, report.join),
+    "slow": (slow, report.slow),
 }
 
 
-def measure(part: str, rounds: int, seconds: int) -> None:
+def measure(part: str, rounds: int, setup: Setup) -> None:
     one_round, table = PARTS[part]
     rows: list[Row] = []
     for number in range(1, rounds + 1):
         print(f"{part}: round {number} of {rounds}", file=sys.stderr)
-        rows += one_round(seconds)
-    (WORK / f"{part}.json").write_text(json.dumps(rows))
+        rows += one_round(setup)
+    stored = WORK / f"{part}.json"
+    if part == "slow" and stored.exists():
+        rows += [row for row in json.loads(stored.read_text()) if row["system"] not in setup.systems]
+    stored.write_text(json.dumps(rows))
     print(report.markdown(table(rows)), end="\n\n", flush=True)
     if part == "states":
         (WORK / "latency.svg").write_text(plot.latency(rows))
@@ -101,16 +139,24 @@ def main() -> None:
     parser.add_argument("rounds", nargs="?", type=int, default=3, help="default: 3")
     parser.add_argument("seconds", nargs="?", type=int, default=3, help="for each rate; default: 3")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, metavar="PART", help=", ".join(PARTS))
+    parser.add_argument("--library", choices=[OURS, *PEERS], help="with `--only slow`: keep the others' last results")
+    parser.add_argument("--binary", type=Path, help="a prebuilt examples/throughput")
     options = parser.parse_args()
     if min(options.rounds, options.seconds) < 1:
         parser.error("rounds and seconds must be at least 1")
+    if options.library and options.only != ["slow"]:
+        parser.error("--library needs --only slow")
+    systems = [options.library] if options.library else [OURS, *PEERS]
+    setup = Setup(options.seconds, systems, (options.binary or OUR_PROGRAM).resolve())
     try:
         WORK.mkdir(parents=True, exist_ok=True)
-        subprocess.check_call(["go", "build", "-o", PEER_PROGRAM, "."], cwd=HERE / "peers")
-        build = ["cargo", "build", "--locked", "--release", "--example", "throughput"]
-        subprocess.check_call([*build, "--target-dir", TARGET], cwd=HERE)
+        if systems != [OURS]:
+            subprocess.check_call(["go", "build", "-o", PEER_PROGRAM, "."], cwd=HERE / "peers")
+        if OURS in systems and not options.binary:
+            build = ["cargo", "build", "--locked", "--release", "--example", "throughput"]
+            subprocess.check_call([*build, "--target-dir", TARGET], cwd=HERE)
         for part in options.only:
-            measure(part, options.rounds, options.seconds)
+            measure(part, options.rounds, setup)
     except (OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"the benchmark has failed: {error}")
     print(f"All measurements and the plot are in {WORK}.", file=sys.stderr)

@@ -1,7 +1,7 @@
 """The tables of the benchmark. A figure is the median of the rounds; errors and elections are sums."""
 
 from collections.abc import Iterator
-from statistics import median
+from statistics import mean, median
 from typing import Any
 
 Row = dict[str, Any]
@@ -10,6 +10,8 @@ Table = Iterator[list[str]]
 
 OURS, PEERS = "checked-raft", ["dragonboat", "hashicorp"]
 CLIENTS = [1, 64, 256]
+# In seconds: the start of a healthy phase that does not count, the time to react to a fault, and a sliding window.
+WARM_UP, REACTION, WINDOW = 2, 10, 5
 
 
 def by_case(rows: list[Row]) -> dict[tuple[Any, ...], list[Row]]:
@@ -80,6 +82,38 @@ def join(rows: list[Row]) -> Table:
         cost = [figure(seen, "seconds"), figure(seen, "peak_memory", 1e6)]
         load = f"{figure(seen, 'rate')} / {figure(seen, 'peak_rate')}"
         yield [f"{megabytes:,}", *cost, load, latencies(seen), total(seen, "errors"), total(seen, "elections")]
+
+
+def slow_figures(row: Row) -> Row:
+    healthy, rates = mean(row["healthy"]["rates"][WARM_UP:]), row["faulty"]["rates"]
+    worst = min(mean(rates[start : start + WINDOW]) for start in range(len(rates) - WINDOW + 1))
+    return {
+        "healthy": healthy,
+        "worst": worst / healthy,
+        "settled": mean(rates[REACTION:]) / healthy,
+        # The first second has commands that were synced before the fault.
+        "commands": sum(rates[1:]),
+        "leader_changes": row["faulty"]["leader_changes"],
+        "leaderless": row["faulty"]["leaderless"],
+    }
+
+
+def slow(rows: list[Row]) -> Table:
+    cases = by_case(rows)
+    systems = [system for system in [OURS, *PEERS] if any(row["system"] == system for row in rows)]
+    yield ["share of the healthy rate", *systems]
+    for title, case, name, digits in [
+        (f"slow follower, worst {WINDOW} s", "follower", "worst", 2),
+        (f"slow leader disk, after {REACTION} s", "leader", "settled", 2),
+        (f"overload, after {REACTION} s", "overload", "settled", 2),
+        (f"all disks slow, after {REACTION} s", "disks", "settled", 3),
+        ("all disks slow: successful commands", "disks", "commands", 0),
+        ("all disks slow: leader changes", "disks", "leader_changes", 0),
+        ("all disks slow: seconds without a leader", "disks", "leaderless", 0),
+        ("healthy disks: commands per second", "disks", "healthy", 0),
+    ]:
+        rounds = [[slow_figures(it)[name] for it in cases[(case,)] if it["system"] == system] for system in systems]
+        yield [title, *(f"{median(values):.{digits}f}" for values in rounds)]
 
 
 def markdown(table: Table) -> str:

@@ -30,11 +30,15 @@ func (idleMachine) RecoverFromSnapshot(io.Reader, []sm.SnapshotFile, <-chan stru
 	return nil
 }
 
-// dragonboat starts three servers with its default log. Commands have no session, and no snapshot is taken.
-func dragonboat(folder string) propose {
+func silenceDragonboat() {
 	for _, name := range []string{"config", "dragonboat", "logdb", "raft", "raftpb", "rsm", "transport"} {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
+}
+
+// dragonboat starts three servers with its default log. Commands have no session, and no snapshot is taken.
+func dragonboat(folder string) propose {
+	silenceDragonboat()
 	members := map[uint64]string{1: address(1), 2: address(2), 3: address(3)}
 	hosts := map[uint64]*boat.NodeHost{}
 	for id, own := range members {

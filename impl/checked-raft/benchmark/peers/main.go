@@ -14,6 +14,7 @@ import (
 )
 
 const usage = `usage: peers FOLDER hashicorp|dragonboat SECONDS BYTESxCLIENTS..
+       peers FOLDER hashicorp|dragonboat slow SCENARIO_JSON
        peers proxy ROUND_TRIP_MS
 With PROXY in the environment, the servers reach each other through the proxy.`
 
@@ -31,6 +32,10 @@ func main() {
 	}
 	if len(os.Args) < 5 || clusters[os.Args[2]] == nil {
 		log.Fatal(usage)
+	}
+	if os.Args[3] == "slow" {
+		slow(os.Args[1], os.Args[2], os.Args[4])
+		return
 	}
 	leader, length := clusters[os.Args[2]](os.Args[1]), must(time.ParseDuration(os.Args[3]+"s"))
 	for _, text := range os.Args[4:] {

@@ -8,6 +8,7 @@ mod load;
 #[path = "../queue/state.rs"]
 mod queue;
 mod rates;
+mod slow;
 
 use std::path::Path;
 use std::time::Duration;
@@ -20,6 +21,7 @@ const USAGE: &str = "usage: throughput FOLDER floor SECONDS
        throughput FOLDER commands|reads leader|follower SECONDS BYTESxCLIENTS..
        throughput FOLDER plain|frozen ENTRIES SERVERS
        throughput FOLDER join MEGABYTES
+       throughput FOLDER slow SCENARIO_JSON
 With PROXY in the environment, the servers reach each other through `peers proxy`.
 With STRICT, they use strict durability.";
 
@@ -54,6 +56,7 @@ async fn main() -> Outcome<()> {
             large_state::measure::<Sharded>(folder, entries.parse()?, servers.parse()?).await
         }
         [_, "join", megabytes] => join::measure(folder, megabytes.parse()?).await,
+        [_, "slow", scenario] => slow::measure(folder, serde_json::from_str(scenario)?).await,
         [_, "newcomer"] => join::be_newcomer(folder).await,
         _ => {
             eprintln!("{USAGE}");
