@@ -185,15 +185,15 @@ impl Replica {
         let node = self.stepper.node();
         let alarms = |id| {
             let SpeedHealth { disk, machine, .. } =
-                self.health_of(now, id).unwrap_or_default().speed;
+                self.health_of(now, id)?.speed;
             let behind = self.left_behind.contains(&id).then_some(Alarm::FallingBehind);
             let all = [
                 disk.alarm.map(Alarm::SlowDisk),
                 machine.alarm.map(Alarm::SlowStateMachine),
                 behind,
             ];
-            all.into_iter().flatten().map(move |alarm| (id, alarm))
+            Some(all.into_iter().flatten().map(move |alarm| (id, alarm)))
         };
-        node.peers().chain([node.id()]).flat_map(alarms).collect()
+        node.peers().chain([node.id()]).filter_map(alarms).flatten().collect()
     }
 }
