@@ -339,7 +339,9 @@ mod tests {
         two.asks_for_reports();
         let mut frame = Vec::new();
         HealthReport { takes_calls: true, ..report(1, 0, 0) }.encode(&mut frame);
-        for (end, takes_calls) in [(frame.len() - 8, false), (frame.len() - 7, true)] {
+        // All later fields are zero.
+        let word = frame.iter().rposition(|byte| *byte == 1).unwrap();
+        for (end, takes_calls) in [(word, false), (word + 1, true)] {
             two.receive_report(
                 HealthReport::decode(&frame[crate::protocol::wire::HEADER..end]).unwrap(),
             );

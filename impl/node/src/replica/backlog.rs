@@ -10,6 +10,9 @@ pub(super) struct Backlog {
     applied: Index,
     committed: Index,
     pub(super) bytes: u64,
+    /// The bytes that were applied, and those that were accepted, since the backlog has exceeded its limit.
+    repaid: u64,
+    borrowed: u64,
     /// The term of the first leader that was heard after the start, and its commit index then.
     goal: Option<LogPosition>,
     pub(super) has_caught_up: bool,
@@ -21,11 +24,23 @@ impl Backlog {
         self.goal.get_or_insert(committed);
     }
 
+    /// Returns whether entries may be accepted although the backlog is over its limit: half as many as are applied. Catching up
+    /// can overshoot the limit by minutes of work, and a quorum that needs this server must not stand still meanwhile.
+    pub(super) fn has_credit(&self) -> bool {
+        self.repaid > 2 * self.borrowed
+    }
+
+    pub(super) fn note_accepted(&mut self, bytes: u64, was_over_limit: bool) {
+        (self.repaid, self.borrowed) =
+            if was_over_limit { (self.repaid, self.borrowed + bytes) } else { (0, 0) };
+    }
+
     /// Follows a step of the node.
     pub(super) fn update(&mut self, node: &Node) {
         let applied = node.last_applied.max(node.log.base().index);
         if node.log.base().index <= self.applied && applied <= self.committed {
-            self.bytes -= bytes_between(&node.log, self.applied, applied);
+            let done = bytes_between(&node.log, self.applied, applied);
+            (self.bytes, self.repaid) = (self.bytes - done, self.repaid + done);
             self.applied = applied;
         } else {
             (self.applied, self.committed, self.bytes) = (applied, applied, 0);

@@ -106,7 +106,8 @@ impl Replica {
             return log_is_full;
         }
         // Without a snapshot, a full log may need the next entry before any of it is committed.
-        self.is_backlogged() || (log_is_full && self.snapshotting == Snapshotting::Taking)
+        (self.is_backlogged() && !self.backlog.has_credit())
+            || (log_is_full && self.snapshotting == Snapshotting::Taking)
     }
 
     /// Returns whether a follower would drop this message. It would get all that it lacks after each heartbeat.

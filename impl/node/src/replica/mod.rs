@@ -49,7 +49,7 @@ use crate::storage::restore_progress::RestoreProgress;
 use crate::storage::snapshot_store::SnapshotName;
 use crate::threads::lock::Locked as _;
 use applying::Applying;
-use backlog::Backlog;
+use backlog::{Backlog, bytes_between};
 pub use bounds::Bounds;
 use command_queue::CommandQueue;
 use effect::{IdleWorkers, MemberChangeId, ReaderId, ReplicaEffect, TransferId};
@@ -441,12 +441,17 @@ impl Replica {
                         if self.stepper.heeds_leader(from, request.term) =>
                     {
                         let (term, index) = (request.term, request.leader_commit);
-                        self.unmeasured_bytes += log_bytes(&request.entries);
                         self.backlog.hear_leader(LogPosition { term, index });
                     }
                     _ => {}
                 }
+                let (had, was_backlogged) =
+                    (self.stepper.node().log.last_index(), self.is_backlogged());
                 self.input(now, Input::Receive { from, message });
+                let log = &self.stepper.node().log;
+                let accepted = bytes_between(log, had, log.last_index());
+                self.unmeasured_bytes += accepted;
+                self.backlog.note_accepted(accepted, was_backlogged);
                 for (from, rejection) in self.stepper.take_rejections() {
                     warn!(%from, ?rejection, "a message was refused");
                     rejected_message(rejection).increment(1);

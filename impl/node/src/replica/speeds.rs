@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use raft_core::NodeId;
+use raft_core::{NodeId, Role};
 
 use super::{Replica, Snapshotting};
 use crate::health::{Alarm, JobHealth, SpeedHealth};
@@ -62,6 +62,7 @@ impl Replica {
             disk: self.disk.health(now, self.bounds.disk_timeout),
             machine: self.machine_health(now),
             syncs_vote: self.stepper.node().disk.unsynced_vote.is_some(),
+            base_latency: self.base_latency,
             snapshot_pause: self.applying.snapshot_pause,
         }
     }
@@ -161,22 +162,22 @@ impl Replica {
     /// waits for the running job and then for its own.
     pub(super) fn estimate_base_latency(&self, now: Duration) -> Duration {
         let node = self.stepper.node();
-        let fsync = |id| self.speed_of(now, id).map(|it| it.disk.overhead);
-        let suffices = |time: &Duration| {
-            node.membership.has_majority(|id| fsync(id).is_some_and(|it| it <= *time))
+        let Role::Leader(leadership) = &node.role else {
+            let of_leader = node.known_leader().and_then(|id| self.speed_of(now, id));
+            return of_leader.map_or(self.base_latency, |it| it.base_latency);
         };
-        let of_quorum = node
-            .peers()
-            .chain([node.id()])
-            .filter_map(fsync)
-            .filter(suffices)
-            .min()
-            .unwrap_or_default();
-        let leader = node.known_leader().and_then(|id| self.speed_of(now, id)).unwrap_or_default();
-        of_quorum
-            .max(leader.disk.overhead)
-            .saturating_add(leader.machine.overhead)
-            .saturating_mul(2)
+        // A fast disk does not help at a follower that lags for another reason.
+        let takes_part =
+            |id| leadership.followers.get(&id).is_none_or(|it| it.match_index >= node.commit_index);
+        let fsync =
+            |id| self.speed_of(now, id).filter(|_| takes_part(id)).map(|it| it.disk.overhead);
+        let suffices = |time: &Duration| {
+            node.membership
+                .has_majority(|id| id == node.id() || fsync(id).is_some_and(|it| it <= *time))
+        };
+        let of_quorum = node.peers().filter_map(fsync).filter(suffices).min().unwrap_or_default();
+        let own = self.speed(now);
+        of_quorum.max(own.disk.overhead).saturating_add(own.machine.overhead).saturating_mul(2)
     }
 
     /// Returns the members whose disks or state machines are slow or hung, and the followers that cannot keep up.
@@ -184,8 +185,7 @@ impl Replica {
     pub fn speed_alarms(&self, now: Duration) -> Vec<(NodeId, Alarm)> {
         let node = self.stepper.node();
         let alarms = |id| {
-            let SpeedHealth { disk, machine, .. } =
-                self.health_of(now, id)?.speed;
+            let SpeedHealth { disk, machine, .. } = self.health_of(now, id)?.speed;
             let behind = self.left_behind.contains(&id).then_some(Alarm::FallingBehind);
             let all = [
                 disk.alarm.map(Alarm::SlowDisk),
