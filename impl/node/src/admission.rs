@@ -64,13 +64,14 @@ impl<const PARTS: u32> Admission<PARTS> {
         timeout: Duration,
     ) {
         let base = base_latency.min(timeout / 8 * 7);
-        self.window.resize(
-            in_flight,
-            latency.saturating_sub(base),
-            timeout.saturating_sub(base) / PARTS,
-        );
+        let (spare, before) = (timeout.saturating_sub(base), self.window.size());
+        self.window.resize(in_flight, latency.saturating_sub(base), spare / PARTS);
+        if base > spare / PARTS {
+            // The variation of slow fsyncs hides the cost of the commands, so only small steps are safe.
+            self.window.0 = self.window.0.min(before.max(in_flight + in_flight.div_ceil(2)));
+        }
         // One stall, such as an election, must not get all commands rejected that have waited for its end.
-        let most = (timeout / 2 + timeout / (4 * PARTS)).max(base);
+        let most = base + spare / 2 + spare / (2 * PARTS);
         self.needed_time = latency.saturating_mul(2).min(most);
     }
 }

@@ -194,6 +194,17 @@ impl Replica {
         health
     }
 
+    /// Returns a low estimate of the time that the committed entries behind the running batch will take.
+    pub(super) fn backlog_time(&self) -> Duration {
+        let waiting =
+            self.applying.last.map_or(0, |last| self.stepper.node().commit_index.since(last));
+        let batches = waiting / self.applying.batch.size() as u64;
+        self.applying
+            .times
+            .shortest_recent()
+            .saturating_mul(u32::try_from(batches).unwrap_or(u32::MAX))
+    }
+
     /// Returns whether a new command would have to wait long for the state machine.
     pub(super) fn machine_hangs(&self, now: Duration) -> bool {
         self.applying.times.elapsed(now) >= self.bounds.disk_timeout

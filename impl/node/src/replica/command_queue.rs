@@ -31,6 +31,8 @@ pub(super) struct CommandQueue {
     /// Twice as generous as that of a router, so forwarded commands rarely wait here: their sender could not promise that a
     /// rejection had no effect.
     admission: Admission<2>,
+    /// A further limit on the commands in flight, while the state machines of a quorum lag.
+    pub(super) quorum_window: Option<usize>,
     /// The time at which commands were last proposed, and the backpressure: the least time until the next ones.
     last_batch: Duration,
     pub(super) delay: Duration,
@@ -63,7 +65,11 @@ impl Replica {
     fn admissible(&self) -> usize {
         let room = match self.pending_transfer {
             Some(_) => 0,
-            None if self.leads() => self.commands.admission.room(self.stepper.unanswered()),
+            None if self.leads() => {
+                let (in_flight, most) =
+                    (self.stepper.unanswered(), self.commands.quorum_window.unwrap_or(usize::MAX));
+                self.commands.admission.room(in_flight).min(most.saturating_sub(in_flight))
+            }
             None => usize::MAX,
         };
         room.min(self.commands.waiting())

@@ -90,8 +90,11 @@ impl Replica {
     /// Returns whether too many entries, or too many bytes, wait for the state machine.
     pub(super) fn is_backlogged(&self) -> bool {
         let node = self.stepper.node();
-        node.commit_index.since(node.last_applied) > self.bounds.apply_backlog
-            || self.backlog.bytes > self.bounds.log_bytes / BACKLOG_SHARE
+        self.is_long_backlog(node.commit_index.since(node.last_applied), self.backlog.bytes)
+    }
+
+    pub(super) fn is_long_backlog(&self, entries: u64, bytes: u64) -> bool {
+        entries > self.bounds.apply_backlog || bytes > self.bounds.log_bytes / BACKLOG_SHARE
     }
 
     /// Returns whether the disk or the state machine is too far behind for more entries from the leader. While the latter restores
@@ -149,7 +152,11 @@ impl Replica {
     }
 
     fn fitness_if(&self, now: Duration, machine_hangs: bool) -> Fitness {
-        if self.cannot_serve(now) || machine_hangs || self.is_backlogged() {
+        if self.cannot_serve(now)
+            || machine_hangs
+            || self.is_backlogged()
+            || self.backlog_time() > self.bounds.request_timeout
+        {
             Fitness::Unable
         } else if self.draining {
             Fitness::Drains

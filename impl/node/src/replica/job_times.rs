@@ -75,6 +75,10 @@ impl JobTimes {
         self.recent[0]
     }
 
+    pub(super) fn shortest_recent(&self) -> Duration {
+        self.recent.into_iter().min().unwrap_or_default()
+    }
+
     /// Computes the means of a period, and returns whether it had any jobs. Otherwise the earlier means stay.
     pub(super) fn end_period(&mut self) -> bool {
         let Period { time, jobs, entries } = std::mem::take(&mut self.period);
@@ -88,8 +92,7 @@ impl JobTimes {
     /// Returns what other servers are told. A job counts as slow from half of `timeout`, and as hung from three times that timeout.
     pub(super) fn health(&self, now: Duration, timeout: Duration) -> JobHealth {
         let latest = self.last().max(self.elapsed(now));
-        let is_slow =
-            self.recent.iter().all(|time| *time >= timeout / 2) && now < self.last_end + FORGOTTEN;
+        let is_slow = self.shortest_recent() >= timeout / 2 && now < self.last_end + FORGOTTEN;
         let hangs = self.elapsed(now) >= timeout.saturating_mul(3);
         // Admission control must know of a slow fsync before the first command has waited for it.
         let so_far =

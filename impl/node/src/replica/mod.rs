@@ -148,6 +148,8 @@ pub struct Replica {
     applied_elsewhere: Index,
     /// The time at which this server last became leader.
     elected: Duration,
+    /// The latest term whose leader it has known.
+    last_led_term: Term,
     backlog: Backlog,
     /// The space on the disk, and an index that was applied before that was measured.
     space: Option<(Space, Index)>,
@@ -242,6 +244,7 @@ impl Replica {
             peer_health: BTreeMap::new(),
             applied_elsewhere: Index::ZERO,
             elected: now,
+            last_led_term: node.current_term,
             backlog: Backlog::default(),
             space: None,
             differs: false,
@@ -445,8 +448,10 @@ impl Replica {
                     }
                     _ => {}
                 }
-                let (had, was_backlogged) =
-                    (self.stepper.node().log.last_index(), self.is_backlogged());
+                let (had, was_backlogged) = (
+                    self.stepper.node().log.last_index(),
+                    self.is_backlogged() && !self.restores(),
+                );
                 self.input(now, Input::Receive { from, message });
                 let log = &self.stepper.node().log;
                 let accepted = bytes_between(log, had, log.last_index());
@@ -579,6 +584,9 @@ impl Replica {
         let passed = now.saturating_sub(std::mem::replace(&mut self.last_housekeeping, now));
         self.note_log_end(now);
         let node = self.stepper.node();
+        if node.known_leader().is_some() {
+            self.last_led_term = node.current_term;
+        }
         self.log_size.update(node, passed);
         self.log_bytes = self.log_size.behind(node, Index::ZERO);
         self.unwritten_bytes = self.log_size.behind(node, node.durable_index());
@@ -587,6 +595,7 @@ impl Replica {
             self.replaced_bytes = 0;
         }
         self.commands.delay = self.backpressure(now);
+        self.commands.quorum_window = self.quorum_window(now);
         self.base_latency = self.estimate_base_latency(now);
         self.metrics.publish(&self.stepper, |index| self.log_size.behind(node, index));
         self.metrics.publish_pace(self.commands.delay, self.restore.unwrap_or_default());

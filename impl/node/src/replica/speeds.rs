@@ -23,6 +23,9 @@ pub(super) const LEAST_GAIN: Duration = Duration::from_millis(10);
 /// The time for which a reported speed is valid: a few reports, and less than a disk may hang.
 const CURRENT: Duration = Duration::from_millis(700);
 
+/// The number of elections after which even the vote of a slow minority is waited for.
+const FAILED_ELECTIONS: u64 = 2;
+
 /// The time over which speeds are averaged.
 const PERIOD: Duration = Duration::from_secs(1);
 
@@ -115,9 +118,16 @@ impl Replica {
     /// on slow disks none would ever end.
     pub(super) fn awaits_vote(&self, now: Duration) -> bool {
         let node = self.stepper.node();
-        node.peers().chain([node.id()]).filter(|id| node.membership.is_voter(*id)).any(|id| {
-            self.speed_of(now, id)
-                .is_some_and(|it| it.syncs_vote && !self.is_disk_outrun(now, id, it.disk.latest))
+        // The servers with fast disks may be unable to elect a leader for another reason.
+        let keeps_failing =
+            node.current_term.0.saturating_sub(self.last_led_term.0) > FAILED_ELECTIONS;
+        let is_needed = |id, time| {
+            keeps_failing && id != node.id() && time < self.bounds.request_timeout
+                || !self.is_disk_outrun(now, id, time)
+        };
+        let mut voters = node.peers().chain([node.id()]).filter(|id| node.membership.is_voter(*id));
+        voters.any(|id| {
+            self.speed_of(now, id).is_some_and(|it| it.syncs_vote && is_needed(id, it.disk.latest))
         })
     }
 
@@ -162,15 +172,14 @@ impl Replica {
     /// waits for the running job and then for its own.
     pub(super) fn estimate_base_latency(&self, now: Duration) -> Duration {
         let node = self.stepper.node();
-        let Role::Leader(leadership) = &node.role else {
+        if !node.is_leader() {
             let of_leader = node.known_leader().and_then(|id| self.speed_of(now, id));
             return of_leader.map_or(self.base_latency, |it| it.base_latency);
-        };
+        }
         // A fast disk does not help at a follower that lags for another reason.
-        let takes_part =
-            |id| leadership.followers.get(&id).is_none_or(|it| it.match_index >= node.commit_index);
-        let fsync =
-            |id| self.speed_of(now, id).filter(|_| takes_part(id)).map(|it| it.disk.overhead);
+        let fsync = |id| {
+            self.speed_of(now, id).filter(|_| self.has_latest_commit(id)).map(|it| it.disk.overhead)
+        };
         let suffices = |time: &Duration| {
             node.membership
                 .has_majority(|id| id == node.id() || fsync(id).is_some_and(|it| it <= *time))
@@ -178,6 +187,30 @@ impl Replica {
         let of_quorum = node.peers().filter_map(fsync).filter(suffices).min().unwrap_or_default();
         let own = self.speed(now);
         of_quorum.max(own.disk.overhead).saturating_add(own.machine.overhead).saturating_mul(2)
+    }
+
+    fn has_latest_commit(&self, follower: NodeId) -> bool {
+        let node = self.stepper.node();
+        let Role::Leader(leadership) = &node.role else { return false };
+        leadership.followers.get(&follower).is_some_and(|it| it.match_index >= node.commit_index)
+    }
+
+    /// Returns how many commands may be in flight if commits depend on a follower with a long backlog. It takes them all at
+    /// once, and then no more until it has worked them off, which has to be well within the request timeout.
+    pub(super) fn quorum_window(&self, now: Duration) -> Option<usize> {
+        let node = self.stepper.node();
+        let per_entry = |id| {
+            let health = self.health_of(now, id).filter(|_| self.has_latest_commit(id))?;
+            let entries = node.commit_index.since(health.applied);
+            self.is_long_backlog(entries.saturating_mul(2), health.backlog_bytes.saturating_mul(2))
+                .then_some(health.speed.machine.per_entry)
+        };
+        let slowest = node.peers().filter_map(per_entry).max()?;
+        let keeps_up =
+            |id| id == node.id() || self.has_latest_commit(id) && per_entry(id).is_none();
+        let fitting =
+            (self.bounds.request_timeout / 10).as_nanos().div_ceil(slowest.as_nanos().max(1));
+        usize::try_from(fitting.max(1)).ok().filter(|_| !node.membership.has_majority(keeps_up))
     }
 
     /// Returns the members whose disks or state machines are slow or hung, and the followers that cannot keep up.
