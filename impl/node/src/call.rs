@@ -84,7 +84,7 @@ pub enum Reply {
 /// may have, or may do so later. Any other error is a definite failure: this request changed nothing and never will.
 /// The one exception is a server that [was removed](MemberChangeError::WasRemoved) in the meantime, which the request
 /// may have added first.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
     /// No leader served the request within [`Bounds::request_timeout`](crate::Bounds::request_timeout).

@@ -197,6 +197,8 @@ pub use runtime::running_node::RunningNode;
 pub use scratch::Scratch;
 pub use sessions::REMEMBERED;
 #[doc(hidden)]
+pub use sessions::Sessions;
+#[doc(hidden)]
 pub use state_machine::{EntryRef, Order, Reopen};
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
 pub use storage::index_gap::Renumber;

@@ -2,6 +2,7 @@
 //! through a dozen maps, and in this one that takes no search and no allocation.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -84,6 +85,14 @@ impl<V> QueueMap<V> {
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &V> {
         self.iter().map(|(_, value)| value)
+    }
+}
+
+/// Leaves out the gaps, which depend on the order of removals.
+impl<V: Hash> Hash for QueueMap<V> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.len.hash(hasher);
+        self.iter().for_each(|entry| entry.hash(hasher));
     }
 }
 

@@ -25,7 +25,7 @@ impl Space {
 }
 
 /// The reason why the state may not grow. The command was not and will not be applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[error(
     "the disk of {server} is nearly full: {} MB are free, and {} MB of them are its reserve. Delete data, or \
      enlarge the disk",

@@ -42,7 +42,7 @@ pub enum MemberChange {
 }
 
 /// The reason why a member was not changed, or why the outcome is unknown.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum MemberChangeError {
     /// This server does not lead, and has not begun the change.
     #[error("this server does not lead")]

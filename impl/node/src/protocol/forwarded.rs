@@ -13,7 +13,7 @@ use crate::membership::{MemberChange, MemberChangeError};
 const TAG: u8 = 0x7d;
 
 /// What a leader is asked for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Ask {
     /// To append this entry.
     Command(Bytes),
@@ -26,7 +26,7 @@ pub(crate) enum Ask {
 }
 
 /// What came of one attempt.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Outcome {
     Applied(Bytes),
     ReadIndex(Index),
@@ -46,7 +46,7 @@ impl Outcome {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Part {
     Ask(Ask),
     Outcome(Outcome),
@@ -66,7 +66,7 @@ impl Part {
 }
 
 /// Calls of one server, or replies to them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Forwarded {
     /// The session of the server that asks. It is new at each start, so a late reply fits no new call.
     pub(crate) session: u64,

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use raft_core::{Node, NodeId, Term};
+use raft_core::{NodeId, Term};
 
+use super::consensus::Consensus;
 use crate::membership::MemberChange;
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct Contacts {
     servers: BTreeSet<NodeId>,
     /// Counts across calls, because a call can time out before it has reached all of them.
@@ -21,17 +22,17 @@ impl Contacts {
     /// Returns the server for the next attempt of a call, and the term that it leads. For a contact, that is term 0.
     pub(super) fn addressee(
         &mut self,
-        node: &Node,
+        replica: &impl Consensus,
         change: Option<&MemberChange>,
     ) -> Option<(Term, NodeId)> {
-        let (own, leader) = (node.id(), node.known_leader().map(|it| (node.current_term, it)));
+        let (own, leader) = (replica.id(), replica.leader());
         let joins = match change {
             // The leader that it knows may have been deposed before the addition was committed. No later leader would
             // tell this server.
             Some(MemberChange::Add { server, .. }) if *server == own => {
-                !node.membership.is_voter(own)
+                !replica.membership().is_voter(own)
             }
-            Some(_) => leader.is_none() && !node.membership.members().contains(&own),
+            Some(_) => leader.is_none() && !replica.membership().members().contains(&own),
             None => false,
         };
         if !joins {

@@ -6,14 +6,25 @@ use std::time::Duration;
 /// The bytes of forwarded commands without an outcome, from which on further ones wait.
 const LIMIT: usize = 4 << 20;
 
+/// A command that was forwarded, and has no outcome yet.
+#[derive(Clone, Debug, Hash)]
+struct Sent {
+    bytes: usize,
+    /// The time of the first attempt.
+    since: Duration,
+}
+
 /// The commands that were forwarded and those that wait for that, by the numbers of their calls.
-#[derive(Debug, Default)]
+///
+/// The router calls `admit` before it forwards a command, `remove` when the call ends or goes to its own replica, and
+/// `next` in each turn.
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct InFlight {
-    /// The length of each, and the time at which it was first sent.
-    sent: BTreeMap<u64, (usize, Duration)>,
+    sent: BTreeMap<u64, Sent>,
+    /// The sum over `sent`. It exceeds [`LIMIT`] by less than one command.
     bytes: usize,
     waiting: BTreeSet<u64>,
-    /// The time that the latest one took.
+    /// How long the command that left `sent` most recently was in flight.
     latency: Duration,
 }
 
@@ -27,7 +38,7 @@ impl InFlight {
             self.waiting.insert(number);
             return false;
         }
-        self.sent.insert(number, (bytes, now));
+        self.sent.insert(number, Sent { bytes, since: now });
         self.bytes += bytes;
         true
     }
@@ -35,7 +46,7 @@ impl InFlight {
     /// Forgets a call that has ended.
     pub(super) fn remove(&mut self, now: Duration, number: u64) {
         self.waiting.remove(&number);
-        if let Some((bytes, since)) = self.sent.remove(&number) {
+        if let Some(Sent { bytes, since }) = self.sent.remove(&number) {
             (self.bytes, self.latency) = (self.bytes - bytes, now.saturating_sub(since));
         }
     }

@@ -1,15 +1,16 @@
 //! The leader's side of calls: it gives them to the replica, and says what came of them.
 
 use std::collections::HashSet;
+use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use raft_core::NodeId;
 
+use super::consensus::Consensus;
 use crate::handle::ProposeError;
 use crate::protocol::forwarded::{Ask, Outcome};
 use crate::protocol::wire::MAX_COMMAND;
 use crate::queue_map::QueueMap;
-use crate::replica::Replica;
 use crate::replica::effect::ReplicaEffect;
 
 /// A call at any server.
@@ -21,12 +22,19 @@ pub(super) struct CallId {
 }
 
 /// The calls that the replica works on.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Served {
     /// By the number in the replica's id, which is unique among all kinds of requests.
     calls: QueueMap<CallId>,
     /// Those of other servers. A copy of one, or a probe for it, gets no answer of its own.
     forwarded: HashSet<CallId>,
+}
+
+/// `forwarded` is an index into `calls`, so its elements add nothing.
+impl Hash for Served {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.calls, self.forwarded.len()).hash(hasher);
+    }
 }
 
 impl Served {
@@ -38,12 +46,12 @@ impl Served {
     /// Gives a call to the replica. Returns its outcome if that is known at once.
     pub(super) fn begin(
         &mut self,
-        replica: &mut Replica,
+        replica: &mut impl Consensus,
         now: Duration,
         call: CallId,
         ask: Ask,
     ) -> Option<Outcome> {
-        let is_forwarded = call.server != replica.stepper().node().id();
+        let is_forwarded = call.server != replica.id();
         if is_forwarded && self.works_on(call) {
             return None;
         }

@@ -8,7 +8,18 @@
 //! In each turn its caller passes on calls and messages, [advances](Router::advance) it before the replica, shows it the
 //! [effects](Router::take_effect) of the replica, and takes its [messages](Router::take_messages) and
 //! [replies](Router::take_replies).
+//!
+//! # Invariants
+//!
+//! `raftgate model requests` checks what callers can observe of these.
+//!
+//! - Every attempt of a command carries the same envelope, so the session table recognizes each copy.
+//! - The floor in an envelope is not above any open command of this process, so the table keeps their answers.
+//! - An error promises no effect only if every attempt was refused for good. That takes a refusal by this server's own
+//!   replica, or of a ticket that expires. The refusal of a retry says nothing about the attempts before it.
+//! - A read index is requested after all reads that share it have arrived.
 
+mod consensus;
 mod contacts;
 mod in_flight;
 mod leader;
@@ -17,9 +28,11 @@ mod snapshot_calls;
 mod tickets;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::marker::PhantomData;
 use std::time::Duration;
 
-use raft_core::{Bytes, Index, NodeId, Term, TermAt};
+use raft_core::{Bytes, Index, NodeId, Term};
 
 use crate::call::{Call, CallError, MAX_CALL, MAX_NAME, Name, Reply};
 use crate::membership::{MemberChange, MemberChangeError};
@@ -29,6 +42,8 @@ use crate::queue_map::QueueMap;
 use crate::replica::Replica;
 use crate::replica::effect::ReplicaEffect;
 use crate::sessions::envelope::Client;
+#[doc(hidden)]
+pub use consensus::Consensus;
 use contacts::Contacts;
 use in_flight::InFlight;
 use leader::{CallId, Served};
@@ -48,9 +63,9 @@ const WINDOW: u64 = 1 << 15;
 /// The time within which reads count as having arrived together.
 const TOGETHER: Duration = Duration::from_millis(1);
 
-/// The calls at one server. `T` is what its caller needs to deliver a reply.
-#[derive(Debug)]
-pub struct Router<T> {
+/// The calls at one server. `T` is what its caller needs to deliver a reply. Only the model checker sets `R`.
+#[derive(Clone, Hash)]
+pub struct Router<T, R = Replica> {
     own: NodeId,
     contacts: Contacts,
     session: u64,
@@ -82,12 +97,32 @@ pub struct Router<T> {
     /// The parts for each server, by the session that they concern.
     outbox: BTreeMap<(NodeId, u64), Vec<(u64, Part)>>,
     replies: Vec<(T, Result<Reply, CallError>)>,
+    /// Generic methods would not accept a reference that only dereferences to a [`Replica`].
+    replica: PhantomData<fn(&R)>,
+}
+
+impl<T: fmt::Debug, R> fmt::Debug for Router<T, R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Router")
+            .field("session", &self.session)
+            .field("leader", &self.leader)
+            .field("calls", &self.calls)
+            .field("served", &self.served)
+            .finish_non_exhaustive()
+    }
 }
 
 impl<T> Router<T> {
     /// Creates the router of a server that starts. While it is no member, it asks its `contacts` to add it, such as the
     /// founders. `session` is a fresh random number.
     pub fn new(own: NodeId, contacts: BTreeSet<NodeId>, session: u64) -> Router<T> {
+        Router::for_any_replica(own, contacts, session)
+    }
+}
+
+impl<T, R: Consensus> Router<T, R> {
+    #[doc(hidden)]
+    pub fn for_any_replica(own: NodeId, contacts: BTreeSet<NodeId>, session: u64) -> Self {
         Router {
             own,
             contacts: Contacts::new(contacts),
@@ -110,12 +145,13 @@ impl<T> Router<T> {
             served: Served::default(),
             outbox: BTreeMap::new(),
             replies: Vec::new(),
+            replica: PhantomData,
         }
     }
 
     /// Accepts a call. Its reply comes within [`Bounds::request_timeout`](crate::Bounds::request_timeout), except that
     /// of a snapshot. A command needs [sessions](crate::startup::start_with_sessions) on all servers.
-    pub fn call(&mut self, replica: &Replica, now: Duration, call: Call, caller: T) {
+    pub fn call(&mut self, replica: &R, now: Duration, call: Call, caller: T) {
         if let Some(error) = self.refusal(replica, &call) {
             return self.replies.push((caller, Err(error)));
         }
@@ -141,7 +177,7 @@ impl<T> Router<T> {
         self.open(OpenCall::new(now, Work::Sent(ask), Caller::Program(caller)));
     }
 
-    fn refusal(&self, replica: &Replica, call: &Call) -> Option<CallError> {
+    fn refusal(&self, replica: &R, call: &Call) -> Option<CallError> {
         let is_full = match call {
             _ if replica.is_stopping() => return Some(CallError::Stopped),
             Call::Command(name, command) | Call::IndexedCommand(name, command) => {
@@ -153,7 +189,7 @@ impl<T> Router<T> {
             }
             Call::ChangeMember(change) => {
                 // It would not fit into a frame.
-                let applied = change.applied_to(&replica.stepper().node().membership);
+                let applied = change.applied_to(replica.membership());
                 if let Err(error @ MemberChangeError::LongAddress) = applied {
                     return Some(CallError::Members(error));
                 }
@@ -248,7 +284,7 @@ impl<T> Router<T> {
     }
 
     /// Handles the calls of another server, or its replies.
-    pub fn receive(&mut self, replica: &mut Replica, now: Duration, from: NodeId, it: Forwarded) {
+    pub fn receive(&mut self, replica: &mut R, now: Duration, from: NodeId, it: Forwarded) {
         for (number, part) in it.parts {
             let call = CallId { server: from, session: it.session, number };
             match part {
@@ -281,8 +317,8 @@ impl<T> Router<T> {
     }
 
     /// Returns whether this server is a member that asks its leader in the place of a server that is none.
-    fn speaks_for(&self, replica: &Replica, server: NodeId) -> bool {
-        let members = replica.stepper().node().membership.members();
+    fn speaks_for(&self, replica: &R, server: NodeId) -> bool {
+        let members = replica.membership().members();
         !replica.leads()
             && members.contains(&self.own)
             && !members.contains(&server)
@@ -292,7 +328,7 @@ impl<T> Router<T> {
     /// Takes the replica's answer to a call. Gives any other effect back.
     pub fn take_effect(
         &mut self,
-        replica: &mut Replica,
+        replica: &mut R,
         now: Duration,
         effect: ReplicaEffect,
     ) -> Option<ReplicaEffect> {
@@ -307,13 +343,7 @@ impl<T> Router<T> {
     }
 
     /// Handles the outcome of an attempt at this server's own replica.
-    fn conclude_own(
-        &mut self,
-        replica: &mut Replica,
-        now: Duration,
-        number: u64,
-        outcome: Outcome,
-    ) {
+    fn conclude_own(&mut self, replica: &mut R, now: Duration, number: u64, outcome: Outcome) {
         if let Some(call) = self.calls.get_mut(number) {
             call.refused += u32::from(outcome.is_refusal());
         }
@@ -323,7 +353,7 @@ impl<T> Router<T> {
     /// Handles what another server says of the attempt, or of a probe, that was sent under this number.
     fn conclude_forwarded(
         &mut self,
-        replica: &mut Replica,
+        replica: &mut R,
         now: Duration,
         sent_as: u64,
         outcome: Outcome,
@@ -346,7 +376,7 @@ impl<T> Router<T> {
         self.conclude(replica, now, number, outcome);
     }
 
-    fn conclude(&mut self, replica: &mut Replica, now: Duration, number: u64, outcome: Outcome) {
+    fn conclude(&mut self, replica: &mut R, now: Duration, number: u64, outcome: Outcome) {
         use MemberChangeError::{Behind, Silent};
         let Some(call) = self.calls.get_mut(number) else { return };
         match outcome {
@@ -380,17 +410,15 @@ impl<T> Router<T> {
     }
 
     /// Does what is due: ends the calls whose time is over, makes attempts, and asks for snapshots.
-    pub fn advance(&mut self, replica: &mut Replica, now: Duration) {
+    pub fn advance(&mut self, replica: &mut R, now: Duration) {
         let timeout = replica.bounds().request_timeout;
         while let Some((number, oldest)) = self.calls.first()
             && now >= oldest.began.saturating_add(timeout)
         {
             self.refuse(now, number, oldest.objection.clone().unwrap_or(CallError::Unavailable));
         }
-        let node = replica.stepper().node();
-        let leader = node.known_leader().map(|leader| (node.current_term, leader));
-        let committed = node.log.term_at(node.commit_index);
-        self.knows_commits |= leader.is_some_and(|(term, _)| committed == TermAt::Present(term));
+        let leader = replica.leader();
+        self.knows_commits |= leader.is_some_and(|(term, _)| replica.has_committed_in(term));
         if std::mem::replace(&mut self.leader, leader) != leader && leader.is_some() {
             self.last_planned = self.last_number;
             for number in self.calls.iter().map(|(number, _)| number).collect::<Vec<_>>() {
@@ -419,8 +447,8 @@ impl<T> Router<T> {
         self.snapshots.advance(replica, now, &mut self.replies);
     }
 
-    fn attempt(&mut self, replica: &mut Replica, now: Duration, number: u64) {
-        let (floor, node) = (self.floor(), replica.stepper().node());
+    fn attempt(&mut self, replica: &mut R, now: Duration, number: u64) {
+        let floor = self.floor();
         let Some(call) = self.calls.get_mut(number) else { return };
         if let Some(time) = call.due.take() {
             self.due.remove(&(time, number));
@@ -430,13 +458,13 @@ impl<T> Router<T> {
             pending.is_probed = true;
             let parts = self.outbox.entry((pending.leader.1, self.session)).or_default();
             parts.push((pending.number, Part::Ask(Ask::Read)));
-            return self.plan(number, now + replica.timing().election_max);
+            return self.plan(number, now + replica.election_timeout());
         }
-        let Some((term, to)) = self.contacts.addressee(node, call.change()) else {
+        let Some((term, to)) = self.contacts.addressee(replica, call.change()) else {
             return self.plan(number, now + PAUSE);
         };
         if to != self.own && call.change().is_some_and(MemberChange::is_forced) {
-            let refusal = MemberChangeError::NotLeader { leader: node.known_leader() };
+            let refusal = MemberChangeError::NotLeader { leader: replica.leader().map(|it| it.1) };
             return self.refuse(now, number, CallError::Members(refusal));
         }
         if !self.knows_commits && matches!(call.work, Work::Unsent { .. }) {
@@ -453,7 +481,7 @@ impl<T> Router<T> {
             call.objection = Some(CallError::Overloaded);
             return;
         }
-        let ask = call.attempt(floor, node.commit_index);
+        let ask = call.attempt(floor, replica.commit_index());
         if to == self.own {
             self.in_flight.remove(now, number);
             let id = CallId { server: to, session: self.session, number };
@@ -461,7 +489,7 @@ impl<T> Router<T> {
                 self.conclude_own(replica, now, number, outcome);
             }
         } else {
-            let due = now + call.pause(replica.timing().election_max);
+            let due = now + call.pause(replica.election_timeout());
             self.forward((term, to), number, ask);
             self.plan(number, due);
         }
@@ -491,7 +519,7 @@ impl<T> Router<T> {
     }
 
     /// Returns the time at which [`advance`](Router::advance) must be called even if nothing happens.
-    pub fn deadline(&self, replica: &Replica) -> Option<Duration> {
+    pub fn deadline(&self, replica: &R) -> Option<Duration> {
         let oldest = self.calls.first()?.1;
         if self.last_planned < self.last_number {
             return Some(oldest.began);
@@ -523,8 +551,8 @@ impl<T> Router<T> {
     }
 
     /// Returns the replies that are ready. After that of a read, the state machine may be read.
-    pub fn take_replies(&mut self, replica: &Replica) -> Vec<(T, Result<Reply, CallError>)> {
-        let applied = replica.stepper().node().last_applied;
+    pub fn take_replies(&mut self, replica: &R) -> Vec<(T, Result<Reply, CallError>)> {
+        let applied = replica.last_applied();
         while let Some(&(index, number)) = self.read_indexes.first()
             && index <= applied
         {
@@ -541,7 +569,7 @@ impl<T> Router<T> {
 }
 
 /// Returns whether the log of this server shows a promotion that is done. A server that has joined votes only then.
-fn is_seen(replica: &Replica, change: &MemberChange) -> bool {
+fn is_seen(replica: &impl Consensus, change: &MemberChange) -> bool {
     let MemberChange::Promote { server, .. } = change else { return true };
-    replica.stepper().node().membership.is_voter(*server)
+    replica.membership().is_voter(*server)
 }

@@ -14,14 +14,14 @@ use crate::sessions::envelope::{Client, Envelope, asking_for_index, split_index,
 const DOUBLINGS: u32 = 2;
 
 /// Who waits for a reply.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) enum Caller<T> {
     Program(T),
     /// A server that wants to join. It knows no leader, so a member asks in its place.
     Newcomer(CallId),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) enum Work {
     /// A command that was not sent yet, and what will be in its envelope.
     Unsent {
@@ -33,7 +33,7 @@ pub(super) enum Work {
     Sent(Ask),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct OpenCall<T> {
     pub(super) work: Work,
     pub(super) caller: Caller<T>,
@@ -57,7 +57,7 @@ pub(super) struct OpenCall<T> {
 }
 
 /// An attempt that was forwarded.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) struct Pending {
     pub(super) leader: (Term, NodeId),
     /// The number under which it travels.

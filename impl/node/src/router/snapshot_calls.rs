@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use raft_core::Index;
 
+use super::consensus::Consensus;
 use crate::call::{CallError, Reply};
-use crate::replica::Replica;
 
 /// The number of calls that may wait.
 const LIMIT: usize = 64;
 
 type Replies<T> = Vec<(T, Result<Reply, CallError>)>;
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 struct SnapshotCall<T> {
     began: Duration,
     /// The index that the snapshot has to cover.
@@ -22,7 +22,7 @@ struct SnapshotCall<T> {
     caller: T,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
 pub(super) struct SnapshotCalls<T> {
     calls: Vec<SnapshotCall<T>>,
     /// The time since which the calls wait for an entry of the leader.
@@ -38,15 +38,15 @@ impl<T> SnapshotCalls<T> {
         self.calls.len() >= LIMIT
     }
 
-    pub(super) fn add(&mut self, replica: &Replica, now: Duration, caller: T) {
-        let (index, former) = (replica.stepper().node().last_applied, replica.stored_snapshot());
+    pub(super) fn add(&mut self, replica: &impl Consensus, now: Duration, caller: T) {
+        let (index, former) = (replica.last_applied(), replica.stored_snapshot());
         self.calls.push(SnapshotCall { began: now, index, former, caller });
     }
 
     /// Ends the calls that a stored snapshot covers, and asks for another one if calls remain.
     pub(super) fn advance(
         &mut self,
-        replica: &mut Replica,
+        replica: &mut impl Consensus,
         now: Duration,
         replies: &mut Replies<T>,
     ) {

@@ -33,7 +33,7 @@ pub(super) fn expires(number: u64) -> bool {
 }
 
 /// The latest ticket that was taken from each server and session.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub(super) struct TakenTickets(VecDeque<((NodeId, u64), u64)>);
 
 impl TakenTickets {

@@ -12,7 +12,7 @@ use crate::scratch::Scratch;
 const FORMAT: u8 = 1;
 
 /// Whose commands a session has.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) enum Client {
     /// Those without a name at one server, from its start to its end. The number is random.
     Server(u64),

@@ -11,6 +11,7 @@ pub(crate) mod envelope;
 mod table;
 
 use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 
@@ -38,7 +39,7 @@ const ANSWER_BYTES: usize = 64 << 20;
 const ANSWERS_FILE: &str = "answers";
 
 /// The answers to commands in the table, by the index of each.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 struct Answers {
     by_index: QueueMap<Bytes>,
     bytes: usize,
@@ -72,24 +73,35 @@ impl Answers {
 }
 
 /// A state machine that passes each command on once.
-pub(crate) struct Sessions {
-    inner: Box<dyn StateMachine>,
+#[derive(Clone)]
+pub struct Sessions<M: ?Sized> {
+    inner: Box<M>,
     table: Table,
     answers: Answers,
     remembered: usize,
     directory: Arc<dyn Directory>,
 }
 
-impl Sessions {
+impl<M: Hash> Hash for Sessions<M> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.inner, &self.table, &self.answers, self.remembered).hash(hasher);
+    }
+}
+
+impl<M: StateMachine + ?Sized> Sessions<M> {
     /// Returns the sessions as they were at the last index that `inner` reflects. If that is before the snapshot of the
     /// log, they come with the restore.
-    pub(crate) fn open(
-        inner: Box<dyn StateMachine>,
+    ///
+    /// # Errors
+    ///
+    /// A file cannot be read, or the log has a command without an envelope.
+    pub fn open(
+        inner: Box<M>,
         remembered: usize,
         directory: Arc<dyn Directory>,
         snapshots: &SnapshotStore,
         log: &Log,
-    ) -> Result<Sessions, StateMachineError> {
+    ) -> Result<Self, StateMachineError> {
         let (base, applied) = (log.base().index, inner.applied());
         let (mut table, mut known) = (Table::default(), BTreeMap::new());
         if base > Index::ZERO && applied >= base {
@@ -106,6 +118,11 @@ impl Sessions {
         known.extend(read_part::<BTreeMap<Index, Bytes>>(&mut &*file).unwrap_or_default());
         let answers = Answers::of(&table, known);
         Ok(Sessions { inner, table, answers, remembered, directory })
+    }
+
+    /// Returns the state machine of the program.
+    pub fn inner(&self) -> &M {
+        &self.inner
     }
 
     fn restore_sessions(&mut self, data: &mut dyn Read) -> io::Result<()> {
@@ -159,7 +176,7 @@ fn wants_index(entry: &Entry) -> bool {
     matches!(&entry.payload, Payload::Command(bytes) if asks_for_index(bytes.as_slice()))
 }
 
-impl StateMachine for Sessions {
+impl<M: StateMachine + ?Sized> StateMachine for Sessions<M> {
     fn applied(&self) -> Index {
         self.inner.applied()
     }

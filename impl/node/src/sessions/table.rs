@@ -1,4 +1,14 @@
 //! Which commands have been applied. The table depends on the log alone, so it is equal on all servers.
+//!
+//! The table is bounded, and forgets commands in two ways. Neither lets a late copy of an applied command through:
+//!
+//! - A client raises its *floor*, the lowest sequence number that it still waits for. The session drops the commands
+//!   below the floor, and rejects their copies as [`Overtaken`](Admission::Overtaken).
+//! - The least recently used session is evicted, and `forgotten` rises to the index of its last command. Every command is
+//!   applied after the index `since` in its envelope, so a copy of an evicted command has `since < forgotten`, and is
+//!   rejected as [`Forgotten`](Admission::Forgotten). A new session of the same client inherits that bound.
+//!
+//! A new *call* with an evicted idempotency key has a new `since`, and is applied again. That is the documented limit.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +31,7 @@ pub(super) enum Admission {
     Forgotten,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 struct Session {
     /// It has every command of its client that was applied after this index, unless that is below the floor.
     knows_since: Index,
@@ -32,14 +42,14 @@ struct Session {
 }
 
 /// Names have room of their own, so that no other command makes the cluster forget one.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
 pub(super) struct Table {
     of_servers: Room,
     named: Room,
 }
 
 /// The sessions of one kind of client.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
 struct Room {
     sessions: BTreeMap<Client, Session>,
     /// The last use of the latest session that has ended.
@@ -50,20 +60,20 @@ struct Room {
 }
 
 impl Table {
-    /// Decides about the command at an index. While its room has more than `most` commands, the session that was
+    /// Decides about the command at an index. While its room has more than `capacity` commands, the session that was
     /// used least recently ends. The indexes of the commands that leave the table are added to `released`.
     pub(super) fn admit(
         &mut self,
         index: Index,
         envelope: Envelope,
-        most: usize,
+        capacity: usize,
         released: &mut Vec<Index>,
     ) -> Admission {
         let room = match envelope.client {
             Client::Server(_) => &mut self.of_servers,
             Client::Named(_) => &mut self.named,
         };
-        room.admit(index, envelope, most, released)
+        room.admit(index, envelope, capacity, released)
     }
 
     /// Returns the indexes of its commands.
@@ -78,7 +88,7 @@ impl Room {
         &mut self,
         index: Index,
         Envelope { client, serial, floor, since }: Envelope,
-        most: usize,
+        capacity: usize,
         released: &mut Vec<Index>,
     ) -> Admission {
         let known = self.sessions.get(&client);
@@ -104,12 +114,12 @@ impl Room {
         }
         session.applied.insert(serial, index);
         self.commands += 1;
-        self.make_room(most, released);
+        self.make_room(capacity, released);
         Admission::New
     }
 
-    fn make_room(&mut self, most: usize, released: &mut Vec<Index>) {
-        while self.commands > most
+    fn make_room(&mut self, capacity: usize, released: &mut Vec<Index>) {
+        while self.commands > capacity
             && let Some((last_use, client)) = self.by_last_use.pop_first()
             && let Some(session) = self.sessions.remove(&client)
         {
