@@ -7,4 +7,6 @@ pub mod harness;
 pub mod lifecycle;
 #[doc(hidden)]
 pub mod log;
+#[doc(hidden)]
+pub mod requests;
 mod shared;

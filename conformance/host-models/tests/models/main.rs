@@ -3,4 +3,5 @@
 mod conformance;
 mod deployment;
 mod harness;
+mod requests;
 mod traces;

@@ -1,0 +1,196 @@
+//! What has to hold. `specs/host.md` states each property in words.
+
+use itertools::Itertools as _;
+use raft_core::{Index, Payload};
+use raft_node::{CallError, MemberChangeError, Reply};
+
+use super::action::{Action, NEWCOMER, Request, Step};
+use super::machine::{INTACT, follows_from};
+use super::raft::{Replica, TIMEOUT, applied, membership_after};
+use super::server::Server;
+use super::world::{Record, World};
+use crate::shared::cached;
+
+/// The ticks of one server, and the steps of all, after which a fair run counts as stuck.
+const FAIR_TICKS: u64 = 12;
+const FAIR_STEPS: usize = 300;
+
+impl World {
+    pub(super) fn records(&self) -> impl Iterator<Item = (u8, &Record)> {
+        (0..).zip(self.calls.iter())
+    }
+
+    /// Returns the index and the call of each command that was applied.
+    pub(super) fn journal(&self) -> &[(u8, u8)] {
+        &self.committed.inner().commands
+    }
+
+    fn request(&self, call: u8) -> Request {
+        self.calls[usize::from(call)].request
+    }
+
+    /// Returns the applications of a call's command, by any call with the same key.
+    pub(super) fn applications(&self, call: u8) -> impl Iterator<Item = (u8, u8)> {
+        let key = Some(self.request(call)).filter(|it| matches!(it, Request::Keyed(..)));
+        self.journal()
+            .iter()
+            .copied()
+            .filter(move |(_, by)| *by == call || Some(self.request(*by)) == key)
+    }
+
+    /// Returns whether so many other clients have followed a call's client before an index that its key may be evicted.
+    fn may_be_evicted(&self, call: u8, before: u8) -> bool {
+        let client = |call| match self.request(call) {
+            Request::Keyed(client, _) => Some(client),
+            _ => None,
+        };
+        let Some(own) = client(call) else { return false };
+        let clients = self
+            .journal()
+            .iter()
+            .filter(|it| it.0 < before)
+            .filter_map(|it| client(it.1))
+            .collect_vec();
+        clients
+            .split(|it| *it == own)
+            .skip(1)
+            .any(|others| others.iter().unique().count() >= self.leader().capacity)
+    }
+
+    pub(super) fn took_effect(&self, call: u8) -> bool {
+        let members = membership_after(self.committed_entries());
+        match self.request(call) {
+            Request::Add | Request::Join => members.members().contains(&NEWCOMER),
+            Request::Promote => members.is_voter(NEWCOMER),
+            _ => self.journal().iter().any(|(_, by)| *by == call),
+        }
+    }
+
+    pub(super) fn applies_at_most_once(&self) -> bool {
+        self.journal().iter().all(|&(index, call)| {
+            let mut earlier = self.applications(call).filter(|(at, _)| *at < index);
+            earlier.all(|(_, by)| by != call && self.may_be_evicted(call, index))
+        })
+    }
+
+    pub(super) fn acknowledges_only_what_was_applied(&self) -> bool {
+        self.records().all(|(call, record)| match (record.request, &record.result) {
+            (Request::Command, Some(Ok(Reply::Answer(answer)))) => {
+                self.applications(call).any(|(at, by)| answer.as_slice() == [at, by])
+            }
+            (Request::Keyed(..), Some(Ok(Reply::IndexedAnswer(index, answer)))) => self
+                .applications(call)
+                .any(|(at, by)| answer.as_slice() == [at, by] && *index == Index(at.into())),
+            (_, Some(Err(CallError::AnswerLost))) => self.applications(call).next().is_some(),
+            (Request::Promote, Some(Ok(Reply::Done))) => {
+                self.took_effect(call) && record.saw_promotion
+            }
+            (Request::Add | Request::Join, Some(Ok(Reply::Done))) => self.took_effect(call),
+            (Request::Read | Request::Snapshot, Some(Ok(Reply::Index(_))))
+            | (_, None | Some(Err(_))) => true,
+            _ => false,
+        })
+    }
+
+    /// A router counts its own attempts, and cannot know of a copy that the network `duplicates`. If the original is
+    /// applied and the copy is overtaken, it may report `Overtaken`.
+    pub(super) fn refusals_have_no_effect(&self, duplicates: bool) -> bool {
+        self.records().all(|(call, record)| match record.result {
+            None | Some(Ok(_) | Err(CallError::Unknown | CallError::AnswerLost)) => true,
+            Some(Err(CallError::Overtaken)) if duplicates => true,
+            Some(Err(_)) => !self.took_effect(call),
+        })
+    }
+
+    /// Returns whether the index in each reply to such a request is recent enough, and the server had reached it.
+    pub(super) fn covers_what_preceded(&self, request: Request) -> bool {
+        self.calls.iter().filter(|it| it.request == request).all(|it| match it.result {
+            Some(Ok(Reply::Index(index))) => (it.required..=it.reached).contains(&index),
+            _ => true,
+        })
+    }
+
+    fn is_overtaken(&self, request: Request) -> bool {
+        self.journal().iter().any(|(_, by)| match (request, self.request(*by)) {
+            (Request::Keyed(client, own), Request::Keyed(other, later)) => {
+                client == other && own < later
+            }
+            _ => false,
+        })
+    }
+
+    /// Without this, a router that always reports an unknown outcome would satisfy the other properties.
+    pub(super) fn errors_have_a_cause(&self, has_crashed: bool) -> bool {
+        let may_evict = self.journal().len() > self.leader().capacity;
+        self.calls.iter().filter(|it| !it.was_cut_short).all(|it| match it.result {
+            None | Some(Ok(_)) => true,
+            Some(Err(CallError::AnswerLost)) => has_crashed,
+            Some(Err(CallError::Overtaken)) => self.is_overtaken(it.request),
+            Some(Err(CallError::Unknown)) if it.request.is_command() => {
+                may_evict || self.is_overtaken(it.request)
+            }
+            Some(Err(CallError::Unknown | CallError::Members(MemberChangeError::NotMember(_)))) => {
+                it.request == Request::Promote
+            }
+            Some(Err(_)) => false,
+        })
+    }
+
+    pub(super) fn tables_follow_from_the_log(&self) -> bool {
+        self.servers.iter().all(|server| {
+            let Replica { machine, log, capacity, .. } = &server.replica;
+            cached(("follows", machine, log), || {
+                follows_from(machine, *capacity, &log.entries[..applied(machine)]).expect(INTACT)
+            })
+        })
+    }
+
+    /// Returns whether two copies of one command are committed.
+    pub(super) fn has_committed_a_copy(&self) -> bool {
+        let payloads = self.committed_entries().iter().map(|it| &it.payload);
+        !payloads.filter(|it| matches!(it, Payload::Command(_))).all_unique()
+    }
+
+    /// Returns the next step of a run without faults, in which a timer fires only if nothing else can happen.
+    fn fair_step(&self) -> Option<(Action, World)> {
+        let ticks = |id: &_| self.server(*id).now.as_secs() % TIMEOUT.as_secs();
+        let timer = self.running(Server::has_timer).min_by_key(ticks).and_then(|id| {
+            let timeouts = self.server(id).now.as_secs() / TIMEOUT.as_secs();
+            if ticks(&id) < FAIR_TICKS * (timeouts + 1) {
+                return Some(Action::At(id, Step::Tick));
+            }
+            // If its addition was lost, no later leader contacts the newcomer. It may ask the former one until its timeout.
+            (id == NEWCOMER && timeouts == 0).then_some(Action::At(id, Step::Timeout))
+        });
+        self.progress()
+            .into_iter()
+            .chain(timer)
+            .find_map(|it| self.after(&it).map(|next| (it, next)))
+    }
+
+    pub(super) fn fair_run(&self) -> (Vec<Action>, World) {
+        let (mut actions, mut world) = (Vec::new(), self.clone());
+        while actions.len() < FAIR_STEPS
+            && let Some((action, next)) = world.fair_step()
+        {
+            actions.push(action);
+            world = next;
+        }
+        (actions, world)
+    }
+
+    pub(super) fn completes_its_calls(&self) -> bool {
+        // No late message arrives in a fair run, and without them more states share one.
+        let mut world = self.clone();
+        world.late.clear();
+        world.completes_within(FAIR_STEPS)
+    }
+
+    fn completes_within(&self, steps: usize) -> bool {
+        self.calls.iter().all(|it| it.result.is_some())
+            || cached(("completes", self), || {
+                steps > 0
+                    && self.fair_step().is_some_and(|(_, next)| next.completes_within(steps - 1))
+            })
+    }
+}
