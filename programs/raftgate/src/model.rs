@@ -14,7 +14,7 @@ use raft_cli::options::{ThreadsArgs, did_you_mean, positive_duration, similar};
 use raft_cli::progress::{INTERVAL, Progress};
 use raft_cli::quantity::count;
 use raft_host_models::harness::{Control, Counterexample, Report, Search};
-use raft_host_models::{lifecycle, log};
+use raft_host_models::{lifecycle, log, requests};
 use raft_support::columns::table;
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
@@ -61,13 +61,16 @@ enum Protocol {
     Lifecycle,
     /// The log store and startup, under power losses, failed fsyncs and corruption
     Log,
+    /// Forwarding, retries and deduplication, under leader changes, restarts and network faults
+    Requests,
 }
 
 pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let mut searches = match args.protocol {
         Protocol::Log if args.without.is_empty() => log::searches(args.larger),
-        Protocol::Log => {
-            return Err(Failure::input("the log model has no guards", "leave out --without"));
+        Protocol::Requests if args.without.is_empty() => requests::searches(args.larger),
+        Protocol::Log | Protocol::Requests => {
+            return Err(Failure::input("this model has no guards", "leave out --without"));
         }
         Protocol::Lifecycle => {
             lifecycle::searches(args.larger, &choose("guard", &args.without, &lifecycle::GUARDS)?)

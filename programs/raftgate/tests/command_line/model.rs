@@ -45,3 +45,9 @@ fn the_log_store_survives_damage_with_strict_durability() {
     assert_exit(&output, 0);
     assert!(stdout(&output).contains("\nHOLDS: "), "{}", stdout(&output));
 }
+
+#[test]
+fn the_requests_model_runs_and_has_no_guards() {
+    assert_exit(&run(&["model", "requests", "snapshots"]), 0);
+    assert_exit(&run(&["model", "requests", "--without", "seeds-only"]), 2);
+}
