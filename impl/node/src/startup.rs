@@ -167,22 +167,29 @@ pub fn start_with_sessions(
     machine: Box<dyn StateMachine>,
     remembered: usize,
 ) -> Result<Started, NodeError> {
-    start_from(directory, startup, startup.open_log(directory)?, machine, Some(remembered))
+    start_from(
+        directory,
+        startup,
+        startup.open_log(directory)?,
+        machine,
+        Some((remembered, usize::MAX)),
+    )
 }
 
-/// Starts from a log that is open, with sessions if it is told how many commands they remember.
+/// Starts from a log that is open, with sessions if it is told how many commands, and bytes of answers, they remember.
 pub(crate) fn start_from(
     directory: &Arc<dyn Directory>,
     startup: &Startup,
     (mut log, mut state): (LogStore, PersistentState),
     mut machine: Box<dyn StateMachine>,
-    remembered: Option<usize>,
+    remembered: Option<(usize, usize)>,
 ) -> Result<Started, NodeError> {
     let snapshots = SnapshotStore::inside(directory, startup.snapshot_rate)
         .map_err(NodeError::file(directory.path(SNAPSHOT_DIRECTORY)))?;
-    if let Some(remembered) = remembered {
+    if let Some((remembered, answer_bytes)) = remembered {
         let sessions =
-            Sessions::open(machine, remembered, directory.clone(), &snapshots, &state.log);
+            Sessions::open(machine, remembered, directory.clone(), &snapshots, &state.log)
+                .map(|it| it.limit_answers(answer_bytes));
         let blame = |error| {
             verify_snapshot(&snapshots, &state)
                 .err()

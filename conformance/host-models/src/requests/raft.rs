@@ -258,6 +258,10 @@ impl Consensus for Replica {
         Duration::from_millis(20)
     }
 
+    fn base_latency(&self) -> Duration {
+        Duration::ZERO
+    }
+
     fn is_stopping(&self) -> bool {
         false
     }

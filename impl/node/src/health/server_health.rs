@@ -52,6 +52,8 @@ pub(crate) struct SpeedHealth {
     pub(crate) machine: JobHealth,
     /// Whether its term or vote is not durable yet.
     pub(crate) syncs_vote: bool,
+    /// The end of its log, durable or not.
+    pub(crate) received: Index,
     /// The part of a command's latency that does not depend on the load, if it leads.
     pub(crate) base_latency: Duration,
     /// How long its latest snapshot has blocked its state machine.

@@ -22,6 +22,7 @@ mod lost_entries;
 mod member_changes;
 mod pacing;
 pub mod pending_requests;
+mod quorum_speed;
 mod requests;
 mod scrub;
 mod speeds;

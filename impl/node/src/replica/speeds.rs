@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use raft_core::{NodeId, Role};
+use raft_core::NodeId;
 
 use super::{Replica, Snapshotting};
 use crate::health::{Alarm, JobHealth, SpeedHealth};
@@ -65,6 +65,7 @@ impl Replica {
             disk: self.disk.health(now, self.bounds.disk_timeout),
             machine: self.machine_health(now),
             syncs_vote: self.stepper.node().disk.unsynced_vote.is_some(),
+            received: self.stepper.node().log.last_index(),
             base_latency: self.base_latency,
             snapshot_pause: self.applying.snapshot_pause,
         }
@@ -166,51 +167,6 @@ impl Replica {
             fast: in_a_row(before.fast, has_written, !slow_disk && !slow_machine),
             doublings: if before.fast >= REDEEMED { 0 } else { before.doublings },
         };
-    }
-
-    /// Returns the latency that even a light load has: at the disks of a quorum and at the leader's state machine, a command
-    /// waits for the running job and then for its own.
-    pub(super) fn estimate_base_latency(&self, now: Duration) -> Duration {
-        let node = self.stepper.node();
-        if !node.is_leader() {
-            let of_leader = node.known_leader().and_then(|id| self.speed_of(now, id));
-            return of_leader.map_or(self.base_latency, |it| it.base_latency);
-        }
-        // A fast disk does not help at a follower that lags for another reason.
-        let fsync = |id| {
-            self.speed_of(now, id).filter(|_| self.has_latest_commit(id)).map(|it| it.disk.overhead)
-        };
-        let suffices = |time: &Duration| {
-            node.membership
-                .has_majority(|id| id == node.id() || fsync(id).is_some_and(|it| it <= *time))
-        };
-        let of_quorum = node.peers().filter_map(fsync).filter(suffices).min().unwrap_or_default();
-        let own = self.speed(now);
-        of_quorum.max(own.disk.overhead).saturating_add(own.machine.overhead).saturating_mul(2)
-    }
-
-    fn has_latest_commit(&self, follower: NodeId) -> bool {
-        let node = self.stepper.node();
-        let Role::Leader(leadership) = &node.role else { return false };
-        leadership.followers.get(&follower).is_some_and(|it| it.match_index >= node.commit_index)
-    }
-
-    /// Returns how many commands may be in flight if commits depend on a follower with a long backlog. It takes them all at
-    /// once, and then no more until it has worked them off, which has to be well within the request timeout.
-    pub(super) fn quorum_window(&self, now: Duration) -> Option<usize> {
-        let node = self.stepper.node();
-        let per_entry = |id| {
-            let health = self.health_of(now, id).filter(|_| self.has_latest_commit(id))?;
-            let entries = node.commit_index.since(health.applied);
-            self.is_long_backlog(entries.saturating_mul(2), health.backlog_bytes.saturating_mul(2))
-                .then_some(health.speed.machine.per_entry)
-        };
-        let slowest = node.peers().filter_map(per_entry).max()?;
-        let keeps_up =
-            |id| id == node.id() || self.has_latest_commit(id) && per_entry(id).is_none();
-        let fitting =
-            (self.bounds.request_timeout / 10).as_nanos().div_ceil(slowest.as_nanos().max(1));
-        usize::try_from(fitting.max(1)).ok().filter(|_| !node.membership.has_majority(keeps_up))
     }
 
     /// Returns the members whose disks or state machines are slow or hung, and the followers that cannot keep up.

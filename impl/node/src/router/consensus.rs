@@ -28,6 +28,8 @@ pub trait Consensus {
 
     fn bounds(&self) -> &Bounds;
     fn election_timeout(&self) -> Duration;
+    /// Returns the part of a command's latency that does not depend on the load.
+    fn base_latency(&self) -> Duration;
     fn is_stopping(&self) -> bool;
     fn differs(&self) -> bool;
     fn log_is_full_at(&self, now: Duration, server: NodeId) -> bool;
@@ -52,6 +54,11 @@ pub trait Consensus {
 }
 
 impl Consensus for Replica {
+    #[inline]
+    fn base_latency(&self) -> Duration {
+        self.base_latency
+    }
+
     #[inline]
     fn id(&self) -> NodeId {
         self.stepper().node().id()

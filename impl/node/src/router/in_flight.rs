@@ -1,64 +1,90 @@
-//! Backpressure for the commands that a server forwards. Those that wait here can still be refused without effect.
+//! [Admission control](crate::admission) at the server of the caller. Commands that wait here can still be refused without effect.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
+
+use crate::admission::Admission;
+use crate::queue_map::QueueMap;
 
 /// The bytes of forwarded commands without an outcome, from which on further ones wait.
 const LIMIT: usize = 4 << 20;
 
-/// A command that was forwarded, and has no outcome yet.
+/// A command that was given to a leader, and has no outcome yet.
 #[derive(Clone, Debug, Hash)]
 struct Sent {
-    bytes: usize,
-    /// The time of the first attempt.
+    forwarded_bytes: usize,
+    /// The time of the first attempt, and the number of commands in flight then, including this one.
     since: Duration,
+    in_flight: usize,
 }
 
-/// The commands that were forwarded and those that wait for that, by the numbers of their calls.
+/// The commands that were given to a leader and those that wait for that, by the numbers of their calls.
 ///
-/// The router calls `admit` before it forwards a command, `remove` when the call ends or goes to its own replica, and
-/// `next` in each turn.
+/// The router calls `admit` before each attempt, `remove` when the call ends, and `adapt` and `next` in each turn.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct InFlight {
-    sent: BTreeMap<u64, Sent>,
+    sent: QueueMap<Sent>,
     /// The sum over `sent`. It exceeds [`LIMIT`] by less than one command.
-    bytes: usize,
+    forwarded_bytes: usize,
     waiting: BTreeSet<u64>,
-    /// How long the command that left `sent` most recently was in flight.
-    latency: Duration,
+    admission: Admission<4>,
+    /// The `in_flight` and the latency of the latest command that has ended in this turn.
+    ended: Option<(usize, Duration)>,
 }
 
 impl InFlight {
     /// Returns whether a command may be sent now. Otherwise it waits for its [turn](InFlight::next).
-    pub(super) fn admit(&mut self, now: Duration, number: u64, bytes: usize) -> bool {
-        if self.sent.contains_key(&number) {
+    pub(super) fn admit(&mut self, now: Duration, number: u64, forwarded_bytes: usize) -> bool {
+        if self.sent.get(number).is_some_and(|it| it.forwarded_bytes == forwarded_bytes) {
             return true;
         }
-        if self.bytes >= LIMIT {
+        // It may have been sent before this server gained or lost the leadership.
+        self.forget(number);
+        if !self.has_room() {
             self.waiting.insert(number);
             return false;
         }
-        self.sent.insert(number, Sent { bytes, since: now });
-        self.bytes += bytes;
+        self.sent
+            .insert(number, Sent { forwarded_bytes, since: now, in_flight: self.sent.len() + 1 });
+        self.forwarded_bytes += forwarded_bytes;
         true
+    }
+
+    fn has_room(&self) -> bool {
+        self.forwarded_bytes < LIMIT && self.admission.room(self.sent.len()) > 0
+    }
+
+    fn forget(&mut self, number: u64) -> Option<Sent> {
+        self.waiting.remove(&number);
+        self.sent.remove(number).inspect(|it| self.forwarded_bytes -= it.forwarded_bytes)
     }
 
     /// Forgets a call that has ended.
     pub(super) fn remove(&mut self, now: Duration, number: u64) {
-        self.waiting.remove(&number);
-        if let Some(Sent { bytes, since }) = self.sent.remove(&number) {
-            (self.bytes, self.latency) = (self.bytes - bytes, now.saturating_sub(since));
+        if let Some(Sent { since, in_flight, .. }) = self.forget(number) {
+            self.ended = Some((in_flight, now.saturating_sub(since)));
         }
+    }
+
+    /// Learns from the latest command that has ended.
+    pub(super) fn adapt(&mut self, base_latency: Duration, timeout: Duration) {
+        if let Some((in_flight, latency)) = self.ended.take() {
+            self.admission.observe(in_flight, latency, base_latency, timeout);
+        }
+    }
+
+    /// Returns whether a waiting command has its turn.
+    pub(super) fn has_next(&self) -> bool {
+        !self.waiting.is_empty() && self.has_room()
     }
 
     /// Takes the command that has waited longest, if there is room for it.
     pub(super) fn next(&mut self) -> Option<u64> {
-        if self.bytes < LIMIT { self.waiting.pop_first() } else { None }
+        if self.has_room() { self.waiting.pop_first() } else { None }
     }
 
-    /// Returns the time that a command should have left when its turn comes. Without this, a link under too much load
-    /// would carry only commands whose time ends on the way.
+    /// Returns the time that a command must have left when its turn comes.
     pub(super) fn needed_time(&self) -> Duration {
-        self.latency + self.latency / 4
+        self.admission.needed_time()
     }
 }

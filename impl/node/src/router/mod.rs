@@ -54,9 +54,6 @@ use tickets::{TakenTickets, expires, is_ticket, ticket};
 /// The pause after a refusal, and between two looks for a leader.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// The bytes of the commands that may be under way at one server.
-const COMMAND_BYTES: usize = 64 << 20;
-
 /// The number of commands without a name that may follow the oldest one without a reply. The cluster remembers them all.
 const WINDOW: u64 = 1 << 15;
 
@@ -185,7 +182,8 @@ impl<T, R: Consensus> Router<T, R> {
                 if bytes > MAX_CALL || name.as_ref().is_some_and(|it| it.client.len() > MAX_NAME) {
                     return Some(CallError::TooLarge);
                 }
-                self.load.1 + bytes > COMMAND_BYTES || self.last_serial >= self.floor() + WINDOW
+                self.load.1 + bytes > replica.bounds().client_bytes()
+                    || self.last_serial >= self.floor() + WINDOW
             }
             Call::ChangeMember(change) => {
                 // It would not fit into a frame.
@@ -425,9 +423,10 @@ impl<T, R: Consensus> Router<T, R> {
                 self.plan(number, now);
             }
         }
+        self.in_flight.adapt(replica.base_latency(), timeout);
         while let Some(number) = self.in_flight.next() {
             let end = self.calls.get(number).map(|call| call.began.saturating_add(timeout));
-            if end < Some(now + self.in_flight.needed_time().min(timeout / 2)) {
+            if end < Some(now + self.in_flight.needed_time()) {
                 self.refuse(now, number, CallError::Overloaded);
             } else {
                 self.attempt(replica, now, number);
@@ -477,13 +476,13 @@ impl<T, R: Consensus> Router<T, R> {
             call.objection = Some(CallError::LogFull);
             return self.plan(number, now + PAUSE);
         }
-        if call.is_command() && to != self.own && !self.in_flight.admit(now, number, call.bytes) {
+        let forwarded_bytes = if to == self.own { 0 } else { call.bytes };
+        if call.is_command() && !self.in_flight.admit(now, number, forwarded_bytes) {
             call.objection = Some(CallError::Overloaded);
             return;
         }
         let ask = call.attempt(floor, replica.commit_index());
         if to == self.own {
-            self.in_flight.remove(now, number);
             let id = CallId { server: to, session: self.session, number };
             if let Some(outcome) = self.served.begin(replica, now, id, ask) {
                 self.conclude_own(replica, now, number, outcome);
@@ -521,7 +520,7 @@ impl<T, R: Consensus> Router<T, R> {
     /// Returns the time at which [`advance`](Router::advance) must be called even if nothing happens.
     pub fn deadline(&self, replica: &R) -> Option<Duration> {
         let oldest = self.calls.first()?.1;
-        if self.last_planned < self.last_number {
+        if self.last_planned < self.last_number || self.in_flight.has_next() {
             return Some(oldest.began);
         }
         let end = oldest.began.saturating_add(replica.bounds().request_timeout);

@@ -141,8 +141,13 @@ impl RunningNode {
         let (machine, made) = open()?;
         // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
         let start = || {
-            let started =
-                startup::start_from(&directory, &startup, log, machine, Some(REMEMBERED))?;
+            let started = startup::start_from(
+                &directory,
+                &startup,
+                log,
+                machine,
+                Some((REMEMBERED, options.bounds.client_bytes())),
+            )?;
             RunningNode::run(&directory, options, network, storage, started, true)
         };
         Ok((large_stack::run(start).map_err(NodeError::file("thread"))??, made))

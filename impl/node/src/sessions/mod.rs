@@ -32,7 +32,7 @@ use table::{Admission, Table};
 /// with numbers counts once. There is as much room again for the commands without a name that are under way.
 pub const REMEMBERED: usize = 100_000;
 
-/// The bytes of answers that a server remembers. Beyond them, it forgets the oldest.
+/// The bytes of answers that a server remembers at most.
 const ANSWER_BYTES: usize = 64 << 20;
 
 /// The file of answers in the data directory.
@@ -43,13 +43,19 @@ const ANSWERS_FILE: &str = "answers";
 struct Answers {
     by_index: QueueMap<Bytes>,
     bytes: usize,
+    /// The bytes beyond which the oldest are forgotten.
+    limit: usize,
 }
 
 impl Answers {
     fn insert(&mut self, index: Index, answer: Bytes) {
         self.bytes += answer.as_slice().len();
         self.by_index.insert(index.0, answer);
-        while self.bytes > ANSWER_BYTES
+        self.trim();
+    }
+
+    fn trim(&mut self) {
+        while self.bytes > self.limit
             && let Some((oldest, _)) = self.by_index.first()
         {
             self.remove(Index(oldest));
@@ -61,8 +67,8 @@ impl Answers {
     }
 
     /// Returns those of the known answers that a table needs.
-    fn of(table: &Table, mut known: BTreeMap<Index, Bytes>) -> Answers {
-        let mut answers = Answers::default();
+    fn of(table: &Table, mut known: BTreeMap<Index, Bytes>, limit: usize) -> Answers {
+        let mut answers = Answers { limit, ..Answers::default() };
         let needed: BTreeMap<_, _> =
             table.indexes().filter_map(|index| known.remove_entry(&index)).collect();
         for (index, answer) in needed {
@@ -116,8 +122,14 @@ impl<M: StateMachine + ?Sized> Sessions<M> {
         let file = read_file(&*directory, ANSWERS_FILE, 2 * ANSWER_BYTES as u64)?;
         // Without this file, answers are lost and nothing is wrong.
         known.extend(read_part::<BTreeMap<Index, Bytes>>(&mut &*file).unwrap_or_default());
-        let answers = Answers::of(&table, known);
+        let answers = Answers::of(&table, known, ANSWER_BYTES);
         Ok(Sessions { inner, table, answers, remembered, directory })
+    }
+
+    pub(crate) fn limit_answers(mut self, bytes: usize) -> Self {
+        self.answers.limit = bytes.min(ANSWER_BYTES);
+        self.answers.trim();
+        self
     }
 
     /// Returns the state machine of the program.
@@ -127,7 +139,7 @@ impl<M: StateMachine + ?Sized> Sessions<M> {
 
     fn restore_sessions(&mut self, data: &mut dyn Read) -> io::Result<()> {
         self.table = read_part(data)?;
-        self.answers = Answers::of(&self.table, read_part(data)?);
+        self.answers = Answers::of(&self.table, read_part(data)?, self.answers.limit);
         Ok(())
     }
 
