@@ -16,12 +16,14 @@ const PREFIX: &str = "service ";
 
 /// The configuration of one server: its identity, its peers and its data directory.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent settings")]
 pub struct Config {
     options: Options,
     listen: Option<SocketAddr>,
     memory_budget: Option<u64>,
     pub(crate) folder: PathBuf,
     pub(crate) is_strict: bool,
+    pub(crate) tolerates_divergence: bool,
     pub(crate) heals: bool,
     pub(crate) creates_data: bool,
     transport: Option<Transport>,
@@ -54,6 +56,7 @@ impl Config {
             memory_budget: None,
             folder,
             is_strict: false,
+            tolerates_divergence: false,
             heals: false,
             creates_data: true,
             transport: None,
@@ -108,6 +111,14 @@ impl Config {
     /// the last second before the power loss, that looks like a torn write and is discarded.
     pub fn strict_durability(self) -> Config {
         Config { is_strict: true, ..self }
+    }
+
+    /// Keeps this server in service if the consistency check finds that its state [differs](crate::Alarm::Differs) from the
+    /// others'. The alarm is still raised, but the server answers queries, leads and sends snapshots as usual.
+    ///
+    /// A real divergence then reaches clients, and can spread. If you can, leave only the harmless field out of the check.
+    pub fn consistency_alarm_only(self) -> Config {
+        Config { tolerates_divergence: true, ..self }
     }
 
     /// Limits the memory that the server uses besides its state, in bytes: the log, and every queue and buffer. The default

@@ -68,6 +68,12 @@ pub trait StateWithContext: Debug + Serialize + DeserializeOwned + Send + Sync +
     /// Runs a query on the caller's thread. No command is applied while it runs.
     fn query(&self, context: &Self::Context, query: Self::Query) -> Self::Reply;
 
+    /// Returns the lowest `VERSION` that can apply a command. It is [rejected](crate::CallError::NotUpgraded) while a member has
+    /// a lower one. Most new variants and fields are detected without this; use it for a change that serde does not show.
+    fn command_version(_command: &Self::Command) -> u32 {
+        0
+    }
+
     /// Returns whether a command frees space, such as a delete. Only such commands are accepted while the disks are
     /// [nearly full](crate::CallError::NoSpace).
     fn frees_space(_command: &Self::Command) -> bool {
@@ -101,6 +107,10 @@ impl<S: StateWithContext> Replicated for InMemory<S> {
 
     fn read(reader: &Self, query: S::Query) -> Result<S::Reply, StateMachineError> {
         Ok(reader.state.read().map_err(|_| POISONED)?.query(&reader.context, query))
+    }
+
+    fn command_version(command: &S::Command) -> u32 {
+        S::command_version(command)
     }
 
     fn frees_space(command: &S::Command) -> bool {

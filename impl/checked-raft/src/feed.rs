@@ -1,11 +1,14 @@
 //! The change feed: the latest applied commands of one server, which all its subscribers share.
+//!
+//! A subscription that resumes further back reads the log. That lacks the answers, and does not show which entries were
+//! deduplicated retries. So those two are recorded even while nobody subscribes.
 
 use std::collections::VecDeque;
 use std::fmt;
 use std::marker::PhantomData;
 
 use raft_core::{Bytes, Index};
-use raft_node::EntryRef;
+use raft_node::{EntryRef, LogReader, Overview};
 use tokio::sync::watch;
 
 use crate::encoding::{decode, decode_known_fields};
@@ -13,6 +16,9 @@ use crate::replicated::Replicated;
 
 /// The number of commands that are kept for subscribers.
 const COMMANDS: usize = 65_536;
+
+/// Before the first subscription, answers take only this fraction of the buffer.
+const UNWANTED_SHARE: usize = 16;
 
 /// An event from a [`Subscription`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +29,7 @@ pub enum Event<C, A> {
         index: Index,
         /// The command.
         command: C,
-        /// The answer, or `None` if it could not be encoded.
+        /// The answer, or `None` if it could not be encoded, or if the command was read from the log and its answer is forgotten.
         answer: Option<A>,
     },
     /// Commands may have been skipped, because the subscriber fell behind or a snapshot replaced the state. Query the
@@ -39,6 +45,12 @@ pub enum Event<C, A> {
 /// It exerts no backpressure on commands, and does not keep the server running.
 pub struct Subscription<S: Replicated> {
     recent: watch::Receiver<Recent>,
+    log: LogReader,
+    /// Whether it falls back on the log. Otherwise it gets a gap rather than commands without answers.
+    resumes: bool,
+    /// The entries after `position` that were read from the log.
+    unread: VecDeque<Option<Bytes>>,
+    has_diverged: bool,
     position: Index,
     state: PhantomData<fn() -> S>,
 }
@@ -55,66 +67,159 @@ impl<S: Replicated> Subscription<S> {
         self.position
     }
 
-    /// Waits for the next event. Returns `None` once the server has stopped and all events are consumed. This method is
-    /// cancel safe: dropping the future loses no event.
+    /// Waits for the next event. This method is cancel safe: dropping the future loses no event.
+    ///
+    /// Returns `None` once the server has stopped, was removed or is fenced, and all events are consumed. If the server's state
+    /// [has diverged](crate::Alarm::Differs), it does so at once. Resume from the [position](Self::position) at another server.
     pub async fn next(&mut self) -> Option<Event<S::Command, S::Answer>> {
-        let position = self.position;
-        let is_ready = |it: &Recent| it.has_ended || it.after(position).is_some();
-        let (index, kept) = self.recent.wait_for(is_ready).await.ok()?.after(position)?;
-        self.position = index;
-        // A command can be nested too deeply for the stack of this thread.
-        let applied = kept.and_then(|Kept { command, answer }| {
-            let answer = decode_known_fields(answer.as_slice()).ok();
-            Some(Event::Applied { index, command: decode(command.as_slice()).ok()?, answer })
-        });
-        Some(applied.unwrap_or(Event::Gap { through: index }))
+        let (index, command) = loop {
+            let next = self.wait().await;
+            self.has_diverged |= self.log.watch.now().differs;
+            match next.filter(|_| !self.has_diverged)? {
+                Next::Command(index, command) => break (index, Some(command)),
+                Next::Gap(through) => break (through, None),
+                Next::InLog(through) if self.unread.is_empty() => {
+                    let entries = self.log.entries_after(self.position).await.into_iter();
+                    self.unread =
+                        entries.zip(self.position.0..through.0).map(|(entry, _)| entry).collect();
+                    if self.unread.is_empty() {
+                        break (self.recent.borrow().applied, None);
+                    }
+                }
+                Next::InLog(_) => {
+                    self.position = self.position.next();
+                    let command = self.unread.pop_front().flatten();
+                    match self.recent.borrow().is_retry(self.position) {
+                        Some(false) if command.is_some() => break (self.position, command),
+                        Some(_) => {}
+                        None => break (self.position, None),
+                    }
+                }
+            }
+        };
+        if std::mem::replace(&mut self.position, index) != index {
+            self.unread.clear();
+        }
+        Some(command.and_then(|it| self.event(&it)).unwrap_or(Event::Gap { through: index }))
+    }
+
+    /// Returns none if no further event will come.
+    async fn wait(&mut self) -> Option<Next> {
+        let (position, resumes, has_diverged) = (self.position, self.resumes, self.has_diverged);
+        let is_out = |it: &Overview| has_diverged || it.differs || it.is_removed || it.is_fenced;
+        let changed = async {
+            let _ = self
+                .recent
+                .wait_for(|it| it.has_ended || it.after(position, resumes).is_some())
+                .await;
+        };
+        tokio::select! {
+            biased;
+            () = changed => {}
+            Some(_) = self.log.watch.until(is_out) => {}
+        }
+        self.recent.borrow().after(position, resumes)
+    }
+
+    /// Returns none if the command is nested too deeply for the stack of this thread, or its answer has just left the buffer.
+    fn event(&self, command: &Bytes) -> Option<Event<S::Command, S::Answer>> {
+        let answer = self.recent.borrow().answer(self.position);
+        if answer.is_none() && !self.resumes {
+            return None;
+        }
+        let answer = answer.and_then(|it| decode_known_fields(it.as_slice()).ok());
+        Some(Event::Applied {
+            index: self.position,
+            command: decode(command.as_slice()).ok()?,
+            answer,
+        })
     }
 }
 
-#[derive(Clone)]
+/// What follows a position.
+#[derive(Debug, PartialEq)]
+enum Next {
+    Command(Index, Bytes),
+    /// The entries up to this index are not buffered.
+    InLog(Index),
+    Gap(Index),
+}
+
 struct Kept {
-    command: Bytes,
+    index: Index,
+    /// None before the first subscription.
+    command: Option<Bytes>,
     answer: Bytes,
 }
 
 impl Kept {
     fn bytes(&self) -> usize {
-        self.command.as_slice().len() + self.answer.as_slice().len()
+        self.command.iter().chain([&self.answer]).map(|it| it.as_slice().len()).sum()
     }
 }
 
 #[derive(Default)]
 struct Recent {
-    /// Nothing is kept until the first subscription.
+    /// Whether anybody has subscribed.
     is_wanted: bool,
     has_ended: bool,
     applied: Index,
-    /// `commands` has all commands after this index.
+    /// `kept` has all commands after this index.
     skipped: Index,
-    commands: VecDeque<(Index, Kept)>,
+    kept: VecDeque<Kept>,
     /// The bytes of these commands and their answers, and the limit on that.
     bytes: usize,
     limit: usize,
+    /// The entries of the log after `retries_since` that were not applied, in order.
+    retries: VecDeque<Index>,
+    retries_since: Index,
 }
 
 impl Recent {
-    /// Returns the next command after an index, or the end of a gap.
-    fn after(&self, position: Index) -> Option<(Index, Option<Kept>)> {
+    fn after(&self, position: Index, resumes: bool) -> Option<Next> {
         if position < self.skipped {
+            let may_read_log = resumes && position >= self.retries_since;
             // With the oldest command that is kept, a slow subscriber would meet the next gap at once.
-            return Some((self.applied, None));
+            return Some(if may_read_log {
+                Next::InLog(self.skipped)
+            } else {
+                Next::Gap(self.applied)
+            });
         }
-        let next = self.commands.partition_point(|(index, _)| *index <= position);
-        self.commands.get(next).map(|(index, kept)| (*index, Some(kept.clone())))
+        let next = self.kept.get(self.kept.partition_point(|it| it.index <= position))?;
+        Some(Next::Command(next.index, next.command.clone()?))
     }
 
-    fn push(&mut self, index: Index, kept: Kept) {
+    fn answer(&self, index: Index) -> Option<Bytes> {
+        let place = self.kept.binary_search_by_key(&index, |it| it.index).ok()?;
+        Some(self.kept[place].answer.clone())
+    }
+
+    /// Returns none if that is forgotten.
+    fn is_retry(&self, index: Index) -> Option<bool> {
+        (index > self.retries_since).then(|| self.retries.binary_search(&index).is_ok())
+    }
+
+    fn push(&mut self, index: Index, command: &[u8], answer: Bytes) {
+        let kept = Kept { index, command: self.is_wanted.then(|| command.into()), answer };
+        if !self.is_wanted {
+            self.skipped = index;
+        }
         self.bytes += kept.bytes();
-        self.commands.push_back((index, kept));
-        while (self.commands.len() > COMMANDS || self.bytes > self.limit)
-            && let Some((index, oldest)) = self.commands.pop_front()
+        self.kept.push_back(kept);
+        let share = if self.is_wanted { 1 } else { UNWANTED_SHARE };
+        while (self.kept.len() * share > COMMANDS || self.bytes * share > self.limit)
+            && let Some(oldest) = self.kept.pop_front()
         {
-            (self.skipped, self.bytes) = (index, self.bytes - oldest.bytes());
+            (self.skipped, self.bytes) =
+                (self.skipped.max(oldest.index), self.bytes - oldest.bytes());
+        }
+    }
+
+    fn note_retry(&mut self, index: Index) {
+        self.retries.push_back(index);
+        if self.retries.len() > COMMANDS {
+            self.retries_since = self.retries.pop_front().unwrap_or(index);
         }
     }
 }
@@ -122,15 +227,27 @@ impl Recent {
 pub(crate) struct Feed(watch::Sender<Recent>);
 
 impl Feed {
-    pub(crate) fn new(limit: usize) -> Feed {
-        Feed(watch::Sender::new(Recent { limit, ..Recent::default() }))
+    /// Creates the feed of a state that is opened at the index `applied`.
+    pub(crate) fn new(limit: usize, applied: Index) -> Feed {
+        Feed(watch::Sender::new(Recent { limit, applied, skipped: applied, ..Recent::default() }))
     }
 
     /// Subscribes after an index, or after all that is applied.
-    pub(crate) fn subscribe<S: Replicated>(&self, after: Option<Index>) -> Subscription<S> {
+    pub(crate) fn subscribe<S: Replicated>(
+        &self,
+        after: Option<Index>,
+        log: LogReader,
+    ) -> Subscription<S> {
         self.0.send_if_modified(|recent| !std::mem::replace(&mut recent.is_wanted, true));
-        let position = after.unwrap_or_else(|| self.0.borrow().applied);
-        Subscription { recent: self.0.subscribe(), position, state: PhantomData }
+        Subscription {
+            recent: self.0.subscribe(),
+            log,
+            resumes: after.is_some(),
+            unread: VecDeque::new(),
+            has_diverged: false,
+            position: after.unwrap_or_else(|| self.0.borrow().applied),
+            state: PhantomData,
+        }
     }
 
     pub(crate) fn publish(&self, first: Index, entries: &[EntryRef<'_>], answers: &[Bytes]) {
@@ -138,11 +255,8 @@ impl Feed {
             for (index, (entry, answer)) in (first.0..).map(Index).zip(entries.iter().zip(answers))
             {
                 match entry.command {
-                    Some(command) if recent.is_wanted => {
-                        recent
-                            .push(index, Kept { command: command.into(), answer: answer.clone() });
-                    }
-                    Some(_) => recent.skipped = index,
+                    Some(command) => recent.push(index, command, answer.clone()),
+                    None if entry.is_retry() => recent.note_retry(index),
                     None => {}
                 }
                 recent.applied = index;
@@ -151,12 +265,22 @@ impl Feed {
         });
     }
 
+    pub(crate) fn note_retry(&self, index: Index) {
+        self.0.send_modify(|recent| recent.note_retry(index));
+    }
+
     /// Notes that the state has reached an index without its commands.
     pub(crate) fn skip_to(&self, index: Index) {
         self.0.send_modify(|recent| {
             let Recent { is_wanted, limit, .. } = *recent;
-            *recent =
-                Recent { is_wanted, limit, applied: index, skipped: index, ..Recent::default() };
+            *recent = Recent {
+                is_wanted,
+                limit,
+                applied: index,
+                skipped: index,
+                retries_since: index,
+                ..Recent::default()
+            };
         });
     }
 
@@ -172,16 +296,14 @@ mod tests {
     #[test]
     fn a_subscriber_meets_a_gap_exactly_when_its_next_command_is_beyond_a_limit() {
         for (size, room) in [(0, COMMANDS as u64), (8, 64)] {
-            let bytes = Bytes::from(vec![0; size]);
-            let mut recent = Recent { applied: Index(room + 1), limit: 1024, ..Recent::default() };
+            let (bytes, applied) = (Bytes::from(vec![0; size]), Index(room + 1));
+            let mut recent = Recent { is_wanted: true, applied, limit: 1024, ..Recent::default() };
             for index in 1..=room + 1 {
-                recent.push(Index(index), Kept { command: bytes.clone(), answer: bytes.clone() });
+                recent.push(Index(index), bytes.as_slice(), bytes.clone());
             }
-            let after =
-                |index| recent.after(Index(index)).map(|(next, kept)| (next.0, kept.is_some()));
             assert_eq!(
-                [0, 1, room + 1].map(after),
-                [Some((room + 1, false)), Some((2, true)), None]
+                [0, 1, room + 1].map(|index| recent.after(Index(index), false)),
+                [Some(Next::Gap(applied)), Some(Next::Command(Index(2), bytes)), None]
             );
         }
     }

@@ -59,6 +59,12 @@ pub trait Replicated: 'static {
     /// The caller receives the error as [`CallError::State`](crate::CallError::State). The server keeps running.
     fn read(reader: &Self::Reader, query: Self::Query) -> Result<Self::Reply, StateMachineError>;
 
+    /// Returns the lowest `VERSION` that can apply a command. It is [rejected](crate::CallError::NotUpgraded) while a member has
+    /// a lower one. Most new variants and fields are detected without this; use it for a change that serde does not show.
+    fn command_version(_command: &Self::Command) -> u32 {
+        0
+    }
+
     /// Returns whether a command frees space, such as a delete. Only such commands are accepted while the disks are
     /// [nearly full](crate::CallError::NoSpace).
     fn frees_space(_command: &Self::Command) -> bool {

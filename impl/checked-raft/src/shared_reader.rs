@@ -29,8 +29,7 @@ impl<S: Replicated> SharedReader<S> {
         feed_bytes: usize,
     ) -> (Box<dyn StateMachine>, Arc<SharedReader<S>>) {
         let gate = ReadGate::new(if S::READ_EXCLUDES_APPLY { Duration::MAX } else { HEAD_START });
-        let feed = Feed::new(feed_bytes);
-        feed.skip_to(inner.applied());
+        let feed = Feed::new(feed_bytes, inner.applied());
         let shared = Arc::new(SharedReader { reader: RwLock::new(Some(reader)), gate, feed });
         (Box::new(Tied { inner, shared: shared.clone() }), shared)
     }
@@ -74,6 +73,10 @@ impl<S: Replicated> StateMachine for Tied<S> {
         let answers = self.shared.gate.write(|| self.inner.apply_borrowed(first, entries))?;
         self.shared.feed.publish(first, entries, &answers);
         Ok(answers)
+    }
+
+    fn note_retry(&self, index: Index) {
+        self.shared.feed.note_retry(index);
     }
 
     fn snapshot(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {

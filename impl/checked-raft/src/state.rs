@@ -43,6 +43,12 @@ pub trait State: Debug + Default + Serialize + DeserializeOwned + Send + Sync + 
     /// Runs a query on the caller's thread. No command is applied while it runs.
     fn query(&self, query: Self::Query) -> Self::Reply;
 
+    /// Returns the lowest `VERSION` that can apply a command. It is [rejected](crate::CallError::NotUpgraded) while a member has
+    /// a lower one. Most new variants and fields are detected without this; use it for a change that serde does not show.
+    fn command_version(_command: &Self::Command) -> u32 {
+        0
+    }
+
     /// Returns whether a command frees space, such as a delete. Only such commands are accepted while the disks are
     /// [nearly full](crate::CallError::NoSpace).
     fn frees_space(_command: &Self::Command) -> bool {
@@ -83,6 +89,10 @@ impl<S: State> Replicated for S {
 
     fn read(state: &Self::Reader, query: Self::Query) -> Result<Self::Reply, StateMachineError> {
         Ok(state.read().map_err(|_| POISONED)?.query(query))
+    }
+
+    fn command_version(command: &Self::Command) -> u32 {
+        <S as State>::command_version(command)
     }
 
     fn frees_space(command: &Self::Command) -> bool {

@@ -21,3 +21,4 @@ mod simulation;
 mod support;
 mod upgrades;
 mod values;
+mod version_gate;

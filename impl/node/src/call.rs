@@ -116,7 +116,10 @@ pub enum CallError {
     #[error("a command of this client with a higher number was applied; this call changed nothing")]
     Overtaken,
     /// This server's state has diverged from the majority. See [`Alarm::Differs`](crate::Alarm::Differs).
-    #[error("the state of this server differs from that of the others; ask another server")]
+    #[error(
+        "the state of this server differs from that of the others; ask another server. If the difference is \
+         harmless, set `Config::consistency_alarm_only`"
+    )]
     Differs,
     /// The leader runs an older release that does not accept forwarded requests.
     #[error("the leader {0} runs an earlier release, and serves only its own calls")]
@@ -150,6 +153,16 @@ pub enum CallError {
     /// state marks with `frees_space`.
     #[error("{0}. Until then, only commands for which `frees_space` returns true are accepted")]
     NoSpace(NoSpace),
+    /// A member runs, or last ran, a program that cannot read this command. It would stop at it.
+    #[error(
+        "the command was rejected, because the program of {member} does not know {lacks}. Upgrade or remove that member, and retry"
+    )]
+    NotUpgraded {
+        /// The member.
+        member: NodeId,
+        /// The variant, field or version that it lacks.
+        lacks: String,
+    },
 }
 
 impl CallError {

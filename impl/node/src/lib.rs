@@ -204,6 +204,8 @@ pub use state_machine::{EntryRef, Order, Reopen};
 pub use state_machine::{SnapshotView, StateMachine, StateMachineError};
 pub use storage::index_gap::Renumber;
 pub use storage::restore_progress::RestoreProgress;
+#[doc(hidden)]
+pub use {handle::LogReader, health::Announcement};
 // For raft-kv. It is not part of the interface.
 #[doc(hidden)]
 pub use threads::lock::Locked;

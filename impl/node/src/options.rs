@@ -64,12 +64,14 @@ pub struct Network {
     pub seat: Option<Seat>,
 }
 
-/// How a server uses its disk, besides what [`Options`] says.
+/// How a server treats its data, besides what [`Options`] says.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Storage {
     /// See [`LogStore::set_strict`](crate::storage::log_store::LogStore::set_strict).
     pub is_strict: bool,
+    /// Whether a state that differs from the others' only raises an alarm.
+    pub tolerates_divergence: bool,
     /// The ballast that the node uses and refills, unless the program does that itself.
     pub ballast: Option<Arc<Ballast>>,
 }

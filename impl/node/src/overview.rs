@@ -40,6 +40,11 @@ pub struct Overview {
     pub differs: bool,
     /// The progress so far, while the server is receiving or restoring a snapshot from the leader.
     pub restore: Option<RestoreProgress>,
+    /// Whether the server is [fenced](crate::Alarm::Fenced).
+    pub is_fenced: bool,
+    /// Whether every member of a service last ran with this server's `VERSION`, and with the same variants and fields in its
+    /// commands. At an upgraded server, this shows that a rolling upgrade is complete.
+    pub all_upgraded: bool,
 }
 
 impl Overview {
@@ -60,6 +65,8 @@ impl Overview {
             is_removed: false,
             differs: false,
             restore: None,
+            is_fenced: false,
+            all_upgraded: false,
         }
     }
 }

@@ -74,6 +74,10 @@ pub trait StateMachine: Send + 'static {
         self.apply(first, &entries.iter().map(EntryRef::to_entry).collect::<Vec<_>>())
     }
 
+    /// Learns at a start that the entry at this index, which the state reflects, was a retry that was not applied.
+    #[doc(hidden)]
+    fn note_retry(&self, _index: Index) {}
+
     /// Returns a view for a consistency check. Nobody calls its [`write_to`](SnapshotView::write_to).
     #[doc(hidden)]
     fn view_for_digest(&self) -> Result<Box<dyn SnapshotView>, StateMachineError> {
@@ -102,6 +106,11 @@ impl<'e> EntryRef<'e> {
             _ => EntryRef { entry, command: None },
         };
         entries.iter().map(whole).collect()
+    }
+
+    /// Returns whether the entry has a command that is not to be applied.
+    pub fn is_retry(&self) -> bool {
+        self.command.is_none() && matches!(self.entry.payload, Payload::Command(_))
     }
 
     fn to_entry(&self) -> Entry {

@@ -219,7 +219,7 @@ async fn acknowledged_is_synced_soon_after_an_answer_and_if_strict_before_it() {
         let directory: Arc<dyn Directory> =
             Arc::new(Gated { inner, files: &[ACKNOWLEDGED_FILE], gate: gate.clone() });
         let (options, storage) =
-            (single_server(place.path()), Storage { is_strict, ballast: None });
+            (single_server(place.path()), Storage { is_strict, ..Storage::default() });
         let node = RunningNode::start_with_storage(
             &directory,
             options,

@@ -1,7 +1,7 @@
 //! Starting and stopping a server, with and without blocking.
 
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use raft_core::Index;
@@ -9,10 +9,10 @@ use raft_node::applier::ApplyError;
 use raft_node::discovery::operations;
 use raft_node::storage::ballast::Ballast;
 use raft_node::storage::directory::Directory;
-use raft_node::{CallError, NodeError, Release, RunningNode, Storage};
+use raft_node::{CallError, Locked as _, NodeError, RunningNode, Storage};
 
 use super::background::in_background;
-use super::{Service, Shared};
+use super::{Service, Shared, failure};
 use crate::config::Config;
 use crate::context::OpenWith;
 use crate::encoding::{decode, encode_command};
@@ -21,6 +21,7 @@ use crate::healing;
 use crate::identity::{Identity, directory};
 use crate::replicated::{Opened, Replicated};
 use crate::shared_reader::SharedReader;
+use crate::version_gate::VersionGate;
 
 impl<S: Replicated> Service<S> {
     /// Starts a server: opens its data directory, initializes it if it has no data, and spawns the server's threads.
@@ -119,7 +120,11 @@ impl<S: Replicated> Service<S> {
         let Identity { options, network } =
             Identity::for_start(&healing::afterwards(config), is_cancelled)?;
         let uses_discovery = network.seat.is_some();
-        let storage = Storage { is_strict: config.is_strict, ballast: Some(ballast.clone()) };
+        let storage = Storage {
+            is_strict: config.is_strict,
+            tolerates_divergence: config.tolerates_divergence,
+            ballast: Some(ballast.clone()),
+        };
         let (node, reader) =
             RunningNode::open_with_sessions(options.clone(), network, storage, || {
                 let (machine, reader) = opened.map_or_else(open_state, Ok)?;
@@ -129,8 +134,7 @@ impl<S: Replicated> Service<S> {
             node.handle.report_disk_damage(damage);
         }
         let (handle, watch) = (node.handle.clone(), node.handle.watch());
-        let version = env!("CARGO_PKG_VERSION").to_owned();
-        handle.announce_release(Release { version, commands: S::VERSION });
+        let gate = VersionGate::open::<S>(&handle);
         handle.compare_states_regularly();
         let node = Mutex::new(Some(node));
         let validating = handle.validating(|bytes| {
@@ -146,6 +150,8 @@ impl<S: Replicated> Service<S> {
             validating,
             watch,
             node,
+            failure: Mutex::default(),
+            gate,
             reader,
         })))
     }
@@ -158,11 +164,18 @@ impl<S: Replicated> Service<S> {
     pub async fn stopped(&self) -> Result<(), NodeError> {
         self.0.handle.ended().await;
         let service = self.clone();
-        in_background(move |_| service.wait()).await
+        in_background(move |_| {
+            service.join_node();
+            Ok::<(), NodeError>(())
+        })
+        .await?;
+        self.outcome()
     }
 
     /// The async version of [`stop`](Service::stop). Call it before an async task drops the last clone, because that
     /// drop would block until the server has stopped.
+    ///
+    /// It waits for a hung disk or `apply`, which nothing can interrupt. To exit the process regardless, add a timeout.
     ///
     /// # Errors
     ///
@@ -176,11 +189,28 @@ impl<S: Replicated> Service<S> {
     ///
     /// # Errors
     ///
-    /// The first caller receives the error that stopped the server, such as a disk failure or a panic in the state
+    /// Every caller receives the error that stopped the server, such as a disk failure or a panic in the state
     /// machine.
     pub fn wait(&self) -> Result<(), NodeError> {
-        let mut node = self.0.node.lock().unwrap_or_else(PoisonError::into_inner);
-        node.take().map_or(Ok(()), RunningNode::join)
+        self.join_node();
+        self.outcome()
+    }
+
+    fn join_node(&self) {
+        // The lock makes other callers wait for the same end.
+        let mut node = self.0.node.locked();
+        if let Some(Err(error)) = node.take().map(RunningNode::join) {
+            *self.0.failure.locked() = Some(error);
+        }
+    }
+
+    /// The first caller gets the original error, whose source it can downcast.
+    fn outcome(&self) -> Result<(), NodeError> {
+        self.0
+            .failure
+            .locked()
+            .as_mut()
+            .map_or(Ok(()), |error| Err(std::mem::replace(error, failure::copy(error))))
     }
 
     /// Shuts the server down gracefully, and blocks until it has stopped. A leader transfers leadership first.

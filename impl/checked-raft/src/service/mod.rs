@@ -2,6 +2,7 @@
 
 mod background;
 mod disaster_recovery;
+mod failure;
 mod lifecycle;
 
 use std::collections::BTreeMap;
@@ -11,18 +12,24 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use raft_core::{Bytes, Index, NodeId};
-use raft_node::{Address, Alarm, CallError, Name, NodeHandle, Options, Role, RunningNode, Watch};
+use raft_node::{
+    Address, Alarm, CallError, Name, NodeError, NodeHandle, Options, Role, RunningNode, Watch,
+};
 
 use crate::encoding::{decode_known_fields, encode_command};
 use crate::feed::Subscription;
 use crate::replicated::Replicated;
 use crate::shared_reader::SharedReader;
+use crate::version_gate::VersionGate;
 
 /// A handle to one running server of a replicated service.
 ///
 /// Every request works on any server, leader or follower, and times out after 5 s unless documented otherwise.
 ///
 /// Clones are cheap and refer to the same server, which stops when the last clone is dropped.
+///
+/// Every future is cancellation safe: dropping it loses no event or error, and leaves the server usable. A command or
+/// membership change that was already sent may still take effect.
 pub struct Service<S: Replicated>(Arc<Shared<S>>);
 
 struct Shared<S: Replicated> {
@@ -34,7 +41,31 @@ struct Shared<S: Replicated> {
     validating: NodeHandle,
     watch: Watch,
     node: Mutex<Option<RunningNode>>,
+    /// The error that has stopped the node, once it is joined.
+    failure: Mutex<Option<NodeError>>,
+    gate: VersionGate,
     reader: Arc<SharedReader<S>>,
+}
+
+/// A command, and what the state says about it.
+struct Encoded {
+    bytes: Bytes,
+    version: u32,
+    frees_space: bool,
+}
+
+impl Encoded {
+    fn of<S: Replicated>(command: S::Command) -> Result<Encoded, CallError> {
+        let (version, frees_space) = (S::command_version(&command), S::frees_space(&command));
+        if version > S::VERSION {
+            let why = format!(
+                "`command_version` returns {version}, but `VERSION` is {}; raise `VERSION`",
+                S::VERSION
+            );
+            return Err(CallError::State(why));
+        }
+        Ok(Encoded { bytes: encode_command(command)?, version, frees_space })
+    }
 }
 
 impl<S: Replicated> Clone for Service<S> {
@@ -88,14 +119,17 @@ impl<S: Replicated> Service<S> {
         name: Option<Name>,
         command: S::Command,
     ) -> Result<(Index, S::Answer), CallError> {
-        let bytes = self.admit(command)?;
+        let bytes = self.admit(Encoded::of::<S>(command)?).await?;
         let (index, answer) = self.0.handle.submit_indexed(name, bytes).await?;
         Ok((index, decode_known_fields(answer.as_slice()).map_err(|_| CallError::AnswerLost)?))
     }
 
-    /// Encodes a command, and claims the disk space for it.
-    fn admit(&self, command: S::Command) -> Result<Bytes, CallError> {
-        let (frees_space, bytes) = (S::frees_space(&command), encode_command(command)?);
+    /// Passes the version gate, and claims the disk space for a command.
+    async fn admit(
+        &self,
+        Encoded { bytes, version, frees_space }: Encoded,
+    ) -> Result<Bytes, CallError> {
+        self.0.gate.admit(&self.0.handle, version, &bytes).await?;
         if !frees_space {
             self.0
                 .handle
@@ -110,7 +144,7 @@ impl<S: Replicated> Service<S> {
         name: Option<Name>,
         command: S::Command,
     ) -> Result<S::Answer, CallError> {
-        let bytes = self.admit(command)?;
+        let bytes = self.admit(Encoded::of::<S>(command)?).await?;
         let answer = self.0.handle.submit(name, bytes).await?;
         decode_known_fields(answer.as_slice()).map_err(|_| CallError::AnswerLost)
     }
@@ -152,7 +186,17 @@ impl<S: Replicated> Service<S> {
     }
 
     /// Queries this server's current state without contacting other servers. The result can be **arbitrarily stale**
-    /// and, after a restart, older than an earlier read. Blocks while a command holds the lock on the state.
+    /// and, after a restart, older than an earlier read. The future yields while a command is being applied.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the server has stopped or diverged, or if one command holds the state for the whole timeout.
+    pub async fn query_local(&self, query: S::Query) -> Result<S::Reply, CallError> {
+        self.read(Instant::now(), query).await
+    }
+
+    /// The blocking version of [`query_local`](Service::query_local). In async code it can deadlock the runtime, if `apply`
+    /// waits for one of its tasks.
     ///
     /// # Errors
     ///
@@ -173,13 +217,13 @@ impl<S: Replicated> Service<S> {
     /// After the first subscription, the server buffers its latest 65,536 commands, up to 64 MiB (less under a small memory budget) including their
     /// answers. A subscriber that falls further behind receives a [gap](crate::Event::Gap).
     pub fn subscribe(&self) -> Subscription<S> {
-        self.0.reader.feed.subscribe(None)
+        self.0.reader.feed.subscribe(None, self.0.handle.log_reader())
     }
 
-    /// Resumes a [subscription](Service::subscribe) after an index that it reached on this or another server. The first
-    /// event is a gap if the commands since then are not buffered.
+    /// Resumes a [subscription](Service::subscribe) after an index that it reached on this or another server. Commands that
+    /// are not buffered are read from the log, so there is a gap only if they are compacted too. Their answers may be missing.
     pub fn subscribe_after(&self, index: Index) -> Subscription<S> {
-        self.0.reader.feed.subscribe(Some(index))
+        self.0.reader.feed.subscribe(Some(index), self.0.handle.log_reader())
     }
 
     /// Runs a task each time this server becomes leader, after it has applied everything that earlier leaders

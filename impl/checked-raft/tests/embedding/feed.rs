@@ -1,5 +1,6 @@
 //! Applied commands with their indexes, and the task of the leader.
 
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use checked_raft::{CallError, Event, Index, NodeId, Service};
@@ -35,13 +36,67 @@ async fn a_subscription_resumes_after_an_index_and_ends_with_its_server() {
     let (unseen, _) = server.submit_indexed(None, 1).await.unwrap();
     assert_eq!(
         server.subscribe_after(Index::ZERO).next().await,
-        Some(Event::Gap { through: unseen })
+        Some(Event::Applied { index: unseen, command: 1, answer: Some(1) })
     );
     let (index, _) = server.submit_indexed(None, 2).await.unwrap();
     server.shutdown().await.unwrap();
     let mut resumed = server.subscribe_after(unseen);
     assert_eq!(resumed.next().await, Some(Event::Applied { index, command: 2, answer: Some(3) }));
     assert_eq!(soon(resumed.next()).await, None);
+}
+
+#[tokio::test]
+async fn after_a_restart_a_subscription_resumes_from_the_log_without_the_retries_in_it() {
+    let site = Site::of(1);
+    let server = joined(site.config(1)).await;
+    for command in [1, 1, 2, 2, 3] {
+        server.submit_as(("client", command), command).await.unwrap();
+    }
+    server.shutdown().await.unwrap();
+    let server = joined(site.config(1)).await;
+    let mut resumed = server.subscribe_after(Index::ZERO);
+    server.submit(4).await.unwrap();
+    for expected in [(1, 1), (2, 3), (3, 6), (4, 10)] {
+        let event = soon(resumed.next()).await;
+        assert!(
+            matches!(event, Some(Event::Applied { command, answer: Some(sum), .. }) if (command, sum) == expected),
+            "{event:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_subscription_that_resumes_before_the_log_begins_with_a_gap() {
+    let site = Site::of(1);
+    let server = joined(site.config(1)).await;
+    server.submit(1).await.unwrap();
+    let compacted = server.snapshot().await.unwrap();
+    soon(async { while server.node().status().await.unwrap().snapshot_index < compacted {} }).await;
+    let (through, _) = server.submit_indexed(None, 2).await.unwrap();
+    assert_eq!(server.subscribe_after(Index::ZERO).next().await, Some(Event::Gap { through }));
+}
+
+#[tokio::test]
+async fn a_subscription_ends_at_a_removed_server() {
+    let pipes = Pipes::new();
+    let [kept, _other, removed] = pipes.start_all().await;
+    let mut subscription = removed.subscribe();
+    soon(async { while kept.remove_server(removed.id()).await.is_err() {} }).await;
+    assert_eq!(soon(subscription.next()).await, None);
+}
+
+#[tokio::test]
+async fn every_waiter_learns_of_a_failure_even_after_one_was_cancelled() {
+    let site = Site::of(1);
+    let server = joined(site.config(1)).await;
+    server.submit(u64::MAX).await.unwrap();
+    server.submit(1).await.unwrap_err();
+    server.node().ended().await;
+    let _ = std::pin::pin!(server.stopped()).poll(&mut Context::from_waker(Waker::noop()));
+    for end in [server.stopped().await, server.shutdown().await, server.wait()] {
+        assert!(end.unwrap_err().to_string().contains("a sum that fits"));
+    }
+    assert_eq!(server.query_local(()).await, Err(CallError::Stopped));
 }
 
 #[tokio::test]

@@ -56,7 +56,7 @@ pub(super) fn start(
     }
     let (reader, manager) =
         (store.reader(), SpaceManager::new(settings, volume.clone(), store.usage()));
-    let storage = Storage { is_strict: settings.serving.strict_durability, ballast: None };
+    let storage = Storage { is_strict: settings.serving.strict_durability, ..Storage::default() };
     let node = RunningNode::start_with_storage(&data, options, storage, Box::new(store))?;
     let measures = manager.clone();
     node.handle.adjust_space(move |space| measures.measure(space));

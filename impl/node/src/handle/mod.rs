@@ -2,6 +2,8 @@
 
 mod calls;
 mod joining;
+mod log_reader;
+mod programs;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -13,10 +15,11 @@ use raft_core::{Bytes, Index, Membership, NodeId, Progress, Term, TransferRefusa
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::health::{Adjustment, Alarm, Comparison, NoSpace, Release, SharedMonitor, Space};
+use crate::health::{Adjustment, Alarm, Comparison, NoSpace, SharedMonitor, Space};
 use crate::membership::{Address, MemberChange, MemberChangeError, Members};
 use crate::protocol::wire::MAX_COMMAND;
 pub(crate) use calls::{Caller, PendingCall, Refusal, Routing, TICK};
+pub use log_reader::LogReader;
 
 /// The reason why a command was not applied, or why its outcome is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -391,27 +394,6 @@ impl NodeHandle {
         self.monitor.lock().own.client_address = Some(address);
     }
 
-    /// Tells the other servers which release this one runs.
-    pub fn announce_release(&self, release: Release) {
-        self.monitor.lock().own.release = Some(release);
-    }
-
-    /// Returns the release of another server, if it is connected and has announced one.
-    pub fn release_of(&self, server: NodeId) -> Option<Release> {
-        self.monitor.lock().report(server)?.release.clone()
-    }
-
-    /// Returns a member other than `own` that may not know the [commands](Release::commands) of a level. Such a
-    /// command must not be proposed then. Learners count, and so does a member that is down: it may come back with
-    /// an earlier release.
-    pub fn member_below(&self, level: u32, own: NodeId) -> Option<NodeId> {
-        if level == 0 {
-            return None;
-        }
-        let is_below = |id| self.release_of(id).is_none_or(|release| release.commands < level);
-        self.members().membership.members().into_iter().find(|id| *id != own && is_below(*id))
-    }
-
     /// Names an address at which to look for a server that does not answer at its usual one.
     pub fn suggest_address(&self, server: NodeId, address: String) {
         self.monitor.lock().suggested.insert(server, address);
@@ -484,7 +466,7 @@ mod tests {
     use std::task::{Context, Poll, Waker};
 
     use super::*;
-    use crate::health::HealthReport;
+    use crate::health::{HealthReport, Release};
 
     #[tokio::test]
     async fn a_node_that_has_stopped_is_not_one_that_has_too_much_to_do() {

@@ -1,5 +1,6 @@
 //! Alarms: problems with a member that need an operator. The status of raft-kv lists them as `findings`.
 
+use std::fmt;
 use std::time::Duration;
 
 use raft_core::Index;
@@ -8,6 +9,8 @@ use super::space::Space;
 use crate::membership::Address;
 
 /// A problem that a server has detected with a member, and that needs an operator.
+///
+/// Its `Display` says what happened to that member, and the remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Alarm {
@@ -65,4 +68,90 @@ pub enum Alarm {
     /// The member is too slow for the load, so the leader has compacted entries that it lacks. It catches up from a snapshot
     /// when it can. Until then, one more failure can stall the cluster. Check its link, disk and CPU.
     FallingBehind,
+}
+
+impl fmt::Display for Alarm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Alarm::WentBack => {
+                write!(f, "the member restarted without entries that it had acknowledged")
+            }
+            Alarm::Differs(index) => {
+                write!(f, "the member's state differs from the majority's at index {index}")
+            }
+            Alarm::Disputed(index) => {
+                write!(f, "the states differ at index {index}, and no majority agrees")
+            }
+            Alarm::NotReached(address) => write!(f, "cannot connect to the member at {address}"),
+            Alarm::Refused(origin) => {
+                write!(f, "connections from the member at {origin} are rejected")
+            }
+            Alarm::Stranger { origin, reason } => {
+                write!(f, "another server at {origin} uses the member's id ({reason})")
+            }
+            Alarm::Moved(address) => write!(f, "the member has moved to {}", address.peer),
+            Alarm::LowSpace(space) => {
+                write!(f, "the member's disk has only {} MB free", space.free / 1_000_000)
+            }
+            Alarm::Slow => write!(f, "the member lags so far that it has paused replication"),
+            Alarm::SnapshotFailed(why) => write!(f, "the member cannot write a snapshot: {why}"),
+            Alarm::OrderDiffers(index) => {
+                write!(f, "a list in the member's state has another order at index {index}")
+            }
+            Alarm::SnapshotDamaged(what) | Alarm::DiskDamaged(what) => {
+                write!(f, "the member found damage on its disk: {what}")
+            }
+            Alarm::LogFull => write!(f, "the member's log is full"),
+            Alarm::SplitBrain(address) => {
+                write!(f, "split brain: the server at {address} has another cluster of this name")
+            }
+            Alarm::Fenced(why) => write!(f, "the member is fenced: {why}"),
+            Alarm::SlowDisk(time) => write!(f, "a write to the member's disk has taken {time:.1?}"),
+            Alarm::SlowStateMachine(time) => {
+                write!(f, "a call of the member's state machine has taken {time:.1?}")
+            }
+            Alarm::FallingBehind => {
+                write!(f, "the member is too slow for the load, and needs a snapshot")
+            }
+        }?;
+        write!(f, ". {}", self.remedy())
+    }
+}
+
+impl Alarm {
+    fn remedy(&self) -> &'static str {
+        match self {
+            Alarm::WentBack => "Find out what reverted its disk, and replace the server",
+            Alarm::Differs(_) | Alarm::Disputed(_) => {
+                "Start all members, find the nondeterminism with `check`, and replace the server that is \
+                 wrong. If a field may differ, mark it `#[serde(with = \"checked_raft::uncompared\")]`, or \
+                 set `Config::consistency_alarm_only`"
+            }
+            Alarm::NotReached(_) => "Start it, check the network, or remove it from the cluster",
+            Alarm::Refused(_) => "Its log has the reason: correct its configuration, or replace it",
+            Alarm::Stranger { .. } => {
+                "Stop that server, or give it a new id and an empty directory"
+            }
+            Alarm::Moved(_) => "If this alarm stays, set its new address in every configuration",
+            Alarm::LowSpace(_) => "Enlarge the disk, or delete data",
+            Alarm::Slow | Alarm::FallingBehind => "Check its disk, CPU and link, or lower the load",
+            Alarm::SnapshotFailed(_) => "Fix that cause before the log is full; the server retries",
+            Alarm::OrderDiffers(_) => {
+                "Look for a `Vec` that is filled from a hash map, and sort it"
+            }
+            Alarm::SnapshotDamaged(_) | Alarm::DiskDamaged(_) => {
+                "Inspect the disk, and replace the server if this happens again"
+            }
+            Alarm::LogFull => {
+                "Fix failing snapshots, or restart with a higher `Config::memory_budget`"
+            }
+            Alarm::SplitBrain(_) => "Back up both clusters, choose one, and stop the other",
+            Alarm::Fenced(_) => "Until then, send clients to other servers",
+            Alarm::SlowDisk(_) => "Check the disk's latency, or replace the server",
+            Alarm::SlowStateMachine(_) => {
+                "Look for a blocked `apply` or a long query. In async code, use `query_local` instead of \
+                 `query_stale`"
+            }
+        }
+    }
 }

@@ -6,7 +6,7 @@
 mod alarm;
 pub(crate) mod consistency_check;
 mod monitor;
-mod release;
+pub(crate) mod release;
 mod report;
 mod server_health;
 mod space;
@@ -16,7 +16,7 @@ pub use alarm::Alarm;
 pub(crate) use consistency_check::ComparisonId;
 pub use consistency_check::{Comparison, Digest};
 pub(crate) use monitor::{Adjustment, DAMAGE_ALARM, DIGEST_TIMEOUT, Monitor, SharedMonitor};
-pub use release::Release;
+pub use release::{Announcement, Release};
 pub(crate) use report::{HealthReport, WANTS_REPORTS};
 pub use server_health::ServerHealth;
 pub(crate) use server_health::{Fitness, JobHealth, LogHealth, PaceHealth, SpeedHealth};

@@ -6,10 +6,12 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use raft_core::{Index, LogPosition, Membership, NodeId};
+use raft_core::{Bytes, Entry, Index, LogPosition, Membership, NodeId};
+use tokio::sync::oneshot;
 
 use super::alarm::Alarm;
 use super::consistency_check::{Comparison, ComparisonId, Digest};
+use super::release::{Announcement, Announcements};
 use super::report::HealthReport;
 use super::server_health::ServerHealth;
 use super::space::{Headroom, Space};
@@ -40,6 +42,13 @@ pub(crate) struct Monitor {
     pub(crate) is_urgent: bool,
     /// The servers whose greetings were accepted. The greetings limit their number.
     peers: BTreeMap<NodeId, PeerReports>,
+    /// What this server has announced, if it belongs to a service, and what the others have.
+    pub(crate) program: Option<Announcement>,
+    pub(crate) announcements: Announcements,
+    /// The subscribers that wait for the entries after an index.
+    pub(crate) log_readers: Vec<(Index, oneshot::Sender<Vec<Entry>>)>,
+    /// Whether a state that differs only raises an alarm.
+    pub(crate) tolerates_divergence: bool,
     /// Whether a handle has asked for a comparison that has not begun.
     pub(crate) wants_comparison: bool,
     /// Whether this server begins comparisons by itself while it leads.
@@ -93,6 +102,8 @@ impl fmt::Debug for Adjustment {
 struct PeerReports {
     connections: usize,
     wants_reports: bool,
+    /// Whether it has announced its program on the present connection.
+    has_announced: bool,
     latest: Option<HealthReport>,
     /// When that health report arrived, if it did on the present connection.
     arrived: Option<Instant>,
@@ -111,7 +122,7 @@ impl SharedMonitor {
         let heard = monitor.peers.entry(from).or_default();
         heard.connections += 1;
         // It may have been started again, also with another release.
-        (heard.wants_reports, heard.arrived) = (false, None);
+        (heard.wants_reports, heard.has_announced, heard.arrived) = (false, false, None);
         Connected(self.clone(), from)
     }
 }
@@ -124,9 +135,15 @@ impl Connected {
     }
 
     pub(crate) fn receive_report(&self, report: HealthReport) {
-        let Monitor { peers, stored_alarms, peer_health, .. } = &mut *self.0.lock();
+        let Monitor { peers, stored_alarms, peer_health, announcements, .. } = &mut *self.0.lock();
         peer_health.extend(report.health.map(|health| (self.1, health)));
         let heard = peers.entry(self.1).or_default();
+        if let Some(release) = &report.release
+            && (!std::mem::replace(&mut heard.has_announced, true) || report.schema.is_some())
+        {
+            let schema = report.schema.clone().unwrap_or_else(Bytes::empty);
+            announcements.insert(self.1, Announcement::new(release.commands, schema));
+        }
         // What a server has applied is committed and on its disk, so it stays in its log.
         let had_more = |former: &HealthReport| {
             former.start != report.start && former.applied > report.started_with
@@ -278,7 +295,7 @@ impl Monitor {
         });
         for server in comparison.differing() {
             if !self.stored_alarms.differing.contains_key(&server) {
-                tracing::error!(%server, index = %round.index, "its state differs from that of others");
+                tracing::error!(%server, index = %round.index, "its state differs from that of others; the alarm names the remedy");
             }
             let alarm =
                 self.stored_alarms.differing.entry(server).or_insert(Alarm::Disputed(round.index));

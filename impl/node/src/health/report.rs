@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use raft_core::{Index, NodeId, Term};
+use raft_core::{Bytes, Index, NodeId, Term};
 use serde::{Deserialize, Serialize};
 
 use super::consistency_check::{ComparisonId, Digest};
-use super::release::Release;
+use super::release::{Announcement, Release};
 use super::server_health::ServerHealth;
 use crate::protocol::wire::{self, Frame, MAX_ADDRESS, MAX_VOTERS};
 use crate::state_machine::Order;
@@ -49,6 +49,9 @@ pub(crate) struct HealthReport {
     /// The server of whose state its own is a copy. Encoded after `order`, for the same reason.
     #[serde(skip)]
     pub(crate) copied_from: Option<NodeId>,
+    /// The schema of its commands. Only the first report with a `release` on each connection has it, at its end.
+    #[serde(skip)]
+    pub(crate) schema: Option<Bytes>,
 }
 
 impl HealthReport {
@@ -83,7 +86,7 @@ impl HealthReport {
                 self.takes_calls,
                 unordered,
                 log,
-                (pace, self.copied_from, speed),
+                (pace, self.copied_from, speed, &self.schema),
             ),
             out,
         );
@@ -101,9 +104,12 @@ impl HealthReport {
         let (log, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (pace, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         let (copied_from, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
-        let speed = postcard::from_bytes(rest).unwrap_or_default();
+        let (speed, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let schema: Option<Bytes> = postcard::from_bytes(rest).unwrap_or_default();
+        let schema = schema.filter(|it| it.as_slice().len() <= Announcement::MAX_SCHEMA);
         let health = Option::map(health, |health| ServerHealth { log, pace, speed, ..health });
-        let mut report = HealthReport { health, release, takes_calls, copied_from, ..report };
+        let mut report =
+            HealthReport { health, release, takes_calls, copied_from, schema, ..report };
         if let Some((_, digest)) = &mut report.digest
             && let Some(unordered) = unordered
         {

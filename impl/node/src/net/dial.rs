@@ -153,12 +153,14 @@ struct Outgoing {
     outbox: Outbox,
     /// The latest health report. It may overtake messages. No message overtakes it.
     report: Option<HealthReport>,
+    has_sent_schema: bool,
 }
 
 impl Outgoing {
     /// Appends what may leave, up to about [`LARGE`] bytes. Returns whether there may be more.
     fn write(&mut self, now: Duration, out: &mut Vec<u8>) -> bool {
-        if let Some(report) = self.report.take() {
+        if let Some(mut report) = self.report.take() {
+            report.schema.take_if(|_| std::mem::replace(&mut self.has_sent_schema, true));
             report.encode(out);
         }
         while out.len() < LARGE && self.outbox.write(now, out) {}
@@ -182,8 +184,11 @@ impl Link {
     /// Starts to connect, and keeps connecting for as long as the link exists. About `limit` bytes of entries may wait.
     /// Must be called on a Tokio runtime.
     pub(crate) fn start(dialler: Dialler, limit: usize, supervisor: &Supervisor) -> Link {
-        let outgoing =
-            Arc::new(Mutex::new(Outgoing { outbox: Outbox::with_limit(limit), report: None }));
+        let outgoing = Arc::new(Mutex::new(Outgoing {
+            outbox: Outbox::with_limit(limit),
+            report: None,
+            has_sent_schema: false,
+        }));
         let (wake, woken) = mpsc::channel(1);
         let peer = dialler.hello.to.0.to_string();
         let fails = Arc::new(AtomicBool::new(false));
@@ -267,7 +272,7 @@ async fn keep_connected(
         // The messages in the queue are out of date by now.
         let mut outgoing = outgoing.locked();
         outgoing.outbox.reset();
-        outgoing.report = None;
+        (outgoing.report, outgoing.has_sent_schema) = (None, false);
     }
 }
 

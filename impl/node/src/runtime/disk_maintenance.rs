@@ -1,5 +1,5 @@
 //! The thread that maintains the data directory: it measures the space, removes abandoned snapshots, and stores
-//! the alarms. Each of these can block for any time.
+//! the alarms and announcements. Each of these can block for any time.
 
 use std::io;
 use std::path::Path;
@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
+use crate::health::release::{Announcements, write_announcements};
 use crate::health::{SharedMonitor, Space};
 use crate::metrics::recorder;
 use crate::replica::HOUSEKEEPING;
@@ -37,6 +38,7 @@ impl DiskMaintenance {
     ) -> DiskMaintenance {
         let (goes_on, ended) = sync_channel(0);
         let mut stored = monitor.lock().stored_alarms.clone();
+        let mut announced = monitor.lock().announcements.clone();
         let watch = move || {
             loop {
                 if let Err(error) =
@@ -53,13 +55,26 @@ impl DiskMaintenance {
                 if stored_alarms != stored && stored_alarms.write(&files).is_ok() {
                     stored = stored_alarms;
                 }
-                if system::receive(&ended, HOUSEKEEPING) != Err(RecvTimeoutError::Timeout) {
+                let is_last =
+                    system::receive(&ended, HOUSEKEEPING) != Err(RecvTimeoutError::Timeout);
+                store_announcements(&files, &monitor, &mut announced);
+                if is_last {
                     return;
                 }
             }
         };
         supervisor.thread("raft-maintain", watch).expect("the system has room for a thread");
         DiskMaintenance { _goes_on: goes_on }
+    }
+}
+
+fn store_announcements(files: &SmallFiles, monitor: &SharedMonitor, stored: &mut Announcements) {
+    let monitor = monitor.lock();
+    let changed = (monitor.program.is_some() && monitor.announcements != *stored)
+        .then(|| monitor.announcements.clone());
+    drop(monitor);
+    if let Some(latest) = changed.filter(|it| write_announcements(files, it).is_ok()) {
+        *stored = latest;
     }
 }
 

@@ -18,6 +18,7 @@ use super::workers::{Disk, Machine, WorkerEvent};
 use crate::applier::Applier;
 use crate::error::NodeError;
 use crate::handle::{NodeHandle, Routing};
+use crate::health::release::read_announcements;
 use crate::health::{SharedMonitor, StoredAlarms, stored_alarms};
 use crate::large_stack;
 use crate::lifecycle::{NodeView, Record};
@@ -227,6 +228,7 @@ impl RunningNode {
         handle.routing =
             Routing { calls, watch: Watch(watch), ticked, member, has_sessions, validate: None };
         monitor.lock().stored_alarms = stored_alarms;
+        monitor.lock().announcements = read_announcements(&files);
         let run = move || {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
@@ -294,6 +296,7 @@ fn start_workers(
     supervisor: Supervisor,
     events: mpsc::Sender<WorkerEvent>,
 ) -> Workers {
+    monitor.lock().tolerates_divergence = storage.tolerates_divergence;
     let disk = Disk::start(log, &supervisor, events.clone());
     let machine = Machine::start(applier, &supervisor, events.clone());
     let scrubber =

@@ -115,8 +115,10 @@ impl<M: StateMachine + ?Sized> Sessions<M> {
             (table, known) = (read_part(&mut data)?, read_part(&mut data)?);
         }
         for (index, entry) in (base.0 + 1..=applied.0).map(Index).zip(log.entries()) {
-            if let Some((envelope, _)) = open_entry(index, entry)? {
-                table.admit(index, envelope, remembered, &mut Vec::new());
+            if let Some((envelope, _)) = open_entry(index, entry)?
+                && table.admit(index, envelope, remembered, &mut Vec::new()) != Admission::New
+            {
+                inner.note_retry(index);
             }
         }
         let file = read_file(&*directory, ANSWERS_FILE, 2 * ANSWER_BYTES as u64)?;
@@ -176,7 +178,10 @@ impl<M: StateMachine + ?Sized> Sessions<M> {
 }
 
 /// Returns the envelope and the command of an entry, if it has a command.
-fn open_entry(index: Index, entry: &Entry) -> Result<Option<(Envelope, &[u8])>, StateMachineError> {
+pub(crate) fn open_entry(
+    index: Index,
+    entry: &Entry,
+) -> Result<Option<(Envelope, &[u8])>, StateMachineError> {
     let Payload::Command(bytes) = &entry.payload else { return Ok(None) };
     let unknown = || {
         format!("the entry of index {index} belongs to no session. Has another program written it?")

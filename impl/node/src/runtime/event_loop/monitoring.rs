@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use raft_core::NodeId;
+use raft_core::{Entry, Index, Log, NodeId};
 
 use super::EventLoop;
 use crate::handle::{NodeStatus, PeerStatus, Refusal, Replication, TICK};
@@ -12,6 +12,7 @@ use crate::health::{
 };
 use crate::lifecycle::Fence;
 use crate::membership::{Address, MemberChange};
+use crate::metrics::log_bytes;
 use crate::net::{By, DialContext};
 use crate::overview::{Overview, Role};
 use crate::state_machine::SnapshotView;
@@ -22,6 +23,9 @@ const REPORT_INTERVAL: Duration = TICK;
 
 /// The time for which a regular comparison waits for the end of snapshots, which read the whole state too.
 const SNAPSHOT_PATIENCE: Duration = Duration::from_mins(1);
+
+/// The bytes of entries that a subscriber reads from the log at a time.
+const READ_AT_ONCE: u64 = 4 << 20;
 
 impl EventLoop {
     /// Does what is due. This comes before the effects of the replica: a leader names the index of a comparison
@@ -40,6 +44,10 @@ impl EventLoop {
         self.exchange_health(now, monitor);
         if std::mem::take(&mut monitor.wants_sync) {
             self.workers.machine.sync_anyway();
+        }
+        for (after, answer) in monitor.log_readers.drain(..) {
+            // The send fails only if the subscriber no longer waits.
+            let _ = answer.send(batch_after(&self.replica.stepper().node().log, after));
         }
         self.plan_regular_round(now, monitor);
         if let Some(round) = self.due_round(monitor) {
@@ -60,6 +68,7 @@ impl EventLoop {
         for server in self.replica.take_went_back() {
             monitor.stored_alarms.note_went_back(server);
         }
+        monitor.announcements.retain(|id, _| !self.members.borrow().have_removed(*id));
         self.follow_moves(monitor);
         self.store_new_address(now, monitor);
         let DialContext { identity, refusals, .. } = &self.dial_context;
@@ -103,8 +112,11 @@ impl EventLoop {
         let mut new =
             Overview { is_removed, restore, differs: self.replica.differs(), ..Overview::of(node) };
         if self.fence.is_some() {
-            (new.role, new.leader) = (Role::Follower, None);
+            (new.role, new.leader, new.is_fenced) = (Role::Follower, None, true);
         }
+        new.all_upgraded = monitor.program.is_some()
+            && !node.membership.voters.is_empty()
+            && node.peers().all(|id| monitor.announcements.get(&id) == monitor.program.as_ref());
         self.overview.send_if_modified(|shown| {
             let is_news = *shown != new;
             *shown = new;
@@ -155,7 +167,13 @@ impl EventLoop {
         }
         let node = self.replica.stepper().node();
         monitor.compare(node.id(), &node.membership, age);
-        self.replica.set_verdict(monitor.stored_alarms.differing.get(&node.id()));
+        self.replica.set_verdict(
+            monitor
+                .stored_alarms
+                .differing
+                .get(&node.id())
+                .filter(|_| !monitor.tolerates_divergence),
+        );
     }
 
     /// Computes the digest of a view on a new thread, which ends early if another comparison begins.
@@ -326,15 +344,24 @@ impl EventLoop {
     }
 }
 
+/// Returns the next entries after an index, or none if they are compacted.
+fn batch_after(log: &Log, after: Index) -> Vec<Entry> {
+    let rest =
+        if after < log.base().index { &[] } else { log.entries_from(after.next(), usize::MAX) };
+    let mut bytes = 0;
+    let fits = |entry: &&[Entry]| {
+        bytes += log_bytes(entry);
+        bytes <= READ_AT_ONCE
+    };
+    rest.chunks(1).take_while(fits).flatten().cloned().collect()
+}
+
 /// Logs the alarms about this server's speed when they begin.
 fn log_slowness(former: &SpeedHealth, speed: &SpeedHealth) {
     if let (None, Some(time)) = (former.disk.alarm, speed.disk.alarm) {
-        tracing::warn!(?time, "the disk is slow or hung; check its latency");
+        tracing::warn!("{}", Alarm::SlowDisk(time));
     }
     if let (None, Some(time)) = (former.machine.alarm, speed.machine.alarm) {
-        tracing::warn!(
-            ?time,
-            "the state machine is slow or hung; look for a blocked command or a long query"
-        );
+        tracing::warn!("{}", Alarm::SlowStateMachine(time));
     }
 }
