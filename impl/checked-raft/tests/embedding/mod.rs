@@ -4,6 +4,7 @@ mod backups;
 mod context;
 mod discovery;
 mod disk_faults;
+mod divergence;
 #[path = "../../examples/sqlite/main.rs"]
 #[expect(dead_code, reason = "the tests call `run`, and not `main`")]
 mod example;

@@ -132,7 +132,9 @@ fn random_speeds(random: &mut SmallRng, is_in_quorum: bool) -> Speeds {
 
 #[test]
 fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_the_budget() {
-    for seed in raft_testing::seeds(size(4, at_night(16, 300))) {
+    // These have a quorum that lags, a slow voter that is needed, and a leader with a long backlog.
+    let regressions = [4, 13, 23, 26, 77].into_iter().take(size(2, 5));
+    for seed in raft_testing::seeds(size(1, at_night(4, 100))).chain(regressions) {
         let mut load = Load::new(if seed % 4 == 3 { 5 } else { 3 }, seed, 0, 0);
         let Run { cluster, random, .. } = &mut load.run;
         (load.clients, load.bytes) = (magnitude(random, 1, 2000), magnitude(random, 100, 2000));

@@ -148,13 +148,13 @@ impl Replica {
     }
 
     pub(super) fn fitness(&self, now: Duration) -> Fitness {
-        self.fitness_if(now, self.machine_hangs(now))
+        // A burst of large commands fills the backlog of any leader, so that alone starts no transfer.
+        self.fitness_if(now, self.machine_hangs(now) || self.is_backlogged())
     }
 
-    fn fitness_if(&self, now: Duration, machine_hangs: bool) -> Fitness {
+    fn fitness_if(&self, now: Duration, machine_lags: bool) -> Fitness {
         if self.cannot_serve(now)
-            || machine_hangs
-            || self.is_backlogged()
+            || machine_lags
             || self.backlog_time() > self.bounds.request_timeout
         {
             Fitness::Unable
