@@ -69,6 +69,8 @@
 //! | bootstrap from seed addresses | [`Config::discover`], [`Config::manual_bootstrap`] |
 //! | change the membership | [`Service::join`], [`Service::add_server`], [`Service::remove_server`] |
 //! | monitor a server | [`Service::watch`], [`Service::alarms`] |
+//! | create a cluster from existing data | [`Service::import`] |
+//! | get past a command that stops every server | [`Service::command_at`], [`Service::recover_without`] |
 //! | back up, restore, or recover from quorum loss | [`Service::backup`], [`Service::restore`], [`Service::recover`] |
 //!
 //! The futures of a [`Service`] run on any executor. In synchronous code, use [`block_on`].
@@ -97,6 +99,7 @@ mod error;
 mod feed;
 mod healing;
 mod identity;
+mod import;
 mod memory_machine;
 mod memory_view;
 mod read_gate;
@@ -112,6 +115,7 @@ pub use context::{InMemory, OpenWith, StateWithContext};
 pub use encoding::{EncodingError, decode, encode, encode_answer};
 pub use error::ServiceError;
 pub use feed::{Event, Subscription};
+pub use import::Import;
 pub use pollster::block_on;
 #[cfg(feature = "check")]
 pub use proptest;

@@ -4,7 +4,7 @@ use std::io::Read;
 use std::sync::{Arc, RwLock};
 
 use raft_core::{Bytes, Entry, Index};
-use raft_node::{EntryRef, Reopen, SnapshotView, StateMachine, StateMachineError};
+use raft_node::{EntryRef, Reopen, SnapshotView, StateMachine, StateMachineError, announce_entry};
 
 use crate::encoding::{EncodingError, decode_state, decode_stored};
 use crate::memory_view::{Content, Value, View, after_version};
@@ -75,6 +75,7 @@ impl<S: Value> StateMachine for Machine<S> {
         let mut state = self.state.write().map_err(|_| POISONED)?;
         let (mut answers, nothing) = (Vec::with_capacity(entries.len()), Bytes::empty());
         for entry in entries {
+            announce_entry(self.applied.next());
             answers.push(match entry.command {
                 Some(command) => (self.rules.apply)(&mut state, self.applied.next(), command)?,
                 None => nothing.clone(),

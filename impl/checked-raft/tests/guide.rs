@@ -16,6 +16,9 @@ fn all_code_of_the_guide_is_code_that_is_built() {
         include_str!("upgrades.rs"),
         include_str!("large_states.rs"),
         include_str!("embedding/context.rs"),
+        include_str!("embedding/import.rs"),
+        include_str!("embedding/poison.rs"),
+        include_str!("../examples/sqlite/state.rs"),
         include_str!("embedding/guide.rs")
     ));
     let pages = concat!(

@@ -1,15 +1,19 @@
 //! Runs the state machine's tasks in order, one call at a time.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Instant;
 
 use raft_core::{Bytes, Index, Log};
 
+use crate::failed_entry::{Place, PlacedError};
 use crate::fuse::{Blown, Fuse};
 use crate::metrics::SnapshotOperation;
 use crate::node_stepper::Task;
 use crate::state_machine::{Reopen, SnapshotView, StateMachine, StateMachineError};
+use crate::storage::failure_note::FailureNote;
 use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
+use crate::threads::panic_supervisor::resume_during;
 
 /// The maximum number of entries in one task that was joined from several.
 pub(crate) const ENTRIES_AT_ONCE: usize = 1024;
@@ -59,12 +63,22 @@ pub struct Applier {
     machine: Box<dyn StateMachine>,
     snapshots: SnapshotStore,
     fuse: Fuse,
+    /// Only a service has this note, and the remedies that depend on it.
+    note: Option<FailureNote>,
 }
 
 impl Applier {
     /// Creates an applier for a state machine and the store of its snapshots.
     pub fn new(machine: Box<dyn StateMachine>, snapshots: SnapshotStore) -> Applier {
-        Applier { machine, snapshots, fuse: Fuse::default() }
+        Applier { machine, snapshots, fuse: Fuse::default(), note: None }
+    }
+
+    pub(crate) fn keep_note(&mut self, mut note: FailureNote) {
+        note.clear_up_to(self.applied());
+        if let Some(entries) = note.suspects.clone() {
+            tracing::warn!("the previous run has stopped {}", Place::Entries(entries).describe());
+        }
+        self.note = Some(note);
     }
 
     pub(crate) fn fuse(&self) -> &Fuse {
@@ -102,12 +116,73 @@ impl Applier {
         }
     }
 
+    /// Runs a task, and names the place of a failure. A batch that has failed before is applied entry by entry.
+    pub(crate) fn run_named(&mut self, task: Task) -> Result<Done, ApplyError> {
+        let suspect = self.note.as_ref().and_then(|it| Some(*it.suspects.as_ref()?.start()));
+        let done = match task {
+            Task::Apply { first, entries }
+                if suspect.is_some_and(|it| it < first.plus(entries.len())) =>
+            {
+                let mut done = Done { index: first.prev(), answers: Vec::new() };
+                for entry in entries {
+                    done.index = done.index.next();
+                    let task = Task::Apply { first: done.index, entries: vec![entry] };
+                    done.answers.extend(self.run_or_blame(task)?.answers);
+                }
+                done
+            }
+            task => self.run_or_blame(task)?,
+        };
+        self.clear_note(done.index);
+        Ok(done)
+    }
+
+    fn run_or_blame(&mut self, task: Task) -> Result<Done, ApplyError> {
+        let place = Place::before(&task);
+        let error = match catch_unwind(AssertUnwindSafe(|| self.run(task))) {
+            Err(panic) => resume_during(panic, self.blame(place)),
+            Ok(Err(error)) if !error.is_consequence() => error,
+            Ok(result) => return result,
+        };
+        let place = self.blame(place);
+        tracing::error!(%error, "the state machine has stopped {place}");
+        Err(match error {
+            ApplyError::StateMachine(source) if self.note.is_some() => {
+                ApplyError::StateMachine(Box::new(PlacedError { source, place }))
+            }
+            error => error,
+        })
+    }
+
+    /// Notes the place of a failure, and describes it.
+    fn blame(&mut self, place: Place) -> String {
+        let place = place.narrowed();
+        let Some(note) = &mut self.note else { return place.describe() };
+        if let Place::Entries(entries) = &place {
+            note.suspect(entries.clone());
+        }
+        place.describe() + place.remedy()
+    }
+
+    fn clear_note(&mut self, applied: Index) {
+        if let Some(note) = &mut self.note {
+            note.clear_up_to(applied);
+        }
+    }
+
     /// Applies the rest of a log, whether it is committed or not. The state has reached the log's snapshot.
     pub(crate) fn apply_all(&mut self, log: &Log) -> Result<(), ApplyError> {
         let done = usize::try_from(self.applied().since(log.base().index)).unwrap_or(usize::MAX);
-        for entries in log.entries().get(done..).unwrap_or_default().chunks(ENTRIES_AT_ONCE) {
-            self.run(Task::Apply { first: self.applied().next(), entries: entries.to_vec() })?;
+        let at_once = if self.note.is_some() { 1 } else { ENTRIES_AT_ONCE };
+        for entries in log.entries().get(done..).unwrap_or_default().chunks(at_once) {
+            let first = self.applied().next();
+            // In advance, because a command may also hang or abort the process.
+            if let Some(note) = &mut self.note {
+                note.suspect(first..=first);
+            }
+            self.run_or_blame(Task::Apply { first, entries: entries.to_vec() })?;
         }
+        self.clear_note(log.last_index());
         Ok(())
     }
 

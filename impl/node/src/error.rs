@@ -49,10 +49,10 @@ pub enum NodeError {
         /// The directory.
         path: PathBuf,
     },
-    /// A restore from backup was interrupted.
+    /// A restore from backup or an import was interrupted.
     #[error(
-        "the creation of the data in {} from a backup was interrupted. Remove the directory, and create \
-         the data again",
+        "the creation of the data in {} from a backup was interrupted, or an import has failed. Remove the \
+         directory, and create the data again",
         path.display()
     )]
     UnfinishedData {

@@ -144,6 +144,7 @@ mod disaster_recovery;
 #[doc(hidden)]
 pub mod discovery;
 mod error;
+mod failed_entry;
 mod former_paths;
 mod fuse;
 mod handle;
@@ -175,10 +176,12 @@ pub use disaster_recovery::backup::BackupError;
 pub use disaster_recovery::{Recovery, Salvage};
 #[doc(hidden)]
 pub use disaster_recovery::{
-    backup, first_index_at, recover_with_gap_at_start, salvage_behind_gap, salvage_preview,
+    backup, first_index_at, poison, recover_with_gap_at_start, salvage_behind_gap, salvage_preview,
     salvage_with_gap_at_start,
 };
 pub use error::NodeError;
+#[doc(hidden)]
+pub use failed_entry::announce_entry;
 #[doc(hidden)]
 pub use former_paths::*;
 pub use handle::{
@@ -193,6 +196,8 @@ pub use options::Options;
 pub use options::{Network, Storage};
 pub use overview::{Overview, Role, Watch};
 pub use replica::{Bounds, PASSED_OVER};
+#[doc(hidden)]
+pub use runtime::initial_state_check::InitialStateCheck;
 pub use runtime::running_node::RunningNode;
 #[doc(hidden)]
 pub use scratch::Scratch;

@@ -13,6 +13,7 @@ use crate::membership::AddressBook;
 use crate::sessions::Sessions;
 use crate::state_machine::StateMachine;
 use crate::storage::directory::Directory;
+use crate::storage::failure_note::FailureNote;
 use crate::storage::index_gap::{self, Renumbered};
 use crate::storage::log_store::salvage::culprit;
 use crate::storage::log_store::{self, Files, Identity, LogStore, LogStoreError, Sizes};
@@ -152,7 +153,7 @@ pub fn start(
     startup: &Startup,
     machine: Box<dyn StateMachine>,
 ) -> Result<Started, NodeError> {
-    start_from(directory, startup, startup.open_log(directory)?, machine, None)
+    start_from(directory, startup, startup.open_log(directory)?, machine, None, None)
 }
 
 /// Does what [`start`] does, with sessions around the state machine. All servers have to keep the same number of
@@ -173,6 +174,7 @@ pub fn start_with_sessions(
         startup.open_log(directory)?,
         machine,
         Some((remembered, usize::MAX)),
+        None,
     )
 }
 
@@ -183,6 +185,7 @@ pub(crate) fn start_from(
     (mut log, mut state): (LogStore, PersistentState),
     mut machine: Box<dyn StateMachine>,
     remembered: Option<(usize, usize)>,
+    note: Option<FailureNote>,
 ) -> Result<Started, NodeError> {
     let snapshots = SnapshotStore::inside(directory, startup.snapshot_rate)
         .map_err(NodeError::file(directory.path(SNAPSHOT_DIRECTORY)))?;
@@ -199,6 +202,9 @@ pub(crate) fn start_from(
     }
     let mut applier = Applier::new(machine, snapshots.clone());
     restore(&mut applier, &snapshots, &state)?;
+    if let Some(note) = note {
+        applier.keep_note(note);
+    }
     let io = |error| NodeError::File { path: directory.path(""), error };
     if let Some(first) = index_gap::pending(&**directory).map_err(io)? {
         if let Some(write) = leave_gap(first, startup.config.id, &state, &mut applier, &snapshots)?

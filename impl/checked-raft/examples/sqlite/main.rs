@@ -18,7 +18,8 @@ use checked_raft::{Config, Event, Index, Service};
 use serde_json::{Value, json};
 use state::{Command, Notes, Query};
 
-const USAGE: &str = "usage: SECRET=.. sqlite ADDRESS DIRECTORY SEED,.. [restore FILE | recover]";
+const USAGE: &str =
+    "usage: SECRET=.. sqlite ADDRESS DIRECTORY SEED,.. [import FILE | restore FILE | recover]";
 
 /// Is empty until the server has joined. The port has to serve Raft before that.
 type App = Arc<OnceLock<Service<Notes>>>;
@@ -39,6 +40,11 @@ pub(crate) async fn run(arguments: &[String]) -> Result<(), BoxError> {
         Config::discover("notes", address, directory, seeds.split(',')).transport(&transport);
     let kept = match action {
         [] => return serve(config, raft, address, directory).await,
+        [it, file] if it == "import" => {
+            Service::<Notes>::import(config, state::existing(file.as_ref())?).await?;
+            println!("This server has the notes of {file}. Start it, and the others empty.");
+            return Ok(());
+        }
         [it, file] if it == "restore" => {
             Service::<Notes>::restore(config, File::open(file)?).await?
         }

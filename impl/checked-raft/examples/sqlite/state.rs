@@ -1,14 +1,14 @@
 //! Notes that expire, in a SQLite database whose path the program chooses.
 
 use std::io::{BufReader, Read, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use checked_raft::disk::{
     Bytes, Directory, Entry, Index, Payload, SnapshotView, StateMachine, StateMachineError as Error,
 };
-use checked_raft::{OpenWith, Opened, Replicated, decode, encode_answer};
-use rusqlite::{Connection, OptionalExtension, Transaction};
+use checked_raft::{Import, OpenWith, Opened, Replicated, decode, encode_answer};
+use rusqlite::{Connection, OpenFlags, OptionalExtension, Transaction};
 use serde::{Deserialize, Serialize};
 
 /// The Raft log makes commands durable, so a commit needs no fsync.
@@ -126,6 +126,12 @@ impl StateMachine for Notes {
     fn sync(&mut self) -> Result<(), Error> {
         Ok(self.writer.execute_batch("PRAGMA wal_checkpoint(PASSIVE)")?)
     }
+}
+
+/// Reads the table `notes` of a database that was not replicated so far.
+pub(crate) fn existing(path: &Path) -> Result<Import<Notes>, Error> {
+    let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+    Ok(Import::from_view(View { index: Index::ZERO, connection }))
 }
 
 struct View {

@@ -1,13 +1,13 @@
-//! Backup, restore, and the recovery from the loss of a majority.
+//! Backup, restore, import, and the recovery from the loss of a majority or from a poison command.
 
 use std::io::{Read, Write};
 use std::time::SystemTime;
 
-use raft_core::{Index, LogPosition};
+use raft_core::{Bytes, Index, LogPosition};
 use raft_node::discovery::operations;
 use raft_node::{
-    NodeError, Options, RunningNode, Salvage, backup, first_index_at, recover_with_gap_at_start,
-    salvage_preview, salvage_with_gap_at_start,
+    NodeError, Options, RunningNode, Salvage, backup, first_index_at, large_stack, poison,
+    recover_with_gap_at_start, salvage_preview, salvage_with_gap_at_start,
 };
 
 use super::Service;
@@ -16,6 +16,7 @@ use crate::config::Config;
 use crate::error::ServiceError;
 use crate::healing::move_state_aside;
 use crate::identity::{Identity, directory};
+use crate::import::Import;
 use crate::replicated::Replicated;
 
 impl<S: Replicated> Service<S> {
@@ -58,20 +59,8 @@ impl<S: Replicated> Service<S> {
         mut backup: impl Read + Send + 'static,
     ) -> Result<Index, ServiceError> {
         in_background(move |_| {
-            let Identity { options, network } = Identity::for_restore(&config)?;
-            let (startup, path) = (options.startup()?, config.state_folder());
-            if path.read_dir().is_ok_and(|mut files| files.next().is_some()) {
-                return Err(NodeError::DataExists { path }.into());
-            }
-            // A directory with data has its own error, on which a restore at every start may rely.
-            if matches!(
-                Identity::stored(&config),
-                Err(NodeError::NoData { .. } | NodeError::UnfinishedData { .. })
-            ) {
-                operations::permit_restore(&options, &network)
-                    .map_err(ServiceError::of_lifecycle)?;
-            }
-            let data = directory(&options.data)?;
+            let Identity { options, network } = permit_new_cluster(&config)?;
+            let (data, startup) = (directory(&options.data)?, options.startup()?);
             Ok(backup::restore(
                 &data,
                 &startup,
@@ -80,6 +69,32 @@ impl<S: Replicated> Service<S> {
                 &mut backup,
                 behind_gap,
             )?)
+        })
+        .await
+    }
+
+    /// Initializes a new cluster from an existing state, with this server as its only member. Afterwards, start it as
+    /// usual and let empty servers join.
+    ///
+    /// Pass an in-memory state by value, or a [view](Import::from_view) of an on-disk state, which is streamed and not
+    /// changed. Returns the index of that view; the log begins at least 10^12 indexes later.
+    ///
+    /// # Errors
+    ///
+    /// As for [`restore`](Service::restore), or the state cannot be read or encoded. Nothing is overwritten, and you
+    /// can retry.
+    pub async fn import(
+        config: Config,
+        state: impl Into<Import<S>>,
+    ) -> Result<Index, ServiceError> {
+        let view = state.into().0;
+        in_background(move |_| {
+            let Identity { options, network } = permit_new_cluster(&config)?;
+            let (data, startup) = (directory(&options.data)?, options.startup()?);
+            let import =
+                || backup::import(&data, &startup, network.seat.as_ref(), view, behind_gap);
+            Ok(large_stack::run(import)
+                .map_err(|error| NodeError::File { path: "thread".into(), error })??)
         })
         .await
     }
@@ -121,6 +136,39 @@ impl<S: Replicated> Service<S> {
         .await
     }
 
+    /// Returns the command at `index` in a stopped server's log. Read it with [`decode`](crate::decode). It is returned
+    /// as bytes because decoding may be what fails.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the data is missing, locked or corrupt, or if the log has no command at that index.
+    pub async fn command_at(config: Config, index: Index) -> Result<Bytes, ServiceError> {
+        in_background(move |_| {
+            poison::command_at(&Identity::stored(&config)?.options, index)
+                .map_err(ServiceError::of_lifecycle)
+        })
+        .await
+    }
+
+    /// Like [`recover`](Service::recover), but drops the poison command at `index`, and its retries later in the log.
+    /// Every other command takes effect. Prefer a fixed binary, which needs no recovery.
+    ///
+    /// # Errors
+    ///
+    /// As for `recover`. It is also [refused](ServiceError::Refused) unless this server has stopped at exactly that
+    /// entry. You can retry.
+    pub async fn recover_without(
+        config: Config,
+        index: Index,
+    ) -> Result<LogPosition, ServiceError> {
+        in_background(move |_| {
+            let Identity { options, network } = Identity::stored(&config)?;
+            let recovery = poison::recover_without(&options, &network, index, behind_gap);
+            Ok(recovery.map_err(ServiceError::of_lifecycle)?.last)
+        })
+        .await
+    }
+
     /// Returns what [`salvage`](Service::salvage) would keep and drop at a stopped server, without doing it.
     ///
     /// # Errors
@@ -149,6 +197,24 @@ impl<S: Replicated> Service<S> {
         })
         .await
     }
+}
+
+/// Returns the identity of the server at which a backup is restored or a state is imported, unless that is refused.
+fn permit_new_cluster(config: &Config) -> Result<Identity, ServiceError> {
+    let (identity, path) = (Identity::for_restore(config)?, config.state_folder());
+    identity.options.startup()?;
+    if path.read_dir().is_ok_and(|mut files| files.next().is_some()) {
+        return Err(NodeError::DataExists { path }.into());
+    }
+    // A directory with data has its own error, on which a restore at every start may rely.
+    if matches!(
+        Identity::stored(config),
+        Err(NodeError::NoData { .. } | NodeError::UnfinishedData { .. })
+    ) {
+        operations::permit_restore(&identity.options, &identity.network)
+            .map_err(ServiceError::of_lifecycle)?;
+    }
+    Ok(identity)
 }
 
 fn behind_gap(last: Index) -> Index {

@@ -9,7 +9,7 @@ use raft_node::applier::ApplyError;
 use raft_node::discovery::operations;
 use raft_node::storage::ballast::Ballast;
 use raft_node::storage::directory::Directory;
-use raft_node::{CallError, NodeError, Release, RunningNode, Storage};
+use raft_node::{CallError, InitialStateCheck, NodeError, Release, RunningNode, Storage};
 
 use super::background::in_background;
 use super::{Service, Shared};
@@ -34,7 +34,7 @@ impl<S: Replicated> Service<S> {
     /// server.
     #[expect(clippy::needless_pass_by_value, reason = "a configuration is for one start")]
     pub fn start(config: Config) -> Result<Service<S>, NodeError> {
-        Service::launch(&config, &|| false, S::open).map_err(|error| match error {
+        Service::launch(&config, &|| false, false, S::open).map_err(|error| match error {
             ServiceError::Node(error) => error,
             error => NodeError::Config(error.to_string()),
         })
@@ -46,7 +46,8 @@ impl<S: Replicated> Service<S> {
     ///
     /// As for `start`. Also fails if discovery times out.
     pub async fn open(config: Config) -> Result<Service<S>, ServiceError> {
-        in_background(move |is_cancelled| Service::launch(&config, is_cancelled, S::open)).await
+        in_background(move |is_cancelled| Service::launch(&config, is_cancelled, false, S::open))
+            .await
     }
 
     /// Like [`open`](Service::open), for a state that needs a context.
@@ -59,7 +60,7 @@ impl<S: Replicated> Service<S> {
         S: OpenWith,
     {
         let open = |directory| S::open_with(directory, context);
-        in_background(move |is_cancelled| Service::launch(&config, is_cancelled, open)).await
+        in_background(move |is_cancelled| Service::launch(&config, is_cancelled, true, open)).await
     }
 
     /// Creates the cluster of servers that use [`Config::manual_bootstrap`]. Call it once in the life of a cluster, while
@@ -102,6 +103,7 @@ impl<S: Replicated> Service<S> {
     fn launch(
         config: &Config,
         is_cancelled: &(dyn Fn() -> bool + Sync),
+        has_context: bool,
         open: impl FnOnce(Arc<dyn Directory>) -> Opened<S>,
     ) -> Result<Service<S>, ServiceError> {
         let ballast = Ballast::new(&config.options()?.data);
@@ -120,8 +122,9 @@ impl<S: Replicated> Service<S> {
             Identity::for_start(&healing::afterwards(config), is_cancelled)?;
         let uses_discovery = network.seat.is_some();
         let storage = Storage { is_strict: config.is_strict, ballast: Some(ballast.clone()) };
+        let initial = Some(InitialStateCheck { version: S::VERSION, has_context });
         let (node, reader) =
-            RunningNode::open_with_sessions(options.clone(), network, storage, || {
+            RunningNode::open_with_sessions(options.clone(), network, storage, initial, || {
                 let (machine, reader) = opened.map_or_else(open_state, Ok)?;
                 Ok(SharedReader::tie(machine, reader, options.bounds.client_bytes()))
             })?;

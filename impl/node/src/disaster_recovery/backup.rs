@@ -1,4 +1,4 @@
-//! A backup as one stream of bytes, and a new cluster of one server from it.
+//! A backup as one stream of bytes, and a new cluster of one server from a backup or from an imported state.
 //!
 //! A backup is the line `checked-raft backup 1`, a checksummed header, and the file of a snapshot. The header has the name
 //! of the cluster, the version of the state, and the snapshot's position, length and CRC-32.
@@ -7,14 +7,17 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_core::Index;
+use raft_core::{Index, NUMBER_LIMIT, Term};
 use serde::{Deserialize, Serialize};
 
 use super::restore::{Stored, begin_log};
 use crate::discovery::seat_file;
 use crate::error::NodeError;
+use crate::fuse::Fuse;
 use crate::lifecycle::Seat;
+use crate::sessions::with_empty_sessions;
 use crate::startup::{self, Startup};
+use crate::state_machine::SnapshotView;
 use crate::storage::directory::Directory;
 use crate::storage::index_gap::{self, Renumbered};
 use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotReader, SnapshotStore};
@@ -116,13 +119,63 @@ pub fn restore(
     backup: &mut dyn Read,
     first_index: fn(Index) -> Index,
 ) -> Result<Index, BackupError> {
+    create_cluster(directory, startup, seat, first_index, |staging| {
+        unpack(startup, version, backup, staging)
+    })
+}
+
+/// Does what [`restore`] does, with the state that a view writes. Returns the index of the view.
+///
+/// # Errors
+///
+/// As for [`restore`]. If the view fails, the server does not start until an import succeeds.
+pub fn import(
+    directory: &Arc<dyn Directory>,
+    startup: &Startup,
+    seat: Option<&Seat>,
+    view: Box<dyn SnapshotView>,
+    first_index: fn(Index) -> Index,
+) -> Result<Index, BackupError> {
+    if view.index().0 > NUMBER_LIMIT / 2 {
+        let why = format!(
+            "no log can continue after index {}; import the state with index 0",
+            view.index()
+        );
+        return Err(NodeError::Config(why).into());
+    }
+    // The guard notices a write error that the view swallows.
+    let view = with_empty_sessions(Fuse::default().guard(view))?;
+    create_cluster(directory, startup, seat, first_index, |staging| {
+        Ok(staging.store(&view, Term(1)).map_err(NodeError::from)?)
+    })
+}
+
+/// Creates the data from the snapshot that `stage` stores.
+fn create_cluster(
+    directory: &Arc<dyn Directory>,
+    startup: &Startup,
+    seat: Option<&Seat>,
+    first_index: fn(Index) -> Index,
+    stage: impl FnOnce(&SnapshotStore) -> Result<SnapshotName, BackupError>,
+) -> Result<Index, BackupError> {
     let _lock = seat_file::lock(&**directory)?;
     refuse_log(&**directory)?;
     let io = |error| NodeError::File { path: directory.path(UNFINISHED_FILE), error };
     let is_retry = directory.contains(UNFINISHED_FILE).map_err(io)?;
     // First of all, because a server that found no trace of an interrupted restore would start empty.
     directory.create(UNFINISHED_FILE).and_then(|_| directory.sync()).map_err(io)?;
-    let restored = unpack(directory, startup, seat, version, backup, first_index);
+    // The copy is outside the directory of snapshots, which would count as data.
+    let staging = SnapshotStore::new(directory.clone(), u64::MAX);
+    let clear = || staging.remove_abandoned(Index::ZERO, Duration::ZERO).and(staging.clean(None));
+    clear().map_err(NodeError::from)?;
+    let restored = stage(&staging).and_then(|name| {
+        let (staged, last) =
+            (Stored { snapshots: staging.clone(), name }, name.last_included.index);
+        create(directory, startup, seat, staged, first_index(last))?;
+        Ok(last)
+    });
+    let cleared = clear().map_err(NodeError::from);
+    let restored = restored.and_then(|last| Ok(cleared.map(|()| last)?));
     let is_disk_failure = |error: &BackupError| matches!(error, BackupError::Node(it) if !matches!(it, NodeError::DataExists { .. }));
     if !is_retry && restored.as_ref().is_err_and(|error| !is_disk_failure(error)) {
         directory.remove(UNFINISHED_FILE).and_then(|()| directory.sync()).map_err(io)?;
@@ -139,13 +192,11 @@ fn refuse_log(directory: &dyn Directory) -> Result<(), NodeError> {
 }
 
 fn unpack(
-    directory: &Arc<dyn Directory>,
     startup: &Startup,
-    seat: Option<&Seat>,
     version: u32,
     backup: &mut dyn Read,
-    first_index: fn(Index) -> Index,
-) -> Result<Index, BackupError> {
+    staging: &SnapshotStore,
+) -> Result<SnapshotName, BackupError> {
     let header = read_header(backup)?;
     if header.cluster != startup.identity.cluster {
         return Err(BackupError::Foreign(header.cluster));
@@ -153,16 +204,7 @@ fn unpack(
     if header.version > version {
         return Err(BackupError::LaterVersion(header.version));
     }
-    // The copy is outside the directory of snapshots, which would count as data.
-    let (staging, name) = (SnapshotStore::new(directory.clone(), u64::MAX), header.snapshot);
-    let clear = || staging.remove_abandoned(Index::ZERO, Duration::ZERO).and(staging.clean(None));
-    clear().map_err(NodeError::from)?;
-    let restored = copy(backup, name, &staging).and_then(|()| {
-        let staged = Stored { snapshots: staging.clone(), name };
-        Ok(create(directory, startup, seat, staged, first_index(name.last_included.index))?)
-    });
-    restored.and(clear().map_err(|error| NodeError::from(error).into()))?;
-    Ok(name.last_included.index)
+    copy(backup, header.snapshot, staging).map(|()| header.snapshot)
 }
 
 fn read_header(backup: &mut dyn Read) -> Result<Header, BackupError> {

@@ -24,7 +24,7 @@ use crate::startup::{self, open_log};
 use crate::state_machine::{SnapshotView, StateMachine};
 use crate::storage::directory::Directory;
 use crate::storage::index_gap::{self, Renumber};
-use crate::storage::log_store::{Identity, Sizes};
+use crate::storage::log_store::{Identity, LogStore, Sizes};
 use crate::storage::snapshot_store::{SnapshotName, SnapshotStore};
 use crate::storage::{LOG_FILES, SNAPSHOT_DIRECTORY};
 
@@ -37,8 +37,8 @@ pub(crate) enum Mode {
     /// The log goes on behind a gap. The state machine is an empty one, in which the state is computed.
     BehindGap(Box<dyn StateMachine>, Renumber),
     /// The next start leaves the gap, with the server's own state machine. The function gets the last index, and returns
-    /// the first one behind the gap.
-    GapAtStart(fn(Index) -> Index),
+    /// the first one behind the gap. The entries replace as many at the end of the log.
+    GapAtStart(fn(Index) -> Index, Vec<Entry>),
 }
 
 /// What a recovery keeps and removes.
@@ -64,14 +64,23 @@ pub(crate) fn recover(
     mode: Mode,
 ) -> Result<Recovery, NodeError> {
     startup::check_identity(directory, identity)?;
-    let (mut store, state) = open_log(directory, identity, seed, Sizes::default())?;
+    let (store, state) = open_log(directory, identity, seed, Sizes::default())?;
     let (recovery, write) = prepare(directory, &state, config, seed, mode)?;
+    decide(&**directory, store, write).map(|()| recovery)
+}
+
+/// Commits the deciding transaction.
+pub(super) fn decide(
+    directory: &dyn Directory,
+    mut store: LogStore,
+    write: Option<Write>,
+) -> Result<(), NodeError> {
     if let Some(write) = write {
         store.set_strict(true);
         let path = directory.path(LOG_FILES[0]);
         store.commit(vec![write]).map_err(|error| NodeError::OpenLog { path, error })?;
     }
-    Ok(recovery)
+    Ok(())
 }
 
 /// Does all that precedes the deciding transaction, and returns its write. There is none for [`Mode::Look`].
@@ -87,14 +96,17 @@ pub(super) fn prepare(
     let membership = recovered_membership(config.id, &members, seed | 1 << 63);
     let (term, alone) = (state.current_term.next(), Arc::new(membership.clone()));
     let io = |error| NodeError::File { path: directory.path(""), error };
+    let append_after = |mut entries: Vec<Entry>| {
+        let first = Index(last.index.next().0 - entries.len() as u64);
+        entries.push(Entry { term, payload: Payload::Membership(alone.clone()) });
+        LogWrite::Append { first, entries }
+    };
     let log = match mode {
         Mode::Look => return Ok((Recovery { last, membership }, None)),
-        Mode::NextIndex | Mode::GapAtStart(_) => {
-            if let Mode::GapAtStart(first_index) = mode {
-                index_gap::set_pending(&**directory, first_index(last.index)).map_err(io)?;
-            }
-            let entries = vec![Entry { term, payload: Payload::Membership(alone) }];
-            LogWrite::Append { first: last.index.next(), entries }
+        Mode::NextIndex => append_after(Vec::new()),
+        Mode::GapAtStart(first_index, replacements) => {
+            index_gap::set_pending(&**directory, first_index(last.index)).map_err(io)?;
+            append_after(replacements)
         }
         Mode::BehindGap(machine, renumber) => {
             let inside = directory.directory(SNAPSHOT_DIRECTORY).map_err(io)?;

@@ -3,6 +3,7 @@
 pub mod backup;
 mod force_new_cluster;
 mod gap_agreement;
+pub mod poison;
 mod restore;
 mod salvage;
 
@@ -95,7 +96,13 @@ pub fn recover_with_gap_at_start(
     Startup { identity, config, seed, .. }: &Startup,
     first_index: fn(Index) -> Index,
 ) -> Result<Recovery, NodeError> {
-    force_new_cluster::recover(directory, identity, config, *seed, Mode::GapAtStart(first_index))
+    force_new_cluster::recover(
+        directory,
+        identity,
+        config,
+        *seed,
+        Mode::GapAtStart(first_index, Vec::new()),
+    )
 }
 
 fn create_from(
@@ -154,7 +161,7 @@ pub fn salvage_with_gap_at_start(
     first_index: fn(Index) -> Index,
     remove_state: &dyn Fn() -> Result<(), NodeError>,
 ) -> Result<Salvage, LifecycleError> {
-    salvage(options, network, Mode::GapAtStart(first_index), remove_state)
+    salvage(options, network, Mode::GapAtStart(first_index, Vec::new()), remove_state)
 }
 
 /// Does what [`RunningNode::recover_behind_gap`] does, with what is left of a damaged log.

@@ -194,6 +194,7 @@ impl Member {
             founders: self.seat.founders.clone(),
             members: self.members_or_contacts(node),
             learners: node.members.membership.learners.clone(),
+            basis: None,
         })
     }
 

@@ -30,6 +30,7 @@
 //! [`Alarm::SplitBrain`](crate::Alarm::SplitBrain) when they meet.
 
 pub mod handshake;
+pub(crate) mod initial_state;
 mod joining;
 mod member;
 mod newcomer;

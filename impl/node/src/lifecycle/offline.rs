@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use raft_core::{Membership, NodeId};
+use raft_core::{Index, Membership, NodeId};
 
 use super::member::{Member, NodeView};
 use super::newcomer::{Obstacle, initial_members};
@@ -51,6 +51,20 @@ pub enum Refusal {
         "it has healed {MAX_HEALINGS} times. Replace the disk, or remove the directories `damaged-*` to allow more"
     )]
     HealedTooOften,
+    /// The entry is compacted, does not exist, or is no command.
+    #[error(
+        "this server has no command at index {index}; its log has the entries after {base}, up to {last}"
+    )]
+    NoCommand { index: Index, base: Index, last: Index },
+    /// The index that was to be dropped, and the index of the failure.
+    #[error("this server has stopped at the entry of index {1}, not at {0}")]
+    FailedElsewhere(Index, Index),
+    /// The index that was to be dropped.
+    #[error(
+        "this server has not stopped at exactly the entry of index {0}, so that command may have been \
+         acknowledged. Call `Service::recover` here and start the server: its error names the entry to drop"
+    )]
+    NotFailed(Index),
 }
 
 /// Returns the initial members to request from the first seed.
@@ -71,7 +85,7 @@ pub fn bootstrap(
     Ok(initial_members(&settings.seeds, &answers)?.into_keys().collect())
 }
 
-/// Decides whether a backup may be restored at a server.
+/// Decides whether a backup may be restored, or a state imported, at a server.
 ///
 /// # Errors
 ///

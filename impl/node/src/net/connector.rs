@@ -73,9 +73,19 @@ impl Connector {
         expected: Option<NodeId>,
         inquiry: &Inquiry,
     ) -> Result<Answer, NetError> {
+        // Any server answers an inquiry, so a name that is gone must stay silent.
+        self.inquire_with(address, expected, inquiry, OnLookupError::Fail).await
+    }
+
+    pub(super) async fn inquire_with(
+        &self,
+        address: &str,
+        expected: Option<NodeId>,
+        inquiry: &Inquiry,
+        on_error: OnLookupError,
+    ) -> Result<Answer, NetError> {
         let asking = async {
-            // Any server answers an inquiry, so a name that is gone must stay silent.
-            let stream = self.connect(address, expected, OnLookupError::Fail);
+            let stream = self.connect(address, expected, on_error);
             let mut connection = Connection::new(stream.await?);
             connection.send_other(|out| inquiry.encode(out)).await?;
             match connection.receive(MAX_ANSWER).await {

@@ -1,5 +1,6 @@
 //! The sending side: one task for each other server, which keeps a connection to that server.
 
+use std::io::ErrorKind;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -10,12 +11,15 @@ use tokio::time::MissedTickBehavior;
 use tracing::{info, warn};
 
 use super::fallback_addresses::FallbackAddresses;
+use super::refusals::Origin;
+use super::resolver::OnLookupError;
 use super::{By, Connection, Connector, GREETING, LARGE, NetError, Refusals};
 use crate::health::{HealthReport, WANTS_REPORTS};
 use crate::metrics::OpenConnection;
 use crate::metrics::recorder::{self, Counter};
 use crate::protocol::flow_control::Outbox;
 use crate::protocol::forwarded::Forwarded;
+use crate::protocol::inquiry::{Answer, Inquiry};
 use crate::protocol::peer_message::PeerMessage;
 use crate::protocol::wire::{BATCH_BYTES, Hello, Purpose, WireError};
 use crate::storage::log_store::Identity;
@@ -35,6 +39,9 @@ const REFUSED_RETRY: Duration = Duration::from_millis(500);
 /// The time between two keepalives on a stream of the program, and the time without a pong after which it is given up.
 const KEEPALIVE: Duration = Duration::from_millis(500);
 const STALLED: Duration = GREETING;
+
+/// The number of unanswered inquiries after which a peer that accepts handshakes counts as a release before 0.2.0.
+const INQUIRIES: usize = 3;
 
 /// The parameters for dialling a server.
 #[derive(Clone, Debug)]
@@ -80,7 +87,35 @@ impl Dialler {
     }
 
     async fn dial_at(&self, address: &str) -> Result<Connection, NetError> {
-        Connection::dial(address, self.hello.clone(), &self.connector).await
+        let connection = Connection::dial(address, self.hello.clone(), &self.connector).await?;
+        self.compare_initial_states(address).await.map(|()| connection)
+    }
+
+    /// A handshake has no room for more fields, so this takes an inquiry. It follows the handshake: if the peer restarts
+    /// in between, the first connection is broken and carries no message.
+    async fn compare_initial_states(&self, address: &str) -> Result<(), NetError> {
+        let Some(own) = self.refusals.basis() else { return Ok(()) };
+        let (Hello { from, to, .. }, inquiry) =
+            (&self.hello, Inquiry::anonymous(&self.hello.cluster));
+        for _ in 0..INQUIRIES {
+            let asking =
+                self.connector.inquire_with(address, Some(*to), &inquiry, OnLookupError::UseKnown);
+            let report = match asking.await {
+                Ok(Answer::Member(report)) => report,
+                Err(NetError::Io(error)) if error.kind() == ErrorKind::UnexpectedEof => continue,
+                other => return Err(other.err().unwrap_or(NetError::OutOfTurn)),
+            };
+            let Some(why) = report.basis.and_then(|it| own.objection(*from, *to, it)) else {
+                break;
+            };
+            // The peer comes to the same verdict, so each side refuses the other.
+            let origin =
+                Origin { address: address.to_owned(), ip: None, disk: report.profile.disk };
+            self.refusals.note(*to, By::Us, Instant::now(), &why);
+            self.refusals.note_origin(*to, origin);
+            return Err(NetError::Refused(why));
+        }
+        Ok(())
     }
 
     /// Dials the server wherever it may be. The error is that of its usual address.

@@ -28,7 +28,7 @@ use crate::membership::Members;
 use crate::metrics::{OpenConnection, rejected_frame};
 use crate::protocol::flow_control::{PING, Reassembly};
 use crate::protocol::forwarded::Forwarded;
-use crate::protocol::inquiry::{Addresses, Sender};
+use crate::protocol::inquiry::{Addresses, Answer, Sender};
 use crate::protocol::peer_message::{FromPeer, PeerMessage};
 use crate::protocol::wire::{Frame, Hello, Purpose, WireError};
 use crate::storage::GAP_AGREEMENT;
@@ -119,7 +119,10 @@ impl Listener {
                 self.lifecycle.saw(&profile);
             }
             let node = self.lifecycle.node();
-            let answer = self.lifecycle.member.borrow().answer(&node);
+            let mut answer = self.lifecycle.member.borrow().answer(&node);
+            if let Answer::Member(report) = &mut answer {
+                report.basis = self.refusals.basis();
+            }
             return incoming.answer(&self.identity.cluster, &answer).await;
         };
         if self.lifecycle.member.borrow().participation() == Participation::None {

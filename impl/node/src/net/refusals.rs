@@ -6,8 +6,9 @@ use std::net::IpAddr;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use raft_core::NodeId;
+use raft_core::{Log, NodeId};
 
+use crate::lifecycle::initial_state::{Basis, LogStage};
 use crate::threads::lock::Locked as _;
 
 /// The time for which a refusal counts as recent. A refused server tries again about twice a
@@ -57,9 +58,25 @@ pub(crate) struct Refusals {
     origins: Mutex<BTreeMap<NodeId, Origin>>,
     /// The peers that have refused this server as a removed one, and have not accepted it since.
     removers: Mutex<BTreeSet<NodeId>>,
+    /// What peers are compared with. Without it, no peer is refused for its initial state.
+    basis: Option<Mutex<Basis>>,
 }
 
 impl Refusals {
+    pub(crate) fn with_basis(basis: Option<Basis>) -> Refusals {
+        Refusals { basis: basis.map(Mutex::new), ..Refusals::default() }
+    }
+
+    pub(super) fn basis(&self) -> Option<Basis> {
+        self.basis.as_ref().map(|it| *it.locked())
+    }
+
+    pub(crate) fn follow_log(&self, log: &Log) {
+        if let Some(basis) = &self.basis {
+            basis.locked().stage = LogStage::of(log);
+        }
+    }
+
     /// Records a refusal. `peer` must be a server of the cluster, as far as this server can verify.
     /// If a sender fails to prove the id that it claims, its refusal must not be recorded.
     pub(crate) fn note(&self, peer: NodeId, by: By, now: Instant, reason: &str) {

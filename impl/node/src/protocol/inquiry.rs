@@ -9,6 +9,7 @@ use raft_core::{LogPosition, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::wire::{self, MAX_ADDRESS};
+use crate::lifecycle::initial_state::Basis;
 use crate::storage::index_gap;
 
 /// The first byte of both bodies. No [`Frame`](wire::Frame) begins with it.
@@ -74,6 +75,8 @@ pub struct Report {
     /// The members in its log, including the learners. Until it is one of them, also its contacts.
     pub(crate) members: Addresses,
     pub(crate) learners: BTreeSet<NodeId>,
+    /// The listener adds it, if the server compares initial states.
+    pub(crate) basis: Option<Basis>,
 }
 
 /// The identity of a server with data, and that of its cluster.
@@ -226,7 +229,13 @@ impl Answer {
                         Status::WithLeader
                     },
                 };
-                Some(Answer::Member(Report { profile, founders, members, learners: [].into() }))
+                Some(Answer::Member(Report {
+                    profile,
+                    founders,
+                    members,
+                    learners: [].into(),
+                    basis: None,
+                }))
             }
         }
     }

@@ -4,6 +4,7 @@ mod busy_poll;
 mod disk_maintenance;
 mod event_loop;
 mod follower_batching;
+pub(crate) mod initial_state_check;
 mod inquiries;
 mod node_thread;
 pub(crate) mod record_file;

@@ -1,7 +1,7 @@
 //! Starting and stopping a node.
 
 use std::net::SocketAddr;
-
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 
 use raft_core::Config;
@@ -9,6 +9,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::disk_maintenance::DiskMaintenance;
 use super::event_loop::{EventLoop, Inboxes, OtherServers, Workers};
+use super::initial_state_check::{InitialStateCheck, refuse_foreign_index};
 use super::inquiries::Inquiries;
 use super::node_thread::NodeThread;
 use super::record_file;
@@ -20,6 +21,7 @@ use crate::error::NodeError;
 use crate::handle::{NodeHandle, Routing};
 use crate::health::{SharedMonitor, StoredAlarms, stored_alarms};
 use crate::large_stack;
+use crate::lifecycle::initial_state::Basis;
 use crate::lifecycle::{NodeView, Record};
 use crate::membership::Members;
 use crate::net::{DialContext, KnownPeers, Listener, Refusals, SharedLifecycle};
@@ -29,11 +31,12 @@ use crate::sessions::REMEMBERED;
 use crate::startup::{self, Started, Startup};
 use crate::state_machine::StateMachine;
 use crate::storage::directory::{Directory, OsDirectory};
+use crate::storage::failure_note::FailureNote;
 use crate::storage::log_store::{Identity, LogStore, Sizes};
 use crate::storage::small_files::SmallFiles;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::storage::{SEAT_FILE, index_gap};
-use crate::threads::panic_supervisor::Supervisor;
+use crate::threads::panic_supervisor::{Supervisor, describe};
 
 /// The lengths of the event loop's queues: for messages of other servers, and for requests of clients.
 const INBOX: usize = 128;
@@ -112,9 +115,13 @@ impl RunningNode {
         options: Options,
         machine: Box<dyn StateMachine>,
     ) -> Result<RunningNode, NodeError> {
-        RunningNode::open_with_sessions(options, Network::default(), Storage::default(), || {
-            Ok((machine, ()))
-        })
+        RunningNode::open_with_sessions(
+            options,
+            Network::default(),
+            Storage::default(),
+            None,
+            || Ok((machine, ())),
+        )
         .map(|(node, ())| node)
     }
 
@@ -129,6 +136,7 @@ impl RunningNode {
         options: Options,
         network: Network,
         storage: Storage,
+        initial_state: Option<InitialStateCheck>,
         open: impl FnOnce() -> Result<(Box<dyn StateMachine>, T), NodeError>,
     ) -> Result<(RunningNode, T), NodeError> {
         check(&options)?;
@@ -141,14 +149,23 @@ impl RunningNode {
         let (machine, made) = open()?;
         // The start restores a snapshot that a thread of the node has written, so it needs as much stack.
         let start = || {
+            refuse_foreign_index(&*directory, machine.applied(), &log.1.log)?;
+            let basis =
+                initial_state.map_or(Ok(None), |it| it.run(&*directory, &*machine, &log.1.log))?;
             let started = startup::start_from(
                 &directory,
                 &startup,
                 log,
                 machine,
                 Some((REMEMBERED, options.bounds.client_bytes())),
+                Some(FailureNote::open(&directory)),
             )?;
-            RunningNode::run(&directory, options, network, storage, started, true)
+            RunningNode::run(&directory, options, network, storage, started, true, basis)
+        };
+        // The start after a recovery applies commands.
+        let start = || {
+            catch_unwind(AssertUnwindSafe(start))
+                .unwrap_or_else(|panic| Err(NodeError::Panicked(describe("the start", &*panic))))
         };
         Ok((large_stack::run(start).map_err(NodeError::file("thread"))??, made))
     }
@@ -181,7 +198,7 @@ impl RunningNode {
     ) -> Result<RunningNode, NodeError> {
         check(&options)?;
         let started = startup::start(directory, &checked_startup(directory, &options)?, machine)?;
-        RunningNode::run(directory, options, Network::default(), storage, started, false)
+        RunningNode::run(directory, options, Network::default(), storage, started, false, None)
     }
 
     fn run(
@@ -191,6 +208,7 @@ impl RunningNode {
         storage: Storage,
         started: Started,
         has_sessions: bool,
+        basis: Option<Basis>,
     ) -> Result<RunningNode, NodeError> {
         let Started { node, mut log, snapshots, applier, state } = started;
         log.set_strict(storage.is_strict);
@@ -236,7 +254,7 @@ impl RunningNode {
             let (inbox, from_peers) = mpsc::channel(INBOX);
             let (events, from_workers) = mpsc::channel(16);
             let (supervisor, panics) = Supervisor::new();
-            let refusals = Arc::new(Refusals::default());
+            let refusals = Arc::new(Refusals::with_basis(basis));
             let (founders, store) = (&options.founders, &snapshots);
             let listener =
                 Listener::new(&lifecycle, founders, store, inbox, &refusals, &supervisor);

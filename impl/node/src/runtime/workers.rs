@@ -20,7 +20,7 @@ use crate::state_machine::SnapshotView;
 use crate::storage::log_store::{Durable, LogStore};
 use crate::storage::snapshot_store::{SnapshotError, SnapshotName, SnapshotStore};
 use crate::threads::lock::Locked as _;
-use crate::threads::panic_supervisor::{Supervisor, during};
+use crate::threads::panic_supervisor::Supervisor;
 use crate::threads::system;
 
 /// A result that a worker thread sends to the event loop.
@@ -284,29 +284,14 @@ fn run_task(
         && (1..entries.len()).contains(&before)
     {
         let entries = entries.drain(..before).collect();
-        answers = run_named(applier, Task::Apply { first: *first, entries })?.answers;
+        answers = applier.run_named(Task::Apply { first: *first, entries })?.answers;
         *first = first.plus(before);
     }
     report_due_view(applier, due, events)?;
-    let mut done = run_named(applier, task)?;
+    let mut done = applier.run_named(task)?;
     report_due_view(applier, due, events)?;
     done.answers.splice(..0, answers);
     Ok(done)
-}
-
-/// Runs a task. A failure names its indexes: a command that fails does so on every server, and at every start.
-fn run_named(applier: &mut Applier, task: Task) -> Result<Done, ApplyError> {
-    let (first, count) = match &task {
-        Task::Apply { first, entries } => (*first, Some(entries.len())),
-        Task::Restore(snapshot) => (snapshot.last_included_index, None),
-    };
-    let place = std::fmt::from_fn(|f| match count {
-        None => write!(f, "at the snapshot of index {first}"),
-        Some(1) => write!(f, "at the entry of index {first}"),
-        Some(count) => write!(f, "at an entry of index {first} to {}", first.prev().plus(count)),
-    });
-    during(&place, || applier.run(task))
-        .inspect_err(|error| tracing::error!(%error, "the state machine has stopped {place}"))
 }
 
 /// Reports a view if the state has reached the index of a comparison, and none if it has passed it.

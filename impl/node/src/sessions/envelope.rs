@@ -41,7 +41,7 @@ impl Envelope {
     }
 
     /// Returns the envelope and the command of an entry.
-    pub(super) fn open(entry: &[u8]) -> Option<(Envelope, &[u8])> {
+    pub(crate) fn open(entry: &[u8]) -> Option<(Envelope, &[u8])> {
         postcard::take_from_bytes(entry.strip_prefix(&[FORMAT])?).ok()
     }
 }

@@ -258,6 +258,11 @@ impl<M: StateMachine + ?Sized> StateMachine for Sessions<M> {
     }
 }
 
+/// Returns a view of a state that no client has written to yet.
+pub(crate) fn with_empty_sessions(inner: Box<dyn SnapshotView>) -> io::Result<impl SnapshotView> {
+    Ok(View { table: checksummed::encode(&Table::default())?, answers: QueueMap::default(), inner })
+}
+
 struct View {
     table: Vec<u8>,
     answers: QueueMap<Bytes>,

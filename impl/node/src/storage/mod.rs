@@ -4,6 +4,7 @@
 pub mod ballast;
 pub(crate) mod checksummed;
 pub mod directory;
+pub(crate) mod failure_note;
 pub(crate) mod index_gap;
 pub mod log_store;
 mod partial_snapshots;

@@ -2,7 +2,6 @@
 //! them. The end of the node waits for all of these threads.
 
 use std::any::Any;
-use std::fmt::Display;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex};
@@ -98,10 +97,9 @@ impl Supervisor {
 /// A panic, and the work during which it has happened.
 struct During(Box<dyn Any + Send>, String);
 
-/// Does the work. The report of a panic says `what` that was.
-pub(crate) fn during<T>(what: &dyn Display, work: impl FnOnce() -> T) -> T {
-    catch_unwind(AssertUnwindSafe(work))
-        .unwrap_or_else(|panic| resume_unwind(Box::new(During(panic, what.to_string()))))
+/// Continues a panic. Its report says during `what` it has happened.
+pub(crate) fn resume_during(panic: Box<dyn Any + Send>, what: String) -> ! {
+    resume_unwind(Box::new(During(panic, what)))
 }
 
 /// Describes a panic, with the name of the thread or task and the panic message.

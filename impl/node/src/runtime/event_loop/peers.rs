@@ -59,6 +59,7 @@ impl EventLoop {
     /// Tells the other tasks about new members, and connects to them.
     pub(super) fn follow_members(&mut self) -> Result<(), NodeError> {
         let node = self.replica.stepper().node();
+        self.dial_context.refusals.follow_log(&node.log);
         if self.members.borrow().are_those_of(node) {
             return Ok(());
         }

@@ -1,0 +1,83 @@
+//! Measures the [initial state](crate::lifecycle::initial_state) at a start. A file keeps the digest, because an on-disk
+//! state does not return to index 0.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use raft_core::{Index, Log};
+
+use crate::error::NodeError;
+use crate::health::Digest;
+use crate::health::consistency_check::digest;
+use crate::lifecycle::initial_state::{Basis, InitialState, LogStage};
+use crate::state_machine::StateMachine;
+use crate::storage::checksummed;
+use crate::storage::directory::Directory;
+
+/// Releases up to 0.2.0 ignore this file. Without it, a server is not compared.
+const FILE: &str = "initial-state";
+
+/// How a server compares its initial state with those of its peers.
+#[derive(Clone, Copy, Debug)]
+pub struct InitialStateCheck {
+    /// The schema version of the state.
+    pub version: u32,
+    /// Whether the initial state can change without an upgrade. Then each start is also compared with the previous start.
+    pub has_context: bool,
+}
+
+impl InitialStateCheck {
+    pub(super) fn run(
+        self,
+        directory: &dyn Directory,
+        machine: &dyn StateMachine,
+        log: &Log,
+    ) -> Result<Option<Basis>, NodeError> {
+        let stored: Option<InitialState> =
+            checksummed::read_file(directory, FILE, "damaged").ok().flatten();
+        let (found, stage) = (self.measure(machine), LogStage::of(log));
+        if let Some(found) = found.filter(|it| stored != Some(*it)) {
+            if self.has_context
+                && stage == LogStage::FromFirstEntry
+                && stored.is_some_and(|it| it.contradicts(found))
+            {
+                let why = "the initial state is not the one on which this server's log builds. Start it with \
+                           its former context. To bring existing data, create a cluster with `Service::import`. \
+                           After a schema change, raise `VERSION`";
+                return Err(NodeError::Config(why.to_owned()));
+            }
+            // A full disk must not keep the server out of its cluster.
+            if let Err(error) = checksummed::write_file(directory, FILE, &found) {
+                tracing::warn!(%error, "cannot store the digest of the initial state");
+            }
+        }
+        Ok(found.or(stored).map(|state| Basis { state, stage }))
+    }
+
+    fn measure(self, machine: &dyn StateMachine) -> Option<InitialState> {
+        if machine.applied() > Index::ZERO {
+            return None;
+        }
+        // A state machine may be unable to show a state before its first entry, for example for lack of tables.
+        let read = || Some(digest(&*machine.view_for_digest().ok()?, u64::MAX, &|| true));
+        let Digest::Known { length, checksum } = catch_unwind(AssertUnwindSafe(read)).ok()?? else {
+            return None;
+        };
+        Some(InitialState { version: self.version, length, checksum })
+    }
+}
+
+/// Refuses a state that has applied the entries of another log.
+pub(super) fn refuse_foreign_index(
+    directory: &dyn Directory,
+    applied: Index,
+    log: &Log,
+) -> Result<(), NodeError> {
+    if applied == Index::ZERO || LogStage::of(log) != LogStage::Empty {
+        return Ok(());
+    }
+    Err(NodeError::Config(format!(
+        "the state has the applied index {applied}, but the log in {} is empty. To create a cluster from \
+         this state, call `Service::import` with a new directory. To join a cluster, move the state aside",
+        directory.path("").display()
+    )))
+}

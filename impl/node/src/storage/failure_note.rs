@@ -1,0 +1,54 @@
+//! A file that says at which entries the state machine has failed.
+//!
+//! A state machine that fails in a batch does not say at which entry, and must not be called again. So the next start
+//! applies those entries one by one. The note is also the evidence without which no recovery drops a command.
+
+use std::io;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use raft_core::Index;
+
+use super::checksummed;
+use super::directory::{Directory, File, read_small_file};
+
+/// Releases up to 0.2.0 ignore this file. It is not synced: if it is lost or damaged, the next failure writes it again.
+const FILE: &str = "failed-entries";
+
+pub(crate) struct FailureNote {
+    directory: Arc<dyn Directory>,
+    /// Stays open, because a recovery writes it before each entry.
+    file: Option<File>,
+    /// The entries among which one has failed, and has not been applied since.
+    pub(crate) suspects: Option<RangeInclusive<Index>>,
+}
+
+impl FailureNote {
+    pub(crate) fn open(directory: &Arc<dyn Directory>) -> FailureNote {
+        let bytes = read_small_file(&**directory, FILE).unwrap_or_default();
+        let suspects = checksummed::read(&mut &*bytes, "damaged").ok();
+        FailureNote { directory: directory.clone(), file: None, suspects }
+    }
+
+    pub(crate) fn suspect(&mut self, entries: RangeInclusive<Index>) {
+        if let Err(error) = self.write(&entries) {
+            tracing::debug!(%error, "cannot note the position of the state machine");
+        }
+        self.suspects = Some(entries);
+    }
+
+    /// Removes the note if the state has passed its entries.
+    pub(crate) fn clear_up_to(&mut self, applied: Index) {
+        if self.suspects.take_if(|it| *it.end() <= applied).is_some() {
+            self.file = None;
+            if let Err(error) = self.directory.remove(FILE).and_then(|()| self.directory.sync()) {
+                tracing::warn!(%error, "cannot remove the file `{FILE}`");
+            }
+        }
+    }
+
+    fn write(&mut self, entries: &RangeInclusive<Index>) -> io::Result<()> {
+        let file = self.file.take().map_or_else(|| self.directory.create(FILE), Ok)?;
+        self.file.insert(file).write(0, &checksummed::encode(entries)?)
+    }
+}
