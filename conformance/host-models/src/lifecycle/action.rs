@@ -34,6 +34,8 @@ pub enum Action {
     Recover(usize),
     Restore(usize),
     Salvage(usize),
+    Import(usize),
+    RecoverWithout(usize),
     // Operator errors.
     RecoverOnly(usize),
     RestoreOnly(usize),
@@ -68,6 +70,8 @@ pub enum Kind {
     Move,
     MoveAll,
     Recover,
+    Import,
+    RecoverWithout,
     RecoverOnly,
     RestoreOnly,
     Copy,
@@ -93,6 +97,8 @@ impl Kind {
             Kind::Move => "moved or swapped disk",
             Kind::MoveAll => "move of all",
             Kind::Recover => "recovery or restore",
+            Kind::Import => "import",
+            Kind::RecoverWithout => "recovery without a poison command",
             Kind::RecoverOnly => "careless recovery",
             Kind::RestoreOnly => "careless restore",
             Kind::Copy => "copied disk",
@@ -116,7 +122,7 @@ impl Action {
         let at_one = [
             A::Round, A::Request, A::LateRequest, A::Replicate, A::Write, A::Crash, A::Isolate, A::LoseDisk, A::Start,
             A::Add, A::Remove, A::ConfirmMove, A::Recover, A::Restore, A::RecoverOnly, A::RestoreOnly, A::RecoverStaging,
-            A::OwnSeed, A::Respell, A::Damage, A::Salvage,
+            A::OwnSeed, A::Respell, A::Damage, A::Salvage, A::Import, A::RecoverWithout,
         ];
         let at_two = |(one, other)| {
             let faults = [Fault::Lost, Fault::LateInquiry, Fault::LateAnswer].map(|it| A::FaultyRound(one, it, other));
@@ -143,6 +149,8 @@ impl Action {
             Action::Move(..) | Action::Swap(..) => Kind::Move,
             Action::MoveAll => Kind::MoveAll,
             Action::Recover(_) | Action::Restore(_) | Action::Salvage(_) => Kind::Recover,
+            Action::Import(_) => Kind::Import,
+            Action::RecoverWithout(_) => Kind::RecoverWithout,
             Action::Damage(_) => Kind::Damage,
             Action::RecoverOnly(_) => Kind::RecoverOnly,
             Action::RestoreOnly(_) => Kind::RestoreOnly,
@@ -194,6 +202,8 @@ impl fmt::Display for Action {
             Action::ConfirmMove(pod) => write!(f, "Stop pod {pod}, and confirm that it has moved."),
             Action::Recover(pod) => write!(f, "Stop all pods, recover pod {pod}, and wipe the others."),
             Action::Restore(pod) => write!(f, "Stop and wipe all pods, and restore a backup at pod {pod}."),
+            Action::Import(pod) => write!(f, "Stop and wipe all pods, and import a state at pod {pod}."),
+            Action::RecoverWithout(pod) => write!(f, "Commit a poison command, recover pod {pod} without it, and wipe the others."),
             Action::RecoverOnly(pod) => write!(f, "Stop and recover pod {pod}. Leave the others as they are."),
             Action::RestoreOnly(pod) => write!(f, "Stop and wipe pod {pod}, and restore a backup there."),
             Action::Copy(from, to) => write!(f, "Copy the disk of pod {from} to a new pod {to}."),

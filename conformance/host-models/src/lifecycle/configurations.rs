@@ -89,6 +89,8 @@ pub fn configurations(larger: bool) -> Vec<Configuration> {
         formed("recover-5", 5, Automatic, &[(1, &[Recover]), (0, FAULTS)], &[Complete]),
         formed("lost-seeds-5", 5, OnRequest, &[(1, &[LoseSeeds, Recover]), (0, FAULTS)], &[Complete]),
         Configuration { opening: &[Action::Recover(3)], ..formed("recover-non-seed-4", 4, OnRequest, &[(1, FAULTS)], &[Complete]) },
+        empty(formed("import-3", 3, Automatic, &[(1, &[Kind::Import]), (0, FAULTS)], &[Complete])),
+        formed("poison-3", 3, Automatic, &[(1, &[Kind::RecoverWithout]), (1, &[Write]), (0, FAULTS)], &[Complete]),
         formed("heal-3", 3, Automatic, &[(2, &[Damage]), (1, FAULTS)], &[Complete, Replaced]),
         Configuration {
             opening: &[Action::Damage(0)],

@@ -84,6 +84,7 @@ impl Model for Configuration {
         let mut properties = vec![
             always("one-cluster", |_, it| it.has_one_cluster()),
             always("writes-survive", |_, it| it.keeps_acknowledged_writes()),
+            always("poison-stays-out", |_, it| it.leaders.iter().all(|at| !it.log(*at).has_poison)),
             always("copies-stay-out", |_, it| it.keeps_copies_out()),
             always("strangers-stop-nobody", |_, it| it.fences_no_healthy_member()),
             always("newcomers-take-no-side", |_, it| !it.knows(Fact::TookSides)),
@@ -142,10 +143,16 @@ fn applies(world: &World, action: Action) -> bool {
         Action::Remove(pod) => votes(pod) && pod >= SEEDS - 1,
         Action::Move(from, to) | Action::Copy(from, to) => votes(from) && !is_deployed(to),
         Action::Swap(one, other) => one < other && is_deployed(one) && is_deployed(other),
-        Action::Recover(pod) | Action::RecoverOnly(pod) | Action::Respell(pod) => votes(pod),
+        Action::Recover(pod)
+        | Action::RecoverWithout(pod)
+        | Action::RecoverOnly(pod)
+        | Action::Respell(pod) => votes(pod),
         Action::Salvage(pod) => matches!(&world.pods[pod].disk, Disk::Damaged(it) if it.is_voter()),
         Action::RecoverStaging(pod) => world.knows(Fact::Staging(pod)),
-        Action::Restore(pod) | Action::RestoreOnly(pod) | Action::OwnSeed(pod) => is_deployed(pod),
+        Action::Restore(pod)
+        | Action::Import(pod)
+        | Action::RestoreOnly(pod)
+        | Action::OwnSeed(pod) => is_deployed(pod),
         _ => true,
     }
 }

@@ -66,6 +66,8 @@ pub(super) struct Log {
     pub(super) membership: Arc<Membership>,
     /// A bit for each write.
     pub(super) writes: u8,
+    /// Whether it has a command that no state machine can apply.
+    pub(super) has_poison: bool,
 }
 
 #[derive(Clone, Debug, Hash)]

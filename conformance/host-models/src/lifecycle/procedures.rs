@@ -12,6 +12,9 @@ use super::world::{Delayed, Fact, World};
 /// The writes in the backup: the one that a cluster has when a run begins.
 const BACKUP: u8 = 1;
 
+/// The contents of an imported state, as a write that no client makes.
+const IMPORTED: u8 = 1 << 7;
+
 #[derive(Clone, Debug)]
 pub enum Operation {
     Start(usize),
@@ -33,6 +36,10 @@ pub enum Operation {
     Recover(usize),
     Restore(usize),
     Salvage(usize),
+    /// With the writes in the state.
+    Import(usize, u8),
+    Poison(usize),
+    RecoverWithout(usize),
 }
 
 impl World {
@@ -80,6 +87,13 @@ impl World {
             }
             Action::Salvage(pod) => {
                 stop_all.chain([Operation::Salvage(pod)]).chain(wipe_all_but(pod)).collect()
+            }
+            Action::RecoverWithout(pod) => {
+                let stopped = [Operation::Poison(pod)].into_iter().chain(stop_all);
+                stopped.chain([Operation::RecoverWithout(pod)]).chain(wipe_all_but(pod)).collect()
+            }
+            Action::Import(pod) => {
+                all.flat_map(wipe).chain([Operation::Import(pod, IMPORTED)]).collect()
             }
             Action::Damage(pod) => vec![Stop(pod), Operation::Damage(pod)],
             Action::Restore(pod) => all.flat_map(wipe).chain([Operation::Restore(pod)]).collect(),
@@ -164,7 +178,10 @@ impl World {
             }
             Operation::Recover(pod) => self.recover(pod)?,
             Operation::Salvage(pod) => self.salvage(pod)?,
-            Operation::Restore(pod) => self.restore(pod)?,
+            Operation::Restore(pod) => self.restore(pod, BACKUP)?,
+            Operation::Import(pod, writes) => self.restore(pod, writes)?,
+            Operation::Poison(pod) => self.poison(self.leader_of(pod)?),
+            Operation::RecoverWithout(pod) => self.recover_without_poison(pod)?,
         }
         self.elect();
         Some(())
@@ -197,14 +214,22 @@ impl World {
         self.recover(place)
     }
 
-    fn restore(&mut self, place: usize) -> Option<()> {
+    fn recover_without_poison(&mut self, place: usize) -> Option<()> {
+        self.recover(place)?;
+        let data = self.pods[place].data()?.clone();
+        let log = data.log.with(|it| it.has_poison = false);
+        self.edit(place, |it| it.disk = Disk::Data(Data { log, ..data }));
+        Some(())
+    }
+
+    fn restore(&mut self, place: usize, writes: u8) -> Option<()> {
         offline::restore(self.settings(place), |it| self.ask(place, it)).ok()?;
         self.edit(place, |pod| {
             let data = Data::new(Seat::of_sole_founder(
                 raft_core::NodeId(pod.draw()),
                 &pod.settings.address,
             ));
-            let log = data.log.with(|it| (it.gaps, it.writes) = (1, BACKUP));
+            let log = data.log.with(|it| (it.gaps, it.writes) = (1, writes));
             pod.disk = Disk::Data(Data { log, is_restored: true, ..data });
         });
         Some(())
@@ -247,6 +272,10 @@ impl World {
             Action::Recover(_) | Action::Restore(_) | Action::Salvage(_) => {
                 self.history.facts.remove(&Fact::QuorumLost);
                 self.history.acknowledged &= on_some_disk;
+            }
+            Action::Import(_) => {
+                self.history.facts.remove(&Fact::QuorumLost);
+                self.history.acknowledged = IMPORTED;
             }
             Action::ConfirmMove(_) => drop(self.history.facts.remove(&Fact::UnconfirmedMove)),
             _ => {}

@@ -132,6 +132,13 @@ impl World {
         self.replicate(leader, log);
     }
 
+    pub(super) fn poison(&mut self, leader: Leader) {
+        let log = self
+            .log(leader)
+            .with(|it| (it.entries, it.has_poison) = (self.next_entry(leader), true));
+        self.replicate(leader, log);
+    }
+
     /// Commits a change, unless it is done already or the leader would refuse it.
     pub(super) fn change_members(&mut self, leader: Leader, change: &MemberChange) -> Option<()> {
         let (old, entry) = (self.log(leader), self.next_entry(leader));

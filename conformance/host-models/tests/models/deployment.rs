@@ -6,12 +6,14 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use checked_raft::node::lifecycle::{Mode, Settings};
-use checked_raft::{Alarm, Config, NodeId, Peer, Service, State, Transport};
+use checked_raft::{Alarm, Config, Index, NodeId, Peer, Service, State, Transport};
 use raft_host_models::lifecycle::{Action, Fault, Observation, Operation, World, place_of};
 use raft_testing::{PATIENCE, copy_directory};
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+
+const POISON: u8 = u8::MAX;
 
 /// A bit for each write.
 #[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
@@ -24,6 +26,7 @@ impl State for Writes {
     type Reply = u8;
 
     fn apply(&mut self, number: u8) {
+        assert!(number != POISON, "poison");
         self.0 |= 1 << number;
     }
 
@@ -94,6 +97,8 @@ pub(crate) struct Deployment {
     writes: u8,
     /// Taken after the first write.
     backup: Vec<u8>,
+    /// The index of the poison command, until a recovery drops it.
+    poison: Option<Index>,
     home: tempfile::TempDir,
 }
 
@@ -119,6 +124,7 @@ impl Deployment {
             weather,
             writes: 0,
             backup: Vec::new(),
+            poison: None,
             home: tempfile::tempdir().unwrap(),
         }
     }
@@ -192,6 +198,13 @@ impl Deployment {
             }
             Operation::ConfirmMove(pod) => Server::confirm_move(self.config(pod)).await.ok()?,
             Operation::Recover(pod) => Server::recover(self.config(pod)).await.map(drop).ok()?,
+            Operation::Import(pod, writes) => {
+                Server::import(self.config(pod), Writes(writes)).await.ok()?;
+            }
+            Operation::Poison(pod) => self.poison = Some(self.poison(pod).await?),
+            Operation::RecoverWithout(pod) => {
+                Server::recover_without(self.config(pod), self.poison.take()?).await.ok()?;
+            }
             Operation::Restore(pod) => {
                 Server::restore(self.config(pod), Cursor::new(self.backup.clone()))
                     .await
@@ -200,6 +213,18 @@ impl Deployment {
             }
         }
         Some(())
+    }
+
+    /// Makes a pod lead first, because a follower may never learn that the command is committed.
+    async fn poison(&self, pod: usize) -> Option<Index> {
+        let server = self.server(pod)?;
+        server.query(()).await.ok()?;
+        for other in (0..self.processes.len()).filter_map(|it| self.server(it)) {
+            let _ = other.node().transfer(Some(NodeId(server.id()))).await;
+        }
+        server.submit(POISON).await.err()?;
+        let error = server.shutdown().await.err()?.to_string();
+        error.split_once("the entry of index ")?.1.split(' ').next()?.parse().ok().map(Index)
     }
 
     fn start(&mut self, pod: usize) {
@@ -219,7 +244,8 @@ impl Deployment {
         task.abort();
         assert!(!task.await.is_err_and(|it| it.is_panic()), "pod {pod} did not start");
         if let Some(server) = server.get() {
-            server.shutdown().await.unwrap();
+            let end = server.shutdown().await;
+            assert!(end.is_ok() || self.poison.is_some(), "{end:?}");
         }
         // A cancelled start ends on its own thread.
         let locks =
