@@ -185,7 +185,7 @@ pub(crate) fn start_from(
     (mut log, mut state): (LogStore, PersistentState),
     mut machine: Box<dyn StateMachine>,
     remembered: Option<(usize, usize)>,
-    note: Option<FailureNote>,
+    failure_note: Option<FailureNote>,
 ) -> Result<Started, NodeError> {
     let snapshots = SnapshotStore::inside(directory, startup.snapshot_rate)
         .map_err(NodeError::file(directory.path(SNAPSHOT_DIRECTORY)))?;
@@ -202,8 +202,8 @@ pub(crate) fn start_from(
     }
     let mut applier = Applier::new(machine, snapshots.clone());
     restore(&mut applier, &snapshots, &state)?;
-    if let Some(note) = note {
-        applier.keep_note(note);
+    if let Some(failure_note) = failure_note {
+        applier.keep_note(failure_note);
     }
     let io = |error| NodeError::File { path: directory.path(""), error };
     if let Some(first) = index_gap::pending(&**directory).map_err(io)? {
