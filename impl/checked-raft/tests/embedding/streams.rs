@@ -1,10 +1,11 @@
 //! Services on the program's streams, and the test that the program can run on those.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use checked_raft::{Config, Peer, Service, Transport};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex};
 
 use super::pipes::{Pipes, joined, obstacle, soon};
 use crate::support::Sum;
@@ -109,4 +110,63 @@ async fn the_check_of_a_transport_names_the_requirement_that_a_proxy_breaks() {
         tokio::join!(copy(&mut from_a, &mut to_b), copy(&mut from_b, &mut to_a))
     });
     assert!(never_ends.await.contains("and then ends"));
+}
+
+/// Forwards bytes. Once the source has ended, it discards what the reader has no room for.
+async fn impatient(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) {
+    let (mut queue, mut queued) = duplex(1 << 20);
+    let receive = async {
+        let _ = tokio::io::copy(&mut from, &mut queue).await;
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    };
+    tokio::select! {
+        () = receive => {}
+        _ = tokio::io::copy(&mut queued, &mut to) => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_check_of_a_transport_finds_a_backlog_that_is_discarded_on_close() {
+    let why = verdict(|a, b| async move {
+        let ((from_a, to_a), (from_b, to_b)) = (tokio::io::split(a), tokio::io::split(b));
+        tokio::select! {
+            () = impatient(from_a, to_b) => {}
+            () = impatient(from_b, to_a) => {}
+        }
+    });
+    assert!(why.await.contains("of the dialling end did not all arrive"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_check_of_a_transport_finds_a_loss_on_one_close_in_thirty() {
+    static CLOSES: AtomicUsize = AtomicUsize::new(1);
+    let why = verdict(|a, b| async move {
+        let ((mut from_a, mut to_a), (mut from_b, mut to_b)) =
+            (tokio::io::split(a), tokio::io::split(b));
+        let back = async {
+            let mut first = vec![from_b.read_u8().await?];
+            let mut head = (&mut from_b).take(1 << 20);
+            let ended =
+                tokio::time::timeout(Duration::from_millis(100), head.read_to_end(&mut first))
+                    .await;
+            if ended.is_err() || !CLOSES.fetch_add(1, Ordering::Relaxed).is_multiple_of(30) {
+                to_a.write_all(&first).await?;
+            }
+            tokio::io::copy(&mut from_b, &mut to_a).await
+        };
+        tokio::select! {
+            _ = back => {}
+            _ = tokio::io::copy(&mut from_a, &mut to_b) => {}
+        }
+    });
+    assert!(why.await.contains("of the accepting end did not all arrive"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_check_of_a_transport_accepts_streams_that_take_long_to_open() {
+    let why = verdict(|mut a, mut b| async move {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        tokio::io::copy_bidirectional(&mut a, &mut b).await
+    });
+    assert_eq!(why.await, "");
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Connection;
 use super::incoming::Incoming;
@@ -23,6 +23,16 @@ const STREAMS: u8 = 8;
 /// The number of pongs that may wait while the dialler is busy writing.
 const PONGS: u8 = 64;
 
+/// The number of streams that each end drops. Losing bytes on close is usually a race, which one stream rarely shows.
+const CLOSES: usize = 64;
+
+/// The lengths of the last write in the first rounds, whose reader is late. The long ones exceed the default windows of
+/// HTTP/2 and TCP, so a part still waits at the sender. Later rounds alternate between the short ones.
+const LAST_WRITES: [usize; 4] = [4, 4 << 10, 96 << 10, 1 << 20];
+
+/// The delay of a reader that lets the close arrive first. A reset discards the bytes that are still unread.
+const LATE: Duration = Duration::from_millis(30);
+
 /// The end that has dialled, and the end that was accepted.
 type Ends = (Box<dyn Stream>, Box<dyn Stream>);
 
@@ -31,7 +41,7 @@ impl Transport {
     /// transport's own [`accept`](Transport::accept), through the application's listener and any proxy in front of it.
     /// Services can keep running during the test.
     ///
-    /// The test sends about 12 MiB. It does not cover authentication, or behaviour during a partition.
+    /// The test sends about 15 MiB over 140 streams. It does not cover authentication, or behaviour during a partition.
     ///
     /// # Errors
     ///
@@ -45,7 +55,11 @@ impl Transport {
         require("flushed bytes arrive unchanged and in order", it.carries_bytes()).await?;
         require("a few bytes can be written before they are read", it.buffers()).await?;
         require("streams are separate, and an unread one blocks no other", it.separates()).await?;
-        require("a dropped stream delivers what was flushed, and then ends", it.closes()).await
+        for round in 0..CLOSES {
+            let what = "a dropped stream delivers what was flushed, and then ends";
+            require(what, it.closes(round)).await?;
+        }
+        Ok(())
     }
 }
 
@@ -105,12 +119,33 @@ impl Loopback<'_> {
         Ok(())
     }
 
-    async fn closes(&mut self) -> io::Result<()> {
-        let (one, (near, far)) = (self.open().await?, self.open().await?);
-        for (mut dropped, mut other) in [one, (far, near)] {
-            send(&mut dropped, b"last").await?;
-            drop(dropped);
-            expect(&mut other, b"last").await?;
+    async fn closes(&mut self, round: usize) -> io::Result<()> {
+        let is_late = round < LAST_WRITES.len();
+        let last = vec![b'.'; LAST_WRITES[if is_late { round } else { round % 2 }]];
+        let (mut one, (near, far)) = (self.open().await?, self.open().await?);
+        // A dialler always reads an answer first. With TLS that consumes the session tickets, and TCP would reset a
+        // connection that is dropped with those unread.
+        tokio::try_join!(send(&mut one.1, b"!"), expect(&mut one.0, b"!"))?;
+        for (end, (mut dropped, mut other)) in [("dialling", one), ("accepting", (far, near))] {
+            let writing = async {
+                send(&mut dropped, &last).await?;
+                drop(dropped);
+                Ok(())
+            };
+            let reading = async {
+                if is_late {
+                    sleep(LATE).await;
+                }
+                expect(&mut other, &last).await
+            };
+            tokio::try_join!(writing, reading).map_err(|error| {
+                let why = format!(
+                    "the last {} bytes of the {end} end did not all arrive ({error}). Let a task own the \
+                     connection until it has sent them, and close it without a reset",
+                    last.len()
+                );
+                io::Error::new(error.kind(), why)
+            })?;
             if other.read_u8().await.is_ok() {
                 return Err(io::Error::other("more bytes arrive than were sent"));
             }
