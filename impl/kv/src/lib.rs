@@ -25,6 +25,5 @@ pub mod client;
 pub mod command;
 pub mod config;
 mod former_paths;
-mod pem;
 pub mod server;
 pub mod store;

@@ -140,6 +140,9 @@
 mod admission;
 pub mod applier;
 mod call;
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub mod certificates;
 mod disaster_recovery;
 #[doc(hidden)]
 pub mod discovery;
@@ -187,6 +190,8 @@ pub use handle::{
 };
 pub use health::{Alarm, Comparison, Digest, NoSpace, Release, ServerHealth, Space};
 pub use membership::{Address, AddressBook, MemberChange, MemberChangeError, Members};
+#[doc(hidden)]
+pub use net::host;
 pub use net::{Peer, Security, Transport, certificate_name};
 pub use options::Options;
 #[doc(hidden)]

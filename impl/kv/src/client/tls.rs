@@ -5,6 +5,8 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use raft_cli::text;
+use raft_node::certificates::pem;
 use rustls::pki_types::pem::Error as PemError;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, InvalidMessage, RootCertStore};
@@ -13,7 +15,6 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::{Address, Error};
-use crate::pem;
 
 /// The authority that a client trusts, and the certificate of the client.
 #[derive(Clone)]
@@ -48,7 +49,7 @@ impl Tls {
             None => builder.with_no_client_auth(),
             Some((certificate, key)) => {
                 let chain = certificates(certificate)?;
-                let secret = pem::private_key(key).map_err(|error| bad_pem(key, &error))?;
+                let secret = pem::private_key(&read(key)?).map_err(|error| bad_pem(key, &error))?;
                 builder
                     .with_client_auth_cert(chain, secret)
                     .map_err(|error| unusable(certificate, error))?
@@ -81,7 +82,11 @@ impl Tls {
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    pem::certificates(path).map_err(|error| bad_pem(path, &error))
+    pem::certificates(&read(path)?).map_err(|error| bad_pem(path, &error))
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, Error> {
+    text::read_settings_as_bytes(path).map_err(|error| unusable(path, &error))
 }
 
 fn bad_pem(path: &Path, error: &PemError) -> Error {

@@ -35,12 +35,7 @@ pub fn check(config: &Config) -> Result<(), KeyError> {
     config.health_address()?;
     config.peer_address()?;
     config.resolve_members()?;
-    if let Some(files) = &config.tls
-        && let Err(doubt) = tls::credentials::load(files)?.check_for(NodeId(config.id))
-    {
-        tracing::warn!("{doubt}");
-    }
-    Ok(())
+    config.tls.as_ref().map_or(Ok(()), |files| tls::check(files, NodeId(config.id)))
 }
 
 /// Creates the data of a new server: empty, or with the state in a backup. Versions and sessions then get numbers

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use raft_core::NodeId;
+use raft_node::certificates::Certificates;
 use raft_node::{Bounds, NodeError, NodeHandle, Options};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -22,7 +23,8 @@ use super::http::listener::{Port, PortSettings};
 use super::http::routes::{Service, guarded};
 use super::http::{bodies, health};
 use super::start::{self, Started};
-use super::tls::reload::Certificates;
+use super::tls;
+use crate::client::Tls;
 use crate::config::Settings;
 
 /// The connections at the address for health checks. Only the operators of the server should be able to reach it.
@@ -128,7 +130,7 @@ impl Server {
         metrics: &PrometheusHandle,
     ) -> Result<Ports, ServerError> {
         let Settings { config, serving } = &self.settings;
-        let watched = |files| Certificates::watched(files, NodeId(config.id), self.reload.clone());
+        let watched = |files| tls::watched(files, NodeId(config.id), self.reload.clone());
         let certificates = config.tls.as_ref().map(watched).transpose()?;
         let starting = guarded(health::while_starting(volume.clone(), metrics.clone()), config);
         let open =
@@ -141,7 +143,8 @@ impl Server {
             connections: config.max_connections,
             per_address: config.connections_per_address(),
         };
-        let tls = certificates.as_ref().map(Certificates::for_clients);
+        let is_mutual = config.tls.as_ref().is_some_and(|it| it.clients_need_certificates);
+        let tls = certificates.as_ref().map(|it| it.for_clients(is_mutual).into());
         let clients = open("clients", config.client_address()?, tls, limits)?;
         let health =
             config.health_address()?.map(|address| open("health", address, None, HEALTH_LIMITS));
@@ -185,7 +188,8 @@ impl Server {
         let service = Service::new(config.clone(), handle.clone(), reader, metrics.clone());
         service.bodies.limit_to(self.settings.serving.limit(Bounds::default()).client_bytes());
         ports.clients.serve(
-            service.router_with(ports.certificates.as_ref().map(Certificates::for_forwarding)),
+            service
+                .router_with(ports.certificates.as_ref().map(|it| Tls::with(it.for_peers().dial))),
         );
         if let Some(port) = &ports.health {
             port.serve(service.health_router());

@@ -65,4 +65,15 @@ pub enum Alarm {
     /// The member is too slow for the load, so the leader has compacted entries that it lacks. It catches up from a snapshot
     /// when it can. Until then, one more failure can stall the cluster. Check its link, disk and CPU.
     FallingBehind,
+    /// A TLS certificate that this server uses or trusts expires within 31 days, or has expired. Open connections
+    /// outlive a certificate, but new ones fail. Renew it.
+    CertificateExpires {
+        /// The file or configuration that contains the certificate.
+        source: String,
+        /// The remaining validity, which is zero once the certificate has expired.
+        left: Duration,
+    },
+    /// This server's PEM files cannot be loaded, or its peers would reject them. Contains the file and the reason. The
+    /// server keeps the certificates that it has. Correct the files before it restarts.
+    CertificateUnusable(String),
 }

@@ -42,7 +42,7 @@ use snapshot::Reception;
 pub(crate) use snapshot::SnapshotLink;
 pub(crate) use stream::Naming;
 use stream::Stream;
-pub use stream::{Peer, certificate_name};
+pub use stream::{Peer, certificate_name, host};
 pub use tls::Security;
 pub use transport::Transport;
 

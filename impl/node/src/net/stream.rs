@@ -18,7 +18,7 @@ pub(crate) enum Naming {
 }
 
 /// Returns the name or the IP address in `host:port`.
-pub(super) fn host(address: &str) -> &str {
+pub fn host(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
 }
 

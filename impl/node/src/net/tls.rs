@@ -12,6 +12,8 @@ use super::stream::Stream;
 ///
 /// Each side presents a certificate signed by a CA that the other trusts. It must be issued for the server's name
 /// (`node-1`, `node-2` and so on) or, with discovery, for its host.
+///
+/// Session resumption is turned off, because a resumed session skips the verification of certificates.
 #[derive(Clone, Debug)]
 pub struct Security {
     /// The configuration for outgoing connections.
@@ -30,7 +32,9 @@ impl Security {
         name: String,
     ) -> io::Result<Box<dyn Stream>> {
         let name = ServerName::try_from(name).map_err(io::Error::other)?;
-        let connector = tokio_rustls::TlsConnector::from(self.dial.clone());
+        let mut config = rustls::ClientConfig::clone(&self.dial);
+        config.resumption = rustls::client::Resumption::disabled();
+        let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
         Ok(Box::new(connector.connect(name, stream).await?))
     }
 
@@ -38,7 +42,10 @@ impl Security {
         &self,
         stream: TcpStream,
     ) -> io::Result<(Box<dyn Stream>, Option<Certificate>)> {
-        let stream = tokio_rustls::TlsAcceptor::from(self.accept.clone()).accept(stream).await?;
+        let mut config = rustls::ServerConfig::clone(&self.accept);
+        config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+        let stream = tokio_rustls::TlsAcceptor::from(Arc::new(config)).accept(stream).await?;
         let presented = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let certificate = presented.map(|it| Certificate(it.clone().into_owned()));
         Ok((Box::new(stream), certificate))

@@ -3,12 +3,11 @@
 //! A configuration of TLS cannot change. So those of a server ask [`Certificates`] at every handshake, for their own
 //! certificate and for the verdict on the other side's. Connections that are open stay open.
 
+use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 use std::time::{Duration, Instant};
 
-use raft_core::NodeId;
-use raft_node::Security;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::ring::default_provider;
@@ -19,60 +18,69 @@ use rustls::sign::CertifiedKey;
 use rustls::{
     ClientConfig, DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme,
 };
-use tokio_rustls::TlsAcceptor;
 use tracing::{info, warn};
 
-use super::credentials::{Credentials, load};
-use crate::client::Tls;
-use crate::config::TlsConfig;
-use crate::server::error::ServerError;
+use super::credentials::Credentials;
+use super::expiry;
+use crate::health::Alarm;
+use crate::net::Security;
+use crate::threads::lock::Locked as _;
 
 /// The time between two looks at the files.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A certificate is warned of from this many days before its end, once a day.
-const WARNING_DAYS: f64 = 31.0;
+/// The time between two warnings of an expiry.
 const DAY: Duration = Duration::from_hours(24);
 
+/// The latest usable contents of a server's PEM files.
 #[derive(Debug)]
-pub(crate) struct Certificates {
-    files: TlsConfig,
-    id: NodeId,
+pub struct Certificates {
+    /// The name that other servers expect in the certificate.
+    name: String,
     current: RwLock<Arc<Credentials>>,
+    /// What is wrong with the files as they are now.
+    problem: Mutex<Option<String>>,
 }
 
 impl Certificates {
-    /// Reads the files. A thread reads them again when they change or `reload` is set, while the result is in use.
-    pub(crate) fn watched(
-        files: &TlsConfig,
-        id: NodeId,
+    /// Starts a thread that reads the files again when they change or `reload` is set, while the result is in use.
+    ///
+    /// # Errors
+    ///
+    /// The system cannot start a thread.
+    pub fn watched(
+        credentials: Credentials,
+        name: String,
         reload: Arc<AtomicBool>,
-    ) -> Result<Arc<Certificates>, ServerError> {
-        let seen = stamps(files);
-        let credentials = load(files)?;
-        if let Err(doubt) = credentials.check_for(id) {
-            warn!("{doubt}");
-        }
+    ) -> io::Result<Arc<Certificates>> {
+        let problem = credentials.check_for(&name).inspect_err(|doubt| warn!("{doubt}")).err();
+        let problem = Mutex::new(problem.map(|it| it.to_string()));
         let current = RwLock::new(Arc::new(credentials));
-        let certificates = Arc::new(Certificates { files: files.clone(), id, current });
-        certificates.report_expiry(false);
+        let certificates = Arc::new(Certificates { name, current, problem });
+        #[cfg(feature = "metrics")]
+        certificates.publish_expiry();
         let watched = Arc::downgrade(&certificates);
         let thread = std::thread::Builder::new().name("certificates".to_owned());
-        thread.spawn(move || watch(&watched, seen, &reload)).map_err(ServerError::System)?;
+        thread.spawn(move || watch(&watched, &reload))?;
         Ok(certificates)
     }
 
-    pub(crate) fn for_peers(self: &Arc<Certificates>) -> Security {
+    /// Returns the alarms about the certificates in use, and about the files.
+    pub fn alarms(&self) -> Vec<Alarm> {
+        let (problem, current) = (self.problem.locked().clone(), self.current());
+        let expiring =
+            current.ends().filter_map(|(_, path, end)| expiry::alarm(&path.display(), end));
+        expiring.chain(problem.map(Alarm::CertificateUnusable)).collect()
+    }
+
+    /// Returns the configuration for mutual TLS between servers.
+    pub fn for_peers(self: &Arc<Certificates>) -> Security {
         Security { dial: self.dial(), accept: self.accept(true) }
     }
 
-    pub(crate) fn for_clients(self: &Arc<Certificates>) -> TlsAcceptor {
-        self.accept(self.files.clients_need_certificates).into()
-    }
-
-    /// Returns what this server needs as a client of the leader.
-    pub(crate) fn for_forwarding(self: &Arc<Certificates>) -> Tls {
-        Tls::with(self.dial())
+    /// Returns the configuration for a port that clients connect to.
+    pub fn for_clients(self: &Arc<Certificates>, need_certificates: bool) -> Arc<ServerConfig> {
+        self.accept(need_certificates)
     }
 
     fn dial(self: &Arc<Certificates>) -> Arc<ClientConfig> {
@@ -106,65 +114,61 @@ impl Certificates {
     }
 
     /// Uses what the files have now, unless the other servers would refuse it.
-    fn reload(&self) {
-        match load(&self.files).and_then(|new| new.check_for(self.id).map(|()| new)) {
-            Ok(new) => {
-                *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
-                info!("the certificates were read again");
-            }
-            Err(error) => warn!("the former certificates stay in use: {error}"),
+    fn reload(&self) -> Result<(), String> {
+        let loaded = self.current().files.load().and_then(|new| {
+            new.check_for(&self.name)?;
+            *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
+            info!("the certificates were read again");
+            Ok(())
+        });
+        let loaded = loaded.map_err(|error| error.to_string());
+        *self.problem.locked() = loaded.clone().err();
+        loaded
+    }
+
+    #[cfg(feature = "metrics")]
+    fn publish_expiry(&self) {
+        for (file, _, end) in self.current().ends() {
+            let left = end.as_secs_f64() - expiry::now().as_secs_f64();
+            metrics::gauge!("raft_certificate_expiry_seconds", "file" => file).set(left);
         }
     }
 
-    /// Publishes the time that the certificates have left. Returns whether it has warned of that.
-    fn report_expiry(&self, may_warn: bool) -> bool {
-        let (current, mut has_warned) = (self.current(), false);
-        let now = Duration::from_secs(UnixTime::now().as_secs());
-        for (file, path, end) in [
-            ("certificate", &self.files.certificate, current.certificate_end),
-            ("authority", &self.files.authority, current.authority_end),
-        ] {
-            let Some(end) = end else { continue };
-            let left = end.as_secs_f64() - now.as_secs_f64();
-            metrics::gauge!("raft_certificate_expiry_seconds", "file" => file).set(left);
-            let days = left / DAY.as_secs_f64();
-            if may_warn && days < WARNING_DAYS {
-                let when = if left < 0.0 {
-                    "has expired".to_owned()
-                } else {
-                    format!("expires in {days:.1} days")
-                };
-                warn!(
-                    "a certificate in {} {when}; replace the file, no restart is needed",
-                    path.display()
-                );
-                has_warned = true;
-            }
+    /// Returns whether there was anything to warn of.
+    fn warn_of_expiry(&self) -> bool {
+        let mut has_warned = false;
+        for alarm in self.alarms() {
+            let Alarm::CertificateExpires { source, left } = alarm else { continue };
+            let when = if left.is_zero() {
+                "has expired".to_owned()
+            } else {
+                format!("expires in {:.1} days", left.div_duration_f64(DAY))
+            };
+            warn!("a certificate in {source} {when}; replace the file, no restart is needed");
+            has_warned = true;
         }
         has_warned
     }
 }
 
-/// For each file, numbers that change when it is written or replaced, also behind a link, or becomes readable.
-type Stamps = [Option<(u64, u64, i64, i64)>; 3];
-
-fn stamps(files: &TlsConfig) -> Stamps {
-    use std::os::unix::fs::MetadataExt as _;
-    [&files.authority, &files.certificate, &files.key].map(|path| {
-        let file = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
-        Some((file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
-    })
-}
-
-fn watch(certificates: &Weak<Certificates>, mut seen: Stamps, reload: &AtomicBool) {
+fn watch(certificates: &Weak<Certificates>, reload: &AtomicBool) {
+    let Some(mut seen) = certificates.upgrade().map(|it| it.current().stamps) else { return };
     let mut warned: Option<Instant> = None;
     while let Some(certificates) = certificates.upgrade() {
-        let found = stamps(&certificates.files);
+        let found = certificates.current().files.stamps();
         if reload.swap(false, Ordering::Relaxed) || found != seen {
             (seen, warned) = (found, None);
-            certificates.reload();
+            if let Err(error) = certificates.reload() {
+                warn!("the former certificates stay in use: {error}");
+            }
+        } else if certificates.problem.locked().is_some() && !found.contains(&None) {
+            // Unchanged files can become usable: the issuer's clock was ahead, or no file descriptor was free. The
+            // problem is in the log already.
+            let _ = certificates.reload();
         }
-        if certificates.report_expiry(warned.is_none_or(|time| time.elapsed() >= DAY)) {
+        #[cfg(feature = "metrics")]
+        certificates.publish_expiry();
+        if warned.is_none_or(|time| time.elapsed() >= DAY) && certificates.warn_of_expiry() {
             warned = Some(Instant::now());
         }
         std::thread::sleep(POLL_INTERVAL);

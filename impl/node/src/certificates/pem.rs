@@ -1,9 +1,7 @@
 //! Certificates and keys from PEM files, as they were saved or copied by people.
 
 use std::io;
-use std::path::Path;
 
-use raft_cli::text;
 use rustls::pki_types::pem::{Error, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
@@ -11,14 +9,22 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 const DER: &[u8] = b"\x30\x82";
 
 /// Reads all certificates of a file, at least one.
-pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let found: Vec<_> = CertificateDer::pem_slice_iter(&read(path)?).collect::<Result<_, _>>()?;
+///
+/// # Errors
+///
+/// The text is not PEM, or has no certificate.
+pub fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
+    let found: Vec<_> = CertificateDer::pem_slice_iter(&tidied(text)?).collect::<Result<_, _>>()?;
     if found.is_empty() { Err(Error::NoItemsFound) } else { Ok(found) }
 }
 
 /// Reads the first private key of a file.
-pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    let bytes = read(path)?;
+///
+/// # Errors
+///
+/// The text is not PEM, or has no key without a passphrase.
+pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, Error> {
+    let bytes = tidied(text)?;
     let has_passphrase = || bytes.windows(9).any(|word| word == b"ENCRYPTED");
     match PrivateKeyDer::from_pem_slice(&bytes) {
         Err(Error::NoItemsFound) if has_passphrase() => {
@@ -28,13 +34,13 @@ pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> 
     }
 }
 
-/// Reads a file without blanks around its lines, which the parser does not expect. Between the
-/// certificates there may be other text, in any encoding.
-fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    let bytes = text::read_settings_as_bytes(path).map_err(Error::Io)?;
+/// Removes what the parser does not expect, such as blanks around lines.
+fn tidied(bytes: &[u8]) -> Result<Vec<u8>, Error> {
     if bytes.starts_with(DER) {
         return Err(unusable("it is not in PEM but in DER; openssl can convert it"));
     }
+    // PEM is ASCII, so this drops byte order marks and decodes UTF-16.
+    let bytes: Vec<u8> = bytes.iter().copied().filter(|byte| (1..0x80).contains(byte)).collect();
     let lines: Vec<&[u8]> = bytes.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).collect();
     Ok(lines.join(&b'\n'))
 }
@@ -54,10 +60,8 @@ mod tests {
         (made.cert.pem(), made.signing_key.serialize_pem())
     }
 
-    fn saved<T>(text: &[u8], read: fn(&Path) -> Result<T, Error>) -> Result<T, String> {
-        let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(file.path(), text).expect("the file is ours");
-        read(file.path()).map_err(|error| error.to_string())
+    fn saved<T>(text: &[u8], read: fn(&[u8]) -> Result<T, Error>) -> Result<T, String> {
+        read(text).map_err(|error| error.to_string())
     }
 
     #[test]
