@@ -25,6 +25,8 @@ pub struct Config {
     pub(crate) heals: bool,
     pub(crate) creates_data: bool,
     transport: Option<Transport>,
+    #[cfg(feature = "tls")]
+    pub(crate) tls: crate::tls::Tls,
     /// With seeds, discovery replaces the id and the founders in `options`.
     pub(crate) seeds: Option<BTreeSet<String>>,
     pub(crate) bootstrap: Mode,
@@ -57,6 +59,8 @@ impl Config {
             heals: false,
             creates_data: true,
             transport: None,
+            #[cfg(feature = "tls")]
+            tls: crate::tls::Tls::default(),
             seeds: None,
             bootstrap: Mode::Automatic,
             discovery_timeout: Duration::from_mins(5),
@@ -153,11 +157,33 @@ impl Config {
     /// Enables mutual TLS between servers. Without it, anyone who can reach their ports can modify the state.
     ///
     /// A server's certificate must be issued for `node-ID` or, with [discovery](Config::discover), for the host in its
-    /// address.
+    /// address. `authority` has the trusted CA certificates, `certificate` this server's chain, and `key` its private
+    /// key, all in PEM.
+    ///
+    /// The files are read now, and again within a second of a change. Unusable files never replace working ones. They
+    /// raise an [alarm](crate::Service::alarms), and so does a certificate that expires within 31 days.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a file cannot be read or parsed, or if the key does not match the certificate.
+    #[cfg(feature = "tls")]
+    pub fn tls_files(
+        mut self,
+        authority: impl Into<PathBuf>,
+        certificate: impl Into<PathBuf>,
+        key: impl Into<PathBuf>,
+    ) -> Result<Config, NodeError> {
+        let (authority, certificate, key) = (authority.into(), certificate.into(), key.into());
+        let files = raft_node::certificates::PemFiles { authority, certificate, key };
+        self.tls = crate::tls::Tls::from_files(&files, &mut self.options, self.seeds.is_some())?;
+        Ok(self)
+    }
+
+    /// Like [`tls_files`](Config::tls_files), with your own rustls configurations. Reloading is then up to you.
     #[cfg(feature = "tls")]
     pub fn tls(mut self, security: raft_node::Security) -> Config {
         self.options.security = Some(security);
-        self
+        Config { tls: crate::tls::Tls::default(), ..self }
     }
 
     /// Adjusts the node's timeouts and limits, such as `options.bounds.request_timeout`.
@@ -222,7 +248,7 @@ impl Config {
             );
         }
         if security.is_some() && self.transport.is_some() {
-            let why = "`Config::tls` is for a port of its own; a `Transport` brings its own TLS";
+            let why = "`Config::tls` and `tls_files` are for a port of its own; a `Transport` brings its own TLS. Remove one of the two";
             return Some(why.to_owned());
         }
         let mut addresses = founders.values().chain([address]).chain(self.seeds.iter().flatten());

@@ -78,14 +78,14 @@
 //! None is enabled by default.
 //!
 //! - `check`: the `check` function, a property-based test of your state under crashes, partitions and snapshots.
-//! - `tls`: mutual TLS between servers.
+//! - `tls`: mutual TLS between servers, with `Config::tls_files`.
 //! - `metrics`: metrics, reported through the `metrics` crate.
 //!
 //! # Further reading
 //!
 //! The tutorial is the `README.md` of this crate. The reference pages are next to it: `CALLS.md`, `TESTING.md`,
 //! `STORAGE.md`, `VALUES.md` (which values can be stored), `EMBEDDING.md`, `OPERATING.md`, `UPGRADING.md`,
-//! `DISK_FAULTS.md`, `PERFORMANCE.md` and `LIMITS.md`.
+//! `TLS.md`, `MIGRATING.md`, `DISK_FAULTS.md`, `PERFORMANCE.md` and `LIMITS.md`.
 
 #[cfg(feature = "check")]
 mod check;
@@ -104,6 +104,8 @@ mod replicated;
 mod service;
 mod shared_reader;
 mod state;
+#[cfg(feature = "tls")]
+mod tls;
 
 #[cfg(feature = "check")]
 pub use check::{Cause, Check, Checkable, Coverage, Finding, check, check_with};

@@ -13,6 +13,7 @@ fn without_space(text: &str) -> String {
 fn all_code_of_the_guide_is_code_that_is_built() {
     let built = without_space(concat!(
         include_str!("../examples/locks.rs"),
+        include_str!("../examples/tls.rs"),
         include_str!("upgrades.rs"),
         include_str!("large_states.rs"),
         include_str!("embedding/context.rs"),
@@ -22,6 +23,7 @@ fn all_code_of_the_guide_is_code_that_is_built() {
         include_str!("../README.md"),
         include_str!("../CALLS.md"),
         include_str!("../TESTING.md"),
+        include_str!("../TLS.md"),
         include_str!("../VALUES.md"),
         include_str!("../STORAGE.md"),
         include_str!("../EMBEDDING.md"),

@@ -1,6 +1,7 @@
 //! The tests of checked-raft, as one program.
 
 mod calls;
+mod check_in_runtime;
 mod clusters;
 mod embedding;
 mod files;
@@ -19,5 +20,6 @@ mod released;
 mod right_states;
 mod simulation;
 mod support;
+mod tls;
 mod upgrades;
 mod values;

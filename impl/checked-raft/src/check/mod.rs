@@ -16,6 +16,7 @@ mod mismatch;
 mod race;
 mod regressions;
 mod results;
+mod runtime;
 mod shown;
 mod shrink;
 mod step;
@@ -55,7 +56,8 @@ const LONGEST_LINE: usize = 800;
 /// The number of runs that share the pause of a real second.
 const PAUSED_RUNS: usize = 40;
 
-/// Runs a property-based test of a state, with random commands, queries and faults. Call it from a `#[test]`.
+/// Runs a property-based test of a state, with random commands, queries and faults. Call it from a `#[test]` or a
+/// `#[tokio::test]`.
 ///
 /// First, a single server goes through batching, snapshots, crashes and lost writes, and is compared with a *fresh
 /// copy*: a new instance that applies the same commands one at a time. Then simulated clusters of production nodes add
@@ -154,8 +156,8 @@ impl<S: Checkable> Check<S> {
         let words = type_name::<S>().split(|it: char| !it.is_alphanumeric() && it != '_');
         let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         // A state that cannot be opened fails in its first run.
-        let is_slow =
-            catching(|| Ok(Instance::fresh(&subject, FRESH_COPY)?.has_files()?)).unwrap_or(true);
+        let has_files = || Ok(Instance::fresh(&subject, FRESH_COPY)?.has_files()?);
+        let is_slow = runtime::blocking(|| catching(has_files)).unwrap_or(true);
         let (runs_alone, cluster_runs, longest_run) =
             if is_slow { (100, 5, 600) } else { (3000, 30, 3000) };
         Check {
@@ -205,14 +207,20 @@ impl<S: Checkable> Check<S> {
     ///
     /// # Panics
     ///
-    /// Panics if the regression file cannot be read.
+    /// Panics if the regression file cannot be read. Also panics, with the remedy, if the state blocks and the caller is
+    /// a task of a current-thread tokio runtime.
     pub fn run(self) -> Result<Coverage, Finding> {
+        runtime::blocking(|| self.replay_and_search())
+    }
+
+    fn replay_and_search(self) -> Result<Coverage, Finding> {
         if let Some(path) = &self.regressions {
             for run in regressions::read::<S>(path).unwrap_or_else(|why| panic!("{why}")) {
                 // A hash map may have the right order by chance.
                 let attempts = if run.steps.iter().any(Step::is_pause) { 1 } else { 8 };
                 let tried = (0..attempts)
-                    .try_for_each(|_| shrink::try_run(&self.subject, run.cluster, &run.steps));
+                    .try_for_each(|_| shrink::try_run(&self.subject, run.cluster, &run.steps))
+                    .inspect_err(runtime::assert_not_caused_by_caller);
                 let stored = format!("The run is one of those in {}.", path.display());
                 tried.map_err(|mismatch| Finding::new(&self.subject, &run, &mismatch, &stored))?;
             }
@@ -220,6 +228,7 @@ impl<S: Checkable> Check<S> {
         let (run, mismatch) = match self.search() {
             Ok(coverage) => return Ok(coverage),
             Err((cluster, drawn, mismatch)) => {
+                runtime::assert_not_caused_by_caller(&mismatch);
                 Shrinking::of(&self.subject, cluster, drawn, mismatch)
             }
         };

@@ -141,6 +141,8 @@ impl<S: Replicated> Service<S> {
         let options = AssertUnwindSafe(options);
         Ok(Service(Arc::new(Shared {
             options,
+            #[cfg(feature = "tls")]
+            tls: AssertUnwindSafe(config.tls.clone()),
             uses_discovery,
             handle,
             validating,

@@ -1,0 +1,37 @@
+//! Where a server's certificates come from, and their alarms.
+
+use std::sync::Arc;
+
+use raft_node::certificates::{Certificates, PemFiles, expiry_alarm};
+use raft_node::{Alarm, NodeError, Options, certificate_name, host};
+
+/// The certificates from PEM files, unless the application has built its own `Security` or uses no TLS.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tls(Option<Arc<Certificates>>);
+
+impl Tls {
+    /// Starts to watch the files, and makes `options` use them.
+    pub(crate) fn from_files(
+        files: &PemFiles,
+        options: &mut Options,
+        uses_discovery: bool,
+    ) -> Result<Tls, NodeError> {
+        let name = if uses_discovery {
+            host(&options.address).to_owned()
+        } else {
+            certificate_name(options.id)
+        };
+        let credentials = files.load().map_err(|error| NodeError::Config(error.to_string()))?;
+        let certificates = Certificates::watched(credentials, name, Arc::default())
+            .map_err(|error| NodeError::File { path: "thread".into(), error })?;
+        options.security = Some(certificates.for_peers());
+        Ok(Tls(Some(certificates)))
+    }
+
+    pub(crate) fn alarms(&self, options: &Options) -> Vec<Alarm> {
+        match &self.0 {
+            Some(certificates) => certificates.alarms(),
+            None => options.security.iter().filter_map(expiry_alarm).collect(),
+        }
+    }
+}
