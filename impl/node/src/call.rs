@@ -97,7 +97,11 @@ pub enum CallError {
     #[error("too much is under way, and nothing was changed; try again later")]
     Overloaded,
     /// The command exceeds [`MAX_CALL`] bytes, or its idempotency key exceeds [`MAX_NAME`] bytes.
-    #[error("a command has at most {MAX_CALL} bytes, and its name at most {MAX_NAME}")]
+    #[error(
+        "a command has at most {MAX_CALL} bytes when encoded, and its idempotency key at most {MAX_NAME}. \
+         A `Vec<u8>` is encoded at up to twice its length: if the payload itself is below the limit, it \
+         fits as `bytes::Bytes`, or with `#[serde(with = \"serde_bytes\")]`"
+    )]
     TooLarge,
     /// The server has stopped or is shutting down.
     #[error("the server has stopped")]
