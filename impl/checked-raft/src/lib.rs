@@ -109,7 +109,7 @@ mod state;
 pub use check::{Cause, Check, Checkable, Coverage, Finding, check, check_with};
 pub use config::Config;
 pub use context::{InMemory, OpenWith, StateWithContext};
-pub use encoding::{EncodingError, decode, encode, encode_answer};
+pub use encoding::{EncodingError, decode, encode, encode_answer, uncompared};
 pub use error::ServiceError;
 pub use feed::{Event, Subscription};
 pub use pollster::block_on;

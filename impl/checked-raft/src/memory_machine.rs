@@ -6,8 +6,8 @@ use std::sync::{Arc, RwLock};
 use raft_core::{Bytes, Entry, Index};
 use raft_node::{EntryRef, Reopen, SnapshotView, StateMachine, StateMachineError};
 
-use crate::encoding::{EncodingError, decode_state, decode_stored};
-use crate::memory_view::{Content, Value, View, after_version};
+use crate::encoding::EncodingError;
+use crate::memory_view::{Content, Value, View, restore, restore_stored};
 
 /// A panic has poisoned the lock, and the state may show half a command.
 pub(crate) const POISONED: &str = "a command has panicked, and the server stops";
@@ -44,8 +44,8 @@ impl<S: Value> Machine<S> {
         capture: fn(&S) -> Content<S>,
     ) -> Result<Box<dyn SnapshotView>, StateMachineError> {
         let state = self.state.read().map_err(|_| POISONED)?;
-        let content =
-            (self.rules.frozen_view)(&state).map_or_else(|| capture(&state), Content::frozen);
+        let content = (self.rules.frozen_view)(&state)
+            .map_or_else(|| capture(&state), |it| Content::frozen(it, capture));
         Ok(Box::new(View::new(self.applied, self.rules.version, content)))
     }
 
@@ -93,14 +93,11 @@ impl<S: Value> StateMachine for Machine<S> {
     }
 
     fn restore(&mut self, index: Index, data: &mut dyn Read) -> Result<(), StateMachineError> {
-        let mut bytes = Vec::new();
-        after_version(data, self.rules.version)?.read_to_end(&mut bytes)?;
-        self.replace(index, decode_state(&bytes)?)
+        self.replace(index, restore(data, self.rules.version)?)
     }
 
     fn restore_stored(&mut self, index: Index, open: Reopen<'_>) -> Result<(), StateMachineError> {
-        let restored = decode_stored(&|| after_version(open()?, self.rules.version))?;
-        self.replace(index, restored)
+        self.replace(index, restore_stored(open, self.rules.version)?)
     }
 
     /// Does nothing: a start restores the state from the snapshot and the log.

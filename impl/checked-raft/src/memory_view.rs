@@ -8,7 +8,9 @@ use raft_node::{Order, Reopen, SnapshotView, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::encoding::{EncodedState, EncodingError, StateDigest, Summary};
+use crate::encoding::{
+    EncodedState, EncodingError, Origin, StateDigest, Summary, decode_state, decode_stored,
+};
 
 pub(crate) trait Value: Serialize + DeserializeOwned + Send + Sync + 'static {}
 
@@ -16,9 +18,12 @@ impl<S: Serialize + DeserializeOwned + Send + Sync + 'static> Value for S {}
 
 /// What a view has of its state.
 pub(crate) enum Content<S> {
-    /// The state itself, and its digest once that is asked for.
-    Frozen(S, OnceCell<Box<Content<S>>>),
+    /// The state itself, how to capture it for a digest, and the result once that is asked for.
+    Frozen(S, fn(&S) -> Content<S>, OnceCell<Box<Content<S>>>),
+    /// For a snapshot. Its digest is exact, so `check` reports any value that a restore changes.
     Encoded(EncodedState<S>),
+    /// For a consistency check. Its digest is that of the normal form.
+    Compared(EncodedState<S>),
     /// Its bytes are in a file, or nobody needs them.
     Summarised(Summary<S>),
     /// A state without bytes is an alarm, and no reason to stop.
@@ -26,8 +31,8 @@ pub(crate) enum Content<S> {
 }
 
 impl<S: Value> Content<S> {
-    pub(crate) fn frozen(state: S) -> Content<S> {
-        Content::Frozen(state, OnceCell::new())
+    pub(crate) fn frozen(state: S, capture: fn(&S) -> Content<S>) -> Content<S> {
+        Content::Frozen(state, capture, OnceCell::new())
     }
 
     pub(crate) fn encoded(state: &S) -> Content<S> {
@@ -36,7 +41,7 @@ impl<S: Value> Content<S> {
 
     pub(crate) fn digested(state: &S) -> Content<S> {
         match StateDigest::of(state) {
-            Ok(StateDigest::Small(encoded)) => Content::Encoded(encoded),
+            Ok(StateDigest::Small(encoded)) => Content::Compared(encoded),
             Ok(StateDigest::Large(summary)) => Content::Summarised(summary),
             Err(error) => Content::Failed(error),
         }
@@ -44,8 +49,8 @@ impl<S: Value> Content<S> {
 
     fn digest(&self) -> &Content<S> {
         match self {
-            Content::Frozen(state, digest) => {
-                digest.get_or_init(|| Box::new(Content::digested(state)))
+            Content::Frozen(state, capture, digest) => {
+                digest.get_or_init(|| Box::new(capture(state)))
             }
             other => other,
         }
@@ -79,7 +84,7 @@ impl<S: Value> SnapshotView for View<S> {
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         let content = self.content.borrow();
         let encoded = match &*content {
-            Content::Frozen(state, _) => &EncodedState::of(state)?,
+            Content::Frozen(state, ..) => &EncodedState::of(state)?,
             Content::Encoded(encoded) => encoded,
             other => return Err(other.failure()),
         };
@@ -94,7 +99,7 @@ impl<S: Value> SnapshotView for View<S> {
         let mut content = self.content.borrow_mut();
         // This frees the memory that the verification needs.
         *content = Content::Summarised(match &*content {
-            Content::Frozen(state, _) => Summary::write(state, out)?,
+            Content::Frozen(state, ..) => Summary::write(state, out)?,
             Content::Encoded(encoded) => encoded.write_unverified(out)?,
             other => return Err(other.failure()),
         });
@@ -103,9 +108,7 @@ impl<S: Value> SnapshotView for View<S> {
 
     fn verify_stored(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
         match &*self.content.borrow() {
-            Content::Summarised(summary) => {
-                summary.verify(&|| after_version(open()?, self.version))
-            }
+            Content::Summarised(summary) => summary.verify(&|| after_version(open()?)),
             other => Err(other.failure()),
         }
     }
@@ -113,6 +116,7 @@ impl<S: Value> SnapshotView for View<S> {
     fn write_canonical(&self, out: &mut dyn Write) -> Result<(), StateMachineError> {
         let fingerprint = match self.content.borrow().digest() {
             Content::Encoded(encoded) => encoded.fingerprint()?,
+            Content::Compared(encoded) => encoded.normal_fingerprint()?,
             Content::Summarised(summary) => summary.fingerprint,
             other => return Err(other.failure()),
         };
@@ -121,20 +125,44 @@ impl<S: Value> SnapshotView for View<S> {
 
     fn order(&self) -> Order {
         match self.content.borrow().digest() {
-            Content::Encoded(encoded) => encoded.order(),
+            Content::Encoded(encoded) | Content::Compared(encoded) => encoded.order(),
             _ => Order::Unknown,
         }
     }
 }
 
+/// Reads the state in a snapshot, for a program of this version.
+pub(crate) fn restore<S: Value>(data: &mut dyn Read, version: u32) -> Result<S, StateMachineError> {
+    let (origin, mut bytes) = (origin(data, version)?, Vec::new());
+    data.read_to_end(&mut bytes)?;
+    Ok(decode_state(&bytes, origin)?)
+}
+
+/// Does the same without holding the bytes.
+pub(crate) fn restore_stored<S: Value>(
+    open: Reopen<'_>,
+    version: u32,
+) -> Result<S, StateMachineError> {
+    let origin = origin(&mut open()?, version)?;
+    decode_stored(&|| after_version(open()?), origin)
+}
+
 /// Reads the version of a snapshot, and refuses one that is later than the program's `own`.
-pub(crate) fn after_version<R: Read>(mut data: R, own: u32) -> io::Result<R> {
-    let mut version = [0; 4];
-    data.read_exact(&mut version)?;
-    match u32::from_le_bytes(version) {
+fn origin(data: &mut dyn Read, own: u32) -> io::Result<Origin> {
+    match read_version(data)? {
         version if version > own => Err(io::Error::other(format!(
             "the snapshot has version {version}, and this program {own}; upgrade this server"
         ))),
-        _ => Ok(data),
+        version if version == own => Ok(Origin::SameVersion),
+        _ => Ok(Origin::Earlier),
     }
+}
+
+fn after_version<R: Read>(mut data: R) -> io::Result<R> {
+    read_version(&mut data).map(|_| data)
+}
+
+fn read_version(data: &mut dyn Read) -> io::Result<u32> {
+    let mut version = [0; 4];
+    data.read_exact(&mut version).map(|()| u32::from_le_bytes(version))
 }

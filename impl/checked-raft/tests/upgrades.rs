@@ -1,12 +1,16 @@
 //! Two versions of a program in one service, and states that differ.
 
 use std::collections::{BTreeMap, HashSet};
+use std::fmt::Debug;
+use std::time::SystemTime;
 
 use checked_raft::node::Digest;
+use checked_raft::proptest::strategy::Just;
 use checked_raft::{
-    Alarm, CallError, NodeId, Replicated, Service, State, block_on, decode, encode,
+    Alarm, CallError, Cause, Check, NodeId, Replicated, Service, State, block_on, decode, encode,
 };
 use raft_testing::wait_for;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::support::Site;
@@ -152,10 +156,7 @@ fn a_server_stops_at_the_snapshot_of_a_later_version() {
     let site = Site::of(1);
     let new = site.start::<second::Guests>(1);
     block_on(new.query(())).unwrap();
-    let index = block_on(new.snapshot()).unwrap();
-    wait_for("the compaction", || {
-        block_on(new.node().status()).filter(|it| it.snapshot_index == index)
-    });
+    compact(&new);
     drop(new);
     let refusal = Service::<first::Guests>::start(site.config(1)).unwrap_err().to_string();
     assert!(refusal.contains("the snapshot has version 1, and this program 0"), "{refusal}");
@@ -266,4 +267,114 @@ fn only_a_variant_with_named_fields_or_several_fields_can_get_another() {
     let is_read = |old| decode::<New>(encode(&old).unwrap().as_slice()).is_ok();
     let variants = [Old::Unit, Old::Newtype(1), Old::Tuple(1, 2), Old::Struct {}];
     assert_eq!(variants.map(is_read), [false, false, true, true]);
+}
+
+/// The latest command.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Latest<T, const VERSION: u32 = 0>(T);
+
+impl<T, const VERSION: u32> State for Latest<T, VERSION>
+where
+    T: Clone + Debug + Default + Serialize + DeserializeOwned + Send + Sync + 'static,
+{
+    type Command = T;
+    type Answer = ();
+    type Query = ();
+    type Reply = T;
+
+    const VERSION: u32 = VERSION;
+
+    fn apply(&mut self, command: T) {
+        self.0 = command;
+    }
+
+    fn query(&self, (): ()) -> T {
+        self.0.clone()
+    }
+}
+
+fn compact<S: Replicated>(server: &Service<S>) {
+    let index = block_on(server.snapshot()).unwrap();
+    wait_for("the compaction", || {
+        block_on(server.node().status()).filter(|it| it.snapshot_index == index)
+    });
+}
+
+#[test]
+fn only_a_higher_version_may_drop_a_field_of_a_snapshot() {
+    #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+    struct Booking {
+        guest: u8,
+    }
+    let site = Site::of(1);
+    let server = site.start::<Latest<serde_json::Value>>(1);
+    block_on(server.submit(serde_json::json!({"guest": 1, "room": 7}))).unwrap();
+    compact(&server);
+    drop(server);
+    let refusal = Service::<Latest<Booking>>::start(site.config(1)).unwrap_err().to_string();
+    assert!(refusal.contains("in `room`") && refusal.contains("raise its `VERSION`"), "{refusal}");
+    assert_eq!(block_on(site.start::<Latest<Booking, 1>>(1).query(())).unwrap().guest, 1);
+}
+
+/// A number in a text, which is read without the sign of a zero.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(from = "String")]
+struct Amount(String);
+
+impl From<String> for Amount {
+    fn from(text: String) -> Amount {
+        Amount(text.replace("-0", "0"))
+    }
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Debts {
+    amounts: Vec<Amount>,
+    #[serde(default)]
+    #[serde(with = "checked_raft::uncompared")]
+    changed_at: Option<SystemTime>,
+}
+
+impl State for Debts {
+    type Command = u8;
+    type Answer = Amount;
+    type Query = ();
+    type Reply = usize;
+
+    fn apply(&mut self, debt: u8) -> Amount {
+        let amount = Amount(format!("-{debt}"));
+        self.amounts.push(amount.clone());
+        self.changed_at = Some(SystemTime::now());
+        amount
+    }
+
+    fn query(&self, (): ()) -> usize {
+        self.amounts.len()
+    }
+
+    fn frozen_view(&self) -> Option<Self> {
+        Some(self.clone())
+    }
+}
+
+#[test]
+fn a_restored_server_differs_neither_by_a_normalised_value_nor_by_an_uncompared_field() {
+    let site = Site::of(3);
+    let [one, two, three] = [1, 2, 3].map(|id| site.start::<Debts>(id));
+    assert_eq!(block_on(one.submit(0)), Ok(Amount("0".into())));
+    block_on(three.query(())).unwrap();
+    compact(&three);
+    drop(three);
+    let three = site.start::<Debts>(3);
+    assert_eq!(block_on(three.query(())), Ok(1));
+    assert_eq!(compare(&one, 1, &[two.node(), three.node()], 3), []);
+}
+
+#[test]
+fn the_check_accepts_an_uncompared_field_and_reports_a_value_that_a_restore_changes() {
+    let cause = |debts: std::ops::Range<u8>| {
+        let check = Check::<Debts>::new(debts, Just(())).seed(1).regressions(None);
+        check.runs_alone(20).longest_run(40).cluster_runs(1).run().err().map(|it| it.cause)
+    };
+    assert_eq!([cause(1..3), cause(0..3)], [None, Some(Cause::Snapshot)]);
 }

@@ -52,9 +52,14 @@ pub(super) enum Problem {
     #[error(
         "it would be read back as another value. Look for an untagged enum in which an earlier variant \
          fits too, for a field that is skipped in a tuple or in one direction, and for a `Deserialize` that \
-         changes what it reads"
+         discards what it reads, or changes it again each time"
     )]
     Changed,
+    #[error(
+        "its `Deserialize` changes a value, so a restored server has the changed one. If that can affect \
+         a result, normalise the value in `apply`"
+    )]
+    Normalised,
     #[error(
         "a tuple leaves out one of several optional fields, and its bytes do not show which. Remove \
          `skip_serializing_if` from it"
@@ -119,10 +124,23 @@ impl Error {
         EncodingError::Write { type_name: type_name::<T>(), reason: self.to_string() }
     }
 
+    /// Is for a snapshot with the program's own `VERSION`.
+    pub(super) fn restoring<T>(self) -> EncodingError {
+        let reason = format!(
+            "{self}. If a later version of the program has written the snapshot, upgrade this server. If \
+             this program is the later one, and is meant to discard that data, raise its `VERSION`"
+        );
+        EncodingError::Read { type_name: type_name::<T>(), reason }
+    }
+
     /// Is for stored bytes only: those of a trial cannot come from another version.
     pub(super) fn reading<T>(self) -> EncodingError {
         let advice = match self.problem() {
-            Problem::Unknown(..) | Problem::Dropped => {
+            Problem::Dropped => {
+                ". If a later version of the program has written it, upgrade this server. If you have \
+                 removed a field on purpose, keep it with `#[serde(default, skip_serializing)]`"
+            }
+            Problem::Unknown(..) => {
                 ". If a later version of the program has written it, upgrade this server"
             }
             Problem::Serde(_) | Problem::Buffered(_) => {

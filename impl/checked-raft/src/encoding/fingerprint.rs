@@ -4,12 +4,13 @@
 //! say. Servers of two releases have to agree on it.
 
 use std::collections::HashMap;
+use std::io::{self, Read};
 
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::error::{Error, PATH_STEPS, Problem, Result};
 use super::input::Input as _;
-use super::token::{Token, Tokens};
+use super::token::{LEFT_OUT, Token, Tokens};
 
 /// Keeps apart the hashes of different things with equal bytes.
 #[derive(Clone, Copy)]
@@ -42,6 +43,14 @@ pub(super) fn of_pair(first: u128, second: u128) -> u128 {
     Domain::Pair.of_bytes([first.to_be_bytes(), second.to_be_bytes()].as_flattened())
 }
 
+/// The hash of an uncompared field.
+const NOTHING: u128 = 0;
+
+/// The name of an uncompared field does not count either, because `skip_serializing_if` may omit it on some servers.
+pub(super) fn of_entry(key: u128, value: u128) -> u128 {
+    if value == NOTHING { NOTHING } else { of_pair(key, value) }
+}
+
 /// Returns the hash of a value from its token, and from what the hashes of its parts add up to.
 #[inline]
 pub(super) fn of_token(token: Token<&[u8]>, parts: u128) -> u128 {
@@ -56,6 +65,7 @@ pub(super) fn of_token(token: Token<&[u8]>, parts: u128) -> u128 {
         Token::F64(number) => of_float(number),
         Token::Text(text) => Domain::Text.of_bytes(text),
         Token::Binary(bytes) => Domain::Binary.of_bytes(bytes),
+        Token::Extension(_, LEFT_OUT) => NOTHING,
         Token::Extension(tag, data) => {
             of_pair(tag.cast_unsigned().into(), Domain::Binary.of_bytes(data))
         }
@@ -79,6 +89,30 @@ pub(super) fn fingerprint(bytes: &[u8]) -> Result<u128> {
     hasher.finish()
 }
 
+/// Hashes a value while it is read. A second pass would be slow, because a restore is rate-limited.
+pub(super) struct Hashing<R> {
+    source: R,
+    /// The beginning of a token.
+    pending: Vec<u8>,
+    pub(super) hasher: Hasher,
+}
+
+impl<R> Hashing<R> {
+    pub(super) fn new(source: R) -> Hashing<R> {
+        Hashing { source, pending: Vec::new(), hasher: Hasher::default() }
+    }
+}
+
+impl<R: Read> Read for Hashing<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.source.read(buffer)?;
+        self.pending.extend_from_slice(&buffer[..length]);
+        let hashed = self.hasher.take_whole_tokens(&self.pending);
+        self.pending.drain(..hashed);
+        Ok(length)
+    }
+}
+
 /// Computes the fingerprint of a value that arrives in chunks of whole tokens.
 #[derive(Default)]
 pub(super) struct Hasher {
@@ -97,9 +131,17 @@ struct Open {
 
 impl Hasher {
     pub(super) fn update(&mut self, chunk: &[u8]) -> Result<()> {
-        let mut tokens = Tokens(chunk);
-        while !tokens.0.is_empty() {
-            let token = tokens.token().ok_or(Problem::Truncated)?;
+        if self.take_whole_tokens(chunk) < chunk.len() {
+            return Err(Problem::Truncated.into());
+        }
+        Ok(())
+    }
+
+    /// Returns the number of bytes that it has hashed.
+    fn take_whole_tokens(&mut self, chunk: &[u8]) -> usize {
+        let (mut tokens, mut left) = (Tokens(chunk), chunk.len());
+        while let Some(token) = tokens.token() {
+            left = tokens.0.len();
             match token.parts() {
                 0 => self.add(of_token(token, 0)),
                 missing => {
@@ -107,7 +149,7 @@ impl Hasher {
                 }
             }
         }
-        Ok(())
+        chunk.len() - left
     }
 
     #[inline]
@@ -116,7 +158,7 @@ impl Hasher {
             open.missing -= 1;
             match open.token {
                 Token::Map(_) if open.missing % 2 == 1 => open.key = hash,
-                Token::Map(_) => open.sum = open.sum.wrapping_add(of_pair(open.key, hash)),
+                Token::Map(_) => open.sum = open.sum.wrapping_add(of_entry(open.key, hash)),
                 _ => open.sum = open.sum.wrapping_add(hash),
             }
             if open.missing > 0 {

@@ -27,6 +27,9 @@ pub(super) trait Input<'de> {
     /// Returns the bytes that have not been read, as far as they stay in memory.
     fn rest(&self) -> Tokens<'de>;
 
+    /// Returns bytes that begin with the next token, without passing over it.
+    fn peek(&mut self) -> Result<Tokens<'_>>;
+
     /// Reads a text of up to 31 bytes, if one is next and that is faster than `next`. Most tokens are such names.
     fn short_text(&mut self) -> Option<&'de str> {
         None
@@ -63,6 +66,11 @@ impl<'de> Input<'de> for Tokens<'de> {
     #[inline]
     fn rest(&self) -> Tokens<'de> {
         *self
+    }
+
+    #[inline]
+    fn peek(&mut self) -> Result<Tokens<'_>> {
+        Ok(*self)
     }
 
     #[inline]
@@ -123,6 +131,13 @@ impl Input<'static> for Stream<'_> {
 
     fn place(&self) -> Place {
         Place::MAX - 1 - self.passed - self.used as u64
+    }
+
+    fn peek(&mut self) -> Result<Tokens<'_>> {
+        while Tokens(&self.window[self.used..]).token().is_none() {
+            self.read_more()?;
+        }
+        Ok(Tokens(&self.window[self.used..]))
     }
 
     fn rest(&self) -> Tokens<'static> {

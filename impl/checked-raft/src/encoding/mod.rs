@@ -3,11 +3,14 @@
 //!
 //! Logs and snapshots outlive the program that wrote them. With names, a later program may add and reorder variants and
 //! fields, and stored bytes keep their meaning. Writing is strict: what is stored has passed a *trial*, in which it was
-//! read back and compared. Reading takes all that it can, because a server that cannot read its log cannot start.
+//! read back and compared. Reading refuses only what the type would lose, because a server that cannot read its log
+//! cannot start.
 
+mod difference;
 mod error;
 mod fingerprint;
 mod input;
+mod loss;
 mod order;
 mod prefetch;
 mod reader;
@@ -17,6 +20,7 @@ mod state;
 mod tests;
 mod token;
 mod trial;
+pub mod uncompared;
 mod writer;
 
 use std::mem;
@@ -28,15 +32,15 @@ use serde::de::DeserializeOwned;
 
 pub use error::EncodingError;
 use error::{Error, Problem, Result};
-use fingerprint::locate;
+use loss::check_schema;
 use reader::read;
 use stack::Budget;
-pub(crate) use state::{EncodedState, StateDigest, Summary, decode_state, decode_stored};
+pub(crate) use state::{EncodedState, Origin, StateDigest, Summary, decode_state, decode_stored};
 use trial::trial;
 use writer::{ANY, Settings, write};
 
 /// The depth leaves room around the 128 levels that `serde_json` parses.
-const COMMAND: Settings = Settings { max_depth: 256, max_bytes: MAX_CALL, lists_arrays: false };
+const COMMAND: Settings = Settings { max_depth: 256, max_bytes: MAX_CALL, ..ANY };
 
 /// The node applies the limit of a call to the answers of any state. This one only bounds the buffer.
 const ANSWER: Settings = Settings { max_bytes: 32 * MAX_CALL, ..COMMAND };
@@ -92,17 +96,11 @@ fn encode_call<T: Serialize + DeserializeOwned>(value: &T, settings: Settings) -
 ///
 /// # Errors
 ///
-/// Fails if the bytes do not match the type, or are nested too deeply for the stack. An unknown field is also an error:
-/// a server that ignored it while applying a command would diverge from the servers that know the field.
+/// Fails if the bytes do not match the type, or are nested too deeply for the stack. An unknown field or variant is also
+/// an error, even with `#[serde(other)]`: a server that ignored it would diverge from the servers that know it.
 pub fn decode<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
     let read = read::<T>(bytes, Budget::of_thread()).map_err(Error::reading::<T>)?;
-    // Serde drops such a field from its buffer without a word, so only the length shows it.
-    if read.may_lack_parts
-        && let Ok(again) = write(&read.value, ANY, Budget::of_thread())
-        && again.bytes.len() < bytes.len()
-    {
-        return Err(locate(Problem::Dropped.into(), bytes, &again.bytes).reading::<T>());
-    }
+    check_schema(bytes, &read.value, read.doubt).map_err(Error::reading::<T>)?;
     Ok(read.value)
 }
 

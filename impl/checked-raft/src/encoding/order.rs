@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::error::{Problem, Result};
-use super::fingerprint::{Domain, of_pair, of_token};
+use super::fingerprint::{Domain, of_entry, of_pair, of_token};
 use super::reader::read;
 use super::stack::Budget;
 use super::token::{Token, Tokens};
@@ -29,7 +29,8 @@ pub(super) fn order<T: Serialize + DeserializeOwned>(
     let max_bytes = state.bytes.len().saturating_mul(factor).saturating_add(more);
     let mut probe = Vec::with_capacity(state.bytes.len());
     Walk::over(state).copy_with_duplicates(&mut probe, max_bytes)?;
-    let Hashes { unordered, ordered } = if probe.len() == state.bytes.len() {
+    let Hashes { unordered, ordered } = if probe.len() == state.bytes.len() && !state.has_uncompared
+    {
         Walk::over(state).hash()?
     } else if cfg!(panic = "unwind") {
         let copy: T = read(&probe, Budget::of_thread())?.value;
@@ -135,7 +136,7 @@ impl<'w> Walk<'w> {
             }
         } else if let Token::Map(entries) = token {
             for _ in 0..entries {
-                parts = parts.join(self.hash()?.join(self.hash()?, of_pair), u128::wrapping_add);
+                parts = parts.join(self.hash()?.join(self.hash()?, of_entry), u128::wrapping_add);
             }
         } else {
             for _ in 0..token.parts() {

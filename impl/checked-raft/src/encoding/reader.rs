@@ -22,10 +22,19 @@ use super::token::{EXTENSION, NIL, SOME, Token, Tokens, VARIANT};
 /// recurses through its buffer, where no [`Budget`] is checked.
 const UNTYPED_DEPTH: (usize, usize) = (1024, 256);
 
+/// Whether a type has taken all of the bytes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Doubt {
+    None,
+    /// The type has had an occasion to drop a part.
+    MayLackParts,
+    /// Bytes are left over.
+    Surplus,
+}
+
 pub(super) struct Read<T> {
     pub(super) value: T,
-    /// Whether the type has had an occasion to drop a part of the bytes.
-    pub(super) may_lack_parts: bool,
+    pub(super) doubt: Doubt,
     /// Whether the whole value was read without a type, as an untagged enum is.
     pub(super) is_untyped: bool,
     pub(super) short_tuples: ShortTuples,
@@ -46,7 +55,7 @@ pub(super) fn read_from<'de, T: DeserializeOwned>(
     let value = catching(|| reader.part(PhantomData))?;
     Ok(Read {
         value,
-        may_lack_parts: reader.may_lack_parts || !reader.input.rest().0.is_empty(),
+        doubt: if reader.input.rest().0.is_empty() { reader.doubt } else { Doubt::Surplus },
         is_untyped: reader.last_untyped == start,
         short_tuples: reader.short_tuples,
     })
@@ -69,7 +78,7 @@ struct Reader<I> {
     untyped_depth: usize,
     /// Where the last part that was read without a type has begun.
     last_untyped: Place,
-    may_lack_parts: bool,
+    doubt: Doubt,
     short_tuples: ShortTuples,
     cuts_tuple: Option<Place>,
 }
@@ -82,10 +91,15 @@ impl<'de, I: Input<'de>> Reader<I> {
             stack,
             untyped_depth: 0,
             last_untyped: Place::MAX,
-            may_lack_parts: false,
+            doubt: Doubt::None,
             short_tuples: ShortTuples::new(),
             cuts_tuple: None,
         }
+    }
+
+    #[inline]
+    fn may_lack_parts(&mut self) {
+        self.doubt = self.doubt.max(Doubt::MayLackParts);
     }
 
     #[inline]
@@ -134,8 +148,12 @@ impl<'de, I: Input<'de>> Reader<I> {
 
     fn sequence<V: Visitor<'de>>(&mut self, token: Token<I::Data>, visitor: V) -> Result<V::Value> {
         let Token::Binary(bytes) = token else { return self.visit(token, visitor) };
-        self.may_lack_parts = true;
-        visitor.visit_seq(SeqDeserializer::new(bytes.as_ref().iter().copied()))
+        let mut items = SeqDeserializer::<_, Error>::new(bytes.as_ref().iter().copied());
+        let value = visitor.visit_seq(&mut items)?;
+        if items.end().is_err() {
+            self.doubt = Doubt::Surplus;
+        }
+        Ok(value)
     }
 
     fn items<T>(
@@ -219,12 +237,13 @@ impl<'de, I: Input<'de>> Deserializer<'de> for &mut Reader<I> {
         self.untyped_depth += 1;
         let result = self.value(visitor);
         self.untyped_depth -= 1;
-        (self.last_untyped, self.may_lack_parts) = (start, true);
+        self.last_untyped = start;
+        self.may_lack_parts();
         result
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        self.may_lack_parts = true;
+        self.may_lack_parts();
         self.input.skip()?;
         visitor.visit_unit()
     }
@@ -240,7 +259,9 @@ impl<'de, I: Input<'de>> Deserializer<'de> for &mut Reader<I> {
     fn deserialize_f32<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         let token = self.input.next()?;
         // Serde rounds any other number.
-        self.may_lack_parts |= !matches!(token, Token::F32(_));
+        if !matches!(token, Token::F32(_)) {
+            self.may_lack_parts();
+        }
         visit_scalar(token, visitor)
     }
 
@@ -380,6 +401,10 @@ impl<'r, 'de, I: Input<'de>> Variant<'r, 'de, I> {
     fn begin(reader: &'r mut Reader<I>, known: &'static [&'static str]) -> Result<Self> {
         reader.stack.check()?;
         let has_content = reader.input.eat(VARIANT)?;
+        // `#[serde(other)]` takes any name.
+        if !has_content && known_name(reader.input.peek()?, known).is_none() {
+            reader.may_lack_parts();
+        }
         Ok(Variant { name: reader.input.rest(), reader, has_content, known })
     }
 
@@ -412,11 +437,9 @@ impl<'de, I: Input<'de>> de::VariantAccess<'de> for Variant<'_, 'de, I> {
 
     fn unit_variant(self) -> Result<()> {
         if self.has_content {
-            self.reader.may_lack_parts = true;
+            self.reader.may_lack_parts();
             return self.content(|reader| <()>::deserialize(reader));
         }
-        // `#[serde(other)]` takes any name.
-        self.reader.may_lack_parts |= known_name(self.name, self.known).is_none();
         Ok(())
     }
 

@@ -5,39 +5,84 @@
 
 use std::io::{self, Write};
 use std::mem::{self, Discriminant};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use raft_node::{Order, Reopen, StateMachineError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::error::{EncodingError, Error, Problem, Result, message};
-use super::fingerprint::{Hasher, fingerprint};
+use super::fingerprint::{Hasher, Hashing, fingerprint};
 use super::input::Stream;
+use super::loss::check_schema;
 use super::order::order;
-use super::reader::{read, read_from};
+use super::reader::{Doubt, read, read_from};
 use super::stack::{Budget, with_enough_stack};
 use super::trial::trial;
-use super::writer::{ANY, Settings, Written, stream, write};
+use super::writer::{ANY, KindCounts, Settings, Written, stream, write};
 
 const WITH_ARRAYS: Settings = Settings { lists_arrays: true, ..ANY };
+const COMPARED: Settings = Settings { omits_uncompared: true, ..ANY };
 
 /// The length up to which a consistency check covers the order of lists. That takes the memory of three more states.
 const ORDERED: usize = 16 << 20;
 
+/// The length up to which a consistency check compares normal forms. That takes the memory of the bytes and of a copy.
+const NORMALISED: usize = 128 << 20;
+
 /// The number of bytes that are streamed at a time. They fit into a processor's cache.
 const CHUNK: usize = 64 << 10;
 
-pub(crate) fn decode_state<T: DeserializeOwned + Send>(bytes: &[u8]) -> Result<T, EncodingError> {
-    with_enough_stack(|| Ok(read(bytes, Budget::of_thread())?.value)).map_err(Error::reading::<T>)
+/// The program that has written a snapshot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// It had a lower `VERSION`, so a field that this program lacks was removed on purpose.
+    Earlier,
+    /// It had the same `VERSION`, and may be a later program whose author forgot to raise that.
+    SameVersion,
 }
 
-pub(crate) fn decode_stored<T: DeserializeOwned + Send>(
-    open: Reopen<'_>,
-) -> Result<T, StateMachineError> {
-    if let Ok(read) = read_from(Stream::new(&mut open()?), Budget::of_thread()) {
-        return Ok(read.value);
+pub(crate) fn decode_state<T: Serialize + DeserializeOwned + Send>(
+    bytes: &[u8],
+    origin: Origin,
+) -> Result<T, EncodingError> {
+    let read =
+        with_enough_stack(|| read(bytes, Budget::of_thread())).map_err(Error::reading::<T>)?;
+    if origin == Origin::SameVersion {
+        check_schema(bytes, &read.value, read.doubt).map_err(Error::restoring::<T>)?;
     }
-    Ok(decode_state(&read_all(open)?)?)
+    Ok(read.value)
+}
+
+pub(crate) fn decode_stored<T: Serialize + DeserializeOwned + Send + Sync>(
+    open: Reopen<'_>,
+    origin: Origin,
+) -> Result<T, StateMachineError> {
+    let mut source = Hashing::new(open()?);
+    let Ok(read) = read_from(Stream::new(&mut source), Budget::of_thread()) else {
+        return Ok(decode_state(&read_all(open)?, origin)?);
+    };
+    if origin == Origin::SameVersion && read.doubt != Doubt::None {
+        let stored = source.hasher.finish().map_err(Error::reading::<T>)?;
+        if !Summary::of(&read.value, ANY).is_ok_and(|it| it.fingerprint == stored) {
+            check_schema(&read_all(open)?, &read.value, read.doubt)
+                .map_err(Error::restoring::<T>)?;
+        }
+    }
+    Ok(read.value)
+}
+
+/// Keeps a snapshot and a consistency check from each holding a copy of a large state at the same time.
+fn room_for_copy(length: usize) -> Option<MutexGuard<'static, ()>> {
+    static ROOM: Mutex<()> = Mutex::new(());
+    (ORDERED..=NORMALISED)
+        .contains(&length)
+        .then(|| ROOM.lock().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// glibc merges the freed blocks of a copy at the next large allocation. That can take seconds, and should be on this thread.
+fn merge_freed_blocks() {
+    drop(std::hint::black_box(Vec::<u8>::with_capacity(CHUNK)));
 }
 
 fn read_all(open: Reopen<'_>) -> io::Result<Vec<u8>> {
@@ -45,12 +90,16 @@ fn read_all(open: Reopen<'_>) -> io::Result<Vec<u8>> {
     open()?.read_to_end(&mut bytes).map(|_| bytes)
 }
 
-/// Hashes the bytes of a state as they are written. Returns those that are left.
-fn stream_into_hasher<T: Serialize>(state: &T) -> Result<(Hasher, Written)> {
+/// Hashes the bytes of a state whenever there are more than `buffered`. Returns those that are left.
+fn stream_into_hasher<T: Serialize>(
+    state: &T,
+    settings: Settings,
+    buffered: usize,
+) -> Result<(Hasher, Written)> {
     let (mut hasher, stack) = (Hasher::default(), Budget::of_thread());
-    match stream(state, ANY, stack, CHUNK, &mut |chunk| hasher.update(chunk)) {
+    match stream(state, settings, stack, buffered, &mut |chunk| hasher.update(chunk)) {
         Err(error) if *error.problem() == Problem::WrongLength => {
-            Ok((Hasher::default(), write(state, ANY, stack)?))
+            Ok((Hasher::default(), write(state, settings, stack)?))
         }
         rest => Ok((hasher, rest?)),
     }
@@ -59,19 +108,28 @@ fn stream_into_hasher<T: Serialize>(state: &T) -> Result<(Hasher, Written)> {
 /// The bytes of a state.
 pub(crate) struct EncodedState<T> {
     written: Written,
+    /// The fingerprint without the uncompared fields, if there are any.
+    compared: Option<u128>,
     variant: Discriminant<T>,
 }
 
 impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
     pub(crate) fn of(state: &T) -> Result<EncodedState<T>, EncodingError> {
-        let written = with_enough_stack(|| write(state, WITH_ARRAYS, Budget::of_thread()))
-            .map_err(Error::writing::<T>)?;
-        Ok(EncodedState { written, variant: mem::discriminant(state) })
+        with_enough_stack(|| Self::new(state, write(state, WITH_ARRAYS, Budget::of_thread())?))
+            .map_err(Error::writing::<T>)
     }
 
-    /// Returns the bytes, if they restore the state as it is.
+    fn new(state: &T, written: Written) -> Result<EncodedState<T>> {
+        let summary = written.has_uncompared.then(|| Summary::of(state, COMPARED)).transpose()?;
+        let compared = summary.map(|it| it.fingerprint);
+        Ok(EncodedState { written, compared, variant: mem::discriminant(state) })
+    }
+
+    /// Returns the bytes, if they restore the state or its normal form.
     pub(crate) fn verified(&self) -> Result<&[u8], EncodingError> {
-        trial(&self.written, self.variant).map_err(Error::writing::<T>)?;
+        if let Some(warning) = trial(&self.written, self.variant).map_err(Error::writing::<T>)? {
+            tracing::warn!(%warning, "the snapshot restores a normalised state");
+        }
         Ok(&self.written.bytes)
     }
 
@@ -85,11 +143,30 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
     }
 
     pub(crate) fn fingerprint(&self) -> Result<u128, EncodingError> {
-        fingerprint(&self.written.bytes).map_err(Error::writing::<T>)
+        self.compared
+            .map_or_else(|| fingerprint(&self.written.bytes), Ok)
+            .map_err(Error::writing::<T>)
+    }
+
+    /// Returns the fingerprint that the state would have after a restore, which another server may have been through.
+    pub(crate) fn normal_fingerprint(&self) -> Result<u128, EncodingError> {
+        let (exact, bytes) = (self.fingerprint()?, &self.written.bytes);
+        let _room = room_for_copy(bytes.len());
+        let copy = with_enough_stack(|| {
+            Summary::of(&read::<T>(bytes, Budget::of_thread())?.value, COMPARED)
+        });
+        merge_freed_blocks();
+        // A state that fails its trial is never restored, and what its copy lacks has to be compared.
+        let is_normal_form = |it: &u128| *it == exact || trial(&self.written, self.variant).is_ok();
+        Ok(copy.ok().map(|it| it.fingerprint).filter(is_normal_form).unwrap_or(exact))
     }
 
     pub(crate) fn order(&self) -> Order {
-        with_enough_stack(|| order::<T>(&self.written, WITH_ARRAYS)).unwrap_or_else(|error| {
+        if self.written.bytes.len() > ORDERED {
+            return Order::Unknown;
+        }
+        let settings = Settings { lists_arrays: true, ..COMPARED };
+        with_enough_stack(|| order::<T>(&self.written, settings)).unwrap_or_else(|error| {
             tracing::debug!(%error, "the order of the state's lists is not compared");
             Order::Unknown
         })
@@ -104,11 +181,18 @@ pub(crate) enum StateDigest<T> {
 
 impl<T: Serialize + DeserializeOwned + Sync> StateDigest<T> {
     pub(crate) fn of(state: &T) -> Result<StateDigest<T>, EncodingError> {
-        let summary = with_enough_stack(|| Summary::of(state)).map_err(Error::writing::<T>)?;
-        if summary.length > ORDERED {
-            return Ok(StateDigest::Large(summary));
+        with_enough_stack(|| StateDigest::keeping(state, NORMALISED)).map_err(Error::writing::<T>)
+    }
+
+    pub(super) fn keeping(state: &T, max_bytes: usize) -> Result<StateDigest<T>> {
+        let (hasher, rest) = stream_into_hasher(state, WITH_ARRAYS, max_bytes)?;
+        if rest.streamed == 0 && rest.bytes.len() <= max_bytes {
+            EncodedState::new(state, rest).map(StateDigest::Small)
+        } else if rest.has_uncompared {
+            Summary::of(state, COMPARED).map(StateDigest::Large)
+        } else {
+            Summary::new(hasher, &rest, mem::discriminant(state)).map(StateDigest::Large)
         }
-        EncodedState::of(state).map(StateDigest::Small)
     }
 }
 
@@ -118,6 +202,7 @@ pub(crate) struct Summary<T> {
     length: usize,
     depth: usize,
     types: u64,
+    kinds: KindCounts,
     variant: Discriminant<T>,
 }
 
@@ -125,18 +210,19 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
     fn new(mut hasher: Hasher, rest: &Written, variant: Discriminant<T>) -> Result<Summary<T>> {
         hasher.update(&rest.bytes)?;
         let (fingerprint, length) = (hasher.finish()?, rest.streamed + rest.bytes.len());
-        Ok(Summary { fingerprint, length, depth: rest.depth, types: rest.types, variant })
+        let Written { depth, types, kinds, .. } = *rest;
+        Ok(Summary { fingerprint, length, depth, types, kinds, variant })
     }
 
-    fn of(state: &T) -> Result<Summary<T>> {
-        let (hasher, rest) = stream_into_hasher(state)?;
+    fn of(state: &T, settings: Settings) -> Result<Summary<T>> {
+        let (hasher, rest) = stream_into_hasher(state, settings, CHUNK)?;
         Summary::new(hasher, &rest, mem::discriminant(state))
     }
 
     /// Writes a state without holding its bytes.
     pub(crate) fn write(state: &T, out: &mut dyn Write) -> Result<Summary<T>, StateMachineError> {
         // What `out` has cannot be taken back, so a first pass shows whether the state can be streamed.
-        let Ok((hasher, mut rest)) = stream_into_hasher(state) else {
+        let Ok((hasher, mut rest)) = stream_into_hasher(state, ANY, CHUNK) else {
             return EncodedState::of(state)?.write_unverified(out);
         };
         let summary =
@@ -150,17 +236,18 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
         Ok(summary)
     }
 
-    /// Checks that stored bytes restore the state as it is.
+    /// Checks that stored bytes restore the state or its normal form.
     pub(crate) fn verify(&self, open: Reopen<'_>) -> Result<(), StateMachineError> {
+        let _room = room_for_copy(self.length);
         let is_restored = self.is_restored_by(Stream::new(&mut open()?)).unwrap_or(false);
-        // glibc merges the freed blocks of the copy at the next large allocation. That can take seconds, and should be here.
-        drop(std::hint::black_box(Vec::<u8>::with_capacity(CHUNK)));
+        merge_freed_blocks();
         if is_restored {
             return Ok(());
         }
-        let Summary { depth, types, variant, .. } = *self;
-        let written = Written { bytes: read_all(open)?.into(), depth, types, ..Written::default() };
-        let stored = EncodedState { written, variant };
+        let Summary { depth, types, kinds, variant, .. } = *self;
+        let written =
+            Written { bytes: read_all(open)?.into(), depth, types, kinds, ..Written::default() };
+        let stored = EncodedState { written, compared: None, variant };
         if stored.fingerprint().ok() != Some(self.fingerprint) {
             let why = "the stored bytes are not those of the state. Does `frozen_view` share a part that changes?";
             return Err(why.into());
@@ -170,8 +257,8 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
 
     fn is_restored_by(&self, stored: Stream<'_>) -> Result<bool> {
         let copy = read_from::<T>(stored, Budget::of_trial())?;
-        let again = Summary::of(&copy.value)?;
-        let traits = |it: &Summary<T>| (it.fingerprint, it.length, it.types, it.variant);
+        let again = Summary::of(&copy.value, ANY)?;
+        let traits = |it: &Summary<T>| (it.fingerprint, it.types, it.variant);
         Ok(traits(self) == traits(&again) && copy.short_tuples.is_empty())
     }
 }

@@ -20,6 +20,9 @@ pub(super) const VARIANT: u8 = 0x81;
 /// The name of the newtype by which crates such as rmpv pass an extension type through serde.
 pub(super) const EXTENSION: &str = "_ExtStruct";
 
+/// The data of the extension type that stands for an uncompared field in a consistency check. It is never stored.
+pub(super) const LEFT_OUT: &[u8] = b"\xc1uncompared\xc1";
+
 /// `D` holds the bytes of a text or of binary data.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Token<D> {

@@ -8,7 +8,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::error::{Error, Problem, Result, catching, message};
 use super::prefetch;
 use super::stack::Budget;
-use super::token::{EXTENSION, NIL, SOME, Token, Tokens, VARIANT};
+use super::token::{EXTENSION, LEFT_OUT, NIL, SOME, Token, Tokens, VARIANT};
+use super::uncompared;
 
 #[derive(Clone, Copy)]
 pub(super) struct Settings {
@@ -16,11 +17,17 @@ pub(super) struct Settings {
     pub(super) max_bytes: usize,
     /// Whether [`Written::arrays`] is filled.
     pub(super) lists_arrays: bool,
+    /// Whether [`uncompared`] fields are left out. Such bytes can only be hashed.
+    pub(super) omits_uncompared: bool,
 }
 
 /// For states, and for whatever a state on a disk stores.
-pub(super) const ANY: Settings =
-    Settings { max_depth: 16_384, max_bytes: usize::MAX, lists_arrays: false };
+pub(super) const ANY: Settings = Settings {
+    max_depth: 16_384,
+    max_bytes: usize::MAX,
+    lists_arrays: false,
+    omits_uncompared: false,
+};
 
 /// The bytes of a value, and what serde has said of it that they do not show.
 #[derive(Default)]
@@ -32,8 +39,26 @@ pub(super) struct Written {
     /// A checksum of the types of its parts, which tells apart variants of an untagged enum that have equal bytes. It
     /// never leaves the process.
     pub(super) types: u64,
+    /// The number of its parts of each [`Kind`].
+    pub(super) kinds: KindCounts,
     /// The kind of each array in the bytes.
     pub(super) arrays: Vec<Kind>,
+    pub(super) has_uncompared: bool,
+}
+
+pub(super) type KindCounts = [u32; Kind::Struct as usize + 1];
+
+impl Written {
+    #[inline]
+    fn count(&mut self, kind: Kind) {
+        self.kinds[kind as usize] = self.kinds[kind as usize].wrapping_add(1);
+    }
+
+    /// Returns whether its types could be those of another value, after parts were removed or replaced by `None`.
+    pub(super) fn has_only_types_of(&self, other: &Written) -> bool {
+        (0..self.kinds.len())
+            .all(|it| it == Kind::None as usize || self.kinds[it] <= other.kinds[it])
+    }
 }
 
 /// The types of serde's data model, without their names.
@@ -63,7 +88,8 @@ pub(super) fn stream<T: Serialize>(
     sink: Sink<'_>,
 ) -> Result<Written> {
     let out = Written::default();
-    let mut writer = Writer { out, settings, stack, depth: 0, sink, buffered, held: 0 };
+    let mut writer =
+        Writer { out, settings, stack, depth: 0, sink, buffered, held: 0, field: None };
     catching(|| value.serialize(&mut writer))?;
     writer.check_room(0)?;
     Ok(writer.out)
@@ -78,6 +104,8 @@ struct Writer<'s> {
     buffered: usize,
     /// The number of open values whose first bytes will be changed.
     held: usize,
+    /// The position and depth of the value of the latest named field.
+    field: Option<(usize, usize)>,
 }
 
 /// The last step of the generator `SplitMix64`.
@@ -112,6 +140,7 @@ impl<'s> Writer<'s> {
     /// Notes a type. The checksum is a sum, because the order of a hash map must not count.
     #[inline]
     fn of_kind(&mut self, kind: Kind) -> &mut Self {
+        self.out.count(kind);
         self.out.types = self.out.types.wrapping_add(scramble(kind as u64));
         self
     }
@@ -187,6 +216,7 @@ impl<'s> Writer<'s> {
     #[inline]
     fn begin(&mut self, kind: Kind, length: usize) -> Result<Compound<'_, 's>> {
         self.descend()?;
+        self.out.count(kind);
         if self.settings.lists_arrays && matches!(kind, Kind::Sequence | Kind::Tuple) {
             self.out.arrays.push(kind);
         }
@@ -195,6 +225,23 @@ impl<'s> Writer<'s> {
         write_header(&mut self.out.bytes, kind, announced)?;
         let outer_types = std::mem::replace(&mut self.out.types, kind as u64);
         Ok(Compound { writer: self, kind, start, announced, parts: 0, outer_types })
+    }
+
+    #[inline]
+    fn begin_named_field(&mut self) {
+        if self.settings.omits_uncompared {
+            self.field = Some((self.position(), self.depth));
+        }
+    }
+
+    /// Stands in for an uncompared value. The key of a collection and the name of a variant still count.
+    fn omit(&mut self) -> Result<()> {
+        if self.field != Some((self.position(), self.depth)) {
+            return self.serialize_unit();
+        }
+        encode::write_ext_meta(&mut *self.out.bytes, length_field(LEFT_OUT.len())?, 0)?;
+        self.out.bytes.extend_from_slice(LEFT_OUT);
+        Ok(())
     }
 
     /// Turns the pair of a tag and bytes at `start` into an extension type.
@@ -297,6 +344,12 @@ impl<'w, 's> Serializer for &'w mut Writer<'s> {
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: &str, value: &T) -> Result<()> {
+        if name == uncompared::NAME {
+            self.out.has_uncompared = true;
+            if self.settings.omits_uncompared {
+                return self.omit();
+            }
+        }
         let (start, is_extension) = (self.out.bytes.len(), name == EXTENSION);
         self.held += usize::from(is_extension);
         self.named(name).nested(value)?;
@@ -413,7 +466,16 @@ impl Compound<'_, '_> {
 
     fn named_field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<()> {
         self.writer.text(name)?;
+        self.writer.begin_named_field();
         self.field(value).map_err(|error| error.within(&name))
+    }
+
+    fn map_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        // Serde writes a struct with a flattened field as a map of unknown length.
+        if self.announced == 0 {
+            self.writer.begin_named_field();
+        }
+        self.item(value)
     }
 
     #[inline]
@@ -460,7 +522,7 @@ macro_rules! compound {
 }
 
 compound!(SerializeSeq: serialize_element() => item);
-compound!(SerializeMap: serialize_key() => item, serialize_value() => item);
+compound!(SerializeMap: serialize_key() => item, serialize_value() => map_value);
 compound!(SerializeTuple: serialize_element() => field);
 compound!(SerializeTupleStruct: serialize_field() => field);
 compound!(SerializeTupleVariant: serialize_field() => field);

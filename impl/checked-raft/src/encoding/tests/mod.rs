@@ -2,7 +2,9 @@
 
 mod comparison;
 mod generated;
+mod normalised;
 mod refusals;
+mod schemas;
 mod streams;
 
 use std::fmt::Debug;

@@ -23,7 +23,7 @@ where
         Ok(Box::new(Cursor::new(file.clone())))
     };
     summary.verify(open).map_err(|error| error.to_string())?;
-    assert!(decode_stored::<T>(open).unwrap() == *state);
+    assert!(decode_stored::<T>(open, Origin::SameVersion).unwrap() == *state);
     Ok(reads.get())
 }
 
@@ -32,6 +32,12 @@ fn a_large_map_is_verified_and_restored_in_one_pass_each() {
     let mut map: HashMap<u32, _> = (0..20_001).map(|key| (key, Some(key.to_string()))).collect();
     map.insert(0, Some("longer than a window".repeat(10_000)));
     assert_eq!(reads(&Some(map), |_| ()), Ok(2));
+}
+
+#[test]
+fn a_state_with_variants_and_buffered_types_is_restored_in_one_pass() {
+    assert_eq!(reads(&vec![std::ops::Bound::<u8>::Unbounded; 20_000], |_| ()), Ok(2));
+    assert_eq!(reads(&vec![Tagged::Set { value: 1 }; 10_000], |_| ()), Ok(2));
 }
 
 #[test]
@@ -76,8 +82,8 @@ fn a_file_with_another_state_is_refused() {
 
 #[test]
 fn the_digest_of_a_large_state_keeps_no_bytes_and_has_their_fingerprint() {
-    let state = vec!["x".repeat(1 << 20); 17];
-    let Ok(StateDigest::Large(summary)) = StateDigest::of(&state) else {
+    let state = vec!["x".repeat(100); 17];
+    let Ok(StateDigest::Large(summary)) = StateDigest::keeping(&state, 1000) else {
         panic!("it counts as small")
     };
     assert_eq!(Ok(summary.fingerprint), EncodedState::of(&state).unwrap().fingerprint());
