@@ -32,13 +32,21 @@ impl<S> From<Box<dyn SnapshotView>> for Import<S> {
 
 impl<S: State> From<S> for Import<S> {
     fn from(state: S) -> Self {
-        Import::from_view(View::new(Index::ZERO, S::VERSION, Content::frozen(state)))
+        Import::from_view(View::new(
+            Index::ZERO,
+            S::VERSION,
+            Content::frozen(state, Content::digested),
+        ))
     }
 }
 
 impl<S: StateWithContext> From<S> for Import<InMemory<S>> {
     fn from(state: S) -> Self {
-        Import::from_view(View::new(Index::ZERO, S::VERSION, Content::frozen(state)))
+        Import::from_view(View::new(
+            Index::ZERO,
+            S::VERSION,
+            Content::frozen(state, Content::digested),
+        ))
     }
 }
 

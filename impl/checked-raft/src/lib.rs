@@ -107,9 +107,9 @@ mod replicated;
 mod service;
 mod shared_reader;
 mod state;
-mod version_gate;
 #[cfg(feature = "tls")]
 mod tls;
+mod version_gate;
 
 #[cfg(feature = "check")]
 pub use check::{Cause, Check, Checkable, Coverage, Finding, check, check_with};

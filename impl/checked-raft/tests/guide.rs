@@ -15,6 +15,7 @@ fn all_code_of_the_guide_is_code_that_is_built() {
         include_str!("../examples/locks.rs"),
         include_str!("../examples/tls.rs"),
         include_str!("upgrades.rs"),
+        include_str!("version_gate.rs"),
         include_str!("large_states.rs"),
         include_str!("embedding/context.rs"),
         include_str!("embedding/import.rs"),

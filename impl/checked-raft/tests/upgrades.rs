@@ -141,8 +141,8 @@ fn servers_are_upgraded_one_by_one_without_an_alarm_and_then_take_the_new_comman
 fn a_server_that_does_not_know_a_command_stops_and_goes_on_when_it_is_upgraded() {
     let site = Site::of(3);
     let new = [1, 2].map(|id| site.start::<second::Guests>(id));
-    let old = site.start::<first::Guests>(3);
     block_on(new[0].submit_as("new", second::Command::Leave { guest: 0 })).unwrap();
+    let old = site.start::<first::Guests>(3);
     let end = old.wait().unwrap_err().to_string();
     assert!(
         end.contains("unknown variant `Leave`") && end.contains("upgrade this server"),

@@ -144,10 +144,14 @@ impl Applier {
             Ok(Err(error)) if !error.is_consequence() => error,
             Ok(result) => return result,
         };
+        let is_repeated = self.note.as_ref().is_some_and(|it| it.suspects.is_some());
         let place = self.blame(place);
         tracing::error!(%error, "the state machine has stopped {place}");
         Err(match error {
-            ApplyError::StateMachine(source) if self.note.is_some() => {
+            // A program may downcast its own error, so that is wrapped only if a restart has not helped.
+            ApplyError::StateMachine(source)
+                if is_repeated || self.note.is_some() && is_plain_text(&source) =>
+            {
                 ApplyError::StateMachine(Box::new(PlacedError { source, place }))
             }
             error => error,
@@ -229,6 +233,11 @@ impl Applier {
     pub fn sync(&mut self) -> Result<(), ApplyError> {
         call(&self.fuse, || self.machine.sync())
     }
+}
+
+/// Returns whether an error was made from a string. Its type is private, and shows only in its `Debug`.
+fn is_plain_text(error: &StateMachineError) -> bool {
+    format!("{error:?}") == format!("{:?}", error.to_string())
 }
 
 /// Makes a call of the state machine, which is the last one if it fails.

@@ -127,7 +127,8 @@ impl<S: Replicated> Service<S> {
             tolerates_divergence: config.tolerates_divergence,
             ballast: Some(ballast.clone()),
         };
-        let initial = (!config.tolerates_divergence).then_some(InitialStateCheck { version: S::VERSION, has_context });
+        let initial = (!config.tolerates_divergence)
+            .then_some(InitialStateCheck { version: S::VERSION, has_context });
         let (node, reader) =
             RunningNode::open_with_sessions(options.clone(), network, storage, initial, || {
                 let (machine, reader) = opened.map_or_else(open_state, Ok)?;

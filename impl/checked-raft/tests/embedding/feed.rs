@@ -7,6 +7,7 @@ use checked_raft::{CallError, Event, Index, NodeId, Service};
 use tokio::sync::{mpsc, oneshot};
 
 use super::pipes::{ABC, Pipes, joined, leader, soon};
+use crate::queue::{Command, Queue};
 use crate::support::{Site, Sum};
 
 #[tokio::test]
@@ -60,6 +61,25 @@ async fn after_a_restart_a_subscription_resumes_from_the_log_without_the_retries
         let event = soon(resumed.next()).await;
         assert!(
             matches!(event, Some(Event::Applied { command, answer: Some(sum), .. }) if (command, sum) == expected),
+            "{event:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_on_disk_state_that_replays_nothing_resumes_without_retries_and_without_answers() {
+    let site = Site::of(1);
+    let server = site.start::<Queue>(1);
+    for job in ["a", "a", "b"] {
+        server.submit_as(job, Command::Push(job.to_owned())).await.unwrap();
+    }
+    server.shutdown().await.unwrap();
+    let server = site.start::<Queue>(1);
+    let mut resumed = server.subscribe_after(Index::ZERO);
+    for expected in ["a", "b"] {
+        let event = soon(resumed.next()).await;
+        assert!(
+            matches!(&event, Some(Event::Applied { command: Command::Push(job), answer: None, .. }) if job == expected),
             "{event:?}"
         );
     }

@@ -124,6 +124,15 @@ impl fmt::Display for Alarm {
             Alarm::FallingBehind => {
                 write!(f, "the member is too slow for the load, and needs a snapshot")
             }
+            Alarm::CertificateExpires { source, left } if left.is_zero() => {
+                write!(f, "a certificate has expired ({source})")
+            }
+            Alarm::CertificateExpires { source, left } => {
+                write!(f, "a certificate expires in {} hours ({source})", left.as_secs() / 3600)
+            }
+            Alarm::CertificateUnusable(why) => {
+                write!(f, "the certificate files cannot be used: {why}")
+            }
         }?;
         write!(f, ". {}", self.remedy())
     }
@@ -135,11 +144,13 @@ impl Alarm {
             Alarm::WentBack => "Find out what reverted its disk, and replace the server",
             Alarm::Differs(_) | Alarm::Disputed(_) => {
                 "Start all members, find the nondeterminism with `check`, and replace the server that is \
-                 wrong. If a field may differ, mark it `#[serde(with = \"checked_raft::uncompared\")]`, or \
-                 set `Config::consistency_alarm_only`"
+                 wrong. If a field may differ, set `Config::consistency_alarm_only`, or mark the field \
+                 `#[serde(with = \"checked_raft::uncompared\")]` and, in a running cluster, raise `VERSION`"
             }
             Alarm::NotReached(_) => "Start it, check the network, or remove it from the cluster",
-            Alarm::Refused(_) => "Its log has the reason: correct its configuration, or replace it",
+            Alarm::Refused(_) => {
+                "The logs and its `join` name the reason, such as other data or another configuration. Correct that"
+            }
             Alarm::Stranger { .. } => {
                 "Stop that server, or give it a new id and an empty directory"
             }
@@ -158,6 +169,8 @@ impl Alarm {
             }
             Alarm::SplitBrain(_) => "Back up both clusters, choose one, and stop the other",
             Alarm::Fenced(_) => "Until then, send clients to other servers",
+            Alarm::CertificateExpires { .. } => "Renew it, or remove a retired CA from the file",
+            Alarm::CertificateUnusable(_) => "Correct the files before this server restarts",
             Alarm::SlowDisk(_) => "Check the disk's latency, or replace the server",
             Alarm::SlowStateMachine(_) => {
                 "Look for a blocked `apply` or a long query. In async code, use `query_local` instead of \
