@@ -41,14 +41,15 @@ macro_rules! state {
 state!(Old, Before,);
 state!(New, After,);
 state!(Opcodes, u32,);
-state!(
+state! {
     Declaring,
     u32,
-    const VERSION: u32 = 1;,
+    const VERSION: u32 = 1;
+
     fn command_version(opcode: &u32) -> u32 {
         u32::from(*opcode >= 100)
     }
-);
+}
 
 fn await_upgraded<S: Replicated>(server: &Service<S>, wanted: bool) {
     wait_for("the announcements", || (server.watch().now().all_upgraded == wanted).then_some(()));

@@ -23,6 +23,7 @@ pub enum Role {
 /// A server's local view of its status at one point in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub struct Overview {
     /// The current role.
     pub role: Role,

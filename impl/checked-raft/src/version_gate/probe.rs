@@ -62,7 +62,7 @@ fn derive(mut room: usize, deserialize: &dyn Fn(Probe<'_>)) -> Schema {
         let finding = Cell::new((Found::Nothing, ""));
         // Code that unwraps the error has told what it expects before.
         let _ = catch_unwind(AssertUnwindSafe(|| {
-            deserialize(Probe { path, finding: &finding, wrappers: 0 })
+            deserialize(Probe { path, finding: &finding, wrappers: 0 });
         }));
         finding.get()
     };
