@@ -83,6 +83,10 @@ impl<S: Replicated> Subscription<S> {
                     self.unread =
                         entries.zip(self.position.0..through.0).map(|(entry, _)| entry).collect();
                     if self.unread.is_empty() {
+                        // Another server may still have these entries.
+                        if self.log.watch.has_ended() {
+                            return None;
+                        }
                         break (self.recent.borrow().applied, None);
                     }
                 }

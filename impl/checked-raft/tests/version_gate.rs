@@ -15,6 +15,14 @@ enum Before {
 enum After {
     Tick,
     Reset,
+    Set(Tagged),
+}
+
+/// Serde writes its tag, and does not list that among its fields.
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "type")]
+struct Tagged {
+    count: u8,
 }
 
 /// Defines a state that ignores its commands.
@@ -63,7 +71,9 @@ fn rejected(member: u64, lacks: &str) -> Result<(), CallError> {
 fn a_new_variant_is_rejected_until_the_last_member_is_upgraded_even_if_that_is_down() {
     let site = Site::of(3);
     let old = site.start_all::<Old>();
-    old.values().for_each(|it| await_upgraded(it, true));
+    for server in old.values() {
+        await_upgraded(server, true);
+    }
     drop(old);
     let [one, _two] = [1, 2].map(|id| site.start::<New>(id));
     block_on(one.submit(After::Tick)).unwrap();
@@ -84,7 +94,10 @@ fn a_rollback_closes_the_gate_again() {
     drop(two);
     let _two = site.start::<Old>(2);
     await_upgraded(&one, false);
-    assert_eq!(block_on(one.submit(After::Reset)), rejected(2, "the variant `Reset`"));
+    assert_eq!(
+        block_on(one.submit(After::Set(Tagged { count: 1 }))),
+        rejected(2, "the variant `Set`")
+    );
 }
 
 #[test]

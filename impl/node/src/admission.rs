@@ -12,6 +12,9 @@ const INITIAL: usize = 64;
 /// A window grows to at most this multiple of what was in flight, because a few quick commands say little about many.
 const GROWTH: usize = 4;
 
+/// Two long round trips. With a short timeout, the network alone would otherwise use up the budget.
+const NETWORK: Duration = Duration::from_millis(700);
+
 /// The number of items that fit into a time budget. It is at least 1, so measurements never stop.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct Window(usize);
@@ -25,6 +28,10 @@ impl Default for Window {
 impl Window {
     pub(crate) fn size(self) -> usize {
         self.0
+    }
+
+    pub(crate) fn limit_to(&mut self, most: usize) {
+        self.0 = self.0.min(most).max(1);
     }
 
     /// Learns that `count` items took `time`.
@@ -65,10 +72,11 @@ impl<const PARTS: u32> Admission<PARTS> {
     ) {
         let base = base_latency.min(timeout / 8 * 7);
         let (spare, before) = (timeout.saturating_sub(base), self.window.size());
-        self.window.resize(in_flight, latency.saturating_sub(base), spare / PARTS);
-        if base > spare / PARTS {
+        let budget = (spare / PARTS).max(NETWORK.min(timeout / 2).saturating_sub(base));
+        self.window.resize(in_flight, latency.saturating_sub(base), budget);
+        if base > budget {
             // The variation of slow fsyncs hides the cost of the commands, so only small steps are safe.
-            self.window.0 = self.window.0.min(before.max(in_flight + in_flight.div_ceil(2)));
+            self.window.limit_to(before.max(in_flight + in_flight.div_ceil(2)));
         }
         // One stall, such as an election, must not get all commands rejected that have waited for its end.
         let most = base + spare / 2 + spare / (2 * PARTS);
@@ -103,6 +111,15 @@ mod tests {
     #[test]
     fn a_slow_fsync_does_not_close_the_window() {
         assert_eq!(settled(4000 * MS, MS), 250);
+    }
+
+    #[test]
+    fn a_long_round_trip_does_not_close_the_window() {
+        let mut admission = Admission::<4>::default();
+        for _ in 0..10 {
+            admission.observe(admission.room(0), 300 * MS, Duration::ZERO, 1000 * MS);
+        }
+        assert!(admission.room(0) > 1000);
     }
 
     #[test]

@@ -73,11 +73,12 @@ impl VersionGate {
         };
         let mut schemas = others.iter().filter_map(schema).peekable();
         schemas.peek()?;
-        // Hand-written serde code may read more names than it lists.
-        let value = decode_known_fields::<Value>(command.as_slice())
-            .ok()
-            .filter(|it| self.own.unknown_name(it).is_none())?;
-        schemas.find_map(|(member, schema)| Some((member, schema.unknown_name(&value)?)))
+        let value = decode_known_fields::<Value>(command.as_slice()).ok()?;
+        // Serde reads some names that it does not list, such as the tag of a struct.
+        let unlisted = self.own.unknown_names(&value);
+        schemas.find_map(|(member, it)| {
+            Some((member, it.unknown_names(&value).difference(&unlisted).next()?.clone()))
+        })
     }
 }
 

@@ -1,6 +1,6 @@
 //! The names of the variants and fields that a program can read, and the search for others in a command.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::de::{Deserializer, MapAccess, SeqAccess, Visitor};
@@ -27,50 +27,46 @@ pub(super) enum Type {
 }
 
 impl Schema {
-    /// Describes the first variant or field of a value that this schema lacks.
-    pub(super) fn unknown_name(&self, value: &Value) -> Option<String> {
-        self.search(0, value)
-    }
-
-    fn search(&self, id: TypeId, value: &Value) -> Option<String> {
-        let named = |what, known: &BTreeMap<String, TypeId>, name: &Value, value| {
-            let Value::Text(name) = name else { return None };
-            known
-                .get(name)
-                .map_or_else(|| Some(format!("the {what} `{name}`")), |id| self.search(*id, value))
-        };
-        match (self.0.get(id)?, value) {
-            (Type::Struct(fields), Value::Map(pairs)) => {
-                pairs.iter().find_map(|(key, it)| named("field", fields, key, it))
-            }
-            (Type::Enum(variants), Value::Map(pairs)) => {
-                pairs.iter().find_map(|(key, it)| named("variant", variants, key, it))
-            }
-            (Type::Enum(variants), name) => named("variant", variants, name, &Value::Other),
-            (Type::Tagged(tag, variants), Value::Map(pairs)) => {
-                pairs.iter().find_map(|pair| match pair {
-                    (Value::Text(key), Value::Text(name))
-                        if key == tag && !variants.contains(name) =>
-                    {
-                        Some(format!("the variant `{name}`"))
+    /// Describes the variants and fields of a value that this schema lacks.
+    pub(super) fn unknown_names(&self, value: &Value) -> BTreeSet<String> {
+        let (mut unknown, mut open) = (BTreeSet::new(), vec![(0, value)]);
+        while let Some((id, value)) = open.pop() {
+            let Some(known) = self.0.get(id) else { continue };
+            let what = if matches!(known, Type::Struct(_)) { "field" } else { "variant" };
+            let mut lacks = |name: &str| unknown.extend([format!("the {what} `{name}`")]);
+            match (known, value) {
+                (Type::Struct(names) | Type::Enum(names), Value::Map(pairs)) => {
+                    for (key, inner) in pairs {
+                        let Value::Text(name) = key else { continue };
+                        names.get(name).map_or_else(|| lacks(name), |id| open.push((*id, inner)));
                     }
-                    _ => None,
-                })
+                }
+                (Type::Enum(names), Value::Text(name)) if !names.contains_key(name) => lacks(name),
+                (Type::Tagged(tag, names), Value::Map(pairs)) => {
+                    let tagged =
+                        pairs.iter().find(|(key, _)| matches!(key, Value::Text(it) if it == tag));
+                    if let Some((_, Value::Text(name))) = tagged
+                        && !names.contains(name)
+                    {
+                        lacks(name);
+                    }
+                }
+                (Type::Tuple(ids), Value::Sequence(items)) if items.len() > ids.len() => {
+                    unknown.insert(format!("a tuple of {} fields", items.len()));
+                }
+                (Type::Tuple(ids), Value::Sequence(items)) => {
+                    open.extend(ids.iter().copied().zip(items))
+                }
+                (Type::Sequence(id), Value::Sequence(items)) => {
+                    open.extend(items.iter().map(|it| (*id, it)))
+                }
+                (Type::Map(keys, values), Value::Map(pairs)) => {
+                    open.extend(pairs.iter().flat_map(|(key, it)| [(*keys, key), (*values, it)]));
+                }
+                _ => {}
             }
-            (Type::Tuple(ids), Value::Sequence(items)) if items.len() > ids.len() => {
-                Some(format!("a tuple of {} fields", items.len()))
-            }
-            (Type::Tuple(ids), Value::Sequence(items)) => {
-                ids.iter().zip(items).find_map(|(id, it)| self.search(*id, it))
-            }
-            (Type::Sequence(id), Value::Sequence(items)) => {
-                items.iter().find_map(|it| self.search(*id, it))
-            }
-            (Type::Map(keys, values), Value::Map(pairs)) => pairs
-                .iter()
-                .find_map(|(key, it)| self.search(*keys, key).or_else(|| self.search(*values, it))),
-            _ => None,
         }
+        unknown
     }
 }
 

@@ -10,7 +10,8 @@ use crate::encoding::{decode_known_fields, encode};
 /// Returns what a program with the command type `T` lacks to read a value.
 fn lacks<T: DeserializeOwned>(value: &impl Serialize) -> Option<String> {
     schema_of::<T>(10_000)
-        .unknown_name(&decode_known_fields(encode(value).unwrap().as_slice()).unwrap())
+        .unknown_names(&decode_known_fields(encode(value).unwrap().as_slice()).unwrap())
+        .pop_first()
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -44,6 +44,8 @@ async fn a_subscription_resumes_after_an_index_and_ends_with_its_server() {
     let mut resumed = server.subscribe_after(unseen);
     assert_eq!(resumed.next().await, Some(Event::Applied { index, command: 2, answer: Some(3) }));
     assert_eq!(soon(resumed.next()).await, None);
+    let mut in_the_log = server.subscribe_after(Index::ZERO);
+    assert_eq!((in_the_log.next().await, in_the_log.position()), (None, Index::ZERO));
 }
 
 #[tokio::test]

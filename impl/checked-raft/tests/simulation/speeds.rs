@@ -8,8 +8,8 @@ use checked_raft::node::Bounds;
 use checked_raft::node::storage::log_store::Sizes;
 use checked_raft::{Alarm, CallError, NodeId};
 use raft_testbed::application::ExchangeId;
-use raft_testbed::cluster::Options;
 use raft_testbed::cluster::host::{Speeds, Survives};
+use raft_testbed::cluster::{Options, Span};
 use raft_testing::{at_night, size};
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -172,6 +172,15 @@ fn with_fsyncs_of_two_seconds_everywhere_all_commands_succeed_under_one_leader()
         assert!(tally.succeeded >= 50 && tally.overloaded + tally.failed == 0);
     }
     assert_eq!(load.term(), term);
+}
+
+#[test]
+fn a_state_machine_that_becomes_slow_per_call_keeps_large_batches() {
+    let mut load = Load::new(3, 1, 100, 10);
+    load.period();
+    load.run.cluster.options.apply = Span(150 * MS, 150 * MS);
+    load.period();
+    assert!(load.worst_of(1) > 1000);
 }
 
 #[test]

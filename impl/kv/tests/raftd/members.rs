@@ -105,7 +105,9 @@ fn the_status_shows_that_a_server_with_new_data_is_refused() {
     let said = wait_for("the refusal", || {
         let output = cluster.raftctl(&["status"]);
         let said = stdout(&output);
-        (output.status.code() == Some(1) && said.contains("3 of 3 agree")).then_some(said)
+        // A leader that was just elected has not heard from its follower yet.
+        let is_settled = said.contains("3 of 3 agree") && said.contains("2 of 3 do their part");
+        (output.status.code() == Some(1) && is_settled).then_some(said)
     });
     assert!(said.contains("REDUNDANCY LOST: 2 of 3 do their part; n3 is refused."), "{said}");
     assert!(said.contains("refuses n3: n3 has been here with another data directory"), "{said}");

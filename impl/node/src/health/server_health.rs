@@ -48,6 +48,8 @@ pub struct ServerHealth {
 /// How fast a server works.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SpeedHealth {
+    /// False for releases up to 0.2.0, whose times all read as zero.
+    pub(crate) is_known: bool,
     pub(crate) disk: JobHealth,
     pub(crate) machine: JobHealth,
     /// Whether its term or vote is not durable yet.

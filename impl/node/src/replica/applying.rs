@@ -131,6 +131,10 @@ impl Replica {
             let budget =
                 (self.bounds.request_timeout / BATCHES_PER_TIMEOUT).max(overhead + overhead / 2);
             self.applying.batch.resize(job.entries, self.apply_time(), budget);
+            if self.apply_time() > budget {
+                // Only a batch of one entry can show that the overhead has risen.
+                self.applying.batch.limit_to(job.entries - 1);
+            }
         }
         self.observe_latency(now, done.index);
         self.stepper.answer_applied(done.index, done.answers);
@@ -145,8 +149,12 @@ impl Replica {
     pub(super) fn request_view(&mut self, now: Duration) -> Option<ReplicaEffect> {
         let has_successor =
             || self.successor(now).is_some_and(|(_, fitness)| fitness == Fitness::Fit);
+        // The next leader would send another snapshot, so a large one would never arrive.
+        let helps_a_follower = || self.catching_up.values().any(|it| it.advances);
         match self.applying.view {
-            View::Wanted if self.expects_long_pause(now) && has_successor() => {
+            View::Wanted
+                if self.expects_long_pause(now) && has_successor() && !helps_a_follower() =>
+            {
                 tracing::info!(
                     "transferring leadership, because a snapshot will pause the state machine"
                 );

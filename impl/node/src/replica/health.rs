@@ -196,6 +196,7 @@ impl Replica {
                 Fitness::Fit
             };
             let ServerHealth { fitness, backlog_bytes, speed, .. } = told.unwrap_or_default();
+            let speed = if speed.is_known { speed } else { self.speed(now) };
             let latency = speed.disk.per_job.saturating_add(speed.machine.per_job);
             let slowness = (latency.as_micros() / LEAST_GAIN.as_micros() + 1).ilog2();
             let lacks = bytes_between(&node.log, matched, node.log.last_index());

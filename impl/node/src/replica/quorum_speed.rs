@@ -40,10 +40,9 @@ impl Replica {
     /// Returns the latency that even a light load has: at the disks of a quorum and at the leader's state machine, a command
     /// waits for the running job and then for its own.
     pub(super) fn estimate_base_latency(&self, now: Duration) -> Duration {
-        if !self.leads() {
-            let of_leader =
-                self.stepper.node().known_leader().and_then(|id| self.speed_of(now, id));
-            return of_leader.map_or(self.base_latency, |it| it.base_latency);
+        let of_leader = self.stepper.node().known_leader().and_then(|id| self.speed_of(now, id));
+        if let Some(speed) = of_leader.filter(|it| it.is_known && !self.leads()) {
+            return speed.base_latency;
         }
         // The fast disk of a follower that lags will not help for long.
         let fsync = self.of_quorum(now, |it| (!self.lags(&it)).then_some(it.speed.disk.overhead));

@@ -62,6 +62,7 @@ impl LeaderSpeed {
 impl Replica {
     pub(super) fn speed(&self, now: Duration) -> SpeedHealth {
         SpeedHealth {
+            is_known: true,
             disk: self.disk.health(now, self.bounds.disk_timeout),
             machine: self.machine_health(now),
             syncs_vote: self.stepper.node().disk.unsynced_vote.is_some(),
@@ -123,7 +124,7 @@ impl Replica {
         let keeps_failing =
             node.current_term.0.saturating_sub(self.last_led_term.0) > FAILED_ELECTIONS;
         let is_needed = |id, time| {
-            keeps_failing && id != node.id() && time < self.bounds.request_timeout
+            keeps_failing && id != node.id() && time / HANG_FACTOR < self.bounds.disk_timeout
                 || !self.is_disk_outrun(now, id, time)
         };
         let mut voters = node.peers().chain([node.id()]).filter(|id| node.membership.is_voter(*id));
@@ -147,9 +148,10 @@ impl Replica {
         };
         // Servers cut the log into different batches, so the time of a job alone proves nothing.
         let slow_disk = self.leader_speed.was_overtaken
-            && self.has_quorum_without(now, id, |it| is_faster(it.disk, own.disk));
+            && self.has_quorum_without(now, id, |it| it.is_known && is_faster(it.disk, own.disk));
         let slow_machine = self.has_quorum_without(now, id, |it| {
-            is_faster(it.machine, own.machine)
+            it.is_known
+                && is_faster(it.machine, own.machine)
                 && it.machine.per_entry <= own.machine.per_entry / SPEED_UP
         });
         let in_a_row =
