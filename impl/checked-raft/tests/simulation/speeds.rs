@@ -132,8 +132,8 @@ fn random_speeds(random: &mut SmallRng, is_in_quorum: bool) -> Speeds {
 
 #[test]
 fn at_random_speeds_commands_succeed_terms_stop_growing_and_queues_stay_within_the_budget() {
-    // These have a quorum that lags, a slow voter that is needed, and a leader with a long backlog.
-    let regressions = [4, 13, 23, 26, 77].into_iter().take(size(2, 5));
+    // These have a quorum that lags, a slow voter that is needed, a leader with a long backlog, and a slower successor.
+    let regressions = [4, 13, 23, 26, 77, 1087].into_iter().take(size(2, 6));
     for seed in raft_testing::seeds(size(1, at_night(4, 100))).chain(regressions) {
         let mut load = Load::new(if seed % 4 == 3 { 5 } else { 3 }, seed, 0, 0);
         let Run { cluster, random, .. } = &mut load.run;

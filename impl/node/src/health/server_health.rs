@@ -62,6 +62,13 @@ pub(crate) struct SpeedHealth {
     pub(crate) snapshot_pause: Option<Duration>,
 }
 
+impl SpeedHealth {
+    /// Returns the mean time to write a batch and to apply one.
+    pub(crate) fn latency(&self) -> Duration {
+        self.disk.per_job.saturating_add(self.machine.per_job)
+    }
+}
+
 /// The times of a disk's writes, or of a state machine's batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct JobHealth {

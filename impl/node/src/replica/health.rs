@@ -197,8 +197,7 @@ impl Replica {
             };
             let ServerHealth { fitness, backlog_bytes, speed, .. } = told.unwrap_or_default();
             let speed = if speed.is_known { speed } else { self.speed(now) };
-            let latency = speed.disk.per_job.saturating_add(speed.machine.per_job);
-            let slowness = (latency.as_micros() / LEAST_GAIN.as_micros() + 1).ilog2();
+            let slowness = (speed.latency().as_micros() / LEAST_GAIN.as_micros() + 1).ilog2();
             let lacks = bytes_between(&node.log, matched, node.log.last_index());
             (Reverse(fitness.min(seen)), slowness, lacks.saturating_add(backlog_bytes), *id)
         };
@@ -222,7 +221,16 @@ impl Replica {
                 is_at_least(Fitness::Fit)
                     && self.headroom_of_majority(now).is_some_and(|it| it.bytes > 0)
             }
-            Fitness::Fit => self.leader_speed.is_too_slow() && is_at_least(Fitness::Behind),
+            Fitness::Fit => {
+                // The followers with the faster state machines may have the slower disks.
+                let is_faster = |(id, _)| {
+                    self.speed_of(now, id)
+                        .is_some_and(|it| it.latency() < self.speed(now).latency())
+                };
+                self.leader_speed.is_too_slow()
+                    && is_at_least(Fitness::Behind)
+                    && self.successor(now).is_some_and(is_faster)
+            }
         }
     }
 
