@@ -18,7 +18,7 @@ use crate::replicated::Replicated;
 const COMMANDS: usize = 65_536;
 
 /// Before the first subscription, answers take only this fraction of the buffer.
-const UNWANTED_SHARE: usize = 16;
+const UNWANTED_SHARE: usize = 32;
 
 /// An event from a [`Subscription`].
 #[derive(Clone, Debug, PartialEq, Eq)]

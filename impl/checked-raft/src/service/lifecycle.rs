@@ -138,7 +138,7 @@ impl<S: Replicated> Service<S> {
             node.handle.report_disk_damage(damage);
         }
         let (handle, watch) = (node.handle.clone(), node.handle.watch());
-        let gate = VersionGate::open::<S>(&handle);
+        let gate = VersionGate::new::<S>(&handle);
         handle.compare_states_regularly();
         let node = Mutex::new(Some(node));
         let validating = handle.validating(|bytes| {

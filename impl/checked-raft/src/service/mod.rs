@@ -131,7 +131,10 @@ impl<S: Replicated> Service<S> {
         &self,
         Encoded { bytes, version, frees_space }: Encoded,
     ) -> Result<Bytes, CallError> {
-        self.0.gate.admit(&self.0.handle, version, &bytes).await?;
+        if !self.0.gate.is_open(&self.0.handle) {
+            // Boxed, because callers move the future of every command.
+            Box::pin(self.0.gate.admit(&self.0.handle, version, &bytes)).await?;
+        }
         if !frees_space {
             self.0
                 .handle

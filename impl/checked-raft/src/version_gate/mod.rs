@@ -28,12 +28,17 @@ pub(crate) struct VersionGate {
 
 impl VersionGate {
     /// Announces this program to the other servers.
-    pub(crate) fn open<S: Replicated>(node: &NodeHandle) -> VersionGate {
+    pub(crate) fn new<S: Replicated>(node: &NodeHandle) -> VersionGate {
         let own = probe::schema_of::<S::Command>(Announcement::MAX_SCHEMA - 8);
         let release =
             Release { version: env!("CARGO_PKG_VERSION").to_owned(), commands: S::VERSION };
         node.announce_program(release, encode(&own).expect("a schema is plain data"));
         VersionGate { own, has_listened: AtomicBool::new(false) }
+    }
+
+    /// Returns whether every command may pass, because all members run the same program.
+    pub(crate) fn is_open(&self, node: &NodeHandle) -> bool {
+        self.has_listened.load(Ordering::Relaxed) && node.members_with_other_programs().is_empty()
     }
 
     /// Rejects an encoded command, which declares that it needs `version`, if a member cannot read it.

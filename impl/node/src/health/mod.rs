@@ -19,7 +19,9 @@ pub(crate) use monitor::{Adjustment, DAMAGE_ALARM, DIGEST_TIMEOUT, Monitor, Shar
 pub use release::{Announcement, Release};
 pub(crate) use report::{HealthReport, WANTS_REPORTS};
 pub use server_health::ServerHealth;
-pub(crate) use server_health::{Fitness, JobHealth, LogHealth, PaceHealth, SpeedHealth};
+pub(crate) use server_health::{
+    Fitness, JobHealth, LogHealth, PaceHealth, SpeedHealth, UrgentHealth,
+};
 pub(crate) use space::{COST, Headroom};
 pub use space::{NoSpace, Space};
 pub(crate) use stored_alarms::StoredAlarms;

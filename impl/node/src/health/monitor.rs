@@ -45,6 +45,7 @@ pub(crate) struct Monitor {
     /// What this server has announced, if it belongs to a service, and what the others have.
     pub(crate) program: Option<Announcement>,
     pub(crate) announcements: Announcements,
+    pub(crate) all_upgraded: bool,
     /// The subscribers that wait for the entries after an index.
     pub(crate) log_readers: Vec<(Index, oneshot::Sender<Vec<Entry>>)>,
     /// Whether a state that differs only raises an alarm.
@@ -135,13 +136,15 @@ impl Connected {
     }
 
     pub(crate) fn receive_report(&self, report: HealthReport) {
-        let Monitor { peers, stored_alarms, peer_health, announcements, .. } = &mut *self.0.lock();
+        let Monitor { peers, stored_alarms, peer_health, announcements, is_urgent, .. } =
+            &mut *self.0.lock();
         peer_health.extend(report.health.map(|health| (self.1, health)));
         let heard = peers.entry(self.1).or_default();
         if let Some(release) = &report.release
             && (!std::mem::replace(&mut heard.has_announced, true) || report.schema.is_some())
         {
             let schema = report.schema.clone().unwrap_or_else(Bytes::empty);
+            *is_urgent = true;
             announcements.insert(self.1, Announcement::new(release.commands, schema));
         }
         // What a server has applied is committed and on its disk, so it stays in its log.

@@ -105,9 +105,27 @@ pub(crate) struct LogHealth {
 impl ServerHealth {
     /// Returns whether servers that know the `former` health should be told at once.
     pub fn is_news(&self, former: &ServerHealth) -> bool {
-        let urgent = |it: &ServerHealth| {
-            (it.fitness, it.refuses_entries, it.takes_snapshot, it.log, it.speed.syncs_vote)
-        };
-        urgent(self) != urgent(former)
+        self.urgent() != former.urgent()
     }
+
+    pub(crate) fn urgent(&self) -> UrgentHealth {
+        let ServerHealth { fitness, refuses_entries, takes_snapshot, log, .. } = *self;
+        UrgentHealth {
+            fitness,
+            refuses_entries,
+            takes_snapshot,
+            log,
+            syncs_vote: self.speed.syncs_vote,
+        }
+    }
+}
+
+/// The part of a server's health whose changes the others are told at once. It is computed in every turn of the event loop.
+#[derive(PartialEq)]
+pub(crate) struct UrgentHealth {
+    pub(crate) fitness: Fitness,
+    pub(crate) refuses_entries: bool,
+    pub(crate) takes_snapshot: bool,
+    pub(crate) log: LogHealth,
+    pub(crate) syncs_vote: bool,
 }

@@ -111,7 +111,11 @@ impl Replica {
             bytes += log_bytes(entry);
             bytes <= limit
         };
-        let count = entries.chunks(1).take(most).take_while(fits).count().max(1);
+        let count = if self.backlog.bytes <= limit {
+            most
+        } else {
+            entries.chunks(1).take(most).take_while(fits).count().max(1)
+        };
         // After a start, one task has the whole log. In pieces, it is moved only once.
         while entries.len() > count {
             let from = entries.len().saturating_sub(ENTRIES_AT_ONCE).max(count);

@@ -43,7 +43,7 @@ impl Replica {
     }
 
     fn has_space_up_to(&self, now: Duration, server: NodeId, index: Index) -> bool {
-        self.health_of(now, server).and_then(|it| it.space).is_none_or(|(space, applied)| {
+        self.reported_by(now, server).and_then(|it| it.space).is_none_or(|(space, applied)| {
             let room = space.free.saturating_sub(LEFT) / COST;
             room >= AMPLE || bytes_between(&self.stepper.node().log, applied, index) <= room
         })

@@ -11,7 +11,9 @@ use super::compaction::PAUSE;
 use super::speeds::LEAST_GAIN;
 use super::{Replica, Snapshotting};
 use crate::handle::NodeHandle;
-use crate::health::{Alarm, COST, Fitness, Headroom, LogHealth, Monitor, ServerHealth, Space};
+use crate::health::{
+    Alarm, COST, Fitness, Headroom, LogHealth, Monitor, ServerHealth, Space, UrgentHealth,
+};
 use crate::protocol::wire::MAX_COMMAND;
 
 /// The time for which a reported health is valid.
@@ -46,19 +48,31 @@ impl Replica {
 
     /// Returns the health of this server, for the others.
     pub fn health(&self, now: Duration) -> ServerHealth {
+        let UrgentHealth { fitness, refuses_entries, takes_snapshot, log, .. } =
+            self.urgent_health(now);
         ServerHealth {
-            fitness: self.fitness(now),
+            fitness,
             applied: self.stepper.node().last_applied,
             backlog_bytes: self.backlog.bytes,
+            refuses_entries,
+            takes_snapshot,
+            space: self.space,
+            log,
+            pace: self.pace(),
+            speed: self.speed(now),
+        }
+    }
+
+    pub(crate) fn urgent_health(&self, now: Duration) -> UrgentHealth {
+        UrgentHealth {
+            fitness: self.fitness(now),
             refuses_entries: self.refuses_entries(),
             takes_snapshot: self.snapshotting == Snapshotting::Taking,
-            space: self.space,
             log: LogHealth {
                 is_full: self.log_bytes >= self.bounds.log_bytes,
                 awaits_entry: self.awaits_entry(),
             },
-            pace: self.pace(),
-            speed: self.speed(now),
+            syncs_vote: self.stepper.node().disk.unsynced_vote.is_some(),
         }
     }
 
@@ -67,7 +81,7 @@ impl Replica {
         if server == self.stepper.node().id() {
             return self.log_bytes >= self.bounds.log_bytes;
         }
-        self.health_of(now, server).is_some_and(|it| it.log.is_full)
+        self.reported_by(now, server).is_some_and(|it| it.log.is_full)
     }
 
     /// Takes the health of another server. One that reports none is judged by its log alone.
@@ -83,8 +97,12 @@ impl Replica {
         if server == self.stepper.node().id() {
             return Some(self.health(now));
         }
+        self.reported_by(now, server).copied()
+    }
+
+    pub(super) fn reported_by(&self, now: Duration, server: NodeId) -> Option<&ServerHealth> {
         let (time, health) = self.peer_health.get(&server)?;
-        (now.saturating_sub(*time) < FRESH).then_some(*health)
+        (now.saturating_sub(*time) < FRESH).then_some(health)
     }
 
     /// Returns whether too many entries, or too many bytes, wait for the state machine.
@@ -120,7 +138,7 @@ impl Replica {
     }
 
     pub(crate) fn refuses_entries_at(&self, now: Duration, server: NodeId) -> bool {
-        self.health_of(now, server).is_some_and(|it| it.refuses_entries)
+        self.reported_by(now, server).is_some_and(|it| it.refuses_entries)
     }
 
     /// Takes the alarm of the consistency check about this server. One that differs from the majority does not lead.

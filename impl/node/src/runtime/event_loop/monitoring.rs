@@ -69,12 +69,18 @@ impl EventLoop {
             monitor.stored_alarms.note_went_back(server);
         }
         monitor.announcements.retain(|id, _| !self.members.borrow().have_removed(*id));
+        let node = self.replica.stepper().node();
+        monitor.all_upgraded = monitor.program.is_some()
+            && !node.membership.voters.is_empty()
+            && node.peers().all(|id| monitor.announcements.get(&id) == monitor.program.as_ref());
         self.follow_moves(monitor);
         self.store_new_address(now, monitor);
         let DialContext { identity, refusals, .. } = &self.dial_context;
         let is_superseded = matches!(self.fence, Some(Fence::Superseded(_)));
         monitor.removed = (refusals.is_removed() || is_superseded).then_some(identity.node);
         monitor.own.copied_from = monitor.stored_alarms.copied_from;
+        let health = self.replica.health(now);
+        log_slowness(&monitor.own.health.replace(health).unwrap_or_default().speed, &health.speed);
         monitor.own.restores = self.replica.restores();
         for (_, peer) in self.peers.iter().filter(|(id, _)| monitor.wants_reports(**id)) {
             peer.link.send_report(monitor.own.clone());
@@ -92,11 +98,12 @@ impl EventLoop {
         }
         let applied = self.replica.stepper().node().last_applied;
         self.replica.note_restore(self.workers.snapshots.progress.beyond(applied));
-        let health = self.replica.health(now);
-        monitor.own.applied = health.applied;
-        let former = monitor.own.health.replace(health);
-        log_slowness(&former.unwrap_or_default().speed, &health.speed);
-        monitor.is_urgent |= former.is_none_or(|former| health.is_news(&former))
+        monitor.own.applied = applied;
+        monitor.is_urgent |= monitor
+            .own
+            .health
+            .as_ref()
+            .is_none_or(|it| it.urgent() != self.replica.urgent_health(now))
             || monitor.has_caught_up != self.replica.has_caught_up()
             || monitor.leads != self.replica.leads();
         if measured.is_some() || monitor.is_urgent || now >= self.next_report {
@@ -114,9 +121,7 @@ impl EventLoop {
         if self.fence.is_some() {
             (new.role, new.leader, new.is_fenced) = (Role::Follower, None, true);
         }
-        new.all_upgraded = monitor.program.is_some()
-            && !node.membership.voters.is_empty()
-            && node.peers().all(|id| monitor.announcements.get(&id) == monitor.program.as_ref());
+        new.all_upgraded = monitor.all_upgraded;
         self.overview.send_if_modified(|shown| {
             let is_news = *shown != new;
             *shown = new;
