@@ -55,10 +55,10 @@ impl Schema {
                     unknown.insert(format!("a tuple of {} fields", items.len()));
                 }
                 (Type::Tuple(ids), Value::Sequence(items)) => {
-                    open.extend(ids.iter().copied().zip(items))
+                    open.extend(ids.iter().copied().zip(items));
                 }
                 (Type::Sequence(id), Value::Sequence(items)) => {
-                    open.extend(items.iter().map(|it| (*id, it)))
+                    open.extend(items.iter().map(|it| (*id, it)));
                 }
                 (Type::Map(keys, values), Value::Map(pairs)) => {
                     open.extend(pairs.iter().flat_map(|(key, it)| [(*keys, key), (*values, it)]));
