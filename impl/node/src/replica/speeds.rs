@@ -17,6 +17,9 @@ pub(super) const SPEED_UP: u32 = 3;
 /// The factor by which others have to be faster than a single write, which takes four fsyncs when the log changes files.
 const HANG_FACTOR: u32 = 5;
 
+/// After a write has taken this many disk timeouts, servers that are not heard count as fast.
+const OVERDUE: u32 = 3;
+
 /// The smallest gain per job that is worth a transfer. It is ten times this while the leader writes a snapshot, which ends by itself.
 pub(super) const LEAST_GAIN: Duration = Duration::from_millis(10);
 
@@ -95,8 +98,13 @@ impl Replica {
     /// Returns whether a quorum writes much faster than a server whose write has taken this long. Servers of a release
     /// without health reports are believed to.
     fn is_disk_outrun(&self, now: Duration, server: NodeId, time: Duration) -> bool {
+        // Behind a partition there may be a fast quorum, which this disk must not block for ever.
+        let is_overdue = time / OVERDUE >= self.bounds.disk_timeout;
+        let is_fast = |id| {
+            self.speed_of(now, id).map_or(is_overdue, |it| it.disk.latest <= time / HANG_FACTOR)
+        };
         self.peer_health.is_empty()
-            || self.has_quorum_without(now, server, |it| it.disk.latest <= time / HANG_FACTOR)
+            || self.stepper.node().membership.has_majority(|id| id != server && is_fast(id))
     }
 
     /// Returns whether a write has taken longer than [`Bounds::disk_timeout`](crate::Bounds::disk_timeout), and the cluster
