@@ -98,20 +98,21 @@ impl Replica {
     /// Returns whether a quorum writes much faster than a server whose write has taken this long. Servers of a release
     /// without health reports are believed to.
     fn is_disk_outrun(&self, now: Duration, server: NodeId, time: Duration) -> bool {
-        // Behind a partition there may be a fast quorum, which this disk must not block for ever.
-        let is_overdue = time / OVERDUE >= self.bounds.disk_timeout;
-        let is_fast = |id| {
-            self.speed_of(now, id).map_or(is_overdue, |it| it.disk.latest <= time / HANG_FACTOR)
-        };
         self.peer_health.is_empty()
-            || self.stepper.node().membership.has_majority(|id| id != server && is_fast(id))
+            || self.has_quorum_without(now, server, |it| it.disk.latest <= time / HANG_FACTOR)
     }
 
     /// Returns whether a write has taken longer than [`Bounds::disk_timeout`](crate::Bounds::disk_timeout), and the cluster
     /// does better without this disk.
     pub(super) fn disk_hangs(&self, now: Duration) -> bool {
-        let time = self.disk.elapsed(now);
-        time >= self.bounds.disk_timeout && self.is_disk_outrun(now, self.stepper.node().id(), time)
+        let (node, time, timeout) =
+            (self.stepper.node(), self.disk.elapsed(now), self.bounds.disk_timeout);
+        // Behind a partition there may be a fast quorum, which this disk must not block for ever.
+        let may_be_fast =
+            |id| self.speed_of(now, id).is_none_or(|it| it.disk.latest <= time / HANG_FACTOR);
+        time >= timeout
+            && (self.is_disk_outrun(now, node.id(), time)
+                || time / OVERDUE >= timeout && node.membership.has_majority(may_be_fast))
     }
 
     /// Returns whether a follower stops answering. With a hung disk, it could keep a leader in office that reaches no quorum
