@@ -117,7 +117,7 @@ func (c *cluster) open(made *call) chan reflect.Value {
 		}
 	}
 	if c.calls = append(c.calls, made); len(c.calls) > mostCalls || c.now > mostTaken {
-		c.failure = cmp.Or(c.failure, &failure{abandoned, fmt.Sprintf("The servers flood the network. The last call is %s from S%d.", made.method, made.from)})
+		c.failure = cmp.Or(c.failure, &failure{abandoned, fmt.Sprintf("The servers flood the network. The last RPC is %s from S%d.", made.method, made.from)})
 	}
 	c.listener.calls(made)
 	return made.result
@@ -254,7 +254,7 @@ func (c *cluster) give(s *server, input string, it *call) {
 	case "pause", "resume":
 		s.service.do(func() { s.service.paused.Store(input == "pause") })
 	default:
-		panic("there is no step " + input)
+		panic("unknown step " + input)
 	}
 }
 

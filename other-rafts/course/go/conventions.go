@@ -24,8 +24,8 @@ func messageOf(solution Solution) reflect.Type {
 // unknownMake says why Make cannot be called; nothing if it can.
 func unknownMake(solution Solution) *obstacle {
 	if t := reflect.TypeOf(solution.Make); t.NumIn() != 4 && (t.NumIn() != 5 || !t.IsVariadic()) || t.In(3).Kind() != reflect.Chan {
-		return &obstacle{"3A", fmt.Sprintf("Make is a %v. The course's takes peers, me, persister and applyCh. "+
-			"For a further parameter, the tester beside it has to give a literal, such as 0 or nil.", t)}
+		return &obstacle{"3A", fmt.Sprintf("Make has type %v, but must take peers, me, persister and applyCh. "+
+			"For any extra parameter, the package's tester must pass a literal, such as 0 or nil.", t)}
 	} else if peers := t.In(0); peers.Kind() != reflect.Slice || peers.Elem().Kind() != reflect.Pointer {
 		return &obstacle{"3A", fmt.Sprintf("Make takes its peers as %v. raftcheck can connect only the course's "+
 			"[]*labrpc.ClientEnd.", peers)}
@@ -36,7 +36,7 @@ func unknownMake(solution Solution) *obstacle {
 // deadlockBeforeElection tells a silent server that has locked itself from one whose elections are not written.
 func deadlockBeforeElection() *obstacle {
 	if waiting := whereabouts(ownStacks(), "(*lock).wait(", "waits for a lock"); waiting != "" {
-		return &obstacle{"3A", "A server calls nobody within five seconds. It looks like a deadlock:" + waiting}
+		return &obstacle{"3A", "A server sends no RPC within five seconds. It looks like a deadlock:" + waiting}
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func misreadMessages(solution Solution, broken *failure) *obstacle {
 	if hasFields(t, "CommandValid", "Command", "CommandIndex") || hasFields(t, "Index", "Command", "UseSnapshot") {
 		return nil
 	}
-	const text = "Its service has to guess what the fields of %v mean, and a run without faults fails: %s " +
+	const text = "raftcheck has to guess what the fields of %v mean, and a run without faults fails: %s " +
 		"Name the fields CommandValid, Command and CommandIndex."
 	return &obstacle{"3A", fmt.Sprintf(text, t, broken.Text)}
 }
@@ -62,11 +62,11 @@ func otherSnapshots(s *server) string {
 	case !has("Snapshot"):
 		return ""
 	case !takes:
-		return "Snapshot is not the course's func(index int, snapshot []byte), so no service calls it"
+		return "Snapshot lacks the course's signature func(index int, snapshot []byte), so it is never called"
 	case !carriesSnapshots(messageOf(s.Solution)):
-		return "ApplyMsg lacks SnapshotValid, SnapshotIndex or Snapshot, by which a service gets snapshots since 2021"
+		return "ApplyMsg lacks SnapshotValid, SnapshotIndex or Snapshot, which carry snapshots in the labs since 2021"
 	case has("CondInstallSnapshot") && !asks && !s.Unasked:
-		return "CondInstallSnapshot is not the course's func(term, index int, snapshot []byte) bool"
+		return "CondInstallSnapshot lacks the course's signature func(term, index int, snapshot []byte) bool"
 	}
 	return ""
 }
@@ -81,10 +81,10 @@ func misreadSnapshots(c *cluster) *obstacle {
 	given := encodeSnapshot(c.servers[1].service.commands)
 	if c.take(Step{Do: "agree"}); c.failure != nil {
 		if service := c.servers[0].service; service.refused && service.snapshot == 0 {
-			return &obstacle{"3D", "CondInstallSnapshot refuses a snapshot that its service needs: " + c.failure.Text +
-				" That is a mistake if your tester calls it, as in 2021 and 2022. If it does not, remove the method."}
+			return &obstacle{"3D", "CondInstallSnapshot rejects a snapshot that its service needs: " + c.failure.Text +
+				" That is a bug if your tester calls it, as in 2021 and 2022. If it does not, remove the method."}
 		} else if strings.EqualFold(plain(snapshotIndexField(messageOf(c.Solution)).name), "SnapshotId") {
-			return &obstacle{"3D", "Its service has to guess that SnapshotId is an index, and a run without faults fails: " +
+			return &obstacle{"3D", "raftcheck has to guess that SnapshotId is an index, and a run without faults fails: " +
 				c.failure.Text + " Name the field SnapshotIndex."}
 		}
 		return nil
@@ -92,8 +92,8 @@ func misreadSnapshots(c *cluster) *obstacle {
 	stored := c.servers[1].disk.ReadSnapshot()
 	c.take(Step{Server: 1, Do: "crash"})
 	if c.take(Step{Do: "agree"}); c.failure != nil && bytes.Index(stored, given) > 0 {
-		return &obstacle{"3D", "The persister has the snapshot inside of other data, where a service that restarts " +
-			"does not find it. The testers since 2022 read it there too: save it as it was given."}
+		return &obstacle{"3D", "The persisted snapshot is wrapped in other data, so a restarting service " +
+			"cannot read it. The course's testers since 2022 read it too: save the snapshot unmodified."}
 	}
 	return nil
 }
@@ -112,6 +112,6 @@ func ownReplay(c *cluster) *obstacle {
 	if c.take(Step{Do: "agree"}); c.failure == nil || c.failure.Property != "applied-in-order" {
 		return nil
 	}
-	return &obstacle{"3C", "After a restart, " + c.failure.Text + " That is a mistake, unless your service asks for the " +
-		"earlier commands by " + methods[i] + ". raftcheck's service does not. Figure 2 does not save lastApplied."}
+	return &obstacle{"3C", "After a restart, " + c.failure.Text + " That is a bug, unless your service asks for the " +
+		"earlier commands through " + methods[i] + ". raftcheck's service does not. Figure 2 does not save lastApplied."}
 }

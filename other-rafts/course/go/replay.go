@@ -39,7 +39,7 @@ func Replay(t *testing.T, solution Solution, servers int, seed int64, steps []St
 			result <- c.failure
 		}()
 		if step, broken := follow(begun, result); broken != nil && broken.Property == abandoned {
-			t.Skipf("step %d: the run is no longer possible; check the solution again", step.N)
+			t.Skipf("step %d: the run is no longer possible; rerun raftcheck lab", step.N)
 		} else if broken != nil {
 			t.Fatalf("step %d breaks %s: %s", min(step.N, len(steps)), broken.Property, broken.Text)
 		}
@@ -59,7 +59,7 @@ func follow(begun progress, result chan *failure) (step Step, broken *failure) {
 			if paused[step.Server] {
 				return step, &failure{Property: abandoned}
 			}
-			return step, &failure{"comes-to-rest", "A goroutine keeps waiting for a lock, or runs without a pause." + runner()}
+			return step, &failure{"comes-to-rest", "A goroutine is stuck on a lock, or in a busy loop." + runner()}
 		}
 	}
 }

@@ -110,7 +110,7 @@ func newServer(solution Solution, me, servers int, disk persister, send network,
 func (s *server) propose(command int) (index, term int, isLeader bool) {
 	start := methodsOf(reflect.TypeOf(s.raft))["Start"].Func
 	if t := start.Type().In(1); t.Kind() != reflect.Interface {
-		panic(fmt.Sprintf("Start takes only commands of the type %v", t))
+		panic(fmt.Sprintf("Start accepts only commands of type %v", t))
 	}
 	out := start.Call([]reflect.Value{reflect.ValueOf(s.raft), reflect.ValueOf(command)})
 	return int(out[0].Int()), int(out[1].Int()), out[2].Bool()

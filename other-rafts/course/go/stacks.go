@@ -61,8 +61,8 @@ func standstill() failure {
 			return failure{"no-busy-loop", text + whereabouts(running, "", "runs")}
 		}
 	}
-	const text = "Virtual time (testing/synctest) stands still while a goroutine waits for something that its server " +
-		"has not made, such as a channel or a timer of the package, a file, or a socket."
+	const text = "Virtual time (testing/synctest) stops while a goroutine waits for something that its server " +
+		"did not create, such as a package-level channel or timer, a file, or a socket."
 	all = slices.DeleteFunc(all, durablePattern.MatchString)
 	return failure{"harness", text + whereabouts(all, "synctest bubble", "waits")}
 }

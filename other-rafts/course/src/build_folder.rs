@@ -26,8 +26,8 @@ const LONGEST_TEST: Duration = Duration::from_secs(20);
 /// The most lines of the compiler that are shown.
 const MOST_ERRORS: usize = 12;
 
-const OWN_LOCKS: &str = "The solution does not build with raftcheck's locks, and was checked with those of Go. Virtual \
-    time stands still while a goroutine waits for one of these, so a deadlock makes a stage INCOMPLETE.";
+const OWN_LOCKS: &str = "The solution does not build with raftcheck's instrumented locks, so it was checked with Go's \
+    own. Virtual time stops while a goroutine waits for such a lock, so a deadlock makes a stage INCOMPLETE.";
 
 /// What has come of building the program that explores.
 pub(crate) enum Built {
@@ -172,14 +172,14 @@ impl<'w> BuildFolder<'w> {
         if let Some(wanted) = layout.directive("go").filter(|it| version(it) > Some(go.version)) {
             let (minor, patch) = go.version;
             errors = format!(
-                "go.mod asks for Go {wanted}, and there is only 1.{minor}.{patch}\n{errors}"
+                "go.mod requires Go {wanted}, but 1.{minor}.{patch} is installed\n{errors}"
             );
         }
         let mut own = go.in_place(&self.solution.package, layout);
         own.args(["build", "-o", "/dev/null"]);
         match build(&mut own, self.folder.path(), deadline.renewed(LONGEST_BUILD)) {
             Ok(()) => Ok(Built::Nothing(format!(
-                "The solution builds, but raftcheck's copy of it does not:\n{errors}"
+                "The solution builds, but raftcheck's instrumented copy does not:\n{errors}"
             ))),
             Err(Error::Build(_)) => Err(Error::Build(errors)),
             Err(error) => Err(error),

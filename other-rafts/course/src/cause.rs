@@ -95,7 +95,7 @@ impl Cause {
         let Cause { obligation, text, places, .. } = self;
         let places = sentences(places).iter().map(|it| format!("\n{it}")).join("");
         format!(
-            "A run breaks the obligation {obligation}, but no damage was found after it. {text}.{places}"
+            "A run violates the obligation {obligation}, but no resulting failure was found. {text}.{places}"
         )
     }
 
@@ -110,7 +110,7 @@ impl fmt::Display for Cause {
         let Cause { step, obligation, text, sentence, .. } = self;
         write!(
             out,
-            "Step {step} (>) is the first that breaks an obligation. {text}.\n{obligation}: {sentence}"
+            "Step {step} (>) is the first that violates an obligation. {text}.\n{obligation}: {sentence}"
         )
     }
 }
@@ -237,7 +237,11 @@ impl Judged<'_> {
             });
             let detail = match obligation {
                 O::LeaderOnlyAppends | O::FollowerKeepsWhatAgrees => {
-                    format!(". It had {}, and has {}", show(before.log()), show(after.log()))
+                    format!(
+                        ". Its log changes from {} to {}",
+                        show(before.log()),
+                        show(after.log())
+                    )
                 }
                 _ => late
                     .map(|term| format!(". The reply is to a request of term {term}"))
@@ -341,7 +345,7 @@ impl Judged<'_> {
     fn stays_behind(&self) -> Option<Cause> {
         let (of, term) = (self.record.request.as_ref()?.term?, self.record.term);
         let text =
-            format!("{} accepts a request of term {of}, and stays in term {term}", self.name());
+            format!("{} accepts a request of term {of}, but stays in term {term}", self.name());
         (self.seen.answer.is_some() && of > term)
             .then(|| self.at(O::TermNeverFalls, Rule::HigherTerm, text, self.places(&[])))
     }
@@ -410,7 +414,7 @@ impl Judged<'_> {
         let is_late = self.step.what == StepKind::Reply && of < term;
         (is_late && leads && rises && self.damage != Damage::TwoLeaders).then(|| {
             let text = format!(
-                "{} leads term {term}, and counts the reply to a request of term {of}",
+                "{} is leader in term {term}, but counts a reply to a request from term {of}",
                 self.name()
             );
             self.at(O::MajorityCommits, Rule::MatchIndex, text, self.places(&[Field::Match]))
@@ -438,13 +442,13 @@ impl Judged<'_> {
         let Some(saver) = writer.record.writes(field).last().and_then(|it| it.saved_in.as_ref())
         else {
             let text = format!(
-                "{name} changes its {thing}, and does not save it. The crash at step {} undoes that",
+                "{name} changes its {thing} without persisting it. The crash at step {} loses the change",
                 self.number
             );
             return writer.at(O::StateIsWritten, rule, text, writer.places(&[field, Field::Term]));
         };
         let text = format!(
-            "{name} restarts with another {thing} than it had when it saved its state at step {}",
+            "{name} restarts with a different {thing} than it had when it persisted its state at step {}",
             writer.number
         );
         // The run does not show whether it was saved or read wrongly.

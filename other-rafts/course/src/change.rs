@@ -70,8 +70,8 @@ pub(crate) fn sentences(places: &[Change]) -> Vec<String> {
     let sentence = |(nth, Change { statement, place, part, is_unsure, .. }): (usize, &Change)| {
         let start = match (is_unsure, is_open, nth) {
             (false, ..) => "Look at",
-            (_, false, _) => "This takes part too, and may be right:",
-            (.., 0) => "The run does not single out a function. The mistake may be in",
+            (_, false, _) => "Also involved, but possibly correct:",
+            (.., 0) => "The run does not single out a function. The bug may be in",
             _ => "Or in",
         };
         match statement.as_str() {
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn of_two_functions_neither_gets_a_look_at() {
-        let text = "The run does not single out a function. The mistake may be in a. Or in b.";
+        let text = "The run does not single out a function. The bug may be in a. Or in b.";
         assert_eq!(of_two("a", "b"), text);
     }
 
@@ -108,6 +108,6 @@ mod tests {
     fn a_sure_place_comes_first_and_once() {
         let [a, b] = ["a", "b"].map(Change::at);
         let said = sentences(&[unsure(a), unsure(b.clone()), b].concat());
-        assert_eq!(said, ["Look at b.", "This takes part too, and may be right: a."]);
+        assert_eq!(said, ["Look at b.", "Also involved, but possibly correct: a."]);
     }
 }

@@ -63,9 +63,9 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
     let mut tasks = Tasks::new(go, solution, options, harness, report);
     for _ in 0..MOST_SUSPECTS {
         let Some((script, damage)) = tasks.find()? else { break };
-        (options.progress)("shortening a run");
+        (options.progress)("shrinking the counterexample");
         let script = tasks.shortest(&script, damage)?;
-        (options.progress)("testing the run");
+        (options.progress)("confirming the counterexample");
         match Counterexample::of(&folder, &tasks.harness, &script, damage, deadline)? {
             Some(finding) if finding.confirmed => {
                 tasks.report.finding = Some(finding);
@@ -75,9 +75,10 @@ pub fn check(go: &Go, solution: &Solution, options: &Options<'_>) -> Result<Solu
                 Some(cause) => tasks.report.give_up(script.stage(), &cause),
                 None => _ = tasks.report.finding.get_or_insert(suspect),
             },
-            None => tasks
-                .report
-                .doubt(script.stage(), "A run broke a property, but not when it was taken again."),
+            None => tasks.report.doubt(
+                script.stage(),
+                "A run violated a property, but the violation did not reproduce on replay.",
+            ),
         }
     }
     if tasks.report.parts.is_empty() && options.stages == Stage::ALL {
@@ -104,7 +105,7 @@ fn begin(
     if let Some(Unfit { stage, text }) = &profile.obstacle {
         report.give_up(*stage, text);
     } else if let Some(shared) = profile.shared_goroutine().filter(|_| !profile.has(Elections)) {
-        report.give_up(Elections, &format!("A server calls nobody within five seconds. {shared}"));
+        report.give_up(Elections, &format!("A server sends no RPC within five seconds. {shared}"));
     } else if let Some(Failure { damage: Damage::HarnessFailed, text }) = &failure {
         report.give_up(
             Stage::ALL.into_iter().rfind(|it| profile.has(*it)).unwrap_or(Elections),

@@ -121,13 +121,13 @@ impl<'f> Columns<'f> {
     pub fn summary(&self) -> String {
         match (self.shown, self.hidden) {
             (0, 0) => {
-                "\nNo line names a server. Print lines such as: 001234 VOTE S1 asks for votes\n\
-                 Or say what stands before its number, with --server-after TEXT.\n"
+                "\nNo line names a server. Print lines such as: 001234 VOTE S1 asks for votes\nOr give the text that \
+                 precedes the server number with --server-after TEXT.\n"
                     .to_owned()
             }
             (_, 0) => String::new(),
             (_, hidden) => format!(
-                "\nLines that the filters hide: {hidden}. Topics: {}\n",
+                "\nLines hidden by filters: {hidden}. Topics: {}\n",
                 self.topics.join(" ")
             ),
         }
@@ -209,9 +209,6 @@ mod tests {
             Filter { topics: &["vote".to_owned()], ..Filter::default() },
             "001 VOTE S2 yes\n002 TERM S0 no",
         );
-        assert!(
-            text.ends_with("yes\n\nLines that the filters hide: 1. Topics: VOTE TERM\n"),
-            "{text}"
-        );
+        assert!(text.ends_with("yes\n\nLines hidden by filters: 1. Topics: VOTE TERM\n"), "{text}");
     }
 }

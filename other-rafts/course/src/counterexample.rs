@@ -27,24 +27,24 @@ use crate::wrap::wrap;
 /// How often a run is taken until it does its damage again. Go chooses at random in a `select`.
 const ATTEMPTS: usize = 20;
 
-const SLOW_SERVICE: &str = "A service is slow in this run. The course's tester reads applyCh at once, so its tests \
-    seldom or never take this run. Raft has to cope with a service that takes its time.";
+const SLOW_SERVICE: &str = "The service reads applyCh slowly in this run. The course's tester reads it immediately, \
+    so its tests rarely or never produce this run. Raft must tolerate a slow service.";
 
-const RESTARTED_SERVICE: &str = "A crash leaves a service only its snapshot, so it needs the later commands again. The \
-    course's tests of this stage do not ask for that, but the later labs do.";
+const RESTARTED_SERVICE: &str = "After a crash, the service has only its snapshot, so Raft must apply the later \
+    commands again. The course's tests for this stage do not require that, but the later labs do.";
 
 const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchanged code too. That rules out only \
-    raftcheck's changes to its copy. The test has the same service, network and virtual time as the check, so it is no \
-    second opinion on those.";
+    raftcheck's instrumentation as the cause. The test uses the same service, network and virtual time as the check, \
+    so it does not validate those independently.";
 
-const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way. It may need goroutines \
-    to run in a certain order.";
+const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way. It may depend on \
+    goroutine scheduling.";
 
-const EXACT_SLEEP: &str = "runs without a pause there. In the virtual time of a test, a sleep ends exactly at its \
-    deadline, and not after it. Let the loop go on at the deadline too: !now.Before(deadline).";
+const EXACT_SLEEP: &str = "busy-loops in the test. In virtual time, a sleep ends exactly at its deadline, not after \
+    it. Treat reaching the deadline as a timeout too: !now.Before(deadline).";
 
-const HELD_LOCK: &str = "is held during a sleep or a send. Virtual time stands still while another goroutine waits for \
-    a lock of Go.";
+const HELD_LOCK: &str = "is held during a sleep or a send. Virtual time stops while another goroutine waits for a Go \
+    mutex.";
 
 /// A run that breaks a property.
 #[derive(Debug, Serialize)]
@@ -183,7 +183,7 @@ impl Counterexample {
             let held = self.played.recorded().map(|it| &it.1.contended).find(|it| !it.is_empty());
             self.holds_a_lock = runs.is_empty() && held.is_some();
             self.test_obstacle = if runs.is_empty() {
-                held.map(|place| format!("The lock that is taken in {place} {HELD_LOCK}"))
+                held.map(|place| format!("The lock acquired in {place} {HELD_LOCK}"))
             } else {
                 Some(format!("{runs} {EXACT_SLEEP}"))
             };
@@ -223,13 +223,14 @@ impl Counterexample {
         if !self.run.is_empty() {
             let names = (0..self.servers).map(|server| format!("S{server}")).collect_vec();
             let table = table_of_rows(&names, &self.run, width);
-            parts.push(wrap("A message that does not arrive is lost or late. The entry 101@2 is command 101 of term 2."));
+            parts.push(wrap("A message that does not arrive is lost or delayed. The entry 101@2 is command 101 of \
+                term 2."));
             let rest = if self.cut { "\n        and so on" } else { "" };
             parts.push(format!("{}{rest}", table.trim_end()));
         }
         parts.extend(self.late_request.map(|step| wrap(&format!(
             "The request of step {step} arrives late. labrpc delays a request by 27 ms at most, so the course's tests \
-             seldom or never take this run. Raft has to cope with any delay."
+             rarely or never produce this run. Raft must tolerate any delay."
         ))));
         parts.extend(self.slow_service.then(|| wrap(SLOW_SERVICE)));
         if (self.failure.damage, self.stage) == (Damage::AppliedOutOfOrder, Stage::Crashes) {
@@ -237,7 +238,7 @@ impl Counterexample {
         }
         parts.push(wrap(&match &self.test_obstacle {
             Some(cause) => format!(
-                "Not confirmed: a Go test cannot take this run on your unchanged code:\n{cause}"
+                "Not confirmed: a Go test cannot replay this run on your unchanged code:\n{cause}"
             ),
             None => if self.confirmed { CONFIRMED } else { NOT_CONFIRMED }.to_owned(),
         }));
@@ -250,35 +251,37 @@ fn demand(damage: Damage) -> &'static str {
     match damage {
         Damage::TwoLeaders => "Figure 3, Election Safety: a term has at most one leader.",
         Damage::DifferentCommands => {
-            "Figure 3, State Machine Safety: once a server has applied an entry, no server ever applies another one at that index."
+            "Figure 3, State Machine Safety: once a server has applied an entry, no server ever applies a different \
+             entry at that index."
         }
         Damage::AppliedOutOfOrder => {
             "Figure 2, All Servers: while commitIndex is above lastApplied, a server applies the entry after lastApplied. \
              So a service gets each index once and in order; after a snapshot, it gets the index that follows it."
         }
         Damage::WrongResultOfStart => {
-            "The lab: Start returns the index that the command has if it is ever committed, the current term, and whether the server leads."
+            "The lab requires Start to return the index that the command will have if it is ever committed, the \
+             current term, and whether the server is the leader."
         }
         Damage::WrongSnapshot => {
             "Figure 13: a snapshot replaces exactly the entries up to lastIncludedIndex."
         }
         Damage::SnapshotGoesBack => {
-            "The lab: a snapshot on applyCh may only advance the service's state, and must not move it backwards. The \
-             course's tests of this stage may not notice."
+            "The lab requires that a snapshot on applyCh only advances the service's state, and never moves it \
+             backwards. The course's tests for this stage may not detect this."
         }
         Damage::NoRecovery => {
-            "The lab: a majority that can communicate elects a leader within five seconds, and agrees on a command within \
-             ten. This run fails with each of ten seeds for the random timeouts."
+            "The lab requires that a majority that can communicate elects a leader within five seconds, and agrees on \
+             a command within ten. This run fails with each of ten seeds for the random timeouts."
         }
         Damage::Deadlock | Damage::Abandoned => {
             "A reply may never come, and the service may call Raft before it reads applyCh again. So a server must not \
              hold a lock while it waits for either."
         }
         Damage::BusyLoop => {
-            "The lab: a loop that waits for something has to sleep, or to wait for a condition or a channel."
+            "The lab forbids busy-waiting: a waiting loop must sleep, or block on a condition variable or a channel."
         }
         Damage::Panic | Damage::HarnessFailed => {
-            "A server has to cope with messages that are lost, late, or out of order."
+            "A server must tolerate lost, delayed and reordered messages."
         }
     }
 }

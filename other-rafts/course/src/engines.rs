@@ -64,16 +64,18 @@ pub(crate) fn search(
 /// Returns why more time would not help a search.
 pub(crate) fn obstacle(report: &Report) -> Option<String> {
     Some(match &report.obstacle {
-        Some(Obstacle::Grows(growth)) => format!("{} gets new values without end", growth.field),
+        Some(Obstacle::Grows(growth)) => {
+            format!("{} takes an unbounded number of values", growth.field)
+        }
         Some(Obstacle::Forgotten(it)) => format!(
-            "at `{}`, two servers with equal fields differ in: {}. A timer, a variable outside of them or the order \
-             of a map decides that",
+            "at `{}`, two servers with identical fields diverge in: {}. The cause is a timer, a variable outside \
+             those fields, or map iteration order",
             it.input,
             fields(it.differences.iter().map(|it| it.field.as_str()))
         ),
         Some(Obstacle::Driver(error)) => in_words(error),
         None if report.summary.verdict == Verdict::Vacuous => {
-            "something that the bounds allow, such as an election or a command, never has an effect"
+            "an action that the bounds allow, such as an election or a command, never has an effect"
                 .to_owned()
         }
         None => return None,
@@ -86,7 +88,7 @@ fn in_words(error: &DriverError) -> String {
             error.problem.lines().next().unwrap_or_default().replace("the driver", "the solution")
         }
         differing => format!(
-            "after the same inputs, a server differs in: {}. Go chooses at random in a select or a map",
+            "the same inputs give a server different values of: {}. Go randomises select and map iteration order",
             fields(differing.iter().copied())
         ),
     }

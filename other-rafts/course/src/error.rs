@@ -12,7 +12,7 @@ pub enum Error {
     #[error("Go is not installed: {0}")]
     NoGo(io::Error),
     /// Go has no virtual time before 1.25.
-    #[error("Go 1.25 or newer is not installed: `go` is {0:?}")]
+    #[error("Go 1.25 or newer is required, but `go` is {0:?}")]
     OldGo(String),
     /// A folder has no solution.
     #[error("{} {}", lack(.0).0, printable_line(&.0.to_string_lossy()))]
@@ -45,12 +45,15 @@ fn lack(folder: &Path) -> (&'static str, &'static str) {
     let files = folder.read_dir().into_iter().flatten().flatten();
     let mut kinds = files.filter_map(|it| Some(it.path().extension()?.to_str()?.to_owned()));
     if folder.join("raft.go").is_file() {
-        ("the solution needs --skeleton COURSE:", "name the course's folder with --skeleton")
+        (
+            "the solution needs --skeleton COURSE:",
+            "pass the directory of the course's skeleton code with --skeleton",
+        )
     } else if kinds.any(|it| ["zip", "gz", "tgz", "tar", "7z", "rar"].contains(&it.as_str())) {
-        ("the solution may be in an archive:", "unpack it first")
+        ("the solution may be in an archive:", "unpack the archive first")
     } else {
-        let help = "name the folder of MIT's labs or of TinyKV, or its package raft, raft1, kvraft or kvraft1";
-        ("there is no solution of the Raft lab, the key/value lab or TinyKV in", help)
+        let help = "pass the directory of the MIT labs or TinyKV, or of the package raft, raft1, kvraft or kvraft1";
+        ("there is no solution to the Raft lab, the key/value lab or TinyKV in", help)
     }
 }
 
@@ -59,15 +62,17 @@ impl Error {
     pub fn help(&self) -> Option<&'static str> {
         Some(match self {
             Error::NoGo(_) | Error::OldGo(_) => {
-                "get Go 1.25 or newer from https://go.dev/dl, and put its folder bin on your PATH"
+                "install Go 1.25 or newer from https://go.dev/dl, and add its bin directory to your PATH"
             }
             Error::NoSolution(folder) => lack(folder).1,
             Error::Build(text) if NO_MODULE.iter().any(|it| text.contains(it)) => {
-                "a module is missing and cannot be downloaded; with a network, run `go mod tidy` in the \
-                 package, and also `go mod vendor` if you check it on another machine"
+                "a module is missing and cannot be downloaded; with network access, run `go mod tidy` in the package, \
+                 and also `go mod vendor` if you check it on another machine"
             }
             Error::Build(_) => "make `go build` work in the package first",
-            Error::Start(_) => "look at its functions `init`; it runs in an empty folder",
+            Error::Start(_) => {
+                "check the solution's `init` functions; raftcheck runs it in an empty directory"
+            }
             Error::Io { .. } | Error::Interrupted => return None,
         })
     }

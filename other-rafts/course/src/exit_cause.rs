@@ -13,11 +13,11 @@ pub(crate) const EXIT: &str = "a call of os.Exit";
 /// The most frames of a stack that are shown.
 const MOST_FRAMES: usize = 3;
 
-const OWN_TIME: &str = "Each server runs in a virtual time of its own (testing/synctest), and servers cannot share a \
-    channel, a timer or a WaitGroup there. Make it in Make, or leave it out for the check.";
+const OWN_TIME: &str = "Each server runs in its own testing/synctest bubble, so servers cannot share a channel, timer \
+    or WaitGroup. Create it in Make, or remove it for the check.";
 
-const OWN_FOLDER: &str = "A solution runs in an empty folder, with small files. It has several processes at once, \
-    and thousands of servers start in each.";
+const OWN_FOLDER: &str = "raftcheck runs a solution in an empty directory, with a file size limit. It runs several \
+    processes at once, and starts thousands of servers in each.";
 
 /// Words of a last line that come from the conditions under which a solution is run, and those conditions.
 const CONDITIONS: [(&str, &str); 5] = [
@@ -39,13 +39,13 @@ pub(crate) fn cause_of_exit(errors: &str) -> Failure {
         (first, text, is_own)
     } else {
         let last = errors.lines().rfind(|it| !it.trim().is_empty()).unwrap_or("none");
-        (last, format!("The solution ends its process. Its last line: {last}"), true)
+        (last, format!("The solution's process exited. Its last line of output: {last}"), true)
     };
     match CONDITIONS.iter().find(|(mark, _)| line.contains(mark)) {
         Some((_, condition)) => Failure::of_harness(format!("{text}\n{condition}")),
         None if is_own => Failure { damage: Damage::Panic, text },
         None => Failure::of_harness(format!(
-            "{text}\nThat has happened outside of your code. Compare your types and methods with the course's."
+            "{text}\nThis happened outside your code. Compare your types and methods with the course's skeleton."
         )),
     }
 }

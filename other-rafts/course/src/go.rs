@@ -113,7 +113,7 @@ pub(crate) fn build(
         _ if deadline.is_interrupted() => Err(Error::Interrupted),
         (Some(true), _) => Ok(()),
         (Some(false), text) => Err(Error::Build(text)),
-        (None, _) => Err(Error::of("go build", "it takes too long")),
+        (None, _) => Err(Error::of("go build", "timed out")),
     }
 }
 

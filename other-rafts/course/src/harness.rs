@@ -78,7 +78,7 @@ impl Harness {
         let played = harness.ask(json!({"do": "probe", "servers": 3, "seed": 1}), deadline)?;
         match played.map(|it| it.failure) {
             None if deadline.is_interrupted() => Err(Error::Interrupted),
-            None => Err(Error::Start("it does not answer".to_owned())),
+            None => Err(Error::Start("its process does not respond".to_owned())),
             Some(Some(failure)) if !harness.profile.has(Stage::Elections) => {
                 Err(Error::Start(failure.text))
             }

@@ -15,7 +15,7 @@ use crate::exit_cause::{cause_of_early_exit, cause_of_exit};
 use crate::go::Running;
 
 const NO_ANSWER: &str =
-    "The process was killed, perhaps for lack of memory, or it has written to descriptor 3.";
+    "The solution's process was killed (out of memory?), or wrote to reserved file descriptor 3.";
 
 #[derive(Clone, Copy)]
 pub(crate) struct Limits {

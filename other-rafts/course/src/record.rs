@@ -138,10 +138,12 @@ impl StepRecord {
     fn taker(&self, step: &ScriptStep) -> Vec<Change> {
         match (step.what, self.sent.iter().find(|it| it.is_vote()).or(self.sent.first())) {
             (StepKind::Start, _) => Change::at("Start"),
-            (StepKind::Crash, _) => Change::part_of("what is read from the persister in ", "Make"),
+            (StepKind::Crash, _) => {
+                Change::part_of("the code that reads from the persister in ", "Make")
+            }
             (StepKind::Snapshot, _) => Change::at("Snapshot"),
             (StepKind::Reply | StepKind::Fail, _) => {
-                Change::part_of("what follows the call in ", &self.place)
+                Change::part_of("the code after the RPC in ", &self.place)
             }
             (StepKind::Timeout, Some(sent)) => sent.sender(),
             _ => Change::at(&self.place),
@@ -182,7 +184,7 @@ impl Message {
 
     /// The sender of a wrong message may only pass on what another function has left behind.
     pub(crate) fn sender(&self) -> Vec<Change> {
-        unsure(Change::part_of("what comes before the call in ", &self.place))
+        unsure(Change::part_of("the code before the RPC in ", &self.place))
     }
 
     pub(crate) fn is_snapshot(&self) -> bool {

@@ -18,16 +18,15 @@ use crate::stage::{Profile, Stage};
 use crate::verdict::Verdict;
 use crate::wrap::wrap;
 
-const LIMITS: &str = "HOLDS: no run within the bounds of a line that says \"all\" breaks a property, and no random run \
-    did. Only random runs heal the network, and check can-recover. \
-    Crashes and snapshots have no bound. \"No late replies\": only the newest call of each kind to a peer gets a \
-    reply, and only in its term. Everywhere, a server's goroutines run in one order, and come to rest before its next \
-    input or crash.";
+const LIMITS: &str = "HOLDS: no property is violated within the bounds of the searches marked \"all\", or in any \
+    random run. Only random runs heal the network and check can-recover. Crashes and snapshots are unbounded. \"No \
+    late replies\": only the latest RPC of each kind to a peer gets a reply, and only in its term. In all runs, a \
+    server's goroutines follow one schedule, and run until they block before its next input or crash.";
 
 const GIVEN_UP: &str = "raftcheck cannot check this stage; the cause is below.";
 
 const NOT_TRIED: &str =
-    "A run without faults has failed before it showed whether this stage is written.";
+    "A run without faults failed before raftcheck could tell whether this stage is implemented.";
 
 /// The result of a check.
 #[derive(Debug, Serialize)]
@@ -118,13 +117,14 @@ impl SolutionReport {
         let remarks = [
             (
                 !profile.shows_log,
-                "The log and commitIndex were not recognised among the fields of Raft. So what is applied \
-              was compared, but not the logs.",
+                "The log and commitIndex were not recognised among the fields of the Raft struct, so raftcheck \
+                 compared applied commands but not logs.",
             ),
             (
                 !profile.features.pauses,
-                "A server does not answer while it waits to send on applyCh, probably because it holds \
-              its lock. That is a deadlock as soon as the service calls Raft between two messages. No run had a slow service.",
+                "A server does not respond while it is blocked sending on applyCh, probably because it holds its \
+                 lock. That deadlocks as soon as the service calls Raft between two messages. Runs with a slow \
+                 service were skipped.",
             ),
         ];
         let notes = remarks
@@ -297,9 +297,7 @@ impl SolutionReport {
             };
         }
         for cause in self.causes() {
-            let text = format!(
-                "This is no verdict about the solution. raftcheck cannot check it:\n{cause}"
-            );
+            let text = format!("No verdict: raftcheck cannot check the solution:\n{cause}");
             let _ = writeln!(out, "\n{}", wrap(&text, "", width));
         }
         let endings = [
@@ -311,8 +309,8 @@ impl SolutionReport {
             (self.interrupted, "The check was interrupted."),
             (
                 Stage::ALL.into_iter().any(|it| self.is_checked(it)) && !self.interrupted,
-                "INCOMPLETE: no run was found that breaks a property, but the \
-             searches do not rule one out. A longer --time-limit lets them go further, and takes more random runs.",
+                "INCOMPLETE: no violation was found, but the searches do not rule one out. Raise --time-limit to \
+                 search further and make more random runs.",
             ),
         ];
         for text in self
@@ -358,8 +356,8 @@ impl StageReport {
             self.searches.iter().map(|Searched { plan, complete, states, seconds, obstacle }| {
                 let extent = match (complete, obstacle) {
                     (true, _) => "all",
-                    (_, Some(_)) => "given up after",
-                    _ => "not ended after",
+                    (_, Some(_)) => "abandoned after",
+                    _ => "unfinished after",
                 };
                 format!("{plan}: {extent} {} states, {seconds:.1} s", count(*states))
             });
@@ -367,7 +365,7 @@ impl StageReport {
             .searches
             .iter()
             .find_map(|it| it.obstacle.as_ref())
-            .map(|it| format!("A search that was given up proves nothing: {it}."));
+            .map(|it| format!("A search was abandoned and proves nothing: {it}."));
         for line in searches
             .chain([format!("{runs} random runs")])
             .chain(obstacle)

@@ -209,7 +209,7 @@ impl Connection for Until<'_, Box<dyn Connection + '_>> {
     fn ask(&mut self, request: &Request) -> Result<Answer, DriverError> {
         if self.1.is_over() {
             return Err(DriverError {
-                problem: "the time is over".to_owned(),
+                problem: "time limit reached".to_owned(),
                 request: None,
                 advice: String::new(),
             });

@@ -36,7 +36,7 @@ impl Stage {
     /// Returns what shows that the stage is not written.
     fn missing(self) -> &'static str {
         match self {
-            Stage::Elections => "a server calls nobody within five seconds",
+            Stage::Elections => "a server sends no RPC within five seconds",
             Stage::Replication => "no leader accepts a command from Start",
             Stage::Crashes => "nothing is saved to the persister",
             Stage::Snapshots => "Snapshot is missing, or does nothing",
@@ -126,7 +126,7 @@ impl Profile {
         match stage {
             Stage::Snapshots if !self.other_snapshots.is_empty() => &self.other_snapshots,
             Stage::Crashes if self.features.crashes => {
-                "without a command, only terms and votes were checked across crashes"
+                "no command is accepted, so only terms and votes were checked across crashes"
             }
             _ => stage.missing(),
         }
@@ -136,8 +136,8 @@ impl Profile {
     pub(crate) fn shared_goroutine(&self) -> Option<String> {
         (!self.shared.is_empty()).then(|| {
         format!(
-            "That may be because all servers share the goroutine that is started at {}: it does not run in their \
-             virtual times. Start one in each Make, or leave it out for the check.",
+            "Possible cause: all servers share the goroutine started at {}, which runs outside their virtual time. \
+             Start one goroutine in each Make, or remove it for the check.",
             self.shared
         )
     })

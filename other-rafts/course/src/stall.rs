@@ -47,7 +47,7 @@ impl Stall<'_> {
             format!("\n  S{}: {}", step.server, fields.join(" "))
         };
         let states = self.up.iter().filter(matters).map(state).join("");
-        format!("The servers stay like this:{states}")
+        format!("The servers are stuck in this state:{states}")
     }
 
     /// Names a server that should call others: the leader, or anyone if there is none.
@@ -55,7 +55,7 @@ impl Stall<'_> {
         let calls =
             |server| self.last.iter().any(|it| it.0.server == server && !it.1.sent.is_empty());
         let mut due = self.up.iter().filter(|it| it.1.leads || self.leader.is_none());
-        Some(format!("S{} makes no call.", due.rfind(|it| !calls(it.0.server))?.0.server))
+        Some(format!("S{} sends no RPC.", due.rfind(|it| !calls(it.0.server))?.0.server))
     }
 
     /// An exchange without effect is one with the server that is behind, or else one that is refused.
@@ -77,10 +77,10 @@ impl Stall<'_> {
         let is_handler =
             |it: &&Recorded<'_>| it.0.what == StepKind::Request && it.0.method == *method;
         let handler = self.last.iter().rfind(is_handler).map_or("", |it| &it.1.place);
-        let ends = [("The call is in", &*record.place), ("Its handler is", handler)];
+        let ends = [("The RPC is sent in", &*record.place), ("Its handler is", handler)];
         let ends = ends.iter().filter(|it| !it.1.is_empty());
         Some(format!(
-            "This exchange repeats, {times} times in the last {} steps:\n  S{server} -> S{peer} {method} {request}\n  \
+            "This exchange repeats {times} times in the last {} steps:\n  S{server} -> S{peer} {method} {request}\n  \
              S{server} <- S{peer} {reply}{}",
             self.last.len(),
             ends.map(|(words, place)| format!("\n{words} {place}.")).join("")

@@ -29,11 +29,12 @@ const TIME_TO_SHRINK: Duration = Duration::from_secs(6);
 /// The time in which further runs with the same damage are looked for. The shortest one is shown.
 const TIME_FOR_RIVALS: Duration = Duration::from_millis(1500);
 
-const HARMLESS: &str = "\nFigure 13 discards these entries. They can never be committed, so they do damage only \
-    together with another mistake.";
+const HARMLESS: &str = "\nFigure 13 discards these entries. They can never be committed, so they cause a failure only \
+    together with another bug.";
 
-const COMMIT_BY_ALL: &str = "A leader commits an entry of an earlier term that all servers have. That is safe (5.4.2), \
-    so the searches leave out own-term-commit. Such a commit by a mere majority shows there only by its damage.";
+const COMMIT_BY_ALL: &str = "A leader commits an entry of an earlier term that all servers have. That is safe \
+    (5.4.2), so the searches skip own-term-commit. They detect such a commit by a mere majority only if it causes a \
+    failure.";
 
 #[derive(Clone, Copy)]
 enum Task {
@@ -188,9 +189,7 @@ impl<'c> Tasks<'c> {
         if let Some(text) = walked.not_repeated {
             self.report.doubt(
                 stage,
-                &format!(
-                    "This happened in a random run, but not each time that it was taken: {text}"
-                ),
+                &format!("This happened in a random run, but does not reproduce reliably: {text}"),
             );
         }
         let Some((script, Failure { damage, text })) = walked.found else { return Ok(None) };
@@ -206,7 +205,7 @@ impl<'c> Tasks<'c> {
 
     /// Hunts, and takes random runs from the end of each finding until one does damage that a service can see.
     fn hunt(&mut self, stage: Stage, time: Duration) -> Result<Found, Error> {
-        (self.options.progress)(&format!("{stage}: a hunt"));
+        (self.options.progress)(&format!("{stage}: hunt (fuzzing)"));
         let (harness, threads, deadline) =
             (self.harness.fresh(), self.options.threads, self.deadline.renewed(time));
         let shared = Mutex::new((self, Ok(None)));
@@ -223,7 +222,7 @@ impl<'c> Tasks<'c> {
         tasks
             .report
             .notes
-            .extend(hunted.failure.map(|it| format!("The hunt has ended early: {it}")));
+            .extend(hunted.failure.map(|it| format!("The hunt (fuzzing) stopped early: {it}")));
         found
     }
 
@@ -302,7 +301,7 @@ impl<'c> Tasks<'c> {
 
     fn ignore(&mut self, field: String) {
         self.report.notes.push(format!(
-            "The field {field} is a counter, a timer or random. The searches ignore it."
+            "The field {field} is a counter, a timer or a random value, so the searches ignore it."
         ));
         self.left_out.fields.push(field);
     }
@@ -311,8 +310,8 @@ impl<'c> Tasks<'c> {
     fn dismiss(&mut self, stage: Stage, run: &Run) -> Result<bool, Error> {
         let Some(property) = run.broken().next() else { return Ok(false) };
         let text = format!(
-            "A run of a search breaks {}, over a network that can also repeat messages. Under labrpc's rules, no run \
-             that begins like it did damage.",
+            "A run found by a search violates {} on a network that can also duplicate messages. Under labrpc's rules, \
+             no run with the same beginning caused a failure.",
             property.name()
         );
         match property {

@@ -66,7 +66,7 @@ func (s Service) unknown() string {
 	count := start.NumIn()
 	if count != 3+clerk.NumIn() || count < 4 || count > 5 || start.NumOut() != 1 || clerk.NumOut() != 1 ||
 		!start.In(count-2).Implements(reflect.TypeFor[persister]()) {
-		return fmt.Sprintf("StartKVServer is a %v, and MakeClerk a %v. No year of the course has these.", start, clerk)
+		return fmt.Sprintf("StartKVServer has type %v, and MakeClerk %v. These match no year of the course.", start, clerk)
 	}
 	for _, name := range []string{"Get", "Put", "Append"} {
 		if _, has := clerk.Out(0).MethodByName(name); !has && !(name == "Append" && s.isVersioned()) {

@@ -44,7 +44,7 @@ func newWires(servers int) wires {
 // travel takes the time of a message, and reports whether a lossy network lets it arrive.
 func (w *world) travel(isReply bool) bool {
 	if w.messages++; w.messages > mostMessages {
-		w.broken("harness", fmt.Sprintf("A run has more than %d messages.", mostMessages))
+		w.broken("harness", fmt.Sprintf("A run exceeded the limit of %d messages.", mostMessages))
 	}
 	switch {
 	case !w.lossy:

@@ -41,7 +41,7 @@ func Replay(t *testing.T, service Service, script Script) {
 	for number, messages := 0, 0; number < attempts && messages < messagesOfATest; number++ {
 		w := attempt(number, virtualPatience)
 		if !endsInVirtualTime(t, w) {
-			t.Log("Virtual time stands still, as while a goroutine waits for a lock. The test goes on in real time.")
+			t.Log("Virtual time has stopped, as when a goroutine waits for a lock. Continuing the test in real time.")
 			inRealTime(t, func(later int) *world { return attempt(number+later, realPatience) })
 			return
 		}

@@ -61,7 +61,7 @@ func (w *world) boot(me int) {
 	if !w.until(w.patience, func() bool { return s.services != nil }) {
 		w.broken("calls-end", fmt.Sprintf("StartKVServer does not return on S%d.", me))
 	} else if s.raft == nil {
-		w.broken("harness", "What StartKVServer returns has no Raft: the course's KVServer has one in its field rf.")
+		w.broken("harness", "The result of StartKVServer has no Raft. The course's KVServer has one in its field rf.")
 	}
 }
 

@@ -40,7 +40,7 @@ func (w *world) take(step Step) bool {
 		w.note("%s is cut off from the other servers", s.name())
 		w.links[s.me], w.apart = cutOff, s.me
 	case "deafen":
-		w.note("%s hears no other server", s.name())
+		w.note("%s receives no Raft messages", s.name())
 		w.links[s.me], w.apart = deaf, s.me
 	case "lossy":
 		w.note("the network loses and delays messages")
@@ -64,7 +64,7 @@ func (w *world) take(step Step) bool {
 	case "finish":
 		w.finish()
 	default:
-		panic("there is no step " + step.Do)
+		panic("unknown step " + step.Do)
 	}
 	return true
 }
@@ -141,7 +141,7 @@ func (c *clerk) release() {
 func (w *world) release() {
 	for _, c := range w.clerks {
 		if c.trouble.isolates() && !c.isIdle() {
-			w.note("C%d gets through again", c.number)
+			w.note("C%d is reconnected", c.number)
 		}
 		c.release()
 	}
@@ -242,7 +242,7 @@ func (w *world) grow(calls int) {
 		w.tell(event{Kind: "can", Text: "snapshot"})
 	}
 	if i := slices.IndexFunc(w.servers, isTooLarge); i >= 0 && hasSnapshots {
-		const text = "After %d calls and %v of rest, the Raft state of S%d has %d bytes. maxraftstate is %d, and the " +
+		const text = "After %d calls and %v idle, the Raft state of S%d is %d bytes. maxraftstate is %d, and the " +
 			"course's tester allows %d times that."
 		size := w.servers[i].disk.RaftStateSize()
 		w.broken("log-is-trimmed", fmt.Sprintf(text, calls, longestWait, i, size, w.MaxRaftState, slack))
@@ -261,7 +261,7 @@ func (w *world) finish() {
 	for wait := 3 * time.Second; !w.until(wait, haveEnded) && w.failure == nil; wait = 200 * time.Millisecond {
 		if time.Now().After(end) {
 			it := open[slices.IndexFunc(open, isOpen)]
-			const text = "The %s of C%d has not returned %v after the network has healed."
+			const text = "The %s of C%d has not returned %v after the network healed."
 			w.broken("calls-end", fmt.Sprintf(text, it.Op, it.Clerk, w.patience))
 		} else {
 			w.begin(w.clerks[nudger], "Put", otherKey, 0)

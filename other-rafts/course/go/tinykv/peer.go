@@ -207,10 +207,10 @@ func (p *peer) apply(entry pb.Entry, ready *raft.Ready) {
 		return
 	}
 	if entry.Index != s.applied+1 {
-		fail("applied-in-order", "CommittedEntries of Ready has index %d after index %d", entry.Index, s.applied)
+		fail("applied-in-order", "Ready.CommittedEntries has index %d after index %d", entry.Index, s.applied)
 	}
 	if entry.Index > s.last() {
-		fail("applied-in-order", "CommittedEntries of Ready has index %d, but the stored log ends at %d",
+		fail("applied-in-order", "Ready.CommittedEntries has index %d, but the stored log ends at %d",
 			entry.Index, s.last())
 	}
 	s.applied = entry.Index

@@ -43,7 +43,7 @@ func replay(t *testing.T, r region, steps []step) {
 		led, term, log := p.leads(), p.hardState().Term, slices.Clone(p.log())
 		step.do(c, p)
 		if led && p.leads() && p.hardState().Term == term && slices.ContainsFunc(log, p.lacks) {
-			t.Fatalf("leader-append-only: n%d leads, and loses an entry", p.id)
+			t.Fatalf("leader-append-only: n%d loses an entry while it is leader", p.id)
 		}
 		c.sent = append(c.sent, slices.Clone(p.outbox))
 		t.Logf("step %d: n%d has %v", i+1, p.id, p.hardState())
@@ -71,7 +71,7 @@ func (c *cluster) check(p *peer) {
 		if first, ok := c.committed[entry.Index]; !ok && entry.Index <= hard.Commit {
 			c.committed[entry.Index] = commitment{entry, hard.Term}
 		} else if ok && entry.Index <= hard.Commit && !isSame(first.entry, entry) {
-			c.t.Fatalf("state-machine-safety: n%d commits another entry at index %d", p.id, entry.Index)
+			c.t.Fatalf("state-machine-safety: n%d commits a different entry at index %d", p.id, entry.Index)
 		}
 	}
 	shared := min(len(c.commands), len(p.disk.Commands))
@@ -90,7 +90,7 @@ func (c *cluster) compareLogs(p, other *peer) {
 	for _, entry := range p.log() {
 		if theirs, ok := other.entryAt(entry.Index); ok {
 			if differs = differs || !isSame(entry, theirs); differs && entry.Term == theirs.Term {
-				c.t.Fatalf("log-matching: n%d and n%d agree in the term at index %d, but not in their entries",
+				c.t.Fatalf("log-matching: n%d and n%d have the same term at index %d, but different entries",
 					p.id, other.id, entry.Index)
 			}
 		}
@@ -100,7 +100,7 @@ func (c *cluster) compareLogs(p, other *peer) {
 func (c *cluster) checkLeader(p *peer) {
 	for index, it := range c.committed {
 		if p.leads() && p.hardState().Term >= it.term && p.lacks(it.entry) {
-			c.t.Fatalf("leader-completeness: n%d leads without the committed entry at index %d", p.id, index)
+			c.t.Fatalf("leader-completeness: n%d is leader without the committed entry at index %d", p.id, index)
 		}
 	}
 }

@@ -133,7 +133,7 @@ func (s *storage) Snapshot() (pb.Snapshot, error) {
 func (s *storage) save(ready *raft.Ready) {
 	if meta := ready.Snapshot.Metadata; meta != nil && meta.Index > 0 {
 		if meta.Index < s.applied {
-			fail("snapshot-only-advances", "Ready has a Snapshot up to index %d, but index %d is applied",
+			fail("snapshot-only-advances", "Ready has a Snapshot up to index %d, but index %d is already applied",
 				meta.Index, s.applied)
 		}
 		s.machine, s.entries = machineIn(&ready.Snapshot), nil
@@ -141,7 +141,7 @@ func (s *storage) save(ready *raft.Ready) {
 	}
 	for _, entry := range ready.Entries {
 		if entry.Index > s.last()+1 {
-			fail("log-has-no-gap", "Entries of Ready has index %d, but the stored log ends at %d",
+			fail("log-has-no-gap", "Ready.Entries has index %d, but the stored log ends at %d",
 				entry.Index, s.last())
 		}
 		if entry.Index > s.truncated {

@@ -70,7 +70,7 @@ impl<R: BufRead> Lines<R> {
             [(self.in_gbk, "were read as GBK"), (self.unreadable, r"have bytes shown as \xNN")]
         {
             if count > 0 {
-                let _ = writeln!(text, "\nLines that are not UTF-8, and {how}: {count}.");
+                let _ = writeln!(text, "\nLines that are not UTF-8 and {how}: {count}.");
                 text += "For another encoding, convert the log first: iconv -f ENCODING -t UTF-8 FILE\n";
             }
         }

@@ -9,20 +9,20 @@ use super::runner::{Property, Run};
 use super::script::MISSING_KEY;
 
 const RAFT_IS_RIGHT: &str =
-    "The service is at fault: Raft has sent the same commands on each applyCh.";
+    "The service is at fault: Raft delivered the same commands on every applyCh.";
 
-const SAME_COMMANDS: &str = "Raft has sent the same commands on each applyCh, in their order.";
+const SAME_COMMANDS: &str = "Raft delivered the same commands on every applyCh, in order.";
 
-const TRIM: &str = "The service has to take a snapshot whenever the state of Raft nears maxraftstate, on followers \
-    too. If it does, Raft is at fault: it has to drop the entries that a snapshot covers.";
+const TRIM: &str = "The service must take a snapshot whenever the Raft state size approaches maxraftstate, on \
+    followers too. If it already does, Raft is at fault: Raft must discard the entries that a snapshot covers.";
 
 const NOT_WATCHED: &str = "It is not known whether Raft or the service is at fault: the run does not fail while \
-    applyCh is watched.";
+    applyCh is traced.";
 
 const CHECK_RAFT: &str = "Check Raft alone first: run raftcheck lab on its package.";
 
-const NO_SUCH_KEY: &str = "The calls go to a key that does not exist. Up to 2024, a Get of it returns \"\". Since \
-    2025, a Get returns ErrNoKey, and a Put with a version above 0 is refused.";
+const NO_SUCH_KEY: &str = "The calls use a key that does not exist. In the labs up to 2024, a Get of it returns \"\". \
+    Since 2025, a Get returns ErrNoKey, and a Put with a version above 0 is rejected.";
 
 /// A run, as the evidence against a solution.
 pub(super) struct Evidence<'e> {
@@ -57,7 +57,7 @@ impl Evidence<'_> {
         match self.disorder() {
             _ if !self.is_tapped => NOT_WATCHED.to_owned(),
             Some(text) => {
-                format!("Raft is at fault, unless the service is meant to cope with this: {text}")
+                format!("Raft is at fault, unless the service is meant to tolerate this: {text}")
             }
             None => SAME_COMMANDS.to_owned(),
         }
@@ -81,7 +81,7 @@ impl Evidence<'_> {
                 (*log.entry(event.number).or_insert(event), event);
             (first.text != event.text).then(|| {
                 format!(
-                    "at index {index}, S{server} applies another command than S{} has before.",
+                    "at index {index}, S{server} applies a different command than S{} did.",
                     first.server
                 )
             })
@@ -207,8 +207,8 @@ impl Evidence<'_> {
         });
         (call.has_returned("ErrMaybe") && !is_refused && !self.is_applied_in_time(call)).then(|| {
             format!(
-                "It looks like a clerk that gives up. {call} returns ErrMaybe, although no server has applied it. \
-                 ErrMaybe is for a retry that gets ErrVersion. After any other failure, the clerk has to try again."
+                "Likely cause: the clerk gives up. {call} returns ErrMaybe, although no server has applied it. \
+                 ErrMaybe is for a retry that gets ErrVersion. After any other failure, the clerk must retry."
             )
         })
     }
@@ -230,9 +230,9 @@ impl Evidence<'_> {
             })
         };
         let then = if reaches(Kind::Applied, i64::eq) {
-            "applies another command there"
+            "applies a different command there"
         } else if reaches(Kind::Snapshot, i64::ge) {
-            "gets a snapshot that has another command there"
+            "receives a snapshot with a different command there"
         } else {
             return None;
         };
@@ -240,9 +240,9 @@ impl Evidence<'_> {
         let caller = caller.map(|it| format!("\nStart is called in {it}.")).unwrap_or_default();
         (!self.applications(call).contains_key(&index)).then(|| {
             format!(
-                "It looks like an answer that is matched by its index alone, or by an id that is not unique. Start on \
-                 S{server} has given {call} the index {index}, and S{server} then {then}. A handler has to check that \
-                 the command at its index is its own.{caller}"
+                "Likely cause: a result is matched to its request by log index alone, or by an id that is not unique. \
+                 Start on S{server} gives {call} the index {index}, and S{server} then {then}. A handler must check \
+                 that the command at its index is its own.{caller}"
             )
         })
     }
@@ -272,24 +272,24 @@ impl Evidence<'_> {
         let twice = if is_twice {
             format!("{call} is in the log at index {first}, and again at index {second}.")
         } else {
-            format!("{call} is in the log at index {first}, and its retry is refused.")
+            format!("{call} is in the log at index {first}, and its retry is rejected.")
         };
         Some(if let Some(server) = self.restorer(*since, last.end()) {
             format!(
-                "It looks like a table of duplicates that is not in the snapshot. {twice} In between, S{server} gets \
-                 its state from a snapshot, and then does not know the retry. A snapshot needs all that tells a retry \
-                 from a new call, and it has to be read back."
+                "Likely cause: the deduplication table is not in the snapshot. {twice} In between, S{server} restores \
+                 its state from a snapshot, and then does not recognise the retry. Save all deduplication state in \
+                 the snapshot, and restore it from there."
             )
         } else if is_refused {
             format!(
-                "It looks like a retry that is taken for a new call. {call} takes effect at index {first}, and its \
-                 retry is refused. The clerk has to return ErrMaybe then: after a call that has failed, and also after \
-                 ErrWrongLeader from a server that has put the command into its log."
+                "Likely cause: a retry is treated as a new call. {call} takes effect at index {first}, and its retry \
+                 is rejected. The clerk must then return ErrMaybe: after a failed RPC, and also after ErrWrongLeader \
+                 from a server that has appended the command to its log."
             )
         } else {
             format!(
-                "It looks like a retry that runs twice. {twice} Each server has to recognise the second one when it \
-                 applies it, so a retry needs the same id as the first request."
+                "Likely cause: a retried call is executed twice. {twice} Each server must detect the duplicate when \
+                 applying it, so a retry needs the same id as the original request."
             )
         })
     }
@@ -307,20 +307,20 @@ impl Evidence<'_> {
         let is_error = |it: &str| it.contains("ErrWrongLeader") || it.contains("ErrTime");
         if replies.next_back().is_some_and(|last| is_error(last) || replies.contains(&last)) {
             return Some(format!(
-                "It looks like a clerk that gives up. {call} returns, although no server has answered or applied it. \
-                 A clerk has to keep trying however long the network fails."
+                "Likely cause: the clerk gives up. {call} returns, although no server has answered or applied it. A \
+                 clerk must keep retrying, however long the network is down."
             ));
         }
         let (_, server) = self.last_request(call)?;
         let answers = format!("S{server} answers {call}, although no server has applied it.");
         Some(if call.operation == Operation::Get {
             format!(
-                "It looks like a read that bypasses the log. {answers} A leader may be cut off, or may not have \
-                 applied all that is committed. Send a Get through Raft as well."
+                "Likely cause: a read bypasses the log. {answers} A leader may be partitioned, or may not have \
+                 applied all committed entries. Send a Get through Raft as well."
             )
         } else {
             format!(
-                "It looks like an answer that does not wait for the log, or a new call that is taken for a retry. \
+                "Likely cause: the server replies before the command is applied, or treats a new call as a retry. \
                  {answers}"
             )
         })
@@ -328,8 +328,8 @@ impl Evidence<'_> {
 
     fn snapshot(&self, end: usize) -> Option<String> {
         Some(format!(
-            "S{} gets its state from a snapshot, and the run does not fail without snapshots. A snapshot needs the \
-             whole state at its index, and it has to be read back.",
+            "S{} restores its state from a snapshot, and the run does not fail without snapshots. A snapshot must \
+             contain the complete state at its index, and all of it must be restored.",
             self.restorer(0, end)?
         ))
     }
@@ -348,20 +348,20 @@ impl Evidence<'_> {
         let end = self.run.events.iter().map(|it| it.micros).max().unwrap_or_default();
         let goes_on = |kind| self.events(kind).any(|it| it.1.micros + LATE_MICROS > end);
         let state = if goes_on(Kind::Return) {
-            "Other calls get through meanwhile. A handler has to give up if its server loses the lead, or if a \
-             snapshot covers its index. A clerk has to try all servers, and a retry needs an answer."
+            "Other calls still complete. A handler must stop waiting if its server loses leadership, or if a snapshot \
+             covers its index. A clerk must try all servers, and a retry must get a reply."
         } else if !self.is_tapped {
-            "No call is answered any more."
+            "Calls are no longer answered."
         } else if goes_on(Kind::Applied) {
             "Commands are still applied, but no call is answered."
         } else if goes_on(Kind::Started) {
             "Start accepts commands, but none passes through applyCh: Raft sends none, or the service does not read."
         } else {
-            "No command gets into the log any more."
+            "Commands are no longer appended to the log."
         };
         let waiting = self.events(Kind::Waiting).map(|it| it.1.text.as_str()).join("");
-        let places =
-            (!waiting.is_empty()).then(|| format!("\nAt the end, goroutines wait here:{waiting}"));
+        let places = (!waiting.is_empty())
+            .then(|| format!("\nAt the end, goroutines are blocked here:{waiting}"));
         format!("{} {state}{}", self.side(), places.unwrap_or_default())
     }
 }

@@ -40,8 +40,8 @@ const SEEDS: u64 = 4;
 const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchanged code too. --write-log FILE writes \
     its requests, replies and commands.";
 
-const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way each time. It may need \
-    goroutines to run in a certain order, or be too long for a test that has to go on in real time.";
+const NOT_CONFIRMED: &str = "Not confirmed: as a Go test, this run did not fail in the same way each time. It may \
+    depend on goroutine scheduling, or be too long for a test that falls back to real time.";
 
 /// What has come of a run that has failed once.
 pub(super) enum Finding {
@@ -75,7 +75,7 @@ impl Examiner<'_> {
         let Some((script, run, is_tapped)) = self.record(&script, property)? else {
             let name = property.name();
             return Ok(Finding::Doubt(format!(
-                "A run broke {name}, but not when it was taken again."
+                "A run violated {name}, but the violation did not reproduce on replay."
             )));
         };
         let text = match run.failure.clone().unwrap_or((property, text)) {
@@ -179,7 +179,7 @@ impl Examiner<'_> {
         let suspected = |text: &str| Ok((Verdict::Suspected, text.to_owned()));
         let obstacle = |cause: &str| {
             suspected(&format!(
-                "Not confirmed: a Go test cannot take this run on your unchanged code:\n{cause}"
+                "Not confirmed: a Go test cannot replay this run on your unchanged code:\n{cause}"
             ))
         };
         let program = match self.folder.build_test(test, self.deadline) {
@@ -227,6 +227,6 @@ impl Examiner<'_> {
 fn impossible(conflict: &[Call]) -> String {
     let Some((last, others)) = conflict.split_last() else { return String::new() };
     let answer = last.answer().iter().join("");
-    let given = if others.is_empty() { "" } else { " together with those at !" };
-    format!("{last} returns {answer}. No order of the calls explains the answer at X{given}.")
+    let given = if others.is_empty() { "" } else { " together with those marked !" };
+    format!("{last} returns {answer}. No order of the calls explains the result marked X{given}.")
 }

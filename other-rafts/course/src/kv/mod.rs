@@ -51,9 +51,9 @@ pub(crate) fn check(
         Some(Err(error)) if is_asked_for => return Err(error),
         // The report of the Raft lab does not depend on the service.
         Some(Err(error)) => Outcome::cannot_check(&error.to_string()),
-        None if is_asked_for => {
-            Outcome::cannot_check("Its package has to be kvraft or kvraft1, beside labrpc.")
-        }
+        None if is_asked_for => Outcome::cannot_check(
+            "The service's package must be kvraft or kvraft1, next to labrpc.",
+        ),
         None => return Ok(None),
     };
     let Outcome { verdict, lines, violation } = outcome;
@@ -68,7 +68,8 @@ pub(crate) fn package(solution: &Solution) -> Option<PathBuf> {
 /// Returns the part of a service whose Raft is broken.
 pub(crate) fn stopped(solution: &Solution) -> Option<Part> {
     let name = service::beside(solution)?.name();
-    let lines = vec![format!("To check it on this Raft all the same, name its folder: {name}")];
+    let lines =
+        vec![format!("To check the service on this Raft anyway, pass its directory: {name}")];
     Some(Part { name: NAME.to_owned(), verdict: Verdict::Stopped, lines, violation: None })
 }
 
@@ -85,7 +86,7 @@ fn check_service(
     if service::is_skeleton(&sources.files, &name) {
         return Ok(Outcome::of(
             Verdict::NotYet,
-            "Its clerk calls no server, and its server never calls Start.",
+            "The clerk sends no RPC, and the server never calls Start.",
         ));
     }
     let main = format!(

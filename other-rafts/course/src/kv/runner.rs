@@ -75,7 +75,10 @@ impl Run {
             Judgement::Linearizable => (broken, Vec::new()),
             Judgement::Conflict(calls) => (Some((Property::Linearizable, String::new())), calls),
             Judgement::GaveUp => (
-                Some((Property::Harness, "A history is too tangled to judge.".to_owned())),
+                Some((
+                    Property::Harness,
+                    "A history is too complex for the linearizability checker.".to_owned(),
+                )),
                 Vec::new(),
             ),
         };
@@ -125,12 +128,13 @@ impl<'c> Runner<'c> {
                     self.process = (!has_ended).then_some(process);
                     return Ok(Some(Run::of(events, None)));
                 }
-                Ok(_) if events.len() == MOST_EVENTS => {
-                    (Property::Harness, format!("A run has more than {MOST_EVENTS} events."))
-                }
+                Ok(_) if events.len() == MOST_EVENTS => (
+                    Property::Harness,
+                    format!("A run exceeded the limit of {MOST_EVENTS} events."),
+                ),
                 Ok(_) if bytes > MOST_TEXT << 20 => (
                     Property::Harness,
-                    format!("The events of a run have more than {MOST_TEXT} MiB."),
+                    format!("A run exceeded the limit of {MOST_TEXT} MiB of events."),
                 ),
                 Ok(event) => {
                     bytes += event.bytes();

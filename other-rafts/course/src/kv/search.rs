@@ -24,7 +24,7 @@ const TIME_FOR_FIRST_RUN: Duration = Duration::from_secs(20);
 const MOST_SETBACKS: usize = 3;
 
 const LIMITS: &str =
-    "These runs have 3 servers. Each has one order of the goroutines and of Raft's messages.";
+    "These runs use 3 servers. Each covers one interleaving of goroutines and Raft messages.";
 
 #[derive(Clone, Copy, PartialEq)]
 enum Task {
@@ -82,7 +82,7 @@ impl Outcome {
 }
 
 fn cannot_check(cause: &str) -> String {
-    format!("This is no verdict about the service. raftcheck cannot check it wholly:\n{cause}")
+    format!("No verdict: raftcheck cannot check the service completely:\n{cause}")
 }
 
 struct Search<'s> {
@@ -103,7 +103,7 @@ pub(super) fn search(examiner: &Examiner<'_>, options: &Options<'_>) -> Result<O
     let first = Runner::new(examiner.command, Detail::Commands)
         .take(&first_run(), deadline.renewed(TIME_FOR_FIRST_RUN))?;
     let Some(first) = first else {
-        return Ok(Outcome::cannot_check("A run without faults has not ended."));
+        return Ok(Outcome::cannot_check("A run without faults did not finish."));
     };
     if let Some(outcome) = unwritten(&first, has_tapped_start(&examiner.folder.sources.files)) {
         return Ok(outcome);
@@ -156,16 +156,16 @@ fn unwritten(first: &Run, is_start_tapped: bool) -> Option<Outcome> {
     match property {
         Property::NoPanic => {
             let message = text.lines().next()?.to_lowercase();
-            not_yet("It panics at a part that is not written.")
+            not_yet("The solution panics in unimplemented code.")
                 .filter(|_| message.contains("implement") || message.contains("todo"))
         }
         Property::Harness => None,
         _ if !first.has(Kind::Call) => None,
-        _ if !first.has(Kind::Leads) => not_yet("Its Raft elects no leader."),
+        _ if !first.has(Kind::Leads) => not_yet("The underlying Raft elects no leader."),
         _ if is_accepted || first.has(Kind::Applied) => None,
-        _ if is_start_tapped => not_yet("No call of a clerk leads to a command in the log."),
+        _ if is_start_tapped => not_yet("No clerk call adds a command to the log."),
         _ => Some(Outcome::cannot_check(
-            "No command is applied, and a Start with other types than the course's cannot be watched.",
+            "No command is applied, and Start cannot be traced because its signature differs from the course's.",
         )),
     }
 }
@@ -225,7 +225,7 @@ impl Search<'_> {
     }
 
     fn examine(&mut self, (script, failure): Failed) -> Result<(), Error> {
-        (self.options.progress)("key/value: shortening and testing a run");
+        (self.options.progress)("key/value: shrinking and confirming the counterexample");
         self.setbacks += 1;
         match self.examiner.examine(script, failure)? {
             Finding::Shown(Verdict::Violated, violation) => {
@@ -259,9 +259,9 @@ impl Search<'_> {
         } else if self.doubt.is_none() && !is_interrupted {
             let is_late = (0..NEEDED).any(|it| self.tallies[it].ended < self.size(TASKS[it].0));
             lines.push(if is_late {
-                "HOLDS needs all runs with up to 1 incident. A longer --time-limit lets them end.".to_owned()
+                "HOLDS requires all runs with up to 1 incident. Raise --time-limit to let them finish.".to_owned()
             } else {
-                cannot_check("In most runs, a call, an election or a snapshot has not come about within 5 s.")
+                cannot_check("In most runs, a call, an election or a snapshot did not complete within 5 s.")
             });
         }
         lines.extend(self.doubt.as_deref().map(cannot_check));
@@ -282,13 +282,13 @@ impl Search<'_> {
             let (Tally { ended, missed, .. }, size) = (self.tallies[number], self.size(task));
             let extent = match self.is_complete(number) {
                 true => "all",
-                false if ended == size => "does not count after",
-                false => "not ended after",
+                false if ended == size => "inconclusive after",
+                false => "unfinished after",
             };
             match task {
                 Task::Family(incidents) => {
                     let choices = match incidents {
-                        0 => format!(" ({ops} operations, {fates} fates)"),
+                        0 => format!(" ({ops} operations, {fates} fault cases)"),
                         _ => format!(" ({kinds} kinds)"),
                     };
                     let missed = if missed > 0 {
@@ -318,11 +318,11 @@ impl Search<'_> {
             lines.push(format!("after {MANY_CALLS} calls, the Raft state is within {limit}"));
         } else if has_long_runs {
             lines.push(format!(
-                "Snapshots are not yet written: no server has one after {MANY_CALLS} calls."
+                "Snapshots are not yet implemented: no server has one after {MANY_CALLS} calls."
             ));
         }
         if !self.features.restarts {
-            lines.push("Restarts are not yet written: Raft saves nothing.".to_owned());
+            lines.push("Restarts are not yet implemented: Raft persists nothing.".to_owned());
         }
         lines
     }
@@ -334,9 +334,9 @@ fn runs(number: usize, noun: &str) -> String {
 
 fn title(task: Task) -> String {
     match task {
-        Task::Family(0) => "one call in trouble".to_owned(),
-        Task::Family(1) => "one call in trouble, with 1 incident".to_owned(),
-        Task::Family(incidents) => format!("one call in trouble, with {incidents} incidents"),
+        Task::Family(0) => "one disrupted call".to_owned(),
+        Task::Family(1) => "one disrupted call, with 1 incident".to_owned(),
+        Task::Family(incidents) => format!("one disrupted call, with {incidents} incidents"),
         Task::MissingKey => "a key that does not exist".to_owned(),
         Task::LongRun | Task::LongAbsence => "a long log".to_owned(),
         Task::Random(..) => "random runs".to_owned(),

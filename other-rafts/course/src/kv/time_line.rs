@@ -63,7 +63,7 @@ pub(super) fn draw(run: &Run) -> String {
         format!("{} {:LABEL$} {:from$}{bar}", row.mark, cut(&printable_line(&row.label), LABEL), "")
     };
     let earlier =
-        (!hidden.is_empty()).then(|| format!("  ({} earlier rows are left out)", hidden.len()));
+        (!hidden.is_empty()).then(|| format!("  ({} earlier rows omitted)", hidden.len()));
     earlier.into_iter().chain(rows.iter().map(line)).join("\n")
 }
 
@@ -103,8 +103,8 @@ fn text_of(Event { kind, clerk, server, number, op, key, value, text, .. }: &Eve
         Kind::Boot => format!("S{server} starts with a snapshot of {number} bytes"),
         Kind::Leads => format!("S{server} becomes leader of term {number}"),
         Kind::Started => format!("S{server} Start returns index {number} for {text}"),
-        Kind::Applied => format!("S{server} applyCh has index {number} with {text}"),
-        Kind::Snapshot => format!("S{server} applyCh has a snapshot"),
+        Kind::Applied => format!("S{server} applyCh delivers index {number} with {text}"),
+        Kind::Snapshot => format!("S{server} applyCh delivers a snapshot"),
         _ => text.clone(),
     }
 }

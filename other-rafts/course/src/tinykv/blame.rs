@@ -72,7 +72,7 @@ fn field_of(check: &Check, role: Role) -> &'static str {
 }
 
 fn restart() -> Vec<Change> {
-    Change::part_of("what is read from the storage in ", "newRaft and newLog")
+    Change::part_of("the code that reads from storage in ", "newRaft and newLog")
 }
 
 /// Only a `Ready` reaches the storage. Finds a change that none has had, and that a crash has then undone.
@@ -92,7 +92,7 @@ fn unsaved(story: &Story<'_>, cause: usize) -> Option<Blame> {
     let writer = record.change(field).filter(|_| field == "entries").map(Write::places);
     let places = one_of([writer.unwrap_or_default(), Change::at("Ready and HasReady")].concat());
     let wrong = format!(
-        "n{server} changes {field}, but no Ready has the change. The crash at step {} undoes it.",
+        "n{server} changes {field}, but no Ready contains the change. The crash at step {} loses it.",
         crash + 1
     );
     Some(Blame { step, wrong: Some(wrong), places })
@@ -130,7 +130,7 @@ fn overstated_log(story: &Story<'_>, vote: usize) -> Option<Blame> {
     let last_term = after.log.last().map_or(after.snapshot.term, |it| it.term);
     let last = after.snapshot.index + after.log.len() as u64;
     let wrong = format!(
-        "n{} asks for votes with {index}@{term}, but its log ends at {last}@{last_term}.",
+        "n{} requests votes with last entry {index}@{term}, but its log ends at {last}@{last_term}.",
         action.server
     );
     ((term, index) > (last_term, last)).then(|| Blame {

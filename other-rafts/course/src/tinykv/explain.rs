@@ -14,8 +14,8 @@ use crate::part::Block;
 /// The most steps of an exchange that are shown.
 const MOST_REPEATED: usize = 6;
 
-const LEGEND: &str = "A region begins at index 5 in term 5. An entry is index@term; in a sentence, a6 is the \
-    command a of term 6. A message has no fields that are 0, and is lost if no step has it.";
+const LEGEND: &str = "A region begins at index 5 in term 5. Entries are shown as index@term; in the text, a6 is \
+    command a of term 6. Message fields that are 0 are omitted. A message is lost if no step delivers it.";
 
 /// Returns the name of what a run breaks in the end.
 pub(super) fn property(finding: &Finding, story: &Story<'_>) -> String {
@@ -63,7 +63,7 @@ pub(super) fn damage(finding: &Finding, story: &Story<'_>) -> String {
 fn cause(finding: &Finding, story: &Story<'_>) -> Option<(String, usize)> {
     let (blame, Breach { check, detail, .. }) = (blame(finding, story)?, &finding.cause);
     let obligation = (check.harm() == Harm::Danger)
-        .then(|| format!("That breaks {}: {detail} {}", check.name(), check.sentence()));
+        .then(|| format!("That violates {}: {detail} {}", check.name(), check.sentence()));
     let mut lines = blame.wrong.or(obligation).into_iter().chain(sentences(&blame.places));
     Some((lines.join("\n"), blame.step))
 }
@@ -73,11 +73,11 @@ pub(super) fn remark(finding: &Finding, story: &Story<'_>) -> String {
     let (cause, step) =
         cause(finding, story).map(|it| (it.0, action(story, it.1))).unwrap_or_default();
     let advice = if has_two_changes(finding) {
-        "\nRaft or your raftstore has to refuse that change."
+        "\nRaft or your raftstore must reject that change."
     } else {
         ""
     };
-    format!("Note: no damage was found after this step of a random run: {step}\n{cause}{advice}")
+    format!("Note: no failure was found after this step of a random run: {step}\n{cause}{advice}")
 }
 
 /// Returns the explanation. `verdict` is its first word, and `remarks` say how sure that is.
@@ -100,7 +100,7 @@ pub(super) fn explanation(
         is_last.then_some('X').or((Some(place) == marked).then_some('>'))
     };
     // A column for each server would leave too little room for the names of TinyKV's messages.
-    let table = |rows| Block::Table { names: vec!["changes of that server".to_owned()], rows };
+    let table = |rows| Block::Table { names: vec!["state changes".to_owned()], rows };
     if story.length > 0 {
         let rows = (0..story.length).map(|it| Row { mark: mark(it), ..row(story, it) });
         blocks.push(table(rows.collect()));
@@ -113,12 +113,14 @@ pub(super) fn explanation(
             format!("  n{id}: {}", if fields.is_empty() { "has no peer" } else { &fields })
         };
         let states = stuck.up.iter().map(state).join("\n");
-        blocks.push(Block::Text(format!("The servers are stuck like this:\n{states}")));
+        blocks.push(Block::Text(format!("The servers are stuck in this state:\n{states}")));
         let round = last_round(story).into_iter().take(MOST_REPEATED);
         let sender = |at| story.sender(at).map(|it| format!("\n    sent in {}", it.place()));
         let line = |at| format!("  {}{}", action(story, at), sender(at).unwrap_or_default());
         let round = round.map(line).join("\n");
-        blocks.extend((!round.is_empty()).then(|| Block::Text(format!("This repeats:\n{round}"))));
+        blocks.extend(
+            (!round.is_empty()).then(|| Block::Text(format!("This exchange repeats:\n{round}"))),
+        );
     }
     blocks
 }
@@ -155,7 +157,7 @@ fn legend(story: &Story<'_>) -> String {
         Some(committed) => {
             Some(format!(" n{id} begins with committed={committed} and a compacted log."))
         }
-        None => record.panic.is_none().then(|| format!(" n{id} is no member at first.")),
+        None => record.panic.is_none().then(|| format!(" n{id} is not an initial member.")),
     };
     LEGEND.to_owned() + &(1..).zip(&story.starts).filter_map(start).join("")
 }
@@ -164,17 +166,17 @@ fn legend(story: &Story<'_>) -> String {
 fn needs(finding: &Finding) -> Option<&'static str> {
     if has_two_changes(finding) {
         Some(
-            "The leader takes a change of the members while another one is pending (see PendingConfIndex). This is \
-             no violation if your raftstore refuses that.",
+            "The leader accepts a membership change while another is pending (see PendingConfIndex). This is not a \
+             violation if your raftstore rejects such a change.",
         )
     } else if finding.disorder.repeats {
         Some(
-            "The run needs a message that arrives twice. Raft should bear that, but TinyKV's transport repeats none.",
+            "The run needs a duplicated message. Raft should tolerate that, but TinyKV's transport never duplicates \
+             messages.",
         )
     } else {
         finding.disorder.overtakes.then_some(
-            "The run needs a message that is overtaken. In TinyKV, that happens to snapshots and when a connection \
-             is made anew.",
+            "The run needs reordered messages. In TinyKV, that happens with snapshots and after a reconnect.",
         )
     }
 }

@@ -38,34 +38,36 @@ use record::Story;
 /// The most fields that searches learn to ignore.
 const MOST_IGNORED: usize = 8;
 
-const LEFT_OUT: &str = "raftstore (2B, 3B) is left out, and raftcheck stands in for it.";
+const LEFT_OUT: &str = "raftstore (2B, 3B) is not checked: raftcheck simulates it.";
 
-const LIMITS: &str = "HOLDS: no run within the bounds of a line that says \"all\" does damage or panics, and no \
-    random run did. Only random runs have checked that a cluster recovers. One change of the members is proposed \
-    only after the other is applied.";
+const LIMITS: &str = "HOLDS: no safety violation or panic occurs within the bounds of the searches marked \"all\", or \
+    in any random run. Only random runs check that a cluster recovers. A membership change is proposed only after the \
+    previous one is applied.";
 
-const IGNORES_APPLIED: &str = "Note: after a restart, Ready has the entries up to Config.Applied again. The check \
-    skips them. Your raftstore has to do so too, or newRaft has to set applied.";
+const IGNORES_APPLIED: &str = "Note: after a restart, Ready returns the entries up to Config.Applied again. The check \
+    skips them. Your raftstore must skip them too, or newRaft must set applied.";
 
 const CONFIRMED: &str = "Confirmed: as a Go test, this run fails on your unchanged code too.";
 
 const NOT_CONFIRMED: &str = "As a Go test, this run does not fail on your unchanged code. In raftcheck's copy, \
-    math/rand always draws the same number.";
+    math/rand always returns the same number.";
 
 const NO_TEST: &str =
-    "New servers have taken this run, and have had at least 80 rounds to recover.";
+    "This run was replayed on fresh servers, which had at least 80 rounds to recover.";
 
 /// Checks the projects that are written, until the first violation.
 pub(crate) fn check(go: &Go, package: &Path, options: &Options<'_>) -> Result<Vec<Part>, Error> {
     let deadline = Deadline::new(options.time_limit, options.interrupt);
     let program = Program::new(go, package, options.memory_limit)?;
     let written = match program.build(deadline)? {
-        Some(errors) => Err(format!("It builds, but not with raftcheck's driver:\n{errors}")),
+        Some(errors) => {
+            Err(format!("The solution builds, but not with raftcheck's driver:\n{errors}"))
+        }
         None => match program.probe(deadline) {
             _ if deadline.is_interrupted() => return Err(Error::Interrupted),
-            None => Err("It hangs or ends its process in a run without faults.".to_owned()),
+            None => Err("The solution hangs or exits in a run without faults.".to_owned()),
             Some(it) if it.unfit.is_empty() => Ok(it),
-            Some(it) => Err(format!("It lacks the skeleton's field {}.", it.unfit)),
+            Some(it) => Err(format!("The solution lacks the skeleton's field {}.", it.unfit)),
         },
     };
     let mut parts = match written {
@@ -90,7 +92,7 @@ pub(crate) fn check(go: &Go, package: &Path, options: &Options<'_>) -> Result<Ve
 }
 
 fn cannot_check(cause: &str) -> Vec<Part> {
-    let text = format!("This is no verdict about the solution. raftcheck cannot check it. {cause}");
+    let text = format!("No verdict: raftcheck cannot check the solution. {cause}");
     let part = |project: Project| Part {
         name: project.name().to_owned(),
         verdict: Verdict::Incomplete,
@@ -185,7 +187,7 @@ impl Check<'_> {
         let progress = &mut self.projects[theme.project() as usize];
         progress.runs += hunted.runs;
         if let Some(failure) = hunted.failure {
-            progress.doubt.get_or_insert(format!("Random runs have ended early: {failure}."));
+            progress.doubt.get_or_insert(format!("Random runs stopped early: {failure}."));
         }
         let Some((weight, finding)) = best else { return Ok(()) };
         self.leads.push((theme, finding.script.clone()));
@@ -211,15 +213,15 @@ impl Check<'_> {
         let extent = format!("{} states, {:.1} s", count(states), began.elapsed().as_secs_f64());
         progress.searches.push(match &end {
             End::Complete => format!("{plan}: all {extent}"),
-            End::Unfinished => format!("{plan}: not ended after {extent}"),
-            End::Run(_, property) => format!("{plan}: a run breaks {}", property.name()),
-            End::Grows(field) => format!("{plan}: given up, because {field} grows without end"),
-            End::GivenUp(reason) => format!("{plan}: given up, because {reason}"),
+            End::Unfinished => format!("{plan}: unfinished after {extent}"),
+            End::Run(_, property) => format!("{plan}: a run violates {}", property.name()),
+            End::Grows(field) => format!("{plan}: abandoned because {field} grows without bound"),
+            End::GivenUp(reason) => format!("{plan}: abandoned because {reason}"),
         });
         match end {
             End::Complete => progress.complete.push(plan.shows()),
             End::Run(script, _) => {
-                let doubt = "A search has ended at a run that is not confirmed as a violation.";
+                let doubt = "A search stopped at a counterexample that could not be confirmed.";
                 progress.doubt.get_or_insert(doubt.to_owned());
                 let deadline = deadline.renewed(self.options.time_limit / 50);
                 self.leads.push((plan.theme, script));
@@ -241,13 +243,13 @@ impl Check<'_> {
         if is_known {
             return Ok(());
         }
-        (self.options.progress)("testing a run");
+        (self.options.progress)("confirming the counterexample");
         let tracer = self.program.driver(&Setup { trace: true, ..setup.clone() });
         let panics = finding.harm() == Harm::Halt;
         let story = Story::of(&tracer, &finding.run).filter(|it| it.panic().is_some() == panics);
         let Some(story) = story else {
             let doubt = format!(
-                "A run has broken {}, but not when it was taken again.",
+                "A run violated {}, but the violation did not reproduce on replay.",
                 finding.headline()
             );
             self.projects[project].doubt.get_or_insert(doubt);
@@ -255,7 +257,7 @@ impl Check<'_> {
         };
         if let Some(panic) = story.panic().filter(|it| !it.is_of_the_solution()) {
             let text =
-                "This may be the doing of raftcheck, which runs a solution in an empty folder:";
+                "This may be caused by raftcheck, which runs a solution in an empty directory:";
             self.projects[project].doubt.get_or_insert(format!("{text} {}", panic.value));
             return Ok(());
         }
@@ -265,7 +267,7 @@ impl Check<'_> {
             if !explore::has_two_changes(finding) {
                 self.projects[project]
                     .doubt
-                    .get_or_insert("A run breaks an obligation.".to_owned());
+                    .get_or_insert("A run violates an obligation.".to_owned());
             }
             return Ok(());
         }
@@ -287,7 +289,7 @@ impl Check<'_> {
         // A report has one run. An earlier suspect still keeps its project from holding.
         for progress in &mut self.projects {
             if let Some((_, earlier)) = progress.finding.take() {
-                progress.doubt = Some(format!("Another run may break {}.", earlier.property));
+                progress.doubt = Some(format!("Another run may violate {}.", earlier.property));
             }
         }
         self.projects[project].finding =
@@ -320,7 +322,7 @@ impl Check<'_> {
                 (progress.runs > 0).then(|| format!("{} random runs", count(progress.runs))),
             );
             let needs_time = verdict == Verdict::Incomplete && progress.doubt.is_none();
-            let advice = "No run was found that breaks a property, but a search that HOLDS needs has not ended.";
+            let advice = "No violation was found, but a search that HOLDS requires did not finish.";
             lines.extend(progress.doubt.or(needs_time.then(|| advice.to_owned())));
             lines.extend(progress.remark);
             let ignores = project == Project::Replication && self.written.ignores_applied;

@@ -33,7 +33,7 @@ impl Project {
             (Project::Replication, ..) if !written.node => Some(
                 "NewRawNode returns no node, or its Ready is empty after Campaign. The check needs all of 2A.",
             ),
-            _ if !written.node => Some("It needs 2A."),
+            _ if !written.node => Some("This project requires 2A."),
             (Project::Snapshots, ..) if !written.snapshots => {
                 Some("A follower ignores MsgSnapshot.")
             }

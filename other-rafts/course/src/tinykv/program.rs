@@ -91,14 +91,15 @@ impl<'p> Program<'p> {
     pub(super) fn new(go: &'p Go, package: &'p Path, most_bytes: u64) -> Result<Self, Error> {
         let lacks = |what| Error::Build(format!("{}: {what}", package.display()));
         let root = package.ancestors().find(|it| it.join("go.mod").is_file());
-        let root = root.ok_or_else(|| lacks("TinyKV's go.mod is in no folder above it"))?;
+        let root =
+            root.ok_or_else(|| lacks("cannot find TinyKV's go.mod in any parent directory"))?;
         let go_mod = fs::read_to_string(root.join("go.mod")).map_err(Error::at(root))?;
         let name = |line: &str| {
             let name = line.trim().strip_prefix("module")?.split_whitespace().next()?;
             Some(name.trim_matches('"').to_owned())
         };
         let module =
-            go_mod.lines().find_map(name).ok_or_else(|| lacks("go.mod names no module"))?;
+            go_mod.lines().find_map(name).ok_or_else(|| lacks("go.mod has no module directive"))?;
         let folder =
             TempDir::with_prefix("raftcheck-lab-").map_err(Error::at(std::env::temp_dir()))?;
         let (files, root) = (go_files(package)?, root.to_owned());

@@ -17,7 +17,7 @@ var (
 func Note(statement string) {
 	if Count++; Count > most {
 		Count = 0
-		panic("it runs without end")
+		panic("infinite loop or recursion")
 	}
 	if Listener != nil {
 		Listener(statement)
