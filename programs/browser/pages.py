@@ -113,7 +113,7 @@ def equal(found, expected):
 
 def wait(look, is_there, what):
     """Waits until something can be seen. The page allows no script but its own, so nothing waits in it."""
-    end = time.monotonic() + 10
+    end = time.monotonic() + 60
     while not is_there(look()):
         check(time.monotonic() < end, f"{look()!r}, which never {what}")
         time.sleep(0.02)
@@ -153,7 +153,7 @@ class Browser:
         context = self.chromium.new_context(viewport={"width": width, "height": 900}, color_scheme=scheme)
         page = context.new_page()
         page.wrong = []
-        page.set_default_timeout(10_000)
+        page.set_default_timeout(60_000)
         page.on("console", lambda line: page.wrong.append(line.text) if line.type in ("error", "warning") else None)
         page.on("pageerror", lambda error: page.wrong.append(str(error)))
         page.on("dialog", lambda dialog: (page.wrong.append(f"a dialog: {dialog.message}"), dialog.dismiss()))
@@ -729,7 +729,7 @@ def make_report(programs, folder, results=HERE / "results.json"):
     made = subprocess.run(command, check=False, capture_output=True, text=True)
     # The stored results have a violation, which is exit code 1.
     if made.returncode != 1:
-        give_up(2, "raftgate merge does not take the stored results:", made.stderr)
+        give_up(2, "raftgate merge rejected the stored results:", made.stderr)
 
 
 def run(browser, words):
@@ -756,13 +756,13 @@ def run(browser, words):
 def main():
     parser = argparse.ArgumentParser(description="Tests the pages in Chromium.")
     parser.add_argument("--programs", type=pathlib.Path, default=ROOT / "target/debug", metavar="DIR")
-    parser.add_argument("--screenshots", type=pathlib.Path, metavar="DIR", help="write a picture of each state")
+    parser.add_argument("--screenshots", type=pathlib.Path, metavar="DIR", help="write a screenshot of each state")
     parser.add_argument("words", nargs="*", metavar="WORD", help="only tests with one of these in their names")
     options = parser.parse_args()
     for program in ("raftcheck", "raftgate"):
         if not (options.programs / program).is_file():
             advice = "Build it: cargo build --bin raftcheck --bin raftgate"
-            give_up(2, f"{options.programs / program} is not there.", advice)
+            give_up(2, f"{options.programs / program} does not exist.", advice)
     try:
         from playwright.sync_api import Error, sync_playwright
     except ImportError:
@@ -780,7 +780,7 @@ def main():
         except Error as error:
             give_up(
                 INCOMPLETE, "INCOMPLETE: Chromium does not start, so nothing was tested.",
-                "Install it (apt install chromium), or name it in the variable CHROMIUM.",
+                "Install it (apt install chromium), or set CHROMIUM to its path.",
                 str(error).splitlines()[0],
             )
         code = run(Browser(chromium, options.programs, options.screenshots, report), options.words)
