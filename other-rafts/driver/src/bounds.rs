@@ -110,16 +110,16 @@ impl Bounds {
             ("commands", self.commands.into(), 0, MOST),
             ("reads", self.reads.into(), 0, MOST),
             ("changes", self.changes.into(), 0, MOST),
-            ("the number of sets of members", self.members.len() as u64, 0, MOST_MEMBERS),
+            ("the number of member sets", self.members.len() as u64, 0, MOST_MEMBERS),
         ];
         for (name, bound, least, most) in ranges {
             if !(least..=most).contains(&bound) {
-                return Err(format!("{name} is {bound}; {least} to {most} are possible"));
+                return Err(format!("{name} is {bound}, but must be from {least} to {most}"));
             }
         }
         if (self.changes == 0) != self.members.is_empty() {
             return Err(
-                "changes and members need each other: how often the operator asks, and for whom"
+                "`changes` (the number of membership changes) and `members` (their targets) must be set together"
                     .to_owned(),
             );
         }
@@ -130,7 +130,7 @@ impl Bounds {
                 || all().any(|id| !(1..=self.servers).contains(id))
             {
                 return Err(format!(
-                    "members need a voter, and name each of the servers 1 to {} at most once",
+                    "each set in `members` needs a voter, and may name each of the servers 1 to {} at most once",
                     self.servers
                 ));
             }

@@ -26,8 +26,9 @@ use crate::search::{Failure, LEAST_PAIRS, Options, Reached, Search};
 use crate::verdict::Evidence;
 
 /// What the result of a check, or of the replay of its trace, says of a Raft with a lease.
-pub const LEASE_IS_NOT_JUDGED: &str = "Reads are not judged: the driver states a `drift`, and a check fires timers \
-    by hand, which voids a lease. A hunt judges them in its timed runs.";
+pub const LEASE_IS_NOT_JUDGED: &str = "Reads are not checked: the driver declares a `drift`, and \
+    this search fires timers at arbitrary times, which invalidates leases. `raftcheck hunt` checks \
+    them in timed runs.";
 
 /// The reason why a check has no report.
 #[derive(Debug, thiserror::Error)]

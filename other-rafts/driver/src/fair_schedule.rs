@@ -254,7 +254,7 @@ impl<'m, M: Majority> FairSchedule<'m, M> {
             self.heartbeats()?;
         }
         Ok(Some(format!(
-            "n{from} hands over to n{to}, which has its whole log, and n{to} is not elected."
+            "n{from} transfers leadership to n{to}, which is up to date, but n{to} is not elected."
         )))
     }
 

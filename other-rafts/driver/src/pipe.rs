@@ -73,7 +73,9 @@ impl Pipe {
         {
             report.obstacle = None;
             report.summary.incomplete_because = control.stopped().map(StopReason::sentence);
-            report.notes.push("The search was waiting for the driver at its end.".to_owned());
+            report
+                .notes
+                .push("The search was waiting for the driver when it was stopped.".to_owned());
         }
         Ok(report)
     }
@@ -130,7 +132,7 @@ impl<'p> Launcher<'p> {
         }
         let closed = Instant::now();
         let progress = self.control.map(|control| &control.progress);
-        progress.inspect(|progress| progress.wait_for("the driver's greeting".to_owned()));
+        progress.inspect(|progress| progress.wait_for("the driver's handshake".to_owned()));
         let read = process.read(build);
         progress.inspect(|progress| progress.begin());
         read.map_err(|no_line| explain(no_line, process, build))?;

@@ -60,7 +60,7 @@ pub fn replay(
     if actions.len() > LONGEST {
         let steps = actions.len();
         return Err(ReplayError::Bounds(format!(
-            "the run has {steps} steps, and at most {LONGEST} can be replayed"
+            "the run has {steps} steps, but at most {LONGEST} can be replayed"
         )));
     }
     let pool = Pool::new(driver, bounds);
@@ -136,17 +136,18 @@ impl Player<'_, '_, '_> {
             }
             _ => Local::of(input, self.automaton.pool.bounds)
                 .map(Cause::Local)
-                .ok_or_else(|| impossible("no search with these bounds has this input here"))?,
+                .ok_or_else(|| impossible("the bounds do not allow this input here"))?,
         };
         if !table.reaches(state, cause) {
-            return Err(impossible("the server has stopped, or does not wait for this call"));
+            return Err(impossible("the server has stopped, or is not waiting for this call"));
         }
         let next = next.filter(|next| next.server == *server).map(|next| &next.input);
         let Some(Input::Restart { writes: Some(writes) }) = next else { return Ok(cause.into()) };
         let all = self.automaton.step(state, cause.into()).map_err(failed)?.writes();
         let writes = u8::try_from(*writes).ok().filter(|writes| *writes < all);
-        let writes = writes
-            .ok_or_else(|| impossible("the input has too few writes for the crash after it"))?;
+        let writes = writes.ok_or_else(|| {
+            impossible("the crash after this input must keep fewer writes than the input makes")
+        })?;
         Ok(Event { cause, crash_after: Some(writes) })
     }
 

@@ -56,7 +56,7 @@ impl Report {
             (self.holds()
                 && bounds.reads > 0
                 && !self.summary.properties_tested.contains(&Property::Reads))
-            .then(|| "reads are not judged".to_owned()),
+            .then(|| "reads are not checked".to_owned()),
             (!bounds.failing_calls).then(|| "no call fails".to_owned()),
             (!limits.is_empty()).then(|| format!("the driver's limits: {}", limits.join("; "))),
         ];
@@ -70,7 +70,7 @@ impl Report {
         } else if self.holds() {
             "followers notice a silent leader, but no leader checks its quorum"
         } else {
-            "the inputs of check quorum"
+            "check-quorum inputs"
         }
     }
 
@@ -102,7 +102,7 @@ impl Report {
             let names = properties.iter().map(|property| property.name()).join(", ");
             sentences.extend((!names.is_empty()).then(|| format!("{title}: {names}.")));
         };
-        list("Also broken", &summary.also_broken);
+        list("Also violated", &summary.also_broken);
         if matches!(summary.verdict, Verdict::Holds | Verdict::Vacuous) {
             list("Tested", &summary.properties_tested);
             let (shown, hidden): (Vec<_>, Vec<_>) =
@@ -120,8 +120,9 @@ impl Report {
     fn numbers(&self) -> String {
         let summary = &self.summary;
         let states = if summary.distinct_states == 1 { "state" } else { "states" };
-        let renamed =
-            summary.symmetry.map(|_| format!(" ({} with renamings)", count(summary.orbit_states)));
+        let renamed = summary
+            .symmetry
+            .map(|_| format!(" ({} without symmetry reduction)", count(summary.orbit_states)));
         let memory = match summary.peak_bytes {
             0 => String::new(),
             peak => format!(", at most {} of memory", bytes(peak)),

@@ -77,7 +77,7 @@ impl fmt::Display for Stall {
         match self {
             Stall::NoLeader => write!(
                 out,
-                "No leader is elected and stays, with up to {MOST_TIMEOUTS} timeouts of each server in a row."
+                "No stable leader is elected, even with up to {MOST_TIMEOUTS} consecutive timeouts per server."
             ),
             Stall::JointConfiguration { leader, term } => {
                 write!(
@@ -87,7 +87,7 @@ impl fmt::Display for Stall {
             }
             Stall::RemovedLeader { leader } => write!(
                 out,
-                "n{leader} is removed and still leads. It commits nothing, and keeps the others from electing."
+                "n{leader} is removed but remains leader. It commits nothing, and prevents a new election."
             ),
             Stall::NoCommand { leader, term } => {
                 write!(out, "n{leader} leads term {term}, but accepts no command.")
@@ -105,8 +105,8 @@ impl fmt::Display for Stall {
             ),
             Stall::TooLate { timeouts } => write!(
                 out,
-                "By their own timers, the servers do not apply a new command within {timeouts} election \
-                 timeouts. They do if the timers are fired by hand."
+                "With their own timers, the servers do not apply a new command within {timeouts} \
+                 election timeouts. They do if the checker fires the timers directly."
             ),
         }
     }

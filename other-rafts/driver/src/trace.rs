@@ -32,7 +32,7 @@ pub struct Trace {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TraceError {
     /// The first line does not have the schema.
-    #[error("this is not the trace of a driver")]
+    #[error("not a driver trace")]
     OtherKind,
     /// The trace has another version.
     #[error("the trace has version {0}; this program reads version {VERSION}")]
@@ -41,7 +41,7 @@ pub enum TraceError {
     #[error("line {0}: {1}")]
     Line(usize, String),
     /// Steps are missing or were added.
-    #[error("the first line announces {announced} steps, and {found} follow")]
+    #[error("the trace header declares {announced} steps, but {found} follow")]
     Length {
         /// The number in the head.
         announced: usize,

@@ -58,7 +58,7 @@ impl Evidence<'_> {
             table.explored().any(|row| it(&table.state(row.transition.to).view))
         };
         if !shows(|view| view.role == Role::Leader) {
-            return vec!["No server ever leads.".to_owned()];
+            return vec!["No server ever becomes leader.".to_owned()];
         }
         let serves = self.reached.witnessed.contains(Property::Reads.witness());
         let applies = shows(|view| !view.commands.is_empty());
@@ -74,12 +74,12 @@ impl Evidence<'_> {
         ];
         let missing = all.into_iter().filter(|(_, bound, happens, _)| *bound > 0 && !happens);
         let mut missing = missing
-            .map(|(bound, .., text)| format!("{text}. Mend the driver, or set `{bound}` to 0."))
+            .map(|(bound, .., text)| format!("{text}. Fix the driver, or set `{bound}` to 0."))
             .collect_vec();
         for (place, members) in bounds.members.iter().enumerate() {
             if !self.has_effect(|it| it == Local::ChangeMembers(place)) {
                 missing.push(format!(
-                    "No change of the members to {} has an effect. Mend the driver, or leave these members out.",
+                    "No membership change to {} has an effect. Fix the driver, or remove this set from `members`.",
                     members.in_notation()
                 ));
             }
@@ -89,8 +89,8 @@ impl Evidence<'_> {
             && !self.has_effect(|it| it == Local::LeaderSilent)
         {
             missing.push(
-                "No leader steps down at `check_quorum`, and `leader_silent` has no effect. Mend the driver, or set \
-                 `check_quorum` to false."
+                "No leader steps down at `check_quorum`, and `leader_silent` has no effect. Fix \
+                 the driver, or set `check_quorum` to false."
                     .to_owned(),
             );
         }
@@ -114,7 +114,8 @@ impl Evidence<'_> {
     }
 
     fn notes_on_stop(&self) -> Vec<String> {
-        let advice = "Only the recovery from every state needs more. With `--recovery sample`, this search ends.";
+        let advice = "Only the check of recovery from every state is unfinished. With `--recovery \
+            sample`, this search completes.";
         let advice = self.reached.has_previewed.then(|| advice.to_owned());
         let largest = largest_fields(self.table);
         self.note_on_symmetry().into_iter().chain([largest]).chain(advice).collect()
@@ -124,7 +125,7 @@ impl Evidence<'_> {
         let part =
             if tried < all { format!("{} of", count(tried as u64)) } else { "all".to_owned() };
         let mut notes = vec![format!(
-            "The view was tested on {part} {} pairs of a path and a next input, without a difference.",
+            "The view was tested for omitted state on {part} {} (path, next input) pairs; none was found.",
             count(all as u64)
         )];
         if tried < all {
@@ -139,7 +140,8 @@ impl Evidence<'_> {
         let counts_writes = self.table.explored().any(|row| row.transition.writes() > 0);
         if self.bounds.crashes > 0 && !counts_writes {
             notes.push(
-                "The driver counts no writes, so servers crash only between inputs.".to_owned(),
+                "The driver does not report `writes`, so servers crash only between inputs."
+                    .to_owned(),
             );
         }
         notes.extend(self.note_on_symmetry());
@@ -148,7 +150,7 @@ impl Evidence<'_> {
 
     fn note_on_symmetry(&self) -> Option<String> {
         let asked = Renamings::new(self.bounds, self.options.symmetry);
-        let text = "The numbers of the servers make a difference to them, so no renamings count as the same.";
+        let text = "The servers' behaviour depends on their ids, so symmetry reduction is off.";
         (asked.all() != self.table.renamings.all()).then(|| text.to_owned())
     }
 
@@ -170,9 +172,9 @@ impl Evidence<'_> {
         let (table, tested) = (self.table, self.tested());
         let mut broken = self.reached.run.iter().flat_map(Run::broken);
         let reason = match self.obstacle {
-            Some(Obstacle::Driver(_)) => Some("the driver did not answer as it should"),
-            Some(Obstacle::Forgotten(_)) => Some("the view forgets something"),
-            Some(Obstacle::Grows(_)) => Some("the view never repeats"),
+            Some(Obstacle::Driver(_)) => Some("the driver did not respond correctly"),
+            Some(Obstacle::Forgotten(_)) => Some("the view omits state"),
+            Some(Obstacle::Grows(_)) => Some("the view grows without bound"),
             None => self.stopped.map(StopReason::sentence),
         };
         verdict::Report {
@@ -215,8 +217,8 @@ impl Evidence<'_> {
 fn notes_on_run(run: &Run) -> Vec<String> {
     let note = |step: usize| {
         format!(
-            "At step {step}, a call gets the answer to an earlier call with the same request. A network that tells such \
-             calls apart does not do that."
+            "At step {step}, a call receives the response to an earlier, identical call. This \
+             cannot happen on a transport that matches responses to calls."
         )
     };
     run.reused_answer().map(|reused| note(reused.step + 1)).into_iter().collect()

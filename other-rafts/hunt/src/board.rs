@@ -20,7 +20,7 @@ const MOST_FINDINGS: usize = 50;
 const RESERVE: Duration = Duration::from_secs(2);
 
 const UNREPEATED: &str =
-    "look for a clock, random numbers, the order of a hash map, or what an earlier server left";
+    "look for clocks, random numbers, hash map order, or state left by an earlier server";
 
 /// Gets each finding when it is new, and again whenever it has a better run.
 pub type Listener<'l> = &'l (dyn Fn(&Finding) + Sync);
@@ -105,7 +105,7 @@ impl<'b> Board<'b> {
         let names = self.unconfirmed.lock().unwrap_or_else(PoisonError::into_inner);
         let all = names.iter().filter(|(name, _)| !self.findings().contains_key(*name));
         let (name, difference) = all.min_by_key(|(_, difference)| difference.is_none())?;
-        let problem = format!("a run has broken {name}, and new servers do not repeat it");
+        let problem = format!("a run violated {name}, but does not reproduce on fresh servers");
         Some(match difference.clone() {
             Some(it) => DriverError { problem: format!("{}\n{problem}", it.problem), ..it },
             None => DriverError { problem, request: None, advice: UNREPEATED.to_owned() },

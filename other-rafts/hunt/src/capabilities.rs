@@ -58,17 +58,17 @@ impl Feature {
     /// Returns its name in reports.
     pub fn name(self) -> &'static str {
         match self {
-            Feature::BlankEntries => "blank entries",
+            Feature::BlankEntries => "no-op entries",
             Feature::CountedWrites => "crashes between writes",
             Feature::Calls => "calls",
             Feature::Snapshots => "snapshots",
             Feature::Reads => "reads",
-            Feature::Members => "changes of the members",
+            Feature::Members => "membership changes",
             Feature::Learners => "learners",
             Feature::Transfers => "transfers",
             Feature::CheckQuorum => "check quorum",
             Feature::LeaderSilent => "silent leaders",
-            Feature::Jobs => "jobs that end late",
+            Feature::Jobs => "delayed jobs",
             Feature::Errors => "errors",
             Feature::Joining => "joining",
             Feature::Outcomes => "outcomes",

@@ -88,7 +88,7 @@ impl Check {
                 "A server never panics, whatever the network, timers and crashes do."
             }
             Check::Property(Property::Monotonic) => {
-                "The commit index, the applied index and a match index only rise (Figure 2, State)."
+                "The commit index, the applied index and a match index never decrease (Figure 2, State)."
             }
             Check::Property(property) => property.sentence(),
             Check::NextAboveMatch => {
@@ -98,28 +98,30 @@ impl Check {
                 "A snapshot stores the latest configuration of the entries that it replaces (7)."
             }
             Check::ChangeAfterApply => {
-                "If members count when applied, a leader appends a change only after the former one is committed."
+                "If membership changes take effect when applied, a leader appends one only after \
+                 the previous one is committed."
             }
             Check::CandidateKnowsItsMembers => {
-                "If members count when applied, a candidate wins with at most one change that it has not applied."
+                "If membership changes take effect when applied, a candidate wins with at most one unapplied change."
             }
             Check::MembersCanChange => {
                 "A leader that all servers follow removes a server when it is asked to (6; thesis 4.1)."
             }
-            Check::Own(_) => "The driver checks this itself.",
+            Check::Own(_) => "This check is defined by the driver.",
             Check::OnlyVotersLead => {
-                "A server that never was a voter does not lead (thesis 4.2.1)."
+                "A server that has never been a voter does not become leader (thesis 4.2.1)."
             }
             Check::DoneIsCommitted => {
-                "A client is told that its command is done only when the command is committed (5.3)."
+                "A command is acknowledged to its client only after it is committed (5.3)."
             }
-            Check::DoneIsNeverLost => "A command that was done is never lost.",
+            Check::DoneIsNeverLost => "An acknowledged command is never lost.",
             Check::RefusedIsNeverApplied => "A command that was refused is never applied.",
             Check::RetryCountsOnce => {
-                "A command is applied once, however often its client tries (8; thesis 6.3)."
+                "A command is applied once, however often its client retries (8; thesis 6.3)."
             }
             Check::TimerRunsOut => {
-                "A follower that hears no leader and grants no vote for an election timeout campaigns (Figure 2, Followers)."
+                "A follower starts an election after an election timeout without hearing from a \
+                 leader or granting a vote (Figure 2, Followers)."
             }
             Check::ReadEnds => {
                 "Under a stable leader, a read that is retried is served or refused (8; thesis 6.4)."

@@ -41,6 +41,6 @@ impl<'c> Clock<'c> {
 
 /// Returns what a request gets in the place of its answer when the time is over.
 pub(crate) fn out_of_time() -> DriverError {
-    let problem = "the time of the hunt is over".to_owned();
-    DriverError { problem, request: None, advice: "give it more time".to_owned() }
+    let problem = "the hunt reached its time limit".to_owned();
+    DriverError { problem, request: None, advice: "give the hunt more time".to_owned() }
 }

@@ -103,7 +103,7 @@ impl Cluster {
                 Reaction::Done { .. } => "a server sends messages at its first start".to_owned(),
                 Reaction::Panicked(text) => format!("a server panics at its first start: {text}"),
             };
-            let advice = "let it start as a follower that waits".to_owned();
+            let advice = "start each server as an idle follower".to_owned();
             Err(DriverError { problem, request: None, advice })
         };
         let servers: Vec<_> = (1..=roster.servers).map(start).try_collect()?;

@@ -88,10 +88,10 @@ pub(crate) fn obstacle(cluster: &Cluster, event: &Event) -> String {
         Trigger::Arrival(Mention { peer, .. }) => {
             let mut sent = network.between(*peer, server).collect_vec();
             sent.retain(|letter| network.packet(*letter).reaches(cluster.view(server)));
-            format!("from n{peer}, n{server} can get {}", listed(sent))
+            format!("from n{peer}, n{server} can receive {}", listed(sent))
         }
         Trigger::Failure(_) => {
-            format!("n{server} waits for the answers to {}", listed(cluster.calls(server)))
+            format!("n{server} is waiting for responses to {}", listed(cluster.calls(server)))
         }
         Trigger::Host(HostInput::Finish { .. }) => {
             let jobs = cluster.host(server).jobs.iter().map(|job| format!("`{job}`")).join(", ");
@@ -99,7 +99,7 @@ pub(crate) fn obstacle(cluster: &Cluster, event: &Event) -> String {
         }
         Trigger::Local(_) | Trigger::Host(_) => {
             let role = role_name(&*cluster.ledger.servers[place(server)]);
-            format!("n{server}, a {role}, does not take this input now")
+            format!("n{server}, a {role}, does not accept this input now")
         }
     };
     match event.mishap.as_ref().filter(|_| was_taken) {

@@ -179,9 +179,10 @@ impl<'d> Hosts<'d> {
         self.answers.clear();
         (self.dropped, self.excuse) = (self.dropped + 1, Some(Excuse::ServerDiffers));
         Err(DriverError {
-            problem: "new servers with threads do not repeat a run".to_owned(),
+            problem: "a run of the multithreaded driver does not reproduce on fresh servers"
+                .to_owned(),
             request: Some(last.request(None).to_string()),
-            advice: "wait until all threads sleep before you answer".to_owned(),
+            advice: "make the driver wait until all threads are idle before it responds".to_owned(),
         })
     }
 

@@ -32,7 +32,9 @@ const SLOW_START: Duration = Duration::from_secs(2);
 #[non_exhaustive]
 pub enum Error {
     /// The options or the script name a number of servers that is not possible.
-    #[error("a cluster has 1 to {MOST_SERVERS} servers, and a run names no other")]
+    #[error(
+        "a cluster must have 1 to {MOST_SERVERS} servers, and a run may name only those servers"
+    )]
     Servers,
     /// The driver does not answer as it should.
     #[error(transparent)]
@@ -98,9 +100,9 @@ pub fn hunt_with(
     })?;
     if start > SLOW_START {
         let seconds = start.as_secs_f64();
-        report
-            .notes
-            .push(format!("The drivers took {seconds:.0} s to start, which does not count."));
+        report.notes.push(format!(
+            "The drivers took {seconds:.0} s to start, which does not count towards the time limit."
+        ));
     }
     Ok(report)
 }
@@ -193,7 +195,9 @@ fn hunt_on<'h>(
     notes.extend(firsts.iter().find_map(void_lease));
     match take_stored(&mut hunters[0], &capabilities, options) {
         Err(_) if hunters[0].hosts.is_cut_off() => {
-            notes.push("The time was over before all stored runs were taken.".to_owned());
+            notes.push(
+                "The time limit was reached before all stored runs were replayed.".to_owned(),
+            );
         }
         taken => notes.extend(taken?),
     }
@@ -204,7 +208,8 @@ fn hunt_on<'h>(
     let findings = board.take_findings();
     if is_unfinished && board.clock.control.stopped().is_none() {
         notes.push(
-            "The time was over before a run that seems to break a check was repeated.".to_owned(),
+            "The time limit was reached before a suspected violation could be reproduced."
+                .to_owned(),
         );
     }
     notes.extend(unused_offers(&capabilities, |it| reach.effects.contains_key(&it)));
@@ -251,9 +256,12 @@ fn take_stored(
     let others = (options.stored.len() - breaks.len()) as u64;
     let notes = [
         (!breaks.is_empty())
-            .then(|| format!("Taken first: {all}, of which {still} still break a check.")),
+            .then(|| format!("Replayed first: {all}, of which {still} still violate a check.")),
         (others > 0).then(|| {
-            format!("Not taken: {} with another number of servers.", counted(others, "stored run"))
+            format!(
+                "Skipped: {} with a different number of servers.",
+                counted(others, "stored run")
+            )
         }),
     ];
     Ok(notes.into_iter().flatten().collect())
@@ -322,13 +330,16 @@ fn unused_offers(
     let all = [Optional::JOBS, Optional::FALLIBLE, Optional::DONE, Optional::TIMER].into_iter();
     let unused = all.filter(|it| capabilities.has(it.1) && !is_used(*it));
     let fields = unused.map(|it| format!("`{}`", it.0)).join(", ");
-    (!fields.is_empty())
-        .then(|| format!("Offered, and not checked, because no answer had it: {fields}."))
+    (!fields.is_empty()).then(|| {
+        format!(
+            "Offered by the driver, but absent from all its responses and so not checked: {fields}."
+        )
+    })
 }
 
 /// Returns the sentence about a script after which no read is judged.
 fn void_lease(cluster: &Cluster) -> Option<String> {
-    Some(format!("In the script, {}. No later read is judged.", cluster.voids_lease()?))
+    Some(format!("In the script, {}. Later reads are not checked.", cluster.voids_lease()?))
 }
 
 fn without_effect(capabilities: &Capabilities, reach: &Reach) -> Vec<&'static str> {
@@ -361,9 +372,9 @@ fn follow_exactly(
             let kinds = capabilities.offers.jobs.join("`, `");
             let what = match event.trigger {
                 Trigger::Host(HostInput::Hold { .. }) if !kinds.is_empty() => {
-                    &format!("this kind of jobs, only `{kinds}`")
+                    &format!("this job kind, only `{kinds}`")
                 }
-                _ => "it in its greeting",
+                _ => "this input in its handshake",
             };
             return not_offered(step, what);
         }

@@ -7,13 +7,13 @@ use crate::path::Path;
 /// A violation of the driver protocol.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Misuse {
-    #[error("the job {0:?} waits, but the server holds no jobs")]
+    #[error("the job {0:?} is pending, but the server was not told to hold jobs")]
     JobNotHeld(String),
-    #[error("read {0} is answered, but nobody has asked for it")]
+    #[error("read {0} is answered, but was never requested")]
     ReadNotAsked(u64),
-    #[error("a proposal has an outcome, but the greeting does not offer `outcomes`")]
+    #[error("a proposal has an outcome, but the handshake does not offer `outcomes`")]
     OutcomesNotOffered,
-    #[error("{0:?} has an outcome, but nobody has proposed it")]
+    #[error("{0:?} has an outcome, but was never proposed")]
     NotProposed(String),
     #[error("{0:?} has more outcomes than proposals")]
     EndedBefore(String),
@@ -24,19 +24,19 @@ impl Misuse {
     pub(crate) fn at(&self, path: &Path) -> DriverError {
         let advice = match self {
             Misuse::JobNotHeld(_) => {
-                "without a `hold`, end each job within the input that began it"
+                "without a `hold`, finish each job within the input that started it"
             }
-            Misuse::ReadNotAsked(_) => "answer with the `id` that `read` gave",
+            Misuse::ReadNotAsked(_) => "respond with the `id` from the `read` input",
             Misuse::OutcomesNotOffered => {
-                "set `outcomes` in `host` of the greeting, to have them checked"
+                "set `outcomes` in `host` of the handshake, to have them checked"
             }
-            Misuse::NotProposed(_) => "name a command by the text that `propose` gave",
+            Misuse::NotProposed(_) => "identify a command by the text from the `propose` input",
             Misuse::EndedBefore(_) => {
-                "report each proposal once, in the input in which its client is told"
+                "report each proposal's outcome once, in the input that responds to its client"
             }
         };
         DriverError {
-            problem: format!("the answer of the driver breaks the protocol: {self}"),
+            problem: format!("the driver's response violates the protocol: {self}"),
             request: Some(path.request(None).to_string()),
             advice: advice.to_owned(),
         }

@@ -127,7 +127,7 @@ const ACTIONS: &str = "`election timeout`, `heartbeat`, `<- n2 MESSAGE`, `<- cli
 const LONGEST_WAIT: u64 = 86_400_000;
 
 const DANGLING_ERROR: &str =
-    "the step in which an operation fails has to follow at once, at the same server";
+    "`ERROR in its next step` must be followed immediately by a step of the same server";
 
 impl Script {
     /// Reads a script. It may contain tables of runs, with the title before them and the sentences after them. Without a
@@ -155,7 +155,9 @@ impl Script {
             if let Some((word, count, number)) = counted {
                 let number = server(number).map_err(wrong)?;
                 if let Some(other) = count.replace(number).filter(|other| *other != number) {
-                    return Err(wrong(format!("an earlier line says `{word}{other}`")));
+                    return Err(wrong(format!(
+                        "this conflicts with `{word}{other}` on an earlier line"
+                    )));
                 }
             } else {
                 script.read(text).map_err(wrong)?;
@@ -169,7 +171,7 @@ impl Script {
         let at_end =
             |reason: &str| ScriptError { line: text.lines().count(), reason: reason.into() };
         if script.events.is_empty() && servers.is_none() && !text.trim().is_empty() {
-            return Err(at_end("the script ends, and has no step"));
+            return Err(at_end("the script has no steps"));
         }
         if script.events.last().and_then(Event::announced_error).is_some() {
             return Err(at_end(DANGLING_ERROR));
@@ -217,18 +219,18 @@ impl Script {
         }
         if first == "repeated" {
             return Err(format!(
-                "{} is no action: to repeat a message, let it arrive again. A server's actions are {ACTIONS}",
+                "{} is not an action: to duplicate a message, deliver it again. A server's actions are {ACTIONS}",
                 quoted(step)
             ));
         }
         let Some(name) = server_name(step) else {
             return Err(format!(
-                "a step begins with its server, as in `n1 election timeout`, and this is {}",
+                "a step must begin with its server, as in `n1 election timeout`; found {}",
                 quoted(step)
             ));
         };
         if self.events.len() == LONGEST {
-            return Err(format!("a script has at most {LONGEST} steps"));
+            return Err(format!("a script may have at most {LONGEST} steps"));
         }
         let (server, trigger) = (server(name)?, trigger(rest)?);
         let announced = self.events.pop_if(|last| last.announced_error().is_some());
@@ -242,7 +244,7 @@ impl Script {
             Some(_) => return Err(DANGLING_ERROR.to_owned()),
         }
         let is_unique = self.events.iter().filter_map(Event::read).all_unique();
-        is_unique.then_some(()).ok_or_else(|| "each read needs a number of its own".to_owned())
+        is_unique.then_some(()).ok_or_else(|| "each read needs a unique number".to_owned())
     }
 
     /// Adds a step. A crash that keeps only some writes belongs to the step before it.
@@ -315,7 +317,7 @@ fn server(number: &str) -> Result<u64, String> {
 }
 
 fn trigger(text: &str) -> Result<Trigger, String> {
-    let number = |text: &str| text.parse().map_err(|_| format!("{} is no number", quoted(text)));
+    let number = |text: &str| text.parse().map_err(|_| format!("{} is not a number", quoted(text)));
     let text = without_comment(text, after(text, "<- n").or(after(text, "call ")).is_some());
     let between = |before: &str, end: &str| after(text, before)?.split_once(end);
     let input = if let Some(rest) = after(text, "<- n") {
@@ -348,7 +350,8 @@ fn trigger(text: &str) -> Result<Trigger, String> {
             let words = describe(1, input, None).to_lowercase();
             !text.is_empty() && words["n1 ".len()..].starts_with(&text.to_lowercase())
         };
-        let unknown = || format!("{} is no action. A server's actions are {ACTIONS}", quoted(text));
+        let unknown =
+            || format!("{} is not an action. A server's actions are {ACTIONS}", quoted(text));
         PLAIN.into_iter().filter(begins).exactly_one().map_err(|_| unknown())?
     };
     Ok(Trigger::Local(Arc::new(input)))

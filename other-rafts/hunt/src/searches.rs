@@ -159,7 +159,9 @@ fn stop_at_limit(control: &Control, board: &Board<'_>, taken: Duration) {
 fn end(report: &Report) -> End {
     let reason = match (&report.obstacle, report.summary.verdict) {
         (None, Verdict::Holds) => return End::Complete,
-        (None, Verdict::Vacuous) => "something within its bounds never happens",
+        (None, Verdict::Vacuous) => {
+            "vacuous, because something that the bounds allow never happens"
+        }
         (Some(Obstacle::Driver(error)), _) => error.problem.lines().next().unwrap_or_default(),
         _ => report.summary.incomplete_because.unwrap_or("not every state was visited"),
     };
@@ -183,7 +185,7 @@ fn examine(
     hunter.pursue_eagerly()?;
     let broken = report.summary.property.map_or("an obligation", Property::name);
     let reason =
-        format!("it ends at a run that seems to break {broken}, and that the hunt does not count");
+        format!("stopped at a suspected violation of {broken}, which the hunt did not confirm");
     Ok(if is_finding { End::Finding } else { End::Incomplete(reason) })
 }
 

@@ -48,7 +48,7 @@ impl Finding {
         let Roster { servers, founders } = self.script.roster;
         let joiners = (founders + 1..=servers).map(|id| format!("n{id}")).join(" and ");
         parts.extend(
-            (founders < servers).then(|| format!("Outside the cluster at first: {joiners}\n")),
+            (founders < servers).then(|| format!("Initially outside the cluster: {joiners}\n")),
         );
         parts.extend(table(&common, &self.replies, style));
         parts.push(self.explanation(style));
@@ -77,23 +77,23 @@ impl Finding {
     fn outlook(&self) -> Option<&'static str> {
         match self.harm() {
             _ if !self.between.is_empty() => Some(
-                "Several obligations are broken, and the run does not tell which of them the end is due to.",
+                "Several obligations are violated; the run does not show which one causes the final failure.",
             ),
             Harm::Danger => Some(
-                "No damage was found after it. The proof of Raft's safety does not cover this step, but your Raft \
-                 may be safe for a reason of its own.",
+                "No resulting damage was found. Raft's safety proof does not cover this step, but \
+                 your implementation may be safe for another reason.",
             ),
-            Harm::Slip => Some("By itself, this endangers no data."),
+            Harm::Slip => Some("By itself, this puts no data at risk."),
             _ => None,
         }
     }
 
     fn network(&self) -> &'static str {
         match (self.disorder.repeats, self.disorder.overtakes) {
-            (false, false) => "No message is repeated or overtaken, so TCP can make this run.",
-            (true, false) => "The run needs a repeated message.",
-            (false, true) => "The run needs an overtaken message.",
-            (true, true) => "The run needs a repeated and an overtaken message.",
+            (false, false) => "No message is duplicated or reordered, so this can happen over TCP.",
+            (true, false) => "The run needs a duplicated message.",
+            (false, true) => "The run needs a reordered message.",
+            (true, true) => "The run needs a duplicated and a reordered message.",
         }
     }
 }
@@ -114,8 +114,8 @@ impl Replay {
 
     /// Returns what was judged and what was skipped and, without findings, that none of it is broken.
     pub fn verdict(&self, style: Style) -> String {
-        let nothing = if self.notes.is_empty() { "nothing" } else { "nothing that was judged" };
-        let passed = format!("{} steps, and {nothing} is broken.", self.run.steps.len());
+        let nothing = if self.notes.is_empty() { "nothing" } else { "nothing that was checked" };
+        let passed = format!("{} steps, and {nothing} is violated.", self.run.steps.len());
         let notes = self.notes.iter().cloned().chain(self.tally.in_words());
         let lines = notes.chain(self.findings.is_empty().then_some(passed));
         lines.map(|line| wrap_to(&line, "", style.width) + "\n").collect()
@@ -125,10 +125,10 @@ impl Replay {
 impl Tally {
     fn in_words(self) -> impl Iterator<Item = String> {
         let (reads, outcomes) = (counted(self.reads, "read"), counted(self.outcomes, "outcome"));
-        let judged = format!("Judged: {reads}, and {outcomes} of proposals.");
+        let judged = format!("Checked: {reads}, and {outcomes} of proposals.");
         let skipped = format!(
-            "Not judged: {}. The driver states a `drift`, and a lease holds only while all timers fire by \
-             waiting, on clocks within that drift.",
+            "Not checked: {}. The driver declares a `drift`, and a lease is valid only while all \
+             timers fire through elapsed time, on clocks within that drift.",
             counted(self.skipped_reads, "read")
         );
         let all = [(self != Tally::default(), judged), (self.skipped_reads > 0, skipped)];
@@ -162,7 +162,7 @@ fn breach(mark: char, breach: &Breach, style: Style) -> Vec<String> {
         (_, step) => format!("at step {step}"),
     };
     let mut lines = vec![
-        format!("{mark} {} is broken {when}.", printable_line(breach.check.name())),
+        format!("{mark} {} is violated {when}.", printable_line(breach.check.name())),
         wrap_to(&breach.check.sentence(), "    ", style.width),
     ];
     // The attempt to recover has the reason of a stall in its title.
@@ -182,9 +182,10 @@ impl Report {
         lines.extend(self.about_driver().iter().chain(&self.notes).map(|text| wrap(text, "")));
         let (complete, other): (Vec<_>, Vec<_>) =
             self.searches.iter().partition(|it| it.end == End::Complete);
-        for (title, searches) in
-            [("Searched to the end, without a violation:", complete), ("Searched in part:", other)]
-        {
+        for (title, searches) in [
+            ("Searched exhaustively, without a violation:", complete),
+            ("Searched partially:", other),
+        ] {
             lines.extend((!searches.is_empty()).then(|| title.to_owned()));
             lines.extend(searches.iter().map(|search| wrap(&search.in_words(), "    ")));
         }
@@ -193,7 +194,7 @@ impl Report {
         if self.features.contains(&Feature::Threads) {
             let dropped = counted(self.reach.dropped, "run");
             lines.push(wrap(
-                &format!("Dropped, because threads did not repeat them: {dropped}."),
+                &format!("Discarded as not reproducible with real threads: {dropped}."),
                 "",
             ));
         }
@@ -203,7 +204,7 @@ impl Report {
             (!known.is_empty()).then(|| wrap(&format!("Known, and found again: {known}."), "")),
         );
         if !self.known_not_found.is_empty() {
-            lines.push("Listed as known, and the name of no finding of this hunt:".to_owned());
+            lines.push("Listed as known, but not found in this hunt:".to_owned());
             lines.extend(self.known_not_found.iter().map(|line| wrap(line, "    ")));
         }
         lines.push(wrap(&self.result(), ""));
@@ -214,10 +215,11 @@ impl Report {
     fn about_driver(&self) -> Vec<String> {
         let list =
             |title: &str, items: String| (!items.is_empty()).then(|| format!("{title}: {items}."));
-        let ordered = "The network keeps the order of messages, as the driver asks. Searches use any network.";
+        let ordered = "Long runs deliver messages in order, as the driver requests. Exhaustive \
+            searches may reorder them.";
         let sentences = [
             list("The driver offers", self.features.iter().map(|it| it.name()).join(", ")),
-            list("Its limits", self.about.limits.join("; ")),
+            list("Driver limits", self.about.limits.join("; ")),
             list("Inputs without effect", self.without_effect.join(", ")),
             self.is_ordered.then(|| ordered.to_owned()),
         ];
@@ -227,15 +229,15 @@ impl Report {
     fn long_runs(&self) -> String {
         let reach = &self.reach;
         format!(
-            "Long runs: {} with {} steps, and {}. They reached {}, term {}, {}, {} and {} of the members.",
+            "Long runs: {} with {} steps, and {}. They reached {}, term {}, {}, {} and {}.",
             count(reach.runs),
             count(reach.steps),
-            counted_as(reach.recoveries, "attempt to recover", "attempts to recover"),
+            counted_as(reach.recoveries, "recovery attempt", "recovery attempts"),
             counted(reach.servers, "server"),
             reach.terms,
             counted(reach.leaders, "leader"),
             counted_as(reach.entries, "entry", "entries"),
-            counted(reach.changes, "change"),
+            counted(reach.changes, "membership change"),
         )
     }
 
@@ -252,29 +254,32 @@ impl Report {
         let replies = self.reach.replies;
         match self.exit() {
             Exit::Fine if replies.reads == 0 && replies.skipped_reads > 0 => {
-                format!("{nothing} {hunt}, but no read was judged.")
+                format!("{nothing} {hunt}, but no read was checked.")
             }
             Exit::Violated => {
                 format!("FOUND {} {hunt}:", counted(self.new_findings().count() as u64, "cause"))
             }
             Exit::Fine if self.reach.steps < SHORT => format!(
-                "{nothing} {hunt}. So short a hunt can miss even a vote that is not stored: give it \
-                 the time for {} steps or more.",
+                "{nothing} {hunt}. A hunt this short can miss even a vote that is not persisted: \
+                 allow time for {} steps or more.",
                 count(SHORT)
             ),
             Exit::Fine => format!(
-                "{nothing} {hunt}. Long runs prove nothing, and a longer hunt goes further."
+                "{nothing} {hunt}. Random runs are not a proof; a longer hunt may find more."
             ),
             Exit::Vacuous => format!(
-                "VACUOUS: nobody ever leads, or the script is broken before its end, {hunt}."
+                "VACUOUS: no leader is ever elected, or the script violates a check before its end, {hunt}."
             ),
             Exit::Usage => format!("INCOMPLETE: the driver has failed, {hunt}."),
             _ if !self.was_stopped && self.reach.steps >= FEWEST_STEPS => {
-                format!("INCOMPLETE: a run is not confirmed, {hunt}. Give the hunt more time.")
+                format!(
+                    "INCOMPLETE: a suspected violation was not confirmed {hunt}. Give the hunt more time."
+                )
             }
             _ if !self.was_stopped => format!(
-                "INCOMPLETE: next to nothing was tried {hunt}. The driver has answered {}, and the long runs have \
-                 taken {} of at least {}. Give the hunt more time, or make the driver faster.",
+                "INCOMPLETE: too little was tested {hunt}. The driver answered {}, and the long \
+                 runs took {} of the required {}. Give the hunt more time, or make the driver \
+                 faster.",
                 counted(self.requests, "request"),
                 counted(self.reach.steps, "step"),
                 count(FEWEST_STEPS)
@@ -308,7 +313,7 @@ impl Search {
         let except = if except.is_empty() { except } else { format!(", except {except}") };
         match &self.end {
             End::Complete => format!("{all}{except}"),
-            End::Finding => format!("{all}: it ends at a finding"),
+            End::Finding => format!("{all}: stopped at a finding"),
             End::Incomplete(reason) => format!("{all}: {reason}"),
         }
     }

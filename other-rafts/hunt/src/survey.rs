@@ -106,7 +106,7 @@ impl Survey<'_, '_> {
             return Ok(());
         }
         Err(self.hosts.difference.take().unwrap_or_else(|| DriverError {
-            problem: "the driver is not deterministic: the same inputs lead to other views"
+            problem: "the driver is not deterministic: the same inputs lead to different views"
                 .to_owned(),
             request: None,
             advice: "`raftcheck check --driver` shows the first difference".to_owned(),
@@ -118,7 +118,7 @@ impl Survey<'_, '_> {
         let all = &mut self.capabilities;
         let can_add = all.has(Feature::Members) && !all.conventions.hides_members;
         if all.offers.joining && !can_add {
-            let note = "Joiners were left out: no entry of the log shows a change of the members.";
+            let note = "Joining servers were not tested: no log entry shows a membership change.";
             all.notes.push(note.to_owned());
         }
         all.features
@@ -146,7 +146,7 @@ impl Survey<'_, '_> {
         };
         match reason.filter(|_| !is_required) {
             Some(reason) => {
-                self.note(&format!("Clusters of {size} do not work without any fault"), reason);
+                self.note(&format!("Clusters of {size} fail even without faults"), reason);
             }
             None => self.capabilities.sizes.push(size),
         }
@@ -154,7 +154,7 @@ impl Survey<'_, '_> {
 
     fn note(&mut self, what: &str, reason: &str) {
         let reason = cut(&printable_line(reason.lines().last().unwrap_or_default().trim()), 120);
-        self.capabilities.notes.push(format!("{what}, and were left out: {reason}"));
+        self.capabilities.notes.push(format!("{what}, and were skipped: {reason}"));
     }
 
     fn try_features(&mut self, mut calm: Cluster, leader: u64) -> Result<(), DriverError> {
@@ -294,7 +294,10 @@ impl Survey<'_, '_> {
         };
         if let Some(reason) = failure {
             self.capabilities.refused.push(optional);
-            self.note(&format!("Inputs `{}` make the driver fail at once", optional.0), &reason);
+            self.note(
+                &format!("`{}` inputs make the driver fail immediately", optional.0),
+                &reason,
+            );
             return None;
         }
         self.capabilities.taken.insert(optional);

@@ -215,13 +215,13 @@ static inline void rd_catch_faults_(void) {
 // ---- Writing JSON ----
 
 static inline void *rd_resize_(void *memory, size_t size) {
-    if (!(memory = realloc(memory, size))) rd_give_up("out of memory; if servers leak, set most_starts");
+    if (!(memory = realloc(memory, size))) rd_give_up("out of memory; if servers leak memory, set most_starts");
     return memory;
 }
 
 // Makes a text longer, and returns the new part. A 0 follows it.
 static inline char *rd_extend_(rd_text_ *text, size_t size) {
-    if (size >= RD_MOST_BYTES - text->size) rd_give_up("an answer or a stored value reaches 4 MiB; make it smaller");
+    if (size >= RD_MOST_BYTES - text->size) rd_give_up("a response or a stored value reaches 4 MiB; make it smaller");
     text->size += size;
     if (text->size >= text->room) text->data = (char *)rd_resize_(text->data, text->room = 2 * text->size + 1);
     text->data[text->size] = 0;
@@ -375,7 +375,7 @@ static inline rd_text_ rd_exchange_(rd_host *host, const char *key, rd_text_ val
     rd_named_ *at = &host->disk_[place];
     if (is_there) old = at->value, memmove(at, at + 1, (--host->keys_ - place) * sizeof *at);
     if (!value.data) return old;
-    if (host->keys_ == RD_MOST_KEYS) rd_give_up("the disk has more than %d keys; store more under each", RD_MOST_KEYS);
+    if (host->keys_ == RD_MOST_KEYS) rd_give_up("the disk has more than %d keys; combine some values", RD_MOST_KEYS);
     memmove(at + 1, at, (host->keys_++ - place) * sizeof *at);
     rd_name_(at, key), at->value = value;
     return old;
@@ -513,7 +513,7 @@ RD_PRINTF(3, 4) static inline void rd_show_more(rd_view *view, const char *name,
     rd_lists_ *lists = view->lists_;
     size_t i = 0;
     while (i < lists->names && strcmp(lists->more[i].key, name) != 0) i++;
-    if (i == RD_MOST_NAMES) rd_give_up("a view has more than %d names in `more`; show more under each", RD_MOST_NAMES);
+    if (i == RD_MOST_NAMES) rd_give_up("a view has more than %d names in `more`; combine some values", RD_MOST_NAMES);
     rd_text_ *out = &lists->more[i].value;
     if (i < lists->names) rd_put_(out, " ");
     else rd_name_(&lists->more[lists->names++], name), out->size = 0;
@@ -530,7 +530,7 @@ static inline void rd_write_view_(rd_host *host, const rd_view *view) {
     static const char *const roles[] = {"follower", "pre_candidate", "candidate", "leader", "learner", "stopped"};
     rd_text_ *out = &host->answer_;
     rd_lists_ *lists = view->lists_;
-    if ((unsigned)view->role > RD_STOPPED) rd_give_up("a view has the role %u; use an rd_role", (unsigned)view->role);
+    if ((unsigned)view->role > RD_STOPPED) rd_give_up("invalid view role %u; use an rd_role", (unsigned)view->role);
     rd_number_(out, "{\"view\":{\"term\":", view->term), rd_string_(out, ",\"role\":", roles[view->role]);
     if (view->voted_for) rd_number_(out, ",\"voted_for\":", view->voted_for);
     if (view->leader) rd_number_(out, ",\"leader\":", view->leader);
@@ -591,7 +591,7 @@ static inline rd_set rd_read_servers_(char **at) {
     rd_set servers = 0;
     for (rd_expect_(at, '['); rd_next_(at, ']');) {
         rd_set server = rd_only(rd_read_number_(at));
-        if (server < 2) rd_give_up("a request has a server that is not one of 1 to 31");
+        if (server < 2) rd_give_up("a request has a server id outside the range 1 to 31");
         servers |= server;
     }
     return servers;
@@ -717,7 +717,7 @@ static inline void rd_crash_(const rd_driver *driver, rd_host *host, uint64_t wr
 
 static inline void rd_boot_(const rd_driver *driver, rd_host *host) {
     srand((unsigned)host->id);
-    if (!(host->server_ = driver->start(host))) rd_give_up("`start` returns NULL; return the server");
+    if (!(host->server_ = driver->start(host))) rd_give_up("`start` returned NULL; it must return the server");
 }
 
 // Lets time pass from timer to timer.
@@ -812,7 +812,7 @@ static inline void rd_answer_(const rd_driver *driver, rd_host *host, const rd_r
     rd_running_ = host;
     bool survives = rd_survives_(driver, host, request);
     rd_running_ = NULL;
-    if (host->is_crashing_) rd_give_up("`stop` fails: %s; repair it, or use most_starts instead", host->panic_);
+    if (host->is_crashing_) rd_give_up("`stop` failed: %s; fix it, or use most_starts instead", host->panic_);
     if (!survives) {
         host->server_ = NULL, rd_string_(out, "{\"panic\":", host->panic_);
         return;

@@ -69,7 +69,7 @@ static inline void rd_rest(uint64_t limit_ms) {
         if (before.all_sleep && now.all_sleep && before.history == now.history) return;
         if (now.all_sleep && !before.all_sleep) continue;
         if (rd_real_ms_() - began > limit_ms)
-            rd_give_up("the server does not come to rest within %llu ms: %s keeps running",
+            rd_give_up("the server did not become idle within %llu ms: %s keeps running",
                        (unsigned long long)limit_ms, now.awake);
         nanosleep(&pause, NULL);
     }

@@ -64,7 +64,7 @@ def test_refusals(probe: str) -> None:
         "more than 63 bytes": [request(f"store {'k' * 64} 1")],
         "reaches 4 MiB": [request(f"store a {'v' * (2 << 20)}")],
         "more than 4 MiB": [request("x" * (4 << 20))],
-        "`stop` fails": [request("fail-to-stop"), request("")],
+        "`stop` failed": [request("fail-to-stop"), request("")],
         "needs a `start`": [request("abort"), '{"inputs":[]}'],
         "no hex digit": [request("echo-bytes 123")],
         "`dance` is unknown": ['{"inputs":[{"input":"dance"}]}'],

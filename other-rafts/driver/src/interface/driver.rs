@@ -106,7 +106,8 @@ pub struct DriverError {
 }
 
 /// The released fields of [`DriverError`] have no place for a kind. So this one text is written and read here.
-const TWO_ANSWERS: &str = "the driver is not deterministic: it gives two answers to one request";
+const TWO_ANSWERS: &str =
+    "the driver is not deterministic: one request produced two different responses";
 
 impl DriverError {
     /// Returns the problem of a driver that gives each of these fields two values.
@@ -119,8 +120,9 @@ impl DriverError {
 
     /// Returns the error of a driver that has given one request two answers, each with these fields.
     pub fn not_deterministic(request: &Request, fields: &[(&str, [String; 2])]) -> DriverError {
-        let advice = "look for a clock, random numbers, the order of a hash map, or what an earlier server left. \
-                      A Raft with threads of its own needs `threads` in the greeting (docs/driver-host.md)";
+        let advice = "look for clocks, random numbers, hash map order, or state left by an earlier \
+            server. A Raft with its own threads needs `threads` in the handshake \
+            (docs/driver-host.md)";
         let problem = DriverError::two_answers(fields.iter().map(|(field, both)| (*field, both)));
         DriverError { problem, request: Some(request.to_string()), advice: advice.to_owned() }
     }

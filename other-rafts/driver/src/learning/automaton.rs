@@ -90,7 +90,7 @@ impl<'p, 'd> Automaton<'p, 'd> {
                     format!("a server panics at its first start: {text}")
                 }
             };
-            Err(consistency.error(&path, problem, "let it start as a follower that waits").into())
+            Err(consistency.error(&path, problem, "start each server as an idle follower").into())
         };
         (1..=self.pool.bounds.servers).map(start).collect()
     }
@@ -251,7 +251,8 @@ impl<'p, 'd> Automaton<'p, 'd> {
         let request = |Call { to, message }: &Call| {
             let arrival = Input::Receive { from: server, message: message.clone(), answers: None };
             self.table.find_message(*to, arrival).ok_or_else(|| {
-                let problem = format!("a view has a call to n{to} that was never sent: {message}");
+                let problem =
+                    format!("a view lists a call to n{to} that was never sent: {message}");
                 let advice = "give a call the same `to` and `message` as in `sent`";
                 self.consistency(server).error(&path, problem, advice)
             })

@@ -91,7 +91,8 @@ impl ConsistencyCheck<'_, '_> {
     pub(crate) fn not_deterministic(&self, path: &Path, differences: &[Difference]) -> DriverError {
         let problem =
             DriverError::two_answers(differences.iter().map(|it| (&*it.field, &it.values)));
-        let advice = "look for a clock, random numbers, the order of a hash map, or what an earlier server left";
+        let advice =
+            "look for clocks, random numbers, hash map order, or state left by an earlier server";
         self.error(path, problem, advice)
     }
 
@@ -114,16 +115,17 @@ impl ConsistencyCheck<'_, '_> {
 /// Says what a view probably lacks.
 fn advice(view: Option<&View>, event: Event, differences: &[Difference]) -> &'static str {
     if event.restarts() || differences.iter().all(|it| it.field.ends_with("after a restart")) {
-        return "The view probably lacks something that is stored. Add it to `disk`.";
+        return "The view probably lacks some persistent state. Add it to `disk`.";
     }
     match view.map(|view| view.role) {
         Some(Role::Candidate | Role::PreCandidate) => {
             "The view probably lacks the votes: who has answered this candidate, and how. Add them to `more`."
         }
         Some(Role::Leader) => {
-            "The view probably lacks something that a leader knows of its followers: their indexes, the \
-             windows of messages in flight, or whether it probes or waits. Add it to `followers` or `more`."
+            "The view probably lacks some of the leader's state for its followers: their indexes, \
+             the windows of messages in flight, or whether replication is probing or paused. Add \
+             it to `followers` or `more`."
         }
-        _ => "The view lacks something that one of these paths has changed. Add it to `more`.",
+        _ => "The view lacks state that one of these paths has changed. Add it to `more`.",
     }
 }

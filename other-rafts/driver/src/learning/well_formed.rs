@@ -9,13 +9,13 @@ use crate::interface::view::{Entry, View};
 const HIGHEST: u64 = 1 << 20;
 
 const COUNT_FROM_1: &str =
-    "count servers and indexes from 1, and leave out what a server does not have";
+    "number servers and log indexes from 1, and omit fields that have no value";
 
-const BLANK: &str = "a blank entry has no `command`, and adds nothing to `commands`; any other has the text \
-                     that `propose` gave";
+const BLANK: &str = "a no-op entry has no `command` and adds nothing to `commands`; other entries \
+    carry the text from `propose`";
 
-const NAMES: &str = "a name has at most 100 letters of ASCII, in words with single blanks between them. No word \
-                     begins with # or |, and a kind of jobs is one word";
+const NAMES: &str = "a name has at most 100 ASCII characters, in words separated by single spaces. \
+    No word may begin with # or |, and a job kind must be one word";
 
 /// How far a server has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub fn normalise(
         (check_applied(view, age), "`applied` is the index of the last entry that was applied"),
         (
             check_first_start(view, age),
-            "leave the placeholder out: the first entry in `log` has index 1",
+            "omit the placeholder: the first entry in `log` has index 1",
         ),
     ];
     for (checked, advice) in checks {
@@ -72,7 +72,7 @@ pub fn normalise(
 }
 
 fn nonsense(problem: &str, advice: &str) -> DriverError {
-    let problem = format!("the answer of the driver makes no sense: {problem}");
+    let problem = format!("invalid response from the driver: {problem}");
     DriverError { problem, request: None, advice: advice.to_owned() }
 }
 
@@ -84,11 +84,14 @@ impl Offers {
     /// If a kind of jobs is not one word, or a time is 0.
     pub fn check(&self) -> Result<(), DriverError> {
         if let Some(kind) = self.jobs.iter().find(|it| !is_name(it) || it.contains(' ')) {
-            return Err(nonsense(&format!("`jobs` of the greeting has {kind:?}"), NAMES));
+            return Err(nonsense(
+                &format!("`jobs` in the handshake has the invalid kind {kind:?}"),
+                NAMES,
+            ));
         }
         if self.clock.is_some_and(|it| it.election_timeout == 0 || it.recovery == Some(0)) {
-            let advice = "`election_timeout` and `recovery` are at least 1";
-            return Err(nonsense("`clock` of the greeting has a time of 0", advice));
+            let advice = "`election_timeout` and `recovery` must be at least 1";
+            return Err(nonsense("`clock` in the handshake has a time of 0", advice));
         }
         Ok(())
     }
@@ -102,10 +105,13 @@ impl HostOutput {
     /// If a script cannot name a job or an operation, or a timer is due already.
     pub fn check(&self) -> Result<(), DriverError> {
         if let Some(name) = self.jobs.iter().chain(&self.fallible).find(|it| !is_name(it)) {
-            return Err(nonsense(&format!("a job or an operation has the name {name:?}"), NAMES));
+            return Err(nonsense(
+                &format!("a job or an operation has the invalid name {name:?}"),
+                NAMES,
+            ));
         }
         if self.timer == Some(0) {
-            return Err(nonsense("`timer` is 0", "fire each timer that is due before you answer"));
+            return Err(nonsense("`timer` is 0", "fire each timer that is due before you respond"));
         }
         Ok(())
     }
@@ -144,11 +150,11 @@ fn check_numbers(output: &Output, view: &View) -> Result<(), String> {
         ("snapshot", view.snapshot.index),
     ];
     if let Some((field, it)) = own.into_iter().chain(known).find(|(_, it)| *it > HIGHEST) {
-        return Err(format!("`{field}` has the number {it}, and at most {HIGHEST} is possible"));
+        return Err(format!("`{field}` contains {it}, but the maximum is {HIGHEST}"));
     }
     let (writes, limit) = (output.writes, u64::from(u8::MAX));
     if writes >= limit {
-        return Err(format!("one input has {writes} writes, and fewer than {limit} are possible"));
+        return Err(format!("one input has {writes} writes, but must have fewer than {limit}"));
     }
     Ok(())
 }
@@ -174,7 +180,7 @@ fn check_entries(view: &View) -> Result<(), String> {
                     && !is_command(command)
                     && !view.commands.contains(command) =>
             {
-                format!("the command {command:?}, which nobody has proposed or applied")
+                format!("the command {command:?}, which was never proposed or applied")
             }
             None if voters.as_ref().is_some_and(Vec::is_empty) => {
                 "an empty list of `voters`".to_owned()

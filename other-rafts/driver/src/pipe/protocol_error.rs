@@ -56,7 +56,7 @@ impl ProtocolError {
             }
             _ => error.to_string().replace(" at line 1 column", ", at column"),
         };
-        let reason = reason.replace("u64", "a whole number from 0 on");
+        let reason = reason.replace("u64", "a non-negative integer");
         let reason = reason.replace("expected string or map", "expected its name, as a string");
         let reason = reason.chars().take(5 * QUOTED).collect();
         ProtocolError::Malformed { reason, quoted: quote(line, error.column()) }
@@ -82,33 +82,33 @@ impl ProtocolError {
         let (line, if_ended, if_late) = if is_greeting {
             let advice =
                 "run the command by hand: it must print {\"protocol\":1} before it reads anything";
-            ("greeting", advice, advice)
+            ("handshake", advice, advice)
         } else {
             (
-                "answer",
-                "a driver answers until its input ends; it catches a failure of the server, and answers \
-                 {\"panic\":\"TEXT\"}",
+                "response",
+                "a driver must respond until its input is closed; if the server fails, catch the \
+                 failure and send {\"panic\":\"TEXT\"}",
                 "look for an endless loop, a deadlock, or output that is not flushed; if the driver is only \
                  slow, raise --driver-timeout",
             )
         };
         let one_line =
-            "write one JSON object for each request, in one line, with a newline at its end";
+            "write exactly one JSON object per request, on one line that ends with a newline";
         let see_page =
             "docs/driver-protocol.md describes every field; `raftcheck init` writes a copy";
         match self {
             ProtocolError::NotStarted(error) => (
-                format!("the driver cannot be started: {error}"),
+                format!("cannot start the driver: {error}"),
                 "each thread needs /bin/sh, two processes and four open files",
             ),
             ProtocolError::Ended(Some(status)) => {
-                (format!("the driver ended before its {line} ({status})"), if_ended)
+                (format!("the driver exited before its {line} ({status})"), if_ended)
             }
             ProtocolError::Ended(None) => {
                 (format!("the driver closed its input or output before its {line}"), if_ended)
             }
             ProtocolError::Late(time) => {
-                (format!("the driver gave no {line} in {time:?}"), if_late)
+                (format!("the driver sent no {line} within {time:?}"), if_late)
             }
             ProtocolError::NotFlushed => (
                 format!("the driver's {line} came only after its input was closed"),
@@ -119,8 +119,8 @@ impl ProtocolError {
                 (format!("the driver's {line} does not end with a newline{quoted}"), one_line)
             }
             ProtocolError::Unfinished(quoted) => (
-                format!("the driver's {line} ends before its JSON object does{quoted}"),
-                "write the whole object in one line, without indentation",
+                format!("the driver's {line} is an incomplete JSON object{quoted}"),
+                "write the whole object on one line, without indentation",
             ),
             ProtocolError::Endless(quoted) => {
                 let most = LINE_BYTES >> 20;
@@ -129,7 +129,7 @@ impl ProtocolError {
             ProtocolError::Stopped => (STOPPED.to_owned(), if_late),
             ProtocolError::NotJson(quoted) => (
                 format!("the driver's {line} is not a JSON object{quoted}"),
-                "standard output is for the protocol alone; print everything else to standard error",
+                "standard output is reserved for the protocol; print everything else to standard error",
             ),
             ProtocolError::Malformed { reason, quoted } => {
                 (format!("the driver's {line} is not valid: {reason}{quoted}"), see_page)

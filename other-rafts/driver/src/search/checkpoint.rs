@@ -111,7 +111,7 @@ impl Folder {
         let is_whole =
             |(sum, json): &(&[u8; 4], &[u8])| crc32fast::hash(json).to_le_bytes() == **sum;
         let Some((_, json)) = bytes.split_first_chunk().filter(is_whole) else {
-            let reason = "its checksum is wrong".to_owned();
+            let reason = "checksum mismatch".to_owned();
             return Err(CheckpointError::Damaged { file, reason });
         };
         let saved = serde_json::from_slice::<Saved<State, Message, Row>>(json).ok();

@@ -93,7 +93,7 @@ impl History {
                 let wrong = last.is_none_or(|last| last.entry.term.0 != *term);
                 let text = || {
                     format!(
-                        "A snapshot ends at index {index} with term {term}, and no such entry is committed."
+                        "A snapshot ends at index {index} with term {term}, but no such entry is committed."
                     )
                 };
                 (Property::SnapshotIsPrefix, wrong.then(text))
@@ -132,7 +132,8 @@ impl History {
         if commands.starts_with(&self.commands) {
             self.commands = commands.to_vec();
         }
-        (!self.commands.starts_with(commands))
-            .then(|| format!("{}, but another one had [{}].", has(), self.commands.join(" ")))
+        (!self.commands.starts_with(commands)).then(|| {
+            format!("{}, but another state machine had [{}].", has(), self.commands.join(" "))
+        })
     }
 }

@@ -345,10 +345,11 @@ impl Search<'_, '_, '_> {
             return Problem::NotSymmetric;
         }
         Problem::from(DriverError {
-            problem: "the search has found a violation that real servers do not repeat".to_owned(),
+            problem: "the search found a violation that does not reproduce on fresh servers"
+                .to_owned(),
             request: None,
             advice:
-                "if the driver is deterministic, this is a fault of the checker: please report it"
+                "if the driver is deterministic, this is a bug in the checker: please report it"
                     .to_owned(),
         })
     }

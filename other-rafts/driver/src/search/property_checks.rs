@@ -152,7 +152,7 @@ impl CheckedStep {
         if monotonic::disk_broken(disk_before, disk) {
             self.broken.insert(Property::Monotonic);
             self.detail = Some(format!(
-                "The term on the disk falls from {} to {}.",
+                "The persisted term decreases from {} to {}.",
                 disk_before.term, disk.term
             ));
         }

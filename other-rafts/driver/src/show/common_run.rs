@@ -57,7 +57,7 @@ fn state((id, view, restarted): (u64, &View, &View)) -> ServerState {
     if !view.commands.is_empty() {
         details.push(format!("has applied {}", view.commands.join(" ")));
     }
-    details.extend(view.calls.iter().map(|call| format!("waits for an answer of n{}", call.to)));
+    details.extend(view.calls.iter().map(|call| format!("waits for a response from n{}", call.to)));
     details.extend(view.more.iter().map(|(name, value)| format!("{name}: {value}")));
     details.push(format!("after a restart: {}", describe(id, restarted)));
     ServerState { details, ..ServerState::of(&server(id, view, restarted)) }

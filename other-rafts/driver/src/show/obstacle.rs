@@ -44,7 +44,7 @@ impl Text {
 
     fn forgotten(&mut self, Forgotten { server, paths, input, differences, advice }: &Forgotten) {
         self.title(&format!(
-            "The view of n{server} forgets something. Two paths lead to the same view:"
+            "The view of n{server} omits state that affects its behaviour. Two paths lead to the same view:"
         ));
         for (name, path) in ["A", "B"].iter().zip(paths) {
             self.lines.push(format!("  path {name}"));
@@ -61,7 +61,7 @@ impl Text {
 
     fn growth(&mut self, Growth { server, field, values, path }: &Growth) {
         self.title(&format!(
-            "The view of n{server} never repeats: `{field}` gets new values without end."
+            "The view of n{server} grows without bound: `{field}` keeps taking new values."
         ));
         self.item("  ", "its last values");
         for value in values {
@@ -70,8 +70,8 @@ impl Text {
         self.item("  ", "the last inputs");
         self.path(path, path.len().saturating_sub(LAST_INPUTS));
         self.help(
-            "if it decides nothing (a counter, a clock), leave it out of views and messages; if it does, show \
-             only the part that decides, or limit it in the driver",
+            "if the field does not affect behaviour (a counter, a clock), omit it from views and \
+             messages; otherwise show only the part that matters, or bound it in the driver",
         );
     }
 

@@ -58,7 +58,7 @@ impl Run {
         let stuck =
             || Some((self.steps.len(), [self.stuck.as_ref()?.property].into_iter().collect()));
         let Some((place, broken)) = self.violation.or_else(stuck) else {
-            return format!("{} steps, and nothing is broken.\n", self.steps.len());
+            return format!("{} steps, and nothing is violated.\n", self.steps.len());
         };
         let steps = self.steps.len().min(place + 1);
         let when =
@@ -66,7 +66,7 @@ impl Run {
         let indented = |text: &str| wrap_to(text, "    ", style.width);
         let mut lines = Vec::new();
         for property in broken.iter() {
-            lines.push(format!("X {} is broken {when}.", property.name()));
+            lines.push(format!("X {} is violated {when}.", property.name()));
             lines.push(indented(sentence(property)));
         }
         if let Some(earlier) = self.contradicted {
@@ -108,7 +108,7 @@ impl Run {
         let last =
             before.iter().positions(|it| it.action == step.action).nth(copies.checked_sub(1)?)?;
         let (now, earlier) = (place + 1, last + 1);
-        Some(format!("At step {now}, the network repeats the message of step {earlier}."))
+        Some(format!("At step {now}, the network duplicates the message of step {earlier}."))
     }
 
     /// Describes the disks that lack something after some steps, and the state machines, where they matter.
@@ -171,7 +171,7 @@ fn sentence(property: Property) -> &'static str {
             "A server never panics, whatever the network, timers and crashes do."
         }
         Property::TransferEnds => {
-            "If no message is lost, a transfer of the leadership ends with the target leading (thesis, 3.10)."
+            "If no message is lost, a leadership transfer ends with the target as leader (thesis, 3.10)."
         }
         _ => property.sentence(),
     }

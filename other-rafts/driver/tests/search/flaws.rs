@@ -214,5 +214,5 @@ fn a_candidate_that_needs_two_timeouts_in_a_row_is_elected_in_a_recovery() {
 fn a_message_that_the_network_repeats_is_pointed_out() {
     let bounds = Bounds { servers: 4, terms: 1, crashes: 0, ..bounds() };
     let run = run_to(Property::ElectionSafety, Flaw::CountsVoteAgain, &bounds);
-    assert!(run.to_string().contains("the network repeats the message of step"), "{run}");
+    assert!(run.to_string().contains("the network duplicates the message of step"), "{run}");
 }

@@ -140,7 +140,7 @@ fn members_that_the_driver_ignores_are_not_claimed() {
     let bounds = Bounds { changes: 1, commands: 0, ..changing(&small(3), &[&[1, 2], &[1]]) };
     let report = check(&Habit::None, &bounds);
     assert_eq!(report.summary.verdict, Verdict::Vacuous, "{report}");
-    assert!(report.notes[0].starts_with("No change of the members to 1 has"), "{report}");
+    assert!(report.notes[0].starts_with("No membership change to 1 has"), "{report}");
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn a_view_that_is_not_well_formed_is_the_mistake_of_its_driver() {
     for (distortion, cause) in [
         (Distortion::Placeholder, "placeholder at index 0"),
         (Distortion::BlankAs(""), "index 1 has an empty `command`"),
-        (Distortion::BlankAs("None"), "\"None\", which nobody has proposed"),
+        (Distortion::BlankAs("None"), "\"None\", which was never proposed"),
         (Distortion::EmptyVoters, "an empty list of `voters`"),
         (Distortion::NoApplied, "`applied` is 0"),
     ] {
@@ -169,5 +169,5 @@ fn a_run_that_is_too_long_is_refused_before_its_first_step() {
     let actions = vec![Action { server: 9, input: Input::ElectionTimeout }; 10_000];
     let refused = replay(&Habit::None, &small(2), PropertySet::default(), &actions);
     let Err(ReplayError::Bounds(reason)) = refused else { panic!("{refused:?}") };
-    assert!(reason.contains("10000 steps, and at most 2000"), "{reason}");
+    assert!(reason.contains("10000 steps, but at most 2000"), "{reason}");
 }

@@ -85,8 +85,9 @@ impl Clients {
         else {
             return Ok(());
         };
-        let detail =
-            format!("n{server} tells its client that {command} is done. It is not committed.");
+        let detail = format!(
+            "n{server} acknowledges {command} to its client, but the command is not committed."
+        );
         Err(Breach::new(Check::DoneIsCommitted, detail))
     }
 
@@ -97,7 +98,7 @@ impl Clients {
     ) -> Result<(), Breach> {
         let is_lost = |command: &&str| !logs.iter().any(|log| has(*log, command));
         let Some(command) = self.promised(decided).find(is_lost) else { return Ok(()) };
-        let detail = format!("A client was told that {command} is done, and no server has it.");
+        let detail = format!("{command} was acknowledged to a client, but no server has it.");
         Err(Breach::new(Check::DoneIsNeverLost, detail))
     }
 
@@ -105,8 +106,10 @@ impl Clients {
         let Some(it) = self.0.iter().find(|it| it.standing == 0 && it.is_applied) else {
             return Ok(());
         };
-        let detail =
-            format!("A client was told that {} is refused, and it is applied.", it.command);
+        let detail = format!(
+            "A client was told that {} was refused, but the command is applied.",
+            it.command
+        );
         Err(Breach::new(Check::RefusedIsNeverApplied, detail))
     }
 }

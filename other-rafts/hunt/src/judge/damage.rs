@@ -23,7 +23,7 @@ pub(crate) fn record(
     let (id, term) = (after.id, after.term);
     if wins && ledger.history.common.record(&Fact::Won(term)).is_some() {
         let first = ledger.reign(term).map_or(id, |reign| reign.leader);
-        let detail = format!("{id} wins term {term}, which {first} has won before.");
+        let detail = format!("{id} wins term {term}, which {first} has already won.");
         return Err(Breach::new(Property::ElectionSafety, detail));
     }
     // What a leader commits is promised, with or without a good reason.
@@ -38,7 +38,8 @@ pub(crate) fn record(
         if ledger.history.common.record(fact).is_some() {
             let (index, other) = (ledger.decided_in(entries).next(), decided_log(&ledger.history));
             let (own, other) = (words::entry(entries, index), words::entry(&other, index));
-            let detail = format!("{id} takes {own} for committed, after {other} was decided.");
+            let detail =
+                format!("{id} treats {own} as committed, but {other} was already decided.");
             return Err(Breach::new(Property::StateMachineSafety, detail));
         }
     }
@@ -65,7 +66,7 @@ pub(crate) fn logs(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
     if let Some(other) = ledger.servers.iter().find(|it| log_matching::broken(after, it)) {
         let differs = agreement(log(after), log(other)).next();
         let detail = format!(
-            "{} and {} differ at index {differs}, and agree in the term there or at a later index.",
+            "{} and {} differ at index {differs}, but have the same term there or at a later index.",
             after.id, other.id
         );
         return Err(Breach::new(Property::LogMatching, detail));

@@ -32,7 +32,7 @@ pub(crate) fn vote(ledger: &Ledger, step: &Step<'_>, vote: Vote) -> Result<(), B
     if let Some(first) = ledger.cast_votes.iter().find(|it| (it.term, it.voter) == (term, voter)) {
         let first = first.candidate;
         let detail = format!(
-            "{voter} votes for {candidate} in term {term}, and has voted for {first} in it."
+            "{voter} votes for {candidate} in term {term}, but already voted for {first} in that term."
         );
         return Err(Breach::new(Obligation::OneVotePerTerm, detail));
     }
@@ -53,7 +53,7 @@ pub(crate) fn vote(ledger: &Ledger, step: &Step<'_>, vote: Vote) -> Result<(), B
 pub(crate) fn term(ledger: &Ledger, step: &Step<'_>) -> Result<(), Breach> {
     let (id, was, is) = (step.after.id, step.before.term, step.after.term);
     if is < was && !step.forgets() {
-        let detail = format!("The term of {id} falls from {was} to {is}.");
+        let detail = format!("The term of {id} decreases from {was} to {is}.");
         return Err(Breach::new(Obligation::TermNeverFalls, detail));
     }
     let Some(vote) = ledger.cast_votes.iter().find(|vote| vote.voter == id && vote.term > is)

@@ -55,7 +55,7 @@ pub(crate) fn takes_from_leader(ledger: &Ledger, step: &Step<'_>) -> Result<(), 
         return Ok(());
     }
     let detail = format!(
-        "The log of {id} ends in term {}, and has {}. {}, which led that term, has not had this entry.",
+        "The log of {id} ends in term {}, and has {}. {}, the leader of that term, never had this entry.",
         reign.term,
         words::entry(entries, differs),
         reign.leader
@@ -73,7 +73,7 @@ pub(crate) fn matches_are_facts(ledger: &Ledger, leader: &Whole) -> Result<(), B
             || format!("{id} believes that {follower} has {}", words::entry(log(leader), index));
         if index > reign.acknowledged[place(follower.0)] {
             let detail =
-                format!("{}. {follower} has not had it in term {}.", believes(), reign.term);
+                format!("{}. {follower} never had that entry in term {}.", believes(), reign.term);
             return Err(Breach::new(Obligation::AcknowledgementIsTrue, detail));
         }
         if index > reign.kept[place(follower.0)] {

@@ -65,12 +65,12 @@ pub(crate) fn fault(
     has_own_commit: bool,
 ) -> Option<(Breach, &'static str)> {
     let broken = |variety| Breach::new(Obligation::ChangeAfterCommit, String::new()).by(variety);
-    let pending = "The former change is not committed.";
+    let pending = "The previous change is not committed.";
     let is_majority =
         |members: &Membership, set: u32| members.has_majority(|id| set >> (id.0 - 1) & 1 == 1);
     let majorities = || (0..1 << MOST_SERVERS).filter(|set| is_majority(to, *set));
     if majorities().any(|set| is_majority(from, !set)) {
-        Some((broken("majorities"), "A majority of each can decide alone."))
+        Some((broken("majorities"), "The old and new voters have disjoint majorities."))
     } else if counts_when_applied(to) {
         (!former_is_committed)
             .then(|| (Breach::new(Check::ChangeAfterApply, String::new()), pending))
@@ -79,7 +79,7 @@ pub(crate) fn fault(
     } else if !former_is_committed {
         Some((broken("pending"), pending))
     } else if !has_own_commit && !from.is_joint() && !to.is_joint() {
-        Some((broken("own term"), "It has not committed an entry of its term."))
+        Some((broken("own term"), "The leader has not committed an entry of its term."))
     } else {
         None
     }
@@ -96,7 +96,7 @@ pub(crate) fn only_voters_lead(ledger: &Ledger, step: &Step<'_>) -> Result<(), B
     if ledger.members_are_hidden || may_lead(&ledger.founders) || all.any(may_lead) {
         return Ok(());
     }
-    let detail = format!("{id} leads term {term}, and no configuration has ever made it a voter.");
+    let detail = format!("{id} leads term {term}, but no configuration has ever made it a voter.");
     Err(Breach::new(Check::OnlyVotersLead, detail))
 }
 
@@ -111,8 +111,10 @@ pub(crate) fn candidate_knows_them(ledger: &Ledger, step: &Step<'_>) -> Result<(
     if waiting < 2 {
         return Ok(());
     }
-    let detail =
-        format!("{} wins with {waiting} changes in its log that it has not applied.", winner.id);
+    let detail = format!(
+        "{} wins an election with {waiting} unapplied membership changes in its log.",
+        winner.id
+    );
     Err(Breach::new(Check::CandidateKnowsItsMembers, detail))
 }
 

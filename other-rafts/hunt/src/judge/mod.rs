@@ -219,7 +219,7 @@ fn unknown_snapshot(ledger: &Ledger, before: &Whole, after: &Whole) -> Option<Br
         && after.voted_for.is_none_or(|id| id == after.id)
         && ledger.reign(term).is_none_or(|it| it.leader == after.id || it.may_be_undone);
     let detail = format!(
-        "The snapshot of {} ends at index {index} with term {term}, and no leader has had such an entry.",
+        "The snapshot of {} ends at index {index} with term {term}, but no leader ever had such an entry.",
         after.id
     );
     (!is_own || index <= end(log(before)))

@@ -16,7 +16,7 @@ pub(crate) fn slips(step: &Step<'_>, is_in_order: bool, sender: Option<u64>) -> 
     let (before, after, mut slips) = (step.before, step.after, Vec::new());
     let mut rises = |name: &str, of: &dyn std::fmt::Display, was: Index, is: Index| {
         if is < was && !step.forgets() {
-            let detail = format!("The {name} of {of} falls from {was} to {is}.");
+            let detail = format!("The {name} of {of} decreases from {was} to {is}.");
             slips.push(Breach::new(Property::Monotonic, detail).by(name));
         }
     };
@@ -38,7 +38,7 @@ pub(crate) fn slips(step: &Step<'_>, is_in_order: bool, sender: Option<u64>) -> 
     if let Some((id, known)) = others.find(|(_, known)| is_behind(known)) {
         let (next, matched) = (known.next_index, known.match_index);
         let detail = format!(
-            "{} has the next index {next} for n{id}, and the match index {matched}.",
+            "{} has next index {next} for n{id}, which is not above match index {matched}.",
             after.id
         );
         slips.push(Breach::new(Check::NextAboveMatch, detail));

@@ -13,7 +13,7 @@ pub(crate) const TIMEOUTS_TO_CAMPAIGN: u64 = 2;
 /// The step, from 1 on, at which a run stops being timed.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 pub(crate) enum Jump {
-    #[error("step {0} fires a timer by hand")]
+    #[error("step {0} fires a timer without waiting for it")]
     ByHand(usize),
     #[error("the waits before step {0} differ by more than the drift")]
     BeyondDrift(usize),
@@ -102,8 +102,8 @@ impl Clocks {
             return Ok(());
         }
         let detail = format!(
-            "For {silence} ms, n{server} has heard no leader and granted no vote, and it does not campaign. Its \
-             election timeout is at most {timeout} ms."
+            "For {silence} ms, n{server} has heard from no leader and granted no vote, but starts \
+             no election. Its election timeout is at most {timeout} ms."
         );
         Err(Breach::new(Check::TimerRunsOut, detail))
     }

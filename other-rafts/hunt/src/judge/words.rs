@@ -29,5 +29,5 @@ pub(crate) fn entry(log: &[Entry], index: Index) -> String {
 
 /// Returns the verb for a server that has lost what it had not stored.
 pub(crate) fn after_loss(step: &Step<'_>) -> &'static str {
-    if step.restarts { "restarts" } else { "goes on" }
+    if step.restarts { "restarts" } else { "continues" }
 }

@@ -217,12 +217,13 @@ impl Attempt<'_, '_> {
         {
             return Ok(());
         }
-        let fails =
-            |when| format!("n{from} hands over to n{to} while {when}, and n{to} is not elected.");
+        let fails = |when| {
+            format!("n{from} transfers leadership to n{to} while {when}, but n{to} is not elected.")
+        };
         let (variety, reason) = match self.load {
             Load::None => ("", reason),
             Load::Command => ("with a command", fails("a client proposes")),
-            Load::SlowTarget => ("slow target", fails("its jobs are under way")),
+            Load::SlowTarget => ("slow target", fails("the target's jobs are pending")),
         };
         Err(End::Stall(Breach::new(Property::TransferEnds, reason).by(variety)))
     }

@@ -141,7 +141,7 @@ fn a_script_that_needs_what_the_driver_does_not_offer_is_refused() {
 #[test]
 fn an_offer_that_no_answer_makes_good_is_named() {
     let report = hunt(&Offering(Host::plain(), |it| it.errors = true), &steps(1_000));
-    assert!(report.notes[0].ends_with("no answer had it: `fallible`."), "{report}");
+    assert!(report.notes[0].ends_with("so not checked: `fallible`."), "{report}");
 }
 
 /// Lets one of 3,000 inputs be followed by a timeout that nobody has asked for.

@@ -78,17 +78,17 @@ fn a_replay_says_when_a_view_hides_what_a_step_has_done() {
 #[test]
 fn a_line_that_is_no_step_is_named() {
     for (text, reason) in [
-        ("n1 heartbeat\nn1 dances", "line 2: \"dances\" is no action"),
-        ("# a\n\nelection timeout", "line 3: a step begins with its server"),
+        ("n1 heartbeat\nn1 dances", "line 2: \"dances\" is not an action"),
+        ("# a\n\nelection timeout", "line 3: a step must begin with its server"),
         ("n6 heartbeat", "line 1: \"6\" is not a number from 1 to 5"),
         ("servers 2\nn1 <- n3 vote", "line 2: the cluster has only 2 servers"),
         ("n1 <- client: read 1\nn2 <- client: read 1", "line 2: each read needs"),
-        ("n1 e", "line 1: \"e\" is no action"),
-        ("n1 restart", "line 1: \"restart\" is no action. A server's actions are `election"),
-        ("repeated n1->n2 vote?", "line 1: \"repeated n1->n2 vote?\" is no action"),
+        ("n1 e", "line 1: \"e\" is not an action"),
+        ("n1 restart", "line 1: \"restart\" is not an action. A server's actions are `election"),
+        ("repeated n1->n2 vote?", "line 1: \"repeated n1->n2 vote?\" is not an action"),
         ("n1 <- client: read", "line 1: a read needs a number"),
-        ("servers 3\nservers 4", "line 2: an earlier line says"),
-        ("# nothing yet", "line 1: the script ends, and has no step"),
+        ("servers 3\nservers 4", "line 2: this conflicts with `servers 3`"),
+        ("# nothing yet", "line 1: the script has no steps"),
     ] {
         let error = Script::parse(text).unwrap_err().to_string();
         assert!(error.starts_with(reason), "{error}");
@@ -170,7 +170,7 @@ fn a_message_that_was_not_sent_is_refused_with_those_that_were() {
     else {
         panic!("the step is taken");
     };
-    assert_eq!((step, &*reason), (2, "from n1, n2 can get `vote? t1 log start`"));
+    assert_eq!((step, &*reason), (2, "from n1, n2 can receive `vote? t1 log start`"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The time of a hunt: when it begins, and that it is kept.
 
 use std::sync::Mutex;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use raft_driver::{About, Answer, Connection, Control, Driver, DriverError, Request, StopReason};
 use raft_hunt::{Method, Options, Report, hunt_with};
@@ -90,8 +90,10 @@ fn all_drivers_have_started_before_the_first_request_and_searches_start_none() {
 fn a_start_that_takes_longer_than_the_hunt_takes_none_of_its_time() {
     let mut options = steps(1);
     options.time = Duration::from_secs(1);
+    let began = Instant::now();
     let (report, _) = Watched { start: options.time, ..Watched::new() }.hunt(&options);
-    assert!(report.requests > 0, "{report}");
+    // The start and the time on the hunt's clock do not overlap, however slow the machine is.
+    assert!(began.elapsed() >= options.time + report.time, "{report}");
 }
 
 #[test]
@@ -109,5 +111,5 @@ fn a_hunt_that_has_tried_next_to_nothing_is_no_pass() {
     options.time = Duration::from_nanos(1);
     let report = hunt(&raft_core("replication-3"), &options);
     assert_eq!(report.exit(), Exit::Incomplete);
-    assert!(report.to_string().contains("next to nothing was tried"), "{report}");
+    assert!(report.to_string().contains("too little was tested"), "{report}");
 }

@@ -32,21 +32,21 @@ fn shown(replay: &Replay) -> String {
 fn a_read_in_a_timed_script_is_counted_and_shown() {
     let text = shown(&read_after(TIMED));
     assert!(
-        text.contains("-> client: read 1 at index 1") && text.contains("Judged: 1 read"),
+        text.contains("-> client: read 1 at index 1") && text.contains("Checked: 1 read"),
         "{text}"
     );
-    assert!(text.ends_with("10 steps, and nothing is broken.\n"), "{text}");
+    assert!(text.ends_with("10 steps, and nothing is violated.\n"), "{text}");
 }
 
 #[test]
 fn a_read_that_is_not_judged_is_named_with_the_step_that_voids_the_lease() {
     for (timeout, reason) in [
-        ("n1 election timeout", "step 1 fires a timer by hand"),
+        ("n1 election timeout", "step 1 fires a timer without waiting"),
         ("n1 waits 200 ms", "the waits before step 2 differ"),
     ] {
         let text = shown(&read_after(timeout));
-        assert!(text.contains("Not judged: 1 read") && text.contains(reason), "{text}");
-        assert!(!text.contains("nothing is broken"), "{text}");
+        assert!(text.contains("Not checked: 1 read") && text.contains(reason), "{text}");
+        assert!(!text.contains("nothing is violated"), "{text}");
     }
 }
 
@@ -65,7 +65,7 @@ fn a_hunt_from_a_script_that_voids_the_lease_says_so_in_its_result() {
     options.from = Some(script(&format!("n1 election timeout; {ELECTION}")));
     let text = hunt(&with_lease(), &options).to_string();
     assert!(
-        text.contains("step 1 fires a timer") && text.ends_with("no read was judged."),
+        text.contains("step 1 fires a timer") && text.ends_with("no read was checked."),
         "{text}"
     );
 }
@@ -124,12 +124,12 @@ fn assert_refused(raft: &dyn raft_driver::Driver, cause: &str) {
 
 #[test]
 fn an_outcome_or_a_job_that_nobody_has_asked_for_is_an_error_of_the_driver() {
-    assert_refused(&answering(|it| it.done.fill("put z".to_owned())), "nobody has proposed");
+    assert_refused(&answering(|it| it.done.fill("put z".to_owned())), "was never proposed");
     assert_refused(
         &answering(|it| it.unknown.clone_from(&it.done)),
         "more outcomes than proposals",
     );
-    assert_refused(&answering(|it| it.jobs.push("write".to_owned())), "holds no jobs");
+    assert_refused(&answering(|it| it.jobs.push("write".to_owned())), "not told to hold jobs");
     assert_refused(
         &Changed { offers: |it| it.outcomes = false, ..answering(|_| {}) },
         "does not offer",
@@ -183,5 +183,5 @@ fn a_check_judges_reads_only_without_a_lease() {
     assert_eq!(check(&inner, &bounds).summary.property, Some(Property::Reads));
     let report =
         check(&Changed { inner, offers: |it| *it = with_lease().offers(), host: |_| {} }, &bounds);
-    assert!(report.holds() && report.claim().contains("reads are not judged"), "{report}");
+    assert!(report.holds() && report.claim().contains("reads are not checked"), "{report}");
 }

@@ -297,7 +297,7 @@ func TestRequestsMayHaveAnyLayoutAndContent(t *testing.T) {
 }
 
 func TestABadRequestIsRefusedByItsLine(t *testing.T) {
-	expect(t, "plain", first()+`{"inputs":[{"input":7}]}`, "raftdriver: line 2 is no request")
+	expect(t, "plain", first()+`{"inputs":[{"input":7}]}`, "raftdriver: line 2 is not a valid")
 	expect(t, "plain", next(), "raftdriver: line 1: there is no server")
 }
 

@@ -34,12 +34,12 @@ final class Decoder {
         try {
             Object value = value();
             if (at < text.length()) {
-                throw new IllegalArgumentException("more follows the value");
+                throw new IllegalArgumentException("trailing characters after the value");
             }
             return value;
         } catch (ReflectiveOperationException | RuntimeException failure) {
             throw Misuse.of("cannot decode at index " + at + " (" + failure + "). The text must come from "
-                    + "Codec.encode; a class may need Codec.convert. It is: " + text, failure);
+                    + "Codec.encode; a class may need Codec.convert. Text: " + text, failure);
         }
     }
 
@@ -65,7 +65,7 @@ final class Decoder {
         Object value = object(type);
         ancestors.pop();
         if (!takes(')')) {
-            throw new IllegalArgumentException("a " + word + " does not end");
+            throw new IllegalArgumentException("unterminated " + word);
         }
         return value;
     }

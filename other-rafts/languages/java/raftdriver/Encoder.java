@@ -35,7 +35,7 @@ final class Encoder {
 
     static Misuse unfit(Object value, Throwable cause) {
         return Misuse.of("cannot encode a " + value.getClass().getName() + ": keep it out of messages and stored "
-                + "values, or call Codec.convert for the class that has it", cause);
+                + "values, or call Codec.convert for the class that contains it", cause);
     }
 
     String text(Object value) {

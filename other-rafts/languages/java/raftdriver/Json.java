@@ -80,7 +80,7 @@ final class Json {
         do {
             end = text.indexOf(text.charAt(start), end + 1);
             if (end < 0) {
-                throw Misuse.of("a string does not end: " + text.substring(start));
+                throw Misuse.of("unterminated string: " + text.substring(start));
             }
             backslashes = 0;
             while (text.charAt(end - backslashes - 1) == '\\') {

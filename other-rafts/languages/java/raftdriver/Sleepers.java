@@ -44,7 +44,7 @@ final class Sleepers {
             Path thread = Path.of("/proc/thread-self").toRealPath();
             self = thread.getFileName().toString();
             if (Files.readString(thread.resolve("schedstat")).startsWith("0 0 0")) {
-                throw new IOException("schedstat counts nothing");
+                throw new IOException("schedstat reports no activity");
             }
         } catch (IOException missing) {
             throw Misuse.of("waiting for threads needs Linux, with /proc/thread-self/schedstat: " + missing);
@@ -63,8 +63,8 @@ final class Sleepers {
         }
         while (!sleepers.allSleep()) {
             if (System.nanoTime() - start > limit.toNanos()) {
-                throw Misuse.of("the threads do not all sleep within " + limit.toMillis() + " ms: "
-                        + sleepers.obstacle + ". Replace what spins or polls by something that blocks");
+                throw Misuse.of("the threads did not all become idle within " + limit.toMillis() + " ms: "
+                        + sleepers.obstacle + ". Replace spinning or polling with a blocking wait");
             }
             LockSupport.parkNanos(NAP_NANOS);
         }
@@ -78,7 +78,7 @@ final class Sleepers {
         // A thread that is not parked may sleep at a lock of a compiler. Otherwise the chores would only cost time.
         boolean areParked = areParked();
         List<Other> watched = others.values().stream().filter(other -> !(areParked && other.doesChores())).toList();
-        obstacle = "some begin, end or wake up again and again";
+        obstacle = "threads keep starting, exiting or waking up";
         try {
             List<String> before = runTimes(watched);
             if (before.contains("")) {

@@ -28,8 +28,8 @@ final class Turns {
 
     void checkThread() {
         if (Thread.currentThread() != running) {
-            throw Misuse.of("the thread " + Thread.currentThread().getName() + " uses the host, so runs would not "
-                    + "repeat: give the Raft host.executor() or host.blockingExecutor() in place of its own threads");
+            throw Misuse.of("the thread " + Thread.currentThread().getName() + " uses the host, so runs are not "
+                    + "reproducible: replace the Raft's own threads with host.executor() or host.blockingExecutor()");
         }
     }
 

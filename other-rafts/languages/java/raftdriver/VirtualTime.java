@@ -81,7 +81,7 @@ public final class VirtualTime extends Clock {
             }
             now = tasks.isEmpty() ? end : Math.min(tasks.first().due, end);
         }
-        throw Misuse.of("more than " + MOST_TASKS + " timers run out within " + limit + ": let less time pass");
+        throw Misuse.of("more than " + MOST_TASKS + " timers expire within " + limit + ": advance time by less");
     }
 
     /** Moves the clock, and runs no task. Each timer still has as long to go as before. */
@@ -120,7 +120,7 @@ public final class VirtualTime extends Clock {
             throw new IllegalStateException("the server has failed", failure());
         }
         if (!until.getAsBoolean()) {
-            throw Misuse.of("this future ends at a later input, if ever: wait in a task of host.blockingExecutor()");
+            throw Misuse.of("this future needs a later input to complete: wait in a host.blockingExecutor() task");
         }
     }
 

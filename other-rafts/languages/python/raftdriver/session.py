@@ -87,8 +87,8 @@ class _Session:
             return _encode(answer)
         except (TypeError, ValueError, RecursionError) as error:
             # This is the driver's mistake, and must not look like the end of a server.
-            print(f"raftdriver: the view or a message is no JSON ({error}); use raftdriver.show", file=sys.stderr)
-            return "the answer is no JSON"
+            print(f"raftdriver: the view or a message is not JSON ({error}); use raftdriver.show", file=sys.stderr)
+            return "the response is not JSON"
 
     def show(self) -> Json:
         host, offers = self.host, self.offers
