@@ -57,16 +57,21 @@ pub fn gaps(baseline: &Baseline) -> Vec<String> {
         let name = rule.name();
         let excused = excuse(*rule).is_some();
         if yes + no == 0 {
-            gaps.push(format!("{name} was never asked"));
+            gaps.push(format!("{name} was never evaluated"));
         } else if decisive == 0 && !excused {
-            gaps.push(format!("{name} never made a difference"));
+            gaps.push(format!("{name} never changed the outcome of a step"));
         } else if (yes == 0 || no == 0) && is_condition(*rule) && !excused {
-            gaps.push(format!("{name} answers {} only", if yes == 0 { "no" } else { "yes" }));
+            gaps.push(format!(
+                "{name} only ever evaluated to {}",
+                if yes == 0 { "no" } else { "yes" }
+            ));
         }
     }
     for (action, roles) in ACTIONS {
         let missing = roles.iter().filter(|role| transitions(baseline, action, role) == 0);
-        gaps.extend(missing.map(|role| format!("no {action} of a {role}")));
+        gaps.extend(
+            missing.map(|role| format!("no transition covers {action} in the role {role}")),
+        );
     }
     gaps
 }

@@ -104,7 +104,7 @@ pub fn search(
     };
     let depth = level_bfs::search(&model(), goal, threads, control).found_at?;
     let steps = path::shortest(&model(), goal, depth, control)?.steps;
-    let about = format!("{} shows the damage of a broken obligation", config.name);
+    let about = format!("{} shows the consequence of a violated obligation", config.name);
     Some(trace(config, actions(config, protocol(mutant), steps), &about))
 }
 

@@ -37,7 +37,7 @@ impl StopReason {
         match self {
             StopReason::TimeLimit => "the time limit was reached",
             StopReason::MemoryLimit => "the memory limit was reached",
-            StopReason::DiskLimit => "the checkpoint does not fit on the disk or into its limit",
+            StopReason::DiskLimit => "the checkpoint exceeds the free disk space or its size limit",
             StopReason::Interrupted => "it was interrupted",
         }
     }

@@ -183,7 +183,10 @@ fn a_process_that_counts_the_processes_otherwise_is_refused() {
     let other =
         thread::spawn(move || run_until(CORRECT, Options::default(), 1, second, &control).err());
     let error = run(CORRECT, Options::default(), 1, first).err().expect("the other is refused");
-    assert!(error.to_string().ends_with("counts 3 processes, this one 2"), "{error}");
+    assert!(
+        error.to_string().ends_with("expects 3 processes, but this process expects 2"),
+        "{error}"
+    );
     stop.stop(StopReason::Interrupted);
     assert!(other.join().expect("no panic").is_some());
 }
@@ -205,6 +208,18 @@ fn connect(address: &str) -> TcpStream {
     }
 }
 
+/// Connects as process 1 of 2, and returns once process 0 has started to send its first block.
+/// Retries if this thread stalls for so long that process 0 times out the handshake.
+fn join(address: &str) -> TcpStream {
+    loop {
+        let mut peer = connect(address);
+        let greeting = greeting(&mut peer);
+        if peer.write_all(&greeting).is_ok() && peer.read_exact(&mut [0]).is_ok() {
+            return peer;
+        }
+    }
+}
+
 #[test]
 fn a_stray_connection_is_ignored_and_a_lost_process_is_reported() {
     let addresses = addresses(2);
@@ -212,10 +227,7 @@ fn a_stray_connection_is_ignored_and_a_lost_process_is_reported() {
     let process = thread::spawn(move || run(CORRECT, Options::default(), 1, hosts).err());
     let mut stray = connect(&addresses[0]);
     stray.write_all(&[7; 32]).expect("it is connected");
-    let mut peer = connect(&addresses[0]);
-    let greeting = greeting(&mut peer);
-    peer.write_all(&greeting).expect("it is connected");
-    drop(peer);
+    drop(join(&addresses[0]));
     let error = process.join().expect("no panic").expect("the process is lost");
     assert!(error.to_string().starts_with("lost process 1 at 127.0.0.1:"), "{error}");
 }
@@ -240,9 +252,8 @@ fn a_block_that_is_no_block_ends_the_search() {
         let addresses = addresses(2);
         let hosts = Hosts::new(addresses.clone(), 0).expect("the process exists");
         let process = thread::spawn(move || run(CORRECT, Options::default(), 1, hosts).err());
-        let mut peer = connect(&addresses[0]);
-        let greeting = greeting(&mut peer);
-        peer.write_all(&[greeting.as_slice(), &block].concat()).expect("it is connected");
+        let mut peer = join(&addresses[0]);
+        peer.write_all(&block).expect("it is connected");
         let error = process.join().expect("no panic").expect("the block is refused");
         assert!(error.to_string().starts_with("lost process 1 at 127.0.0.1:"), "{error}");
     }

@@ -21,7 +21,7 @@ impl Case {
         let mut parts = vec![("before", state(&self.server)), ("input", self.stimulus_lines())];
         if let Ok((node, effects)) = run(protocol, &self.server.node, &self.stimulus) {
             let effects: Vec<_> = effects.iter().filter_map(effect).collect();
-            parts.extend((!effects.is_empty()).then_some(("it does", effects)));
+            parts.extend((!effects.is_empty()).then_some(("effects", effects)));
             parts.push(("after", state(&LoneServer::of(node))));
         }
         parts
@@ -57,7 +57,7 @@ impl Case {
             }
         }];
         if !offered.is_empty() {
-            lines.push(format!("the sender's log begins {}", entries(offered)));
+            lines.push(format!("the sender's log begins with {}", entries(offered)));
         }
         lines
     }
@@ -100,9 +100,9 @@ fn state(LoneServer { node, log }: &LoneServer) -> Vec<String> {
         let vote =
             (disk.unsynced_vote == Some(mark)).then(|| ", with its term and vote".to_owned());
         let part = disk.unsynced.iter().find(|part| part.mark == mark);
-        let part = part.map(|part| format!(", with entries from {} on", part.first));
+        let part = part.map(|part| format!(", with entries from index {}", part.first));
         lines.push(format!(
-            "write {} is under way{}",
+            "write {} is in flight{}",
             mark.0,
             vote.into_iter().chain(part).join("")
         ));
@@ -119,7 +119,7 @@ fn role(node: &Node) -> Vec<String> {
             Role::Candidate { votes } | Role::PreCandidate { pre_votes: votes }
                 if !votes.is_empty() =>
             {
-                vec![format!("has counted {}", votes.iter().join(" "))]
+                vec![format!("has counted votes from {}", votes.iter().join(" "))]
             }
             _ => Vec::new(),
         };
@@ -133,8 +133,8 @@ fn role(node: &Node) -> Vec<String> {
     let reads = leadership.reads.iter().map(|it| {
         format!("read {} waits for index {} and round {}", it.id.0, it.read_index, it.round.0)
     });
-    let round = (round > 0).then(|| format!("round {round} has begun"));
-    let transfer = leadership.transfer.map(|to| format!("hands over to {to}"));
+    let round = (round > 0).then(|| format!("read round {round} has started"));
+    let transfer = leadership.transfer.map(|to| format!("transferring leadership to {to}"));
     followers.chain(round).chain(reads).chain(transfer).collect()
 }
 
@@ -145,7 +145,9 @@ fn effect(effect: &Effect) -> Option<String> {
             let after = after.map(|mark| format!(", after write {}", mark.0)).unwrap_or_default();
             format!("to {to}: {}{after}", message(it))
         }
-        Effect::Apply { first, entries: it } => format!("applies {} from {first} on", entries(it)),
+        Effect::Apply { first, entries: it } => {
+            format!("applies {} from index {first}", entries(it))
+        }
         Effect::Restore { snapshot, after } => {
             format!(
                 "loads the snapshot up to {}, after write {}",
@@ -165,7 +167,7 @@ fn write(write: &Write) -> String {
         None => format!("term {}, no vote", it.current_term),
     });
     let log = write.log.as_ref().map(|log| match log {
-        LogWrite::Append { first, entries: it } => format!("{} from {first} on", entries(it)),
+        LogWrite::Append { first, entries: it } => format!("{} from index {first}", entries(it)),
         LogWrite::Compact(it) => format!("a snapshot up to {}", it.last_included_index),
         LogWrite::Install(it) => format!("a snapshot up to {}, and no log", it.last_included_index),
     });

@@ -20,7 +20,7 @@ use crate::lone_server::{LoneServer, Stimulus, least_disk};
 use crate::offsets::Offsets;
 use crate::well_formed::{self, Formed, need};
 
-/// What is wrong with a step. Each text is a clause about "it", the server.
+/// What is wrong with a step. Each text is a clause about the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Fault {
@@ -47,7 +47,7 @@ impl Fault {
     pub fn wrong(self) -> &'static str {
         match self {
             Fault::Broken(_, wrong) | Fault::IllFormed(wrong) => wrong,
-            Fault::Moved(_) => "it does something else with large numbers than with small ones",
+            Fault::Moved(_) => "the server behaves differently with large indexes, terms or rounds",
         }
     }
 }
@@ -102,15 +102,15 @@ pub(crate) fn run(
         Stimulus::Input(input, _) => {
             let (mut node, mut memory, mut effects) = (before.clone(), Memory::new(), Vec::new());
             protocol.step(&mut node, &mut memory, input.clone(), &mut effects);
-            need(memory.is_empty(), "it keeps state outside its node")?;
+            need(memory.is_empty(), "the server keeps state outside its `Node`")?;
             Ok((node, effects))
         }
         Stimulus::Restart => {
             let node = protocol.restart(before.config.clone(), stored(before), before.commit_index);
-            Ok((node.map_err(|_| "it does not start")?, Vec::new()))
+            Ok((node.map_err(|_| "the server fails to start")?, Vec::new()))
         }
     };
-    catch_unwind(AssertUnwindSafe(step)).unwrap_or(Err("it panics"))
+    catch_unwind(AssertUnwindSafe(step)).unwrap_or(Err("the server panics"))
 }
 
 impl<'s> Judge<'s> {
@@ -159,23 +159,26 @@ impl<'s> Judge<'s> {
             |waits| disk.iter().skip(waits).all(|it| it.log.starts_with(&done.machine));
         let formed = || {
             done.formed?;
-            need(node.config == earlier.config, "it changes its configuration")?;
+            need(
+                node.config == earlier.config,
+                "the server changes its static settings (`Node::config`)",
+            )?;
             need(
                 done.writes.is_empty() || is_stored_alike(earlier, &effects, &node),
-                "`PersistentState::write` makes another disk of its writes than they stand for",
+                "`PersistentState::write` does not produce the disk state that the writes describe",
             )?;
             well_formed::server(&node, &whole)?;
             well_formed::beliefs(&node, &whole, &disk)?;
-            need(node.disk.durable == context.durable, "it miscounts its durable writes")?;
+            need(node.disk.durable == context.durable, "the server miscounts its durable writes")?;
             // So the state machine is never ahead of the log at a restart.
             need(
                 done.task_waits.is_none_or(is_durable),
-                "it applies entries before they are durable",
+                "the server applies entries before they are durable",
             )?;
             need(
                 node.apply_requested == last(&done.machine).index
                     && node.last_applied <= step.applied,
-                "it is mistaken about what its state machine has",
+                "the server's record of applied entries disagrees with its state machine",
             )
         };
         formed().map_err(Fault::IllFormed)?;
@@ -367,7 +370,10 @@ impl<'s> Context<'s> {
             match effect {
                 Effect::Persist { mark, write } => {
                     let is_next = self.waits(Some(*mark)) == self.disk.len() + done.writes.len();
-                    *formed = formed.and(need(is_next, "a write does not have the next mark"));
+                    *formed = formed.and(need(
+                        is_next,
+                        "a write does not have the next sequence number (mark)",
+                    ));
                     let written = self.write(done.writes.last(), write, formed);
                     done.writes.push(written);
                 }
@@ -383,7 +389,7 @@ impl<'s> Context<'s> {
                 }
                 Effect::Apply { first, entries } => {
                     let is_next = first.0 == done.machine.len() as u64 + 1;
-                    *formed = formed.and(need(is_next, "it applies entries out of order"));
+                    *formed = formed.and(need(is_next, "the server applies entries out of order"));
                     done.machine.to_mut().extend_from_slice(entries);
                     done.task_waits.get_or_insert(0);
                 }
@@ -392,7 +398,7 @@ impl<'s> Context<'s> {
                     done.task_waits = Some(self.waits(Some(*after)));
                 }
                 Effect::ReadReady { id, .. } => done.serves.push(*id),
-                Effect::Halt(_) => *formed = formed.and(Err("it halts")),
+                Effect::Halt(_) => *formed = formed.and(Err("the server halts")),
                 _ => {}
             }
         }
@@ -416,13 +422,18 @@ impl<'s> Context<'s> {
         match &write.log {
             Some(LogWrite::Append { first, entries }) => {
                 let fits = snapshot < *first && first.0 <= log.len() as u64 + 1;
-                *formed = formed.and(need(fits, "it writes into its snapshot, or behind its log"));
+                *formed = formed.and(need(
+                    fits,
+                    "the server writes entries inside its snapshot, or leaves a gap in its log",
+                ));
                 log = [up_to(&log, Index(first.0.saturating_sub(1))), entries].concat().into();
             }
             Some(LogWrite::Compact(new)) => {
                 let data = self.checked_data(new, formed);
-                *formed =
-                    formed.and(need(snapshot.0 <= data.len() as u64, "its snapshot goes back"));
+                *formed = formed.and(need(
+                    snapshot.0 <= data.len() as u64,
+                    "the server's snapshot index decreases",
+                ));
                 log = [&data, log.get(data.len()..).unwrap_or_default()].concat().into();
                 snapshot = new.last_included_index;
             }

@@ -81,7 +81,7 @@ fn elections_and_logs() -> Vec<Row> {
         ("votes", "votes, and candidates' logs", Size::new(3, 4, 4, &[
             Follower, Candidate, Leader, Votes, LocalInputs, ElectionInputs,
         ])),
-        ("elections", "majorities of votes", Size { writes: 1, ..Size::new(5, 1, 4, &[
+        ("elections", "election quorums", Size { writes: 1, ..Size::new(5, 1, 4, &[
             Candidate, ClusterSize, LocalInputs, ElectionInputs,
         ]) }),
         ("follower", "entries and snapshots arrive", Size::new(3, 4, 4, &[
@@ -93,10 +93,10 @@ fn elections_and_logs() -> Vec<Row> {
         ("leader", "acknowledgements, snapshots", Size::new(3, 4, 4, &[
             Leader, Commit, Snapshots, Matches, LocalInputs, AckInputs,
         ])),
-        ("commits", "majorities of match indexes", Size::new(5, 4, 2, &[
+        ("commits", "commit quorums", Size::new(5, 4, 2, &[
             Leader, ClusterSize, Commit, Matches, AckInputs,
         ])),
-        ("hints", "next indexes and refusals", Size { paces: 1, ..Size::new(2, 4, 4, &[
+        ("hints", "next indexes and rejections", Size { paces: 1, ..Size::new(2, 4, 4, &[
             Leader, Snapshots, Matches, RefusalInputs,
         ]) }),
         ("batches", "batches and windows", Size { paces: 1, limits: 3, ..Size::new(2, 4, 2, &[
@@ -108,7 +108,7 @@ fn elections_and_logs() -> Vec<Row> {
 #[rustfmt::skip]
 fn disk_and_reads() -> Vec<Row> {
     vec![
-        ("disk", "writes under way", Size { writes: 2, ..Size::new(2, 2, 2, &[
+        ("disk", "writes in flight", Size { writes: 2, ..Size::new(2, 2, 2, &[
             Follower, Candidate, Leader, Votes, Snapshots, Matches,
             LocalInputs, ElectionInputs, OfferInputs, AckInputs,
         ]) }),
@@ -121,13 +121,13 @@ fn disk_and_reads() -> Vec<Row> {
         ("applying", "a state machine that lags", Size { writes: 1, ..Size::new(2, 4, 1, &[
             Follower, Leader, Commit, Snapshots, Lag, LocalInputs, OfferInputs, AckInputs,
         ]) }),
-        ("reads", "reads wait", Size { reads: 2, ..Size::new(2, 2, 2, &[
+        ("reads", "pending reads", Size { reads: 2, ..Size::new(2, 2, 2, &[
             Leader, Commit, Lag, LocalInputs, AckInputs,
         ]) }),
-        ("rounds", "rounds go out and come back", Size { reads: 2, paces: 1, ..Size::new(2, 1, 2, &[
+        ("rounds", "read confirmation rounds", Size { reads: 2, paces: 1, ..Size::new(2, 1, 2, &[
             Follower, Leader, Snapshots, LocalInputs, OfferInputs, AckInputs, RefusalInputs,
         ]) }),
-        ("read-majorities", "majorities of rounds", Size { reads: 2, ..Size::new(5, 1, 1, &[
+        ("read-majorities", "read quorums", Size { reads: 2, ..Size::new(5, 1, 1, &[
             Leader, ClusterSize, Commit, LocalInputs, AckInputs,
         ]) }),
     ]
@@ -136,29 +136,29 @@ fn disk_and_reads() -> Vec<Row> {
 #[rustfmt::skip]
 fn members_and_stability() -> Vec<Row> {
     vec![
-        ("joining", "configurations arrive", Size { changes: 2, ..Size::new(2, 2, 2, &[
+        ("joining", "membership entries arrive", Size { changes: 2, ..Size::new(2, 2, 2, &[
             Follower, Commit, Snapshots, Founders, LocalInputs, OfferInputs,
         ]) }),
         ("learners", "learners do not count", Size { changes: 1, ..Size::new(3, 1, 2, &[
             Candidate, Leader, Commit, Matches, Joint, Learners,
             LocalInputs, ElectionInputs, AckInputs, ChangeInputs,
         ]) }),
-        ("joint-elections", "two majorities elect", Size { changes: 1, ..Size::new(5, 1, 2, &[
+        ("joint-elections", "joint consensus: elections", Size { changes: 1, ..Size::new(5, 1, 2, &[
             Candidate, Joint, ElectionInputs,
         ]) }),
-        ("joint-commits", "two majorities commit", Size { changes: 1, ..Size::new(5, 1, 1, &[
+        ("joint-commits", "joint consensus: commits", Size { changes: 1, ..Size::new(5, 1, 1, &[
             Leader, Commit, Matches, Joint, AckInputs,
         ]) }),
-        ("joint-reads", "two majorities confirm", Size { changes: 1, reads: 1, ..Size::new(3, 1, 1, &[
+        ("joint-reads", "joint consensus: reads", Size { changes: 1, reads: 1, ..Size::new(3, 1, 1, &[
             Leader, Commit, Matches, Joint, Learners, LocalInputs, AckInputs,
         ]) }),
-        ("changes", "changes begin and end", Size { changes: 1, ..Size::new(3, 2, 2, &[
+        ("changes", "membership changes begin and end", Size { changes: 1, ..Size::new(3, 2, 2, &[
             Leader, Commit, Matches, Joint, LocalInputs, AckInputs, ChangeInputs,
         ]) }),
-        ("large-changes", "any voters follow any others", Size { changes: 1, ..Size::new(5, 1, 1, &[
+        ("large-changes", "arbitrary changes of voters", Size { changes: 1, ..Size::new(5, 1, 1, &[
             Leader, Commit, Learners, ChangeInputs,
         ]) }),
-        ("late-changes", "entries behind a change", Size { changes: 1, ..Size::new(2, 4, 1, &[
+        ("late-changes", "entries after a change", Size { changes: 1, ..Size::new(2, 4, 1, &[
             Follower, Leader, Commit, Snapshots, Matches, Joint, LocalInputs, AckInputs, ChangeInputs,
         ]) }),
         ("lost-changes", "a change is overwritten", Size { changes: 1, ..Size::new(2, 3, 2, &[
@@ -183,10 +183,10 @@ fn mixes() -> Vec<Row> {
         ("queued-members", "a follower writes a change", Size { writes: 1, changes: 1, ..Size::new(2, 2, 2, &[
             Follower, Commit, Snapshots, LocalInputs, OfferInputs,
         ]) }),
-        ("queued-reads", "reads and writes wait together", Size { writes: 1, reads: 1, ..Size::new(2, 2, 2, &[
+        ("queued-reads", "pending reads and writes", Size { writes: 1, reads: 1, ..Size::new(2, 2, 2, &[
             Leader, Commit, Matches, Lag, LocalInputs, AckInputs,
         ]) }),
-        ("stable-votes", "pre-vote, and two majorities", Size { changes: 1, ..Size::new(3, 1, 2, &[
+        ("stable-votes", "joint consensus: pre-vote", Size { changes: 1, ..Size::new(3, 1, 2, &[
             Candidate, Joint, Stability, ElectionInputs,
         ]) }),
         ("stable-changes", "check quorum during a change", Size { changes: 1, ..Size::new(2, 1, 2, &[
@@ -200,7 +200,7 @@ fn mixes() -> Vec<Row> {
             Follower, Candidate, Leader, Commit, Snapshots, Stability, OwnMessages,
             ElectionInputs, OfferInputs, AckInputs, RefusalInputs,
         ])),
-        ("repeated-reads", "two reads have one id", Size { reads: 2, ..Size::new(2, 1, 1, &[
+        ("repeated-reads", "two reads share an id", Size { reads: 2, ..Size::new(2, 1, 1, &[
             Leader, Commit, Lag, RepeatedReads, LocalInputs, AckInputs,
         ]) }),
     ]

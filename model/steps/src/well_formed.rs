@@ -34,16 +34,16 @@ impl LoneServer {
 pub(crate) fn server(node: &Node, log: &[Entry]) -> Formed {
     let end = last(log);
     let terms = log.iter().map(|entry| entry.term);
-    need([Term(1)].into_iter().chain(terms).is_sorted(), "the terms of its log fall")?;
-    need(end.term <= node.current_term, "it has an entry of a later term than its own")?;
+    need([Term(1)].into_iter().chain(terms).is_sorted(), "terms decrease along the server's log")?;
+    need(end.term <= node.current_term, "the server has an entry of a later term than its own")?;
     let replaced = &log[..log.len().saturating_sub(node.log.entries().len())];
     snapshot(node.log.snapshot(), replaced)?;
-    need(node.commit_index <= end.index, "its commit index is beyond its log")?;
+    need(node.commit_index <= end.index, "the server's commit index is beyond its log")?;
     let base = last(replaced).index;
     need(
         base.max(node.last_applied) <= node.apply_requested
             && node.apply_requested <= node.commit_index,
-        "what it has handed to its state machine is not between its snapshot and its commit index",
+        "the last index sent to the state machine is not between the snapshot and the commit index",
     )?;
     members(node, log)?;
     writes(node, end.index)?;
@@ -54,10 +54,13 @@ pub(crate) fn server(node: &Node, log: &[Entry]) -> Formed {
 pub(crate) fn snapshot(snapshot: &Snapshot, data: &[Entry]) -> Formed {
     let end = last(data);
     let named = (snapshot.last_included_index, snapshot.last_included_term);
-    need(named == (end.index, end.term), "a snapshot names another last entry than it has")?;
+    need(
+        named == (end.index, end.term),
+        "a snapshot's last index or term does not match its contents",
+    )?;
     need(
         snapshot.membership.as_ref() == configurations(data).next_back(),
-        "a snapshot names another configuration than the latest that it has",
+        "a snapshot's configuration is not the latest in its contents",
     )
 }
 
@@ -72,23 +75,23 @@ fn members(node: &Node, log: &[Entry]) -> Formed {
         Some(latest) => *latest == node.membership,
         None => *voters == node.config.voters && old_voters.is_empty() && learners.is_empty(),
     };
-    need(is_latest, "it does not use the latest configuration in its log")
+    need(is_latest, "the server does not use the latest configuration in its log")
 }
 
 fn writes(node: &Node, last_index: Index) -> Formed {
     let disk = &node.disk;
     let is_under_way = |mark| disk.durable < mark && mark <= disk.issued;
     let mut marks = disk.unsynced.iter().map(|part| part.mark).chain(disk.unsynced_vote);
-    need(marks.all(is_under_way), "it waits for a write that is not under way")?;
+    need(marks.all(is_under_way), "the server waits for a write that is not in flight")?;
     need(
         disk.unsynced_vote.is_none() || node.current_term > Term(0),
-        "it waits for the write of term 0",
+        "the server waits for a write of term 0",
     )?;
     let parts = || disk.unsynced.iter();
     need(
         parts().tuple_windows().all(|(one, next)| one.first < next.first && one.mark < next.mark)
             && parts().all(|part| Index(0) < part.first && part.first <= last_index),
-        "the parts of its log that wait for writes are out of order, or outside the log",
+        "the log ranges with pending writes are out of order, or outside the log",
     )
 }
 
@@ -96,16 +99,23 @@ fn role(node: &Node, log: &[Entry]) -> Formed {
     let (id, stability) = (node.config.id, node.config.stability);
     let has_own_vote = node.voted_for == Some(id) && node.current_term > Term(0);
     match &node.role {
-        Role::Follower { leader, .. } => need(*leader != Some(id), "it follows itself"),
-        Role::PreCandidate { .. } => need(stability.pre_vote, "it is a pre-candidate without need"),
+        Role::Follower { leader, .. } => {
+            need(*leader != Some(id), "a follower records itself as the leader")
+        }
+        Role::PreCandidate { .. } => {
+            need(stability.pre_vote, "the server is a pre-candidate although pre-vote is off")
+        }
         Role::Candidate { votes } => {
-            need(has_own_vote, "it campaigns without its own vote")?;
-            need(last(log).term < node.current_term, "it campaigns with an entry of its term")?;
+            need(has_own_vote, "a candidate has not voted for itself")?;
+            need(
+                last(log).term < node.current_term,
+                "a candidate already has an entry of its current term",
+            )?;
             let is_early = votes.contains(&id) && node.disk.unsynced_vote.is_some();
-            need(!is_early, "it counts its own vote while that is being written")
+            need(!is_early, "a candidate counts its own vote before the vote is durable")
         }
         Role::Leader(leadership) => {
-            need(has_own_vote, "it leads without its own vote")?;
+            need(has_own_vote, "the leader has not voted for itself")?;
             leader(node, leadership, last(log).index)
         }
     }
@@ -114,23 +124,23 @@ fn role(node: &Node, log: &[Entry]) -> Formed {
 fn leader(node: &Node, leadership: &Leadership, last_index: Index) -> Formed {
     let Leadership { followers, read_round, reads, answered, transfer } = leadership;
     let Membership { voters, old_voters, learners, .. } = &*node.membership;
-    need(!voters.is_empty(), "it leads without a configuration")?;
+    need(!voters.is_empty(), "the leader has no configuration")?;
     let id = node.config.id;
     let is_member = |it| voters.contains(it) || old_voters.contains(it) || learners.contains(it);
     let mut members = voters.iter().chain(old_voters).chain(learners);
     need(
         followers.keys().all(|it| *it != id && is_member(it))
             && members.all(|it| *it == id || followers.contains_key(it)),
-        "its followers are not the other members",
+        "the followers that the leader tracks are not exactly the other members",
     )?;
     for progress in followers.values() {
         need(
             progress.match_index < progress.next_index && progress.next_index.0 <= last_index.0 + 1,
-            "a next index is not between the match index and the end of its log",
+            "a next index is not between the match index and the end of the leader's log",
         )?;
         need(
             progress.acked_round <= *read_round,
-            "a follower is in a round that it has not begun",
+            "a follower is credited with a read round that the leader has not started",
         )?;
     }
     need(
@@ -141,22 +151,25 @@ fn leader(node: &Node, leadership: &Leadership, last_index: Index) -> Formed {
     let checks = node.config.stability.check_quorum;
     need(
         answered.iter().all(|it| checks && followers.contains_key(it)),
-        "it notes the answer of a server that is no follower, or without need",
+        "the leader records a check-quorum reply from a non-follower, or with check quorum off",
     )?;
-    need(*transfer != Some(id), "it hands over to itself")
+    need(*transfer != Some(id), "the leader transfers leadership to itself")
 }
 
 /// Checks that the disk has all that the node believes it to have.
 pub(crate) fn beliefs(node: &Node, log: &[Entry], disk: &[Stored<'_>]) -> Formed {
     let under_way = node.disk.issued.0.checked_sub(node.disk.durable.0);
-    need(under_way.map(|it| it + 1) == Some(disk.len() as u64), "it miscounts its writes")?;
+    need(under_way.map(|it| it + 1) == Some(disk.len() as u64), "the server miscounts its writes")?;
     for (believed, real) in least_disk(node, log).zip(disk) {
         need(
             believed.term == Term(0)
                 || (believed.term, believed.voted_for) == (real.term, real.voted_for),
-            "it takes its term and its vote for durable before they are",
+            "the server treats its term and vote as durable before they are",
         )?;
-        need(real.log.starts_with(believed.log), "it takes entries for durable before they are")?;
+        need(
+            real.log.starts_with(believed.log),
+            "the server treats entries as durable before they are",
+        )?;
     }
     Ok(())
 }

@@ -83,7 +83,7 @@ fn compare_with(
         of_tlc: of_tlc.len() as u64,
         states: transcript
             .states()
-            .ok_or_else(|| Error::Unreadable("it counts no states".into()))?,
+            .ok_or_else(|| Error::Unreadable("the state count is missing".into()))?,
         difference: simplest.map(|it| format!("Only {} reaches\n{}", side(it), describe(it))),
     })
 }

@@ -36,9 +36,9 @@ pub fn read(text: &str) -> Result<Counterexample, Error> {
     let (servers, events) = (transcript.trace("server")?, transcript.trace("event")?);
     let unreadable = |reason: &str| Error::Unreadable(reason.to_owned());
     let (first, constants) =
-        servers.first().zip(events.first()).ok_or_else(|| unreadable("it has no trace"))?;
+        servers.first().zip(events.first()).ok_or_else(|| unreadable("no trace found"))?;
     let settings = settings(first, constants).ok_or_else(|| {
-        unreadable("state 1 is not Init with up to 7 servers n1, n2, .., the founders first")
+        unreadable("state 1 is not Init with up to 7 servers n1, n2, .., initial members first")
     })?;
     let mut steps = Vec::new();
     for (number, (before, event)) in (2..).zip(servers.iter().zip(&events[1..])) {

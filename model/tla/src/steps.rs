@@ -35,8 +35,9 @@ impl Comparison {
 
     fn read(&mut self, transcript: Transcript<'_>, exported: u64) -> Result<(), Error> {
         for value in transcript.printed("difference")? {
-            let example = StepMismatch::read(&value)
-                .ok_or_else(|| Error::Unreadable(format!("{value} is no difference")))?;
+            let example = StepMismatch::read(&value).ok_or_else(|| {
+                Error::Unreadable(format!("{value} is not a valid `difference` record"))
+            })?;
             let is_new = self.examples.iter().all(|known| known.kind() != example.kind());
             if is_new && self.examples.len() < MOST_EXAMPLES {
                 self.examples.push(example);
@@ -47,7 +48,7 @@ impl Comparison {
         let sum = |field| rows.iter().map(|row| row.number(field)).sum::<Option<u64>>();
         let Some(different) = sum("different").filter(|_| sum("all") == Some(exported)) else {
             return Err(Error::Unreadable(format!(
-                "it does not account for {exported} transitions"
+                "the totals do not match the {exported} exported transitions"
             )));
         };
         self.compared += exported;

@@ -38,7 +38,7 @@ impl<'t> Transcript<'t> {
 
     /// Returns the values of all `PrintT(<<tag, value>>)`.
     pub(crate) fn printed(self, tag: &str) -> Result<Vec<Value>, Error> {
-        let damaged = || Error::Unreadable(format!("a value after {tag:?} is damaged"));
+        let damaged = || Error::Unreadable(format!("a value after {tag:?} is malformed"));
         let mark = format!("{tag:?},");
         self.0.split(&mark).skip(1).map(|text| Value::parse(text).ok_or_else(damaged)).collect()
     }

@@ -184,7 +184,7 @@ impl ClusterTrace {
             let line = line?;
             let bad = |reason| TraceError::BadLine { line: number, column: 1, reason };
             if ended {
-                return Err(bad("something follows the closing line".to_owned()));
+                return Err(bad("unexpected data after the closing line".to_owned()));
             }
             let parsed: Line = serde_json::from_str(bare(&line)).map_err(|error| {
                 // A line cut in the middle is the usual end of a truncated file.
@@ -205,9 +205,16 @@ impl ClusterTrace {
                 (None, None, Some(end)) if end.steps == actions.len() => ended = true,
                 (None, None, Some(end)) => {
                     let found = actions.len();
-                    return Err(bad(format!("{} steps announced, {found} found", end.steps)));
+                    return Err(bad(format!(
+                        "the closing line declares {} steps, but the trace has {found}",
+                        end.steps
+                    )));
                 }
-                _ => return Err(bad("neither a step with its action nor the end".to_owned())),
+                _ => {
+                    return Err(bad(
+                        "expected a step with its action, or the closing line".to_owned()
+                    ));
+                }
             }
         }
         if ended { Ok(()) } else { Err(TraceError::Truncated { steps: actions.len() }) }
@@ -231,20 +238,18 @@ fn read_header(number: usize, line: &str) -> Result<Header, TraceError> {
     let not_a_trace = |reason: &str| TraceError::NotATrace(reason.to_owned());
     let value: serde_json::Value = serde_json::from_str(line).map_err(|error| {
         not_a_trace(match line {
-            "" => "it is empty",
-            _ if error.is_eof() => {
-                "it ends too early: `jq -c .` writes each value in one line again"
-            }
-            _ => "it is not JSON",
+            "" => "the line is empty",
+            _ if error.is_eof() => "incomplete JSON; use `jq -c .` to put each value on one line",
+            _ => "invalid JSON",
         })
     })?;
     if value.get("schema").and_then(|schema| schema.as_str()) != Some(SCHEMA) {
-        return Err(not_a_trace("it names no such schema"));
+        return Err(not_a_trace("`schema` is missing or different"));
     }
     match value.get("version").and_then(serde_json::Value::as_u64) {
         Some(VERSION) => {}
         Some(found) => return Err(TraceError::OtherVersion { found }),
-        None => return Err(not_a_trace("it names no version")),
+        None => return Err(not_a_trace("`version` is missing or invalid")),
     }
     let bad = |reason| TraceError::BadLine { line: number, column: 1, reason };
     serde_json::from_value(value).map_err(|error| bad(error.to_string()))

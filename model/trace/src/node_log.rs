@@ -132,7 +132,7 @@ impl NodeRecord {
         {
             let (schema, version) = (fields.remove("schema"), fields.remove("version"));
             if schema.as_ref().and_then(Value::as_str) != Some(NODE_LOG_SCHEMA) {
-                return Err(format!("it is not a line of a \"{NODE_LOG_SCHEMA}\""));
+                return Err(format!("not a \"{NODE_LOG_SCHEMA}\" line"));
             }
             if version.as_ref().and_then(Value::as_u64) != Some(NODE_LOG_VERSION) {
                 let found = version.unwrap_or_default();

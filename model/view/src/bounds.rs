@@ -34,8 +34,8 @@ impl Budget {
             Budget::Reads => ("read", "reads"),
             Budget::Crashes => ("crash", "crashes"),
             Budget::Snapshots => ("snapshot", "snapshots"),
-            Budget::Transfers => ("transfer of the leadership", "transfers of the leadership"),
-            Budget::Changes => ("change of the members", "changes of the members"),
+            Budget::Transfers => ("leadership transfer", "leadership transfers"),
+            Budget::Changes => ("membership change", "membership changes"),
         }
     }
 }
@@ -160,8 +160,8 @@ pub mod number_or_any {
                 _ if word != WORD => Err(E::invalid_value(Unexpected::Str(word), &self)),
                 None => Ok(ANY),
                 Some(counter) => Err(E::custom(format!(
-                    "{counter} would grow without end: write a number (only crashes, snapshots and \
-                     transfers may be \"{WORD}\")"
+                    "{counter} would grow without bound: use a number (only crashes, snapshots \
+                     and transfers may be \"{WORD}\")"
                 ))),
             }
         }

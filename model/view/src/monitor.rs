@@ -108,7 +108,7 @@ impl Monitor {
             && let Some(index) = overwritten.or((!after.log.holds(last)).then_some(last.index))
         {
             let detail =
-                format!("{id} leads term {term}, and removes or overwrites its entry {index}");
+                format!("{id} removes or overwrites its entry {index} as leader of term {term}");
             return broken(Property::LeaderAppendOnly, detail);
         }
         if let Some(violation) = monotonic::violation(before, after) {
@@ -117,7 +117,7 @@ impl Monitor {
         if own_term_commit::broken(before, after) {
             return broken(
                 Property::OwnTermCommit,
-                format!("{id} commits index {commit}, which is not of term {term}"),
+                format!("{id} commits index {commit}, whose entry is not from its term {term}"),
             );
         }
         // With the former last entry, in case it was changed without a write.
@@ -126,7 +126,7 @@ impl Monitor {
             if let Some(other) = self.won.insert(term, id) {
                 return broken(
                     Property::ElectionSafety,
-                    format!("{other} has won term {term} before {id}"),
+                    format!("{other} and then {id} were both elected in term {term}"),
                 );
             }
             self.check_leader(after)?;
@@ -151,7 +151,7 @@ impl Monitor {
             let (term, hash) = (entry.term, FxBuildHasher.hash_one((previous, entry)));
             if *self.written.entry(LogPosition { term, index }).or_insert(hash) != hash {
                 let detail = format!(
-                    "the log of {} differs from another up to index {index}, term {term}",
+                    "the log of {} shares index {index}, term {term} with another log, but differs up to there",
                     server.id
                 );
                 return broken(Property::LogMatching, detail);
@@ -170,7 +170,7 @@ impl Monitor {
             {
                 let id = server.id;
                 let detail = format!(
-                    "{id} leads term {leads} without index {index}, committed in term {committed_in}"
+                    "{id} is leader of term {leads} but lacks index {index}, committed in term {committed_in}"
                 );
                 broken(Property::LeaderCompleteness, detail)
             }
@@ -183,13 +183,16 @@ impl Monitor {
         let View { id, commit: index, .. } = *server;
         match self.committed.get(&index) {
             Some(&Committed { term, .. }) if !server.log.holds(LogPosition { term, index }) => {
-                let detail =
-                    format!("{id} takes index {index} for committed, of another term than {term}");
+                let detail = format!(
+                    "{id} treats index {index} as committed, but lacks the committed entry of term {term}"
+                );
                 broken(Property::StateMachineSafety, detail)
             }
             None if !self.is_before_the_start(index) => {
-                let detail =
-                    format!("index {index}; leaders have committed up to {}", self.committed());
+                let detail = format!(
+                    "{id} has commit index {index}, but leaders have committed only up to {}",
+                    self.committed()
+                );
                 broken(Property::CommitIsFact, detail)
             }
             _ => Ok(()),
@@ -205,7 +208,7 @@ impl Monitor {
         };
         broken(
             Property::SnapshotIsPrefix,
-            format!("a snapshot up to {index}, term {term}; committed: {found}"),
+            format!("a snapshot ends at index {index}, term {term}; committed there: {found}"),
         )
     }
 
@@ -224,8 +227,11 @@ impl Monitor {
         }
         let (holders, voters) =
             (members.members().into_iter().filter(|id| has(*id)).collect(), &members.voters);
-        let detail =
-            format!("index {index} is on the disks of {}; {} vote", names(&holders), names(voters));
+        let detail = format!(
+            "committed index {index} is on the disks of {}, but the voters are {}",
+            names(&holders),
+            names(voters)
+        );
         broken(Property::CommittedOnMajority, detail)
     }
 
@@ -237,13 +243,13 @@ impl Monitor {
         if !self.resumed && index > self.committed().next() {
             return broken(
                 Property::StateMachineSafety,
-                format!("index {index} is committed, and nothing before it"),
+                format!("index {index} is committed, but the index before it is not"),
             );
         }
         let known = self.committed.entry(index).or_insert(Committed { term, committed_in });
         if known.term != term {
             let detail =
-                format!("index {index} is committed of term {}, and of {term}", known.term);
+                format!("index {index} is committed with both term {} and term {term}", known.term);
             return broken(Property::StateMachineSafety, detail);
         }
         known.committed_in = known.committed_in.min(committed_in);

@@ -82,7 +82,7 @@ pub enum BaselineError {
         message: String,
     },
     /// The file has the form of another version of the program.
-    #[error("{} has schema {found}, and this program reads schema {SCHEMA}", path.display())]
+    #[error("{} has schema version {found}, but this binary reads version {SCHEMA}", path.display())]
     Schema {
         /// The file.
         path: PathBuf,
@@ -169,7 +169,7 @@ impl Baseline {
             for (name, ClassInFile { count, hash, example }) in entry.transitions {
                 let hash = u64::from_str_radix(&hash, 16).map_err(|_| {
                     let span = text.find(&hash).map(|start| start..start + hash.len());
-                    mistake(span, format!("{hash:?} is no hash of 16 hexadecimal digits"))
+                    mistake(span, format!("{hash:?} is not a hash of 16 hexadecimal digits"))
                 })?;
                 classes.insert(name, Class { count, hash, example });
             }

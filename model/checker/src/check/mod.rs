@@ -188,17 +188,17 @@ fn report(
 
 fn why_incomplete(growing: Option<&str>, options: Options, control: &Control) -> &'static str {
     if let Some(counter) = growing {
-        let advice = "bound the action that raises it, or use --network bounded";
+        let advice = "bound the action that increases it, or use --network bounded";
         // Reports hold static texts, so this one is leaked, once for a check.
-        return format!("{counter} grows without end; {advice}").leak();
+        return format!("{counter} grows without bound; {advice}").leak();
     }
     let is_simulation =
         matches!(options.strategy, Strategy::Stateright(stateright::Strategy::Simulation { .. }));
     match control.stopped() {
         Some(StopReason::Interrupted) => StopReason::Interrupted.sentence(),
-        _ if is_simulation => "a simulation visits states again, and never all of them",
+        _ if is_simulation => "a simulation only samples the state space",
         Some(reason) => reason.sentence(),
-        None => "the search did not come to its end",
+        None => "the search did not finish",
     }
 }
 

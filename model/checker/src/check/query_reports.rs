@@ -56,7 +56,7 @@ pub(super) fn reports(task: &Task<'_>, explored: &Explored) -> Vec<QueryReport> 
                 (if reason.is_some() { Verdict::Vacuous } else { Verdict::Holds }, reason)
             }
             Kind::Reachable => {
-                let otherwise = "it is true in no state within the bounds".to_owned();
+                let otherwise = "no state within the bounds satisfies the query".to_owned();
                 (Verdict::Vacuous, horizon.excludes(goal, true).or(Some(otherwise)))
             }
         };
@@ -117,7 +117,7 @@ pub(super) fn lost_reductions(
     let named = Query::footprint(task.queries).named.iter().join(", ");
     let symmetry = (options.symmetry && left < before).then(|| match left {
         1 => format!("Symmetry reduction is off, because a query names {named}."),
-        _ => format!("Symmetry reduction leaves out {named}, which a query names."),
+        _ => format!("Symmetry reduction excludes {named}, which a query names."),
     });
     let restarts = (usual.fuses_restarts() && !own.fuses_restarts()).then(|| {
         "A crash and its restart are separate steps, because a query can tell them apart."

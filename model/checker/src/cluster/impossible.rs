@@ -12,7 +12,7 @@ pub enum Impossible {
     #[error("{0} is down")]
     Down(NodeId),
     /// The server is up.
-    #[error("{0} is up already")]
+    #[error("{0} is already up")]
     Up(NodeId),
     /// The message is not on the network.
     #[error("there is no such message on the network")]
@@ -21,7 +21,7 @@ pub enum Impossible {
     #[error("only {0} writes are waiting for the disk")]
     TooManyWrites(usize),
     /// The state machine has nothing to do, or has to wait for the disk.
-    #[error("the state machine has nothing that it could do now")]
+    #[error("the state machine has nothing to apply now")]
     NothingToApply,
     /// A crash cannot leave the state machine at that index.
     #[error("a crash cannot leave the state machine at index {0}")]
@@ -31,6 +31,6 @@ pub enum Impossible {
     #[error("no snapshot can be started or finished now")]
     NoSnapshot,
     /// The leader refuses to replace the members of the cluster, or the server does not lead.
-    #[error("the members of the cluster cannot be replaced now")]
+    #[error("the server is not the leader, or rejects this membership change now")]
     MembersRefused,
 }

@@ -87,10 +87,11 @@ fn details(server: &Server, process: &Process) -> Vec<String> {
     }
     if !apply_queue.is_empty() {
         let tasks = counted(apply_queue.len() as u64, "task");
-        details.push(format!("{tasks} of the state machine"));
+        details.push(format!("{tasks} queued for the state machine"));
     }
-    let waits =
-        |(_, envelope): &(_, _)| format!("sent after a write: {}", describe_envelope(envelope));
+    let waits = |(_, envelope): &(_, _)| {
+        format!("to send once a write is durable: {}", describe_envelope(envelope))
+    };
     details.extend(outbox.iter().map(waits));
     details
 }
@@ -116,8 +117,8 @@ fn of_role(role: &Role) -> Vec<String> {
             let contact = if *in_contact { ", in contact" } else { "" };
             vec![format!("follows {leader}{contact}")]
         }
-        Role::PreCandidate { pre_votes } => some("pre-votes of", pre_votes).into_iter().collect(),
-        Role::Candidate { votes } => some("votes of", votes).into_iter().collect(),
+        Role::PreCandidate { pre_votes } => some("pre-votes from", pre_votes).into_iter().collect(),
+        Role::Candidate { votes } => some("votes from", votes).into_iter().collect(),
         Role::Leader(leadership) => {
             let progress = leadership.followers.iter().map(|(id, progress)| {
                 let probes = if progress.pace == Pace::Probe { ", probing" } else { "" };
@@ -125,9 +126,10 @@ fn of_role(role: &Role) -> Vec<String> {
                 format!("{id}: match index {known}, next index {next}{probes}")
             });
             let reads = leadership.reads.len();
-            let reads = (reads > 0).then(|| counted_as(reads as u64, "read waits", "reads wait"));
+            let reads =
+                (reads > 0).then(|| counted_as(reads as u64, "pending read", "pending reads"));
             let answered = some("answered by", &leadership.answered);
-            let transfer = leadership.transfer.map(|to| format!("hands over to {to}"));
+            let transfer = leadership.transfer.map(|to| format!("transferring leadership to {to}"));
             progress.chain(reads).chain(answered).chain(transfer).collect()
         }
     }

@@ -104,7 +104,7 @@ pub enum ConfigError {
     },
     /// A line of the script names no action that is possible there.
     #[error(
-        "{name}: step {step} of the script, {line:?}, is not possible; possible are: {possible}"
+        "{name}: step {step} of the script, {line:?}, is not possible; possible steps: {possible}"
     )]
     Script {
         /// The configuration.
@@ -152,7 +152,7 @@ impl BoundedConfig {
         let waiting = self.script().start(&Paper).cluster.in_flight().count();
         if waiting > self.bounds.in_flight {
             let reason = format!(
-                "the script ends with {waiting} messages on the network, and in_flight = {}",
+                "the script leaves {waiting} messages in flight, but in_flight = {}; raise in_flight",
                 self.bounds.in_flight
             );
             return Err(ConfigError::Bounds { name: self.name.clone(), reason });
@@ -199,7 +199,7 @@ impl BoundedConfig {
         refuse(
             "servers",
             !has_servers,
-            &format!("servers = {servers}; between 1 and {MAX_SERVERS} can be explored"),
+            &format!("servers = {servers}; it must be between 1 and {MAX_SERVERS}"),
         );
         for (key, limit) in [("batch", limits.batch), ("window", limits.window)] {
             refuse(
@@ -214,8 +214,8 @@ impl BoundedConfig {
             &format!("max_term = {max_term}; it must be between 1 and 64"),
         );
         let room = format!(
-            "in_flight = {in_flight}; it must be at least {others}, so that a candidate can ask everybody at once, \
-             and at most {MAX_IN_FLIGHT}"
+            "in_flight = {in_flight}; it must be at least {others}, so that a candidate can \
+             request all votes at once, and at most {MAX_IN_FLIGHT}"
         );
         refuse("in_flight", has_servers && !(others..=MAX_IN_FLIGHT).contains(in_flight), &room);
         refuse(
@@ -226,23 +226,23 @@ impl BoundedConfig {
         refuse(
             "leaves-out",
             self.leaves_out.trim().is_empty(),
-            "leaves-out must say what the bounds leave out",
+            "leaves-out must not be empty: describe what the bounds exclude",
         );
         let is_any_twice = self.any_network_in.is_some() && self.network == Network::Any;
         refuse(
             "any-network-in",
             is_any_twice,
-            "any-network-in is for a configuration with a bounded network",
+            "any-network-in requires a bounded network; remove the key",
         );
         for (property, key, is_set) in [
             (Property::CanRecover, "recover", self.recover),
             (Property::RecoversOnAnyGraph, "recover-on-any-graph", self.recover_on_any_graph),
         ] {
-            let reason = format!("it is for {}, which needs {key} = true", property.name());
+            let reason = format!("the property {} needs {key} = true", property.name());
             refuse("properties", self.is_for(property) && !is_set, &reason);
         }
         let reason = format!(
-            "recover-on-any-graph is for pre-vote with check quorum, and for at most {most} servers"
+            "recover-on-any-graph needs pre-vote with check quorum, and at most {most} servers"
         );
         refuse(
             "recover-on-any-graph",
@@ -257,12 +257,16 @@ impl BoundedConfig {
 pub(crate) fn wrong_members(settings: &Settings, bounds: &Bounds) -> Option<String> {
     let Bounds { changes, members, .. } = bounds;
     if (*changes > 0) == members.is_empty() {
-        return Some("changes and members belong together".to_owned());
+        return Some("`changes` and `members` must be set together".to_owned());
     }
     let known = |id: &NodeId| (1..=settings.servers).contains(&id.0);
     let named = |wanted: &Members| wanted.voters.union(&wanted.learners).all(known);
     let fine =
         |wanted: &Members| !wanted.voters.is_empty() && wanted.voters.is_disjoint(&wanted.learners);
     let wrong = members.iter().any(|wanted| !named(wanted) || !fine(wanted));
-    wrong.then(|| "members must be servers of the cluster, with a voter, each once".to_owned())
+    wrong.then(|| {
+        "each membership in `members` needs a voter, may name only servers of the \
+         cluster, and cannot list a voter as a learner"
+            .to_owned()
+    })
 }

@@ -52,7 +52,7 @@ impl Catalog {
     pub fn read(folder: &Path) -> Result<Catalog, ConfigError> {
         let io = |source| ConfigError::Io { path: folder.to_owned(), source };
         if folder.is_file() {
-            let advice = "it is a file, and not a folder; name it without --configs";
+            let advice = "this is a file, not a directory; pass it without --configs";
             return Err(io(std::io::Error::other(advice)));
         }
         let mut paths = Vec::new();
@@ -64,7 +64,7 @@ impl Catalog {
             }
         }
         if paths.is_empty() {
-            return Err(io(std::io::Error::other("there is no *.toml in it")));
+            return Err(io(std::io::Error::other("the directory contains no *.toml file")));
         }
         paths.sort();
         let configs =

@@ -309,7 +309,7 @@ impl QueriedConfig {
     pub fn validate(&self) -> Result<(), ConfigErrors> {
         let servers = self.config.settings.servers;
         let stranger = Query::footprint(&self.queries).named.pop_last().filter(|it| it.0 > servers);
-        let stranger = stranger.map(|id| format!("a query names {id}, and servers = {servers}"));
+        let stranger = stranger.map(|id| format!("a query names {id}, but servers = {servers}"));
         let reasons = self.problems().map(|(_, reason)| reason).chain(stranger);
         ConfigErrors::unless_empty(
             reasons.map(|reason| ConfigError::Bounds { name: self.config.name.clone(), reason }),

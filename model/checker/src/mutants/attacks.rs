@@ -58,7 +58,7 @@ fn about_votes_and_logs() -> Vec<Mutant> {
 
 fn about_disks_and_reads() -> Vec<Mutant> {
     vec![
-        attack("AT-09", "a leader's blank entry is not written")
+        attack("AT-09", "a leader's no-op entry is not written")
             .with(Change::After(blank_entry_is_not_written))
             .breaks(Property::DiskIsFact)
             .on(&["election-3"]),

@@ -173,7 +173,7 @@ fn configurations() -> Vec<Mutant> {
             .without(Rule::SnapshotKeepsMembership)
             .breaks(Property::LatestMembership)
             .on(&["snapshot-members-3"]),
-        bug("R-17", "openraft", "after a restart, the founders decide again")
+        bug("R-17", "openraft", "after a restart, the membership reverts to the initial members")
             .with(Change::Start(|node: &mut Node| {
                 node.membership = Membership::of_voters(node.config.voters.clone()).into();
             }))

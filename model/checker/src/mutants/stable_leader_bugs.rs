@@ -50,7 +50,7 @@ fn pre_votes() -> Vec<Mutant> {
             .with(Change::After(given_pre_votes_restart_the_timer))
             .breaks(Property::RecoversOnAnyGraph)
             .on(&["any-graph-4"]),
-        bug("P-06c", "derived from P-06b", "an asked pre-vote, given or not, restarts the election timer")
+        bug("P-06c", "derived from P-06b", "any pre-vote request, granted or not, restarts the election timer")
             .with(Change::After(asked_pre_votes_restart_the_timer))
             .breaks(Property::RecoversOnAnyGraph)
             .on(&["any-graph-3"]),
@@ -62,7 +62,7 @@ fn pre_votes() -> Vec<Mutant> {
             .without(Rule::CountPreVotesOfThisTerm)
             .breaks(Property::PreVotesAreHonest)
             .on(&["pre-vote-3"]),
-        bug("P-09", "raft-rs", "a pre-candidate keeps the pre-votes of before")
+        bug("P-09", "raft-rs", "a pre-candidate keeps the pre-votes of an earlier attempt")
             .with(Change::After(keeps_pre_votes))
             .on(&["pre-vote-3"])
             .survives(
@@ -133,14 +133,14 @@ fn refusals_are_votes(node: &Node, mut input: Input) -> Input {
 
 fn check_quorum() -> Vec<Mutant> {
     vec![
-        bug("P-02", "etcd, Cloudflare 2020", "a leader that nobody answers leads on")
+        bug("P-02", "etcd, Cloudflare 2020", "a leader that gets no replies does not step down")
             .without(Rule::StepDownWithoutQuorum)
             .breaks(Property::NoCaptiveLeader)
             .on(&["check-quorum-3"]),
         bug(
             "P-02b",
             "etcd, Cloudflare 2020",
-            "a leader that nobody answers leads on, and one of three others hears it",
+            "a leader that gets no replies does not step down, and one of three others hears it",
         )
         .without(Rule::StepDownWithoutQuorum)
         .breaks(Property::RecoversOnAnyGraph)
@@ -162,7 +162,7 @@ fn transfers() -> Vec<Mutant> {
             .without(Rule::TransferWhenCaughtUp)
             .breaks(Property::TransferEnds)
             .on(&["transfer-2"]),
-        bug("P-13b", "hashicorp, redpanda", "proposals go on during a transfer")
+        bug("P-13b", "hashicorp, redpanda", "proposals are accepted during a leadership transfer")
             .without(Rule::NoProposalsInTransfer)
             .breaks(Property::TransferEnds)
             .on(&["transfer-2"]),

@@ -346,14 +346,10 @@ impl fmt::Display for Unsettled {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let order = self.order.iter().join(", ");
         let end = if self.at_rest {
-            "it comes to rest, and nobody commits"
+            "the cluster goes idle without committing"
         } else {
-            "leaders come and go"
+            "leadership never stabilises"
         };
-        write!(
-            out,
-            "On the links {}, with timers that run out in the order {order}: {end}.",
-            self.graph
-        )
+        write!(out, "On the links {}, with timers firing in the order {order}: {end}.", self.graph)
     }
 }

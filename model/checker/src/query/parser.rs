@@ -107,7 +107,7 @@ impl<'a> Parser<'a> {
         if self.depth == MOST_DEPTH {
             return Err(Mistake::new(
                 self.tokens.span(),
-                format!("the query is nested more than {MOST_DEPTH} deep"),
+                format!("the query is nested more than {MOST_DEPTH} levels deep"),
             ));
         }
         self.depth += 1;
@@ -147,7 +147,7 @@ impl<'a> Parser<'a> {
 
     fn quantified(&mut self, quantifier: Quantifier) -> Parsed {
         let advise = |it: Mistake| {
-            it.with_help("write as in `forall server s, t: ...` or `exists index i: ...`")
+            it.with_help("for example: `forall server s, t: ...` or `exists index i: ...`")
         };
         let domain = match self.tokens.one_of(&["server", "index"]).map_err(advise)? {
             "server" => Domain::Servers,
@@ -295,7 +295,7 @@ impl<'a> Parser<'a> {
 
     fn index(&mut self) -> Parsed<Number> {
         if self.tokens.peek().parse() == Ok(0_u64) {
-            return Err(self.tokens.expected("an index, from 1 on"));
+            return Err(self.tokens.expected("an index of 1 or more"));
         }
         self.nested(Self::number)
     }

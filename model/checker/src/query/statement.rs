@@ -88,7 +88,7 @@ impl Query {
     pub(crate) fn excess(queries: &[Query]) -> Option<String> {
         let count = queries.len().max(queries.iter().map(|it| it.witnesses().len()).sum());
         (count > MOST_GOALS).then(|| {
-            format!("one search checks at most {MOST_GOALS} queries, with as many premises")
+            format!("one search checks at most {MOST_GOALS} queries and {MOST_GOALS} premises")
         })
     }
 

@@ -25,8 +25,10 @@ impl<'a> Tokens<'a> {
         if text.len() > MOST_BYTES {
             let end = text.floor_char_boundary(MOST_BYTES);
             let message =
-                format!("the query has {} bytes, and the limit is {MOST_BYTES}", text.len());
-            return Err(Mistake::new(end..end, message).with_help("split it, or use `forall`"));
+                format!("the query is {} bytes long, but the limit is {MOST_BYTES}", text.len());
+            return Err(
+                Mistake::new(end..end, message).with_help("split the query, or use `forall`")
+            );
         }
         let (mut spans, mut start) = (Vec::new(), 0);
         while let Some(first) = text[start..].chars().next() {
@@ -98,7 +100,7 @@ impl<'a> Tokens<'a> {
             return Mistake::new(self.span(), "the query ends too early").with_help(all);
         };
         let help = did_you_mean(&similar(&found, words.iter().copied()), &all);
-        Mistake::new(self.span(), format!("{found:?} is not possible here")).with_help(help)
+        Mistake::new(self.span(), format!("unexpected {found:?} in the query")).with_help(help)
     }
 
     fn quoted(&self) -> Option<String> {
@@ -107,7 +109,8 @@ impl<'a> Tokens<'a> {
 }
 
 fn foreign(text: &str, span: Range<usize>) -> Mistake {
-    let message = format!("'{}' is not part of the language", text[span.clone()].escape_debug());
+    let message =
+        format!("'{}' is not part of the query language", text[span.clone()].escape_debug());
     Mistake::new(span, message)
-        .with_help("write as in: n1 leads and not n2 term = 1 implies n2 commit <= n1 last")
+        .with_help("for example: n1 leads and not n2 term = 1 implies n2 commit <= n1 last")
 }

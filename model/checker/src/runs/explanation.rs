@@ -28,7 +28,7 @@ pub fn explain_violation(replay: &Replay, width: usize) -> String {
     };
     let mut out = String::new();
     for property in broken.iter() {
-        let _ = writeln!(out, "X {} is broken at step {}.", property.name(), place + 1);
+        let _ = writeln!(out, "X {} is violated at step {}.", property.name(), place + 1);
         let _ = writeln!(out, "{}", wrap_to(property.sentence(), "    ", width));
         if property == Property::CommittedOnMajority {
             let cluster = &replay.steps[place].after;
@@ -63,7 +63,7 @@ pub fn list_rules(asked: &[(Rule, Answer)]) -> String {
         format!("{asked}{}({source})\n", if fits { "  " } else { "\n            " })
     };
     if asked.is_empty() {
-        "    none was asked\n".to_owned()
+        "    no rule was evaluated\n".to_owned()
     } else {
         asked.iter().map(line).join("")
     }
@@ -75,7 +75,7 @@ fn explain_rules(step: &ReplayedStep, place: usize, width: usize) -> String {
     let mut out = format!("\n{}\n{}", wrap_to(&title, "", width), list_rules(&step.asked));
     let not_asked: Vec<String> = step.not_asked().into_iter().map(Rule::name).collect();
     if !not_asked.is_empty() {
-        out.push_str("  not asked there, though the handler has them:\n");
+        out.push_str("  in the handler, but not evaluated at this step:\n");
         let _ = writeln!(out, "{}", wrap_to(&not_asked.join(", "), "    ", width));
     }
     out

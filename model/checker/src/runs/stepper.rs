@@ -148,10 +148,10 @@ pub struct PropertyState {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StepperError {
     /// A cluster with these settings cannot be explored.
-    #[error("a cluster has 1 to {MAX_SERVERS} servers, and batch and window are at least 1")]
+    #[error("a cluster needs 1 to {MAX_SERVERS} servers, and batch and window must be at least 1")]
     Settings,
     /// There are too many steps.
-    #[error("the run has {0} steps, and at most {MOST_STEPS} are possible")]
+    #[error("the run has {0} steps, but the limit is {MOST_STEPS}")]
     TooLong(usize),
     /// A command is too long.
     #[error("the command of step {0} is longer than {LONGEST_COMMAND} bytes")]

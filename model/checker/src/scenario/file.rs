@@ -333,7 +333,10 @@ impl File {
         check_names(&names, MOST_SERVERS).map_err(in_key)?;
         let servers = names.len() as u64;
         if servers == 0 {
-            return Err(Mistake::new(place_of(text, "[servers]"), "there is no server"));
+            return Err(Mistake::new(
+                place_of(text, "[servers]"),
+                "the scenario needs at least one server",
+            ));
         }
         let settings = self.settings(servers)?;
         let values: Vec<&Spanned<String>> = self.servers.values().collect();
@@ -386,7 +389,7 @@ impl File {
     /// Returns the settings, with the defaults for what the file leaves out.
     fn settings(&self, servers: u64) -> Result<Settings, Mistake> {
         if let Some(spares) = self.spares.as_ref().filter(|spares| *spares.get_ref() >= servers) {
-            let message = "at least one server belongs to the cluster at first";
+            let message = "at least one server must be an initial member; lower `spares`";
             return Err(Mistake::new(spares.span(), message));
         }
         let batch = self.batch.clone().map_or(16, Spanned::into_inner);
@@ -404,7 +407,7 @@ impl File {
     fn check_numbers(&self, text: &str) -> Result<(), Mistake> {
         for number in self.batch.iter().chain(&self.window) {
             if *number.get_ref() == 0 {
-                let message = "it must be at least 1, or nothing is ever replicated";
+                let message = "this value must be at least 1, or nothing is ever replicated";
                 return Err(Mistake::new(number.span(), message));
             }
         }
@@ -413,7 +416,7 @@ impl File {
             return Err(Mistake::new(max_term.span(), "max_term must be between 1 and 64"));
         }
         if self.leaves_out.as_ref().is_some_and(|it| it.trim().is_empty()) {
-            let message = "leaves-out must say what the bounds leave out";
+            let message = "leaves-out must not be empty: describe what the bounds exclude";
             return Err(Mistake::new(place_of(text, "leaves-out"), message));
         }
         Ok(())
@@ -426,9 +429,9 @@ impl File {
             let asked = question.parse(text, servers)?;
             goals += asked.form.goals().len().max(asked.form.premises().len());
             if goals > MOST_GOALS {
-                let message = "these are too many questions for one exploration";
+                let message = "too many questions for one scenario";
                 let help = format!(
-                    "a scenario has at most {MOST_GOALS}, and a fate counts twice: make two files"
+                    "the limit is {MOST_GOALS}, and a `fate` question counts twice; split the file"
                 );
                 return Err(Mistake::new(question.ask.span(), message).with_help(help));
             }
@@ -444,7 +447,10 @@ impl File {
             for name in names {
                 let id = server(text, name, servers)?;
                 if !seen.insert(id) {
-                    return Err(Mistake::new(name.span(), format!("{id} is in two groups")));
+                    return Err(Mistake::new(
+                        name.span(),
+                        format!("{id} is in two groups of the partition"),
+                    ));
                 }
                 group.push(id);
             }
@@ -463,14 +469,14 @@ impl File {
     fn check_script(&self, text: &str, scenario: &Scenario) -> Result<Cluster, Mistake> {
         if let Err(bad) = scenario.config.script().check(&scenario.start) {
             let message = "this step of the script is not possible";
-            let help = format!("possible are: {}", bad.possible.join("; "));
+            let help = format!("possible steps: {}", bad.possible.join("; "));
             let span = self.script.get(bad.step - 1).map_or(0..0, Spanned::span);
             return Err(Mistake::new(span, message).with_help(help));
         }
         let cluster = scenario.after_script(&Paper).cluster;
         for (id, name) in scenario.stay_down.iter().zip(&self.stay_down) {
             if cluster.is_up(*id) {
-                let message = format!("{id} is up");
+                let message = format!("{id} must stay down, but is up when the search starts");
                 let mistake = Mistake::new(0..name.get_ref().len(), message)
                     .with_help(format!("write {id} = \"down T..\", or let it crash in the script"));
                 return Err(inside(text, name, mistake));
@@ -508,8 +514,8 @@ impl FileQuestion {
             let found = possible.iter().find(|known| known.name() == answer.get_ref().as_str());
             found.copied().ok_or_else(|| {
                 let names: Vec<&str> = possible.iter().map(|known| known.name()).collect();
-                Mistake::new(answer.span(), "this is no answer to the question")
-                    .with_help(format!("possible are: {}", names.join(", ")))
+                Mistake::new(answer.span(), "this is not a possible answer to the question")
+                    .with_help(format!("possible answers: {}", names.join(", ")))
             })
         });
         let expected = expected.transpose()?;
@@ -522,8 +528,8 @@ fn message_kind(text: &str, name: &Spanned<String>) -> Result<MessageKind, Mista
     let word = name.get_ref().as_str();
     MessageKind::ALL.into_iter().find(|kind| kind.name() == word).ok_or_else(|| {
         let names = MessageKind::ALL.map(MessageKind::name);
-        let otherwise = format!("the messages are {}", names.join(", "));
-        let mistake = Mistake::new(0..word.len(), "there is no such message")
+        let otherwise = format!("the message types are {}", names.join(", "));
+        let mistake = Mistake::new(0..word.len(), "there is no such message type")
             .with_help(did_you_mean(&similar(word, names), &otherwise));
         inside(text, name, mistake)
     })

@@ -42,7 +42,7 @@ fn fate(parser: &mut Parser<'_>) -> Result<Form, Mistake> {
     let entry = parser.entry()?;
     parser.tokens.one_of(&["at"])?;
     let index = parser.tokens.take(|it| it.parse().ok().filter(|it| *it > 0).map(Index));
-    let index = index.ok_or_else(|| parser.tokens.expected("an index, from 1 on"))?;
+    let index = index.ok_or_else(|| parser.tokens.expected("an index of 1 or more"))?;
     let condition = parser.tokens.accept("if").then(|| parser.predicate()).transpose()?;
     Ok(Form::Fate(Question::Fate { entry, index, below: None, condition: None }, condition))
 }

@@ -53,7 +53,7 @@ impl ServerStart {
     pub fn parse(text: &str, servers: u64) -> Result<ServerStart, Mistake> {
         let whole = 0..text.len();
         let form = |span| {
-            Mistake::new(span, "this is not a server")
+            Mistake::new(span, "this is not a valid server state")
                 .with_help("write its term, vote, snapshot and log like T7 v3 {2}[c1 -4]")
         };
         let open = text.find('[').ok_or_else(|| form(whole.clone()))?;
@@ -109,22 +109,24 @@ impl ServerStart {
     fn check_terms(&self) -> Result<(), Mistake> {
         let Places { term, vote, entries, .. } = &self.places;
         if self.current_term.0 > LATEST_TERM {
-            let message = format!("terms can be explored up to {LATEST_TERM}");
+            let message = format!("the term must be at most {LATEST_TERM}");
             return Err(Mistake::new(term.clone(), message));
         }
         if self.current_term == Term::ZERO && self.voted_for.is_some() {
-            return Err(Mistake::new(vote.clone(), "nobody votes in term 0"));
+            return Err(Mistake::new(vote.clone(), "a server cannot have a vote in term 0"));
         }
         let mut last = Term(1);
         for (entry, span) in self.entries.iter().zip(entries) {
             let Entry { term, .. } = entry;
             let message = if *term == Term::ZERO {
-                "no leader has term 0, so no entry has it".to_owned()
+                "an entry cannot have term 0, because that term has no leader".to_owned()
             } else if *term < last {
                 format!("terms never decrease along a log: term {term} follows term {last}")
             } else if *term > self.current_term {
                 let current = self.current_term;
-                format!("the server is in term {current}, so it has no entry of term {term}")
+                format!(
+                    "the server is in term {current}, so it cannot have an entry of term {term}"
+                )
             } else {
                 last = *term;
                 continue;
@@ -203,7 +205,12 @@ pub fn cluster(settings: &Settings, starts: &[ServerStart]) -> Result<Cluster, S
     };
     for (place, start) in starts.iter().enumerate().filter(|(_, start)| start.is_up) {
         let restart = Action::Restart { server: NodeId(place as u64 + 1) };
-        let impossible = |_| (place, Mistake::new(start.places.term.clone(), "it cannot start"));
+        let impossible = |_| {
+            (
+                place,
+                Mistake::new(start.places.term.clone(), "the server cannot start from this state"),
+            )
+        };
         cluster.act(settings, &Paper, &restart).map_err(impossible)?;
     }
     Ok(cluster)
@@ -239,8 +246,8 @@ fn complete_logs(starts: &[ServerStart]) -> Result<Vec<Vec<Entry>>, ServerMistak
         let agrees = |log: &&Vec<Entry>| next.is_none() || log.get(start.base) == next;
         let longest = || whole().filter(|log| log.len() >= start.base);
         let Some(log) = longest().find(agrees).or_else(|| longest().next()) else {
-            let message = format!("no server shows the entries up to index {}", start.base);
-            let help = "one server must have them in its log, so that it is known what they are";
+            let message = format!("no server's log lists the entries up to index {}", start.base);
+            let help = "list the snapshot's entries in the log of at least one server";
             let mistake = Mistake::new(start.places.snapshot.clone(), message);
             return Err((place, mistake.with_help(help)));
         };
@@ -271,13 +278,13 @@ fn check_log_matching(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(),
                 let common = up_to_term(log).min(up_to_term(other));
                 if let Some(at) = (0..common).find(|at| log[*at] != other[*at]) {
                     let message = format!(
-                        "n{} has another entry at index {}, though both have one of term {term} there \
-                         or later",
+                        "n{} has a different entry at index {}, though both logs have an entry of \
+                         term {term} there or later",
                         first + 1,
                         at + 1
                     );
-                    let help = "a term has one leader, which only appends to its log: this breaks Log \
-                                Matching (paper, Figure 3)";
+                    let help = "a term has one leader, which only appends to its log: this \
+                        violates Log Matching (paper, Figure 3)";
                     let span = starts[second].place_of(at + 1);
                     return Err((second, Mistake::new(span, message).with_help(help)));
                 }
@@ -294,7 +301,7 @@ fn check_votes(starts: &[ServerStart]) -> Result<(), ServerMistake> {
         let voted_for = &starts[cluster::place(candidate)];
         if !voted_for.can_have_voted(start.current_term, candidate) {
             let message = format!(
-                "{candidate} was no candidate in term {}: it is in term {}{}",
+                "{candidate} was not a candidate in term {}: it is in term {}{}",
                 start.current_term,
                 voted_for.current_term,
                 voted_for.voted_for.map_or(String::new(), |vote| format!(" and voted for {vote}")),
@@ -318,10 +325,12 @@ fn check_leaders(starts: &[ServerStart], logs: &[Vec<Entry>]) -> Result<(), Serv
             };
             if !(1..).map(NodeId).zip(starts).any(can_have_won) {
                 let span = starts[place].place_of(at + 1);
-                let message = format!("nobody can have led term {term}, so no entry has this term");
+                let message = format!(
+                    "no server can have been leader in term {term}, so no entry can have this term"
+                );
                 let help = format!(
-                    "a leader has the votes of {majority} servers: give them T{term} and a vote, or a \
-                     later term"
+                    "a leader needs the votes of {majority} servers: give them T{term} and a \
+                     vote, or a later term"
                 );
                 return Err((place, Mistake::new(span, message).with_help(help)));
             }
@@ -340,14 +349,15 @@ fn check_snapshot(
     let snapshot = &logs[longest][..starts[longest].base];
     let holders = logs.iter().filter(|log| log.starts_with(snapshot)).count();
     if holders < quorum::majority(starts.len()) {
-        let message = "a snapshot has only committed entries, and these are on too few servers";
+        let message =
+            "a snapshot contains only committed entries, but these are on too few servers";
         return Err((longest, Mistake::new(starts[longest].places.snapshot.clone(), message)));
     }
     let differs = |place: &usize| !snapshot.starts_with(&logs[*place][..starts[*place].base]);
     match (0..logs.len()).find(differs) {
         None => Ok(()),
         Some(place) => {
-            let message = format!("it differs from the snapshot of n{}", longest + 1);
+            let message = format!("this snapshot differs from the snapshot of n{}", longest + 1);
             Err((place, Mistake::new(starts[place].places.snapshot.clone(), message)))
         }
     }

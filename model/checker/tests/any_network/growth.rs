@@ -103,6 +103,6 @@ fn any_number_of_what_raises_a_counter_is_refused_with_the_counter() {
     ] {
         let text = format!("[bounds]\n{key} = \"any\"");
         let error = BoundedConfig::parse(Path::new("any.toml"), &text).unwrap_err().to_string();
-        assert!(error.contains(&format!("{counter} would grow without end")), "{error}");
+        assert!(error.contains(&format!("{counter} would grow without bound")), "{error}");
     }
 }

@@ -8,16 +8,21 @@ use super::{election, parse, with_servers};
 #[test]
 fn a_mistake_in_a_question_has_its_place_and_advice() {
     for (text, span, message, help) in [
-        ("cann n1 leads", 0..4, "\"cann\" is not possible here", "did you mean can?"),
-        ("can n1 leeds", 7..12, "\"leeds\" is not possible here", "did you mean leads?"),
-        ("can anybdy leads", 4..10, "\"anybdy\" is not possible here", "did you mean anybody?"),
+        ("cann n1 leads", 0..4, "unexpected \"cann\" in the query", "did you mean can?"),
+        ("can n1 leeds", 7..12, "unexpected \"leeds\" in the query", "did you mean leads?"),
+        ("can anybdy leads", 4..10, "unexpected \"anybdy\" in the query", "did you mean anybody?"),
         (
             "can (n1 leads",
             13..13,
             "the query ends too early",
             "expected `)`, `and`, `or`, `implies`",
         ),
-        ("can n1 leads)", 12..13, "\")\" is not possible here", "expected `and`, `or`, `implies`"),
+        (
+            "can n1 leads)",
+            12..13,
+            "unexpected \")\" in the query",
+            "expected `and`, `or`, `implies`",
+        ),
         ("can n9 leads", 4..6, "there is no such server", "the servers are n1 to n3"),
         ("can n1 voted for n0", 17..19, "there is no such server", "the servers are n1 to n3"),
     ] {
@@ -27,10 +32,10 @@ fn a_mistake_in_a_question_has_its_place_and_advice() {
         assert_eq!(mistake.help.as_deref(), Some(help), "{text}");
     }
     for (text, span, message) in [
-        ("can n1 at 0", 10..11, "\"0\" is not an index, from 1 on"),
+        ("can n1 at 0", 10..11, "\"0\" is not an index of 1 or more"),
         ("can committed 1 = 7", 18..19, "\"7\" is not an entry, such as x2 or -2"),
         ("can n1 term =", 13..13, "the query ends before a number"),
-        ("can n1 leads & n2 leads", 13..14, "'&' is not part of the language"),
+        ("can n1 leads & n2 leads", 13..14, "'&' is not part of the query language"),
     ] {
         let mistake = question(text, 3).expect_err(text);
         assert_eq!((mistake.span, mistake.message.as_str()), (span, message), "{text}");
@@ -54,7 +59,7 @@ fn servers_that_raft_cannot_reach_are_refused() {
         (
             ["T1 [a2]", "T2 []", "T2 []"],
             "a2",
-            "the server is in term 1, so it has no entry of term 2",
+            "the server is in term 1, so it cannot have an entry of term 2",
         ),
         (
             ["T3 [a2 b1]", "T3 []", "T3 []"],
@@ -64,13 +69,13 @@ fn servers_that_raft_cannot_reach_are_refused() {
         (
             ["T1 v1 [a1]", "T1 v1 [b1]", "T0 []"],
             "b1",
-            "n1 has another entry at index 1, though both have one of term 1 there or later",
+            "n1 has a different entry at index 1, though both logs have an entry of term 1 there or later",
         ),
         (["T1 v7 []", "T0 []", "T0 []"], "v7", "there is no server n7 to vote for"),
         (
             ["T1 v1 [a1]", "T0 []", "T0 []"],
             "a1",
-            "nobody can have led term 1, so no entry has this term",
+            "no server can have been leader in term 1, so no entry can have this term",
         ),
         (["T1 [A1]", "T1 []", "T1 []"], "A1", "\"A1\" is not an entry, such as x2 or -2"),
     ] {
@@ -86,20 +91,24 @@ fn unknown_names_in_a_file_are_marked() {
     let question = [("can n1 leads", "yes")];
     let file = |lines: &str| election(lines, &question);
     let lost = file("lost = [\"AppendEntry\"]");
-    assert_refused(&lost, "AppendEntry", "there is no such message");
+    assert_refused(&lost, "AppendEntry", "there is no such message type");
     let Err(ScenarioError::Mistake { mistake, .. }) = parse(&lost) else { panic!("refused") };
     assert_eq!(mistake.help.as_deref(), Some("did you mean AppendEntries?"));
     let partition = file("partition = [[\"n1\", \"n2\"], [\"n5\"]]");
     assert_refused(&partition, "n5", "there is no such server");
     let partition = file("partition = [[\"n1\", \"n2\"], [\"n2\", \"n3\"]]");
-    assert_refused(&partition, "\"n2\"", "n2 is in two groups");
-    assert_refused(&file("stay-down = [\"n2\"]"), "n2", "n2 is up");
+    assert_refused(&partition, "\"n2\"", "n2 is in two groups of the partition");
+    assert_refused(
+        &file("stay-down = [\"n2\"]"),
+        "n2",
+        "n2 must stay down, but is up when the search starts",
+    );
     let answer = election("", &[("can n1 leads", "survives")]);
-    assert_refused(&answer, "\"survives\"", "this is no answer to the question");
+    assert_refused(&answer, "\"survives\"", "this is not a possible answer to the question");
     assert_refused(
         &election("", &[("can n1 leeds", "yes")]),
         "leeds",
-        "\"leeds\" is not possible here",
+        "unexpected \"leeds\" in the query",
     );
 }
 

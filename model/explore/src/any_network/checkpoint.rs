@@ -78,7 +78,7 @@ pub(crate) struct Round {
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
     /// The folder has a checkpoint, and a new search was asked for.
-    #[error("{} has a checkpoint already", folder.display())]
+    #[error("{} already contains a checkpoint", folder.display())]
     Exists {
         /// The folder.
         folder: PathBuf,
@@ -94,16 +94,16 @@ pub enum CheckpointError {
         processes: usize,
     },
     /// The processes have no checkpoint of the same round of the same run.
-    #[error("the processes have no checkpoints of the same round of one run")]
+    #[error("the processes have no checkpoints from the same round of the same search")]
     NoCommonRound,
     /// Another process uses the folder.
-    #[error("another process writes its checkpoints to {}", folder.display())]
+    #[error("another process is writing checkpoints to {}", folder.display())]
     InUse {
         /// The folder.
         folder: PathBuf,
     },
     /// The file is no checkpoint, or not as it was written.
-    #[error("{} is damaged or no checkpoint: {reason}", file.display())]
+    #[error("{} is corrupt or is not a checkpoint: {reason}", file.display())]
     Damaged {
         /// The file.
         file: PathBuf,
@@ -112,7 +112,7 @@ pub enum CheckpointError {
     },
     /// The file belongs to another search.
     #[error(
-        "{} is a checkpoint of another search: another configuration, other options, or another program",
+        "{} is a checkpoint of another search: the configuration, options or binary differ",
         file.display()
     )]
     Foreign {
@@ -128,7 +128,7 @@ pub enum CheckpointError {
         source: io::Error,
     },
     /// The checkpoint is larger than the limit, or the disk is full.
-    #[error("a checkpoint does not fit into {}", folder.display())]
+    #[error("cannot write a checkpoint to {}: disk full or size limit exceeded", folder.display())]
     NoSpace {
         /// The folder.
         folder: PathBuf,
@@ -354,7 +354,7 @@ impl CheckpointFolder {
         let mut magic = vec![0; MAGIC.len()];
         file.read_exact(&mut magic).map_err(failed)?;
         if magic != MAGIC {
-            return Err(damaged(&path, "it does not begin as a checkpoint of this version"));
+            return Err(damaged(&path, "the header is missing or from another version"));
         }
         let header: Header = read_frame(&mut file).map_err(failed)?;
         let Header { identity, process, round } = header;
@@ -383,12 +383,12 @@ impl CheckpointFolder {
                     translation
                         .learn(cache, &definitions)
                         .and_then(|()| antichains.restore(number, content, cache, &translation))
-                        .ok_or_else(|| damaged("its states contradict each other"))?;
+                        .ok_or_else(|| damaged("the stored states are inconsistent"))?;
                     shards += 1;
                 }
                 Frame::Position(found) if shards == SHARDS => position = Some(found),
                 Frame::End => break,
-                _ => return Err(damaged("its parts are in the wrong order")),
+                _ => return Err(damaged("the sections are in the wrong order")),
             }
         }
         let is_sound = |position: &Position| {
@@ -396,9 +396,7 @@ impl CheckpointFolder {
                 && position.waiting.iter().all(|state| antichains.has(state.id))
                 && position.observed.first.keys().all(|bit| *bit < u64::BITS)
         };
-        position
-            .filter(is_sound)
-            .ok_or_else(|| damaged("it refers to states that it does not have"))
+        position.filter(is_sound).ok_or_else(|| damaged("the file refers to missing states"))
     }
 }
 
@@ -409,7 +407,7 @@ fn damaged(file: &Path, reason: &str) -> CheckpointError {
 fn read_failed(path: &Path, source: io::Error) -> CheckpointError {
     match source.kind() {
         ErrorKind::InvalidData => damaged(path, &source.to_string()),
-        ErrorKind::UnexpectedEof => damaged(path, "it ends too early"),
+        ErrorKind::UnexpectedEof => damaged(path, "the file is truncated"),
         _ => CheckpointError::Io { path: path.to_owned(), source },
     }
 }
@@ -425,7 +423,7 @@ fn read_frame<T: DeserializeOwned>(file: &mut impl Read) -> io::Result<T> {
     let bytes = read_exactly(file, u64::from_le_bytes(length))?;
     let invalid = |reason: &str| io::Error::new(ErrorKind::InvalidData, reason.to_owned());
     if crc32fast::hash(&bytes) != u32::from_le_bytes(checksum) {
-        return Err(invalid("a checksum does not fit"));
+        return Err(invalid("checksum mismatch"));
     }
     postcard::from_bytes(&bytes).map_err(|error| invalid(&error.to_string()))
 }

@@ -44,10 +44,10 @@ pub enum HostsError {
     #[error("{0:?} is not of the form host:port")]
     NotAnAddress(String),
     /// There are more than [`MOST_PROCESSES`].
-    #[error("there are {0} addresses, and at most {MOST_PROCESSES} are possible")]
+    #[error("{0} addresses are listed, but the limit is {MOST_PROCESSES}")]
     TooMany(usize),
     /// The list has no such process.
-    #[error("there is no process {process}: the {addresses} addresses count from 0")]
+    #[error("there is no process {process}: the {addresses} addresses are numbered from 0")]
     NoSuchProcess {
         /// The process that was asked for.
         process: usize,
@@ -104,7 +104,7 @@ impl Hosts {
 #[derive(Debug, thiserror::Error)]
 pub enum PeerError {
     /// The process cannot listen at its own address.
-    #[error("cannot listen at {address}: {source}")]
+    #[error("cannot listen on {address}: {source}")]
     Listen {
         /// The address.
         address: String,
@@ -157,8 +157,7 @@ struct Link {
 }
 
 /// What a process with another identity does.
-const FOREIGN: &str =
-    "explores something else: another configuration, other options, or another program";
+const FOREIGN: &str = "runs a different search: the configuration, options or binary differ";
 
 /// The first bytes of a greeting.
 const MAGIC: [u8; 8] = *b"explore1";
@@ -302,7 +301,7 @@ impl Peers {
     pub(crate) fn invalid_block(&self, process: usize) -> PeerError {
         self.lost(
             process,
-            io::Error::new(io::ErrorKind::InvalidData, "its block contradicts itself"),
+            io::Error::new(io::ErrorKind::InvalidData, "received an inconsistent data block"),
         )
     }
 
@@ -370,7 +369,7 @@ fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
 fn decode<T: DeserializeOwned>(block: &[u8]) -> io::Result<T> {
     let (tag, value) = postcard::take_from_bytes::<u64>(block).map_err(io::Error::other)?;
     if tag != type_tag::<T>() {
-        return Err(io::Error::other("it is at another step of the search"));
+        return Err(io::Error::other("received data for a different step of the search"));
     }
     postcard::from_bytes(value).map_err(io::Error::other)
 }
@@ -396,7 +395,10 @@ fn read_block(reader: &mut impl Read) -> io::Result<Vec<u8>> {
     reader.read_exact(&mut length)?;
     let length = u64::from_le_bytes(length);
     if length > LARGEST_BLOCK {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "its block is too large"));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "received a data block that is too large",
+        ));
     }
     read_exactly(reader, length)
 }
@@ -420,7 +422,8 @@ fn open_listener(hosts: &Hosts, control: &Control) -> Result<TcpListener, PeerEr
     let address = &hosts.addresses[hosts.process];
     let wait = |reason: &io::Error| {
         let minutes = NAME_TIME.as_secs() / 60;
-        let what = format!("its own name in {address}, at most {minutes} minutes: {reason}");
+        let what =
+            format!("{address} to resolve to this machine, at most {minutes} minutes: {reason}");
         control.progress.wait_for(what);
         std::thread::sleep(RETRY);
         control.stopped().is_none()
@@ -505,11 +508,14 @@ impl Greeting {
     fn check(self, other: Greeting, expected: Option<u64>, address: &str) -> Result<(), PeerError> {
         let Greeting { process, processes, .. } = other;
         let difference = if processes != self.processes {
-            format!("counts {processes} processes, this one {}", self.processes)
+            format!("expects {processes} processes, but this process expects {}", self.processes)
         } else if let Some(expected) = expected.filter(|expected| *expected != process) {
             format!("is process {process}, not {expected}")
         } else if expected.is_none() && !(self.process + 1..self.processes).contains(&process) {
-            format!("says that it is process {process}, and this is process {}", self.process)
+            format!(
+                "connected as process {process}, which process {} does not expect",
+                self.process
+            )
         } else if other.identity != self.identity {
             FOREIGN.to_owned()
         } else {

@@ -152,7 +152,7 @@ pub(super) fn rows(run: &Run) -> Vec<Row> {
         if let Some((_, broken)) = violation.filter(|(violation, _)| *violation == place) {
             let style = TextStyle::Marked(Mark::Violation);
             mark = Some(Mark::Violation);
-            let breaks = |property: Property| text(&format!("breaks {}", property.name()), style);
+            let breaks = |property: Property| text(&format!("violates {}", property.name()), style);
             labels.extend(broken.iter().flat_map(breaks));
         } else if let Some((violation, _)) = violation.filter(|_| contradicted == Some(place)) {
             let style = TextStyle::Marked(Mark::Contradicted);
@@ -160,7 +160,8 @@ pub(super) fn rows(run: &Run) -> Vec<Row> {
             labels.extend(text(&format!("step {} contradicts this", violation + 1), style));
         } else if run.also_wrong.contains(&place) {
             mark = Some(Mark::Contradicted);
-            labels.extend(text("breaks another obligation", TextStyle::Marked(Mark::Contradicted)));
+            labels
+                .extend(text("violates another obligation", TextStyle::Marked(Mark::Contradicted)));
         }
         rows.push(Row { lane, on_lifeline, labels, mark });
     }

@@ -229,7 +229,7 @@ impl Picture {
         let mut outcome = format!("{servers} servers, {steps} steps");
         // A run does not say what was judged, so a picture never claims that it is correct.
         if let Some((place, broken)) = run.violation {
-            let _ = write!(outcome, ": step {} breaks {}", place + 1, names(broken));
+            let _ = write!(outcome, ": step {} violates {}", place + 1, names(broken));
         }
         if let Some(earlier) = run.contradicted {
             let _ = write!(outcome, ", and contradicts step {}", earlier + 1);
@@ -270,7 +270,7 @@ impl Picture {
         let outage = |picture: &mut Picture, y| picture.outages.push(block(end - middle, y));
         if occurs(Fate::Delivered) {
             let text = "a message, from the step that sent it to the step that received it; \
-                        messages still under way at the end are not drawn";
+                        messages still in flight at the end are not drawn";
             entry(self, &arrow(false, false), text);
         }
         if occurs(Fate::Lost) {
@@ -283,14 +283,14 @@ impl Picture {
             entry(self, &outage, "the server is down");
         }
         if run.violation.is_some() {
-            entry(self, &band(Mark::Violation), "X  the step that breaks a property");
+            entry(self, &band(Mark::Violation), "X  the step that violates a property");
         }
         if run.contradicted.is_some() {
             let text = ">  the earlier step that it contradicts";
             entry(self, &band(Mark::Contradicted), text);
         }
         let event = |picture: &mut Picture, y| picture.events.push(block(EVENT, y));
-        let text = "a step, with its number; below it what is different at the server";
+        let text = "a step, with its number; below it, what changed on the server";
         entry(self, &event, text);
         let sample = |picture: &mut Picture, y| {
             let area = block(EVENT + 2, y);

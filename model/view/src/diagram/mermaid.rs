@@ -58,14 +58,14 @@ fn write_marks(out: &mut String, run: &Run, place: usize) {
     let Some((violation, broken)) = run.violation else { return };
     let at = run.steps[place].server;
     if violation == place {
-        let _ = writeln!(out, "    Note over {at}: X breaks {}", names(broken));
+        let _ = writeln!(out, "    Note over {at}: X violates {}", names(broken));
     }
     if run.contradicted == Some(place) {
         let step = violation + 1;
         let _ = writeln!(out, "    Note over {at}: > step {step} contradicts this");
     }
     if run.also_wrong.contains(&place) {
-        let _ = writeln!(out, "    Note over {at}: > breaks another obligation");
+        let _ = writeln!(out, "    Note over {at}: > violates another obligation");
     }
 }
 

@@ -33,13 +33,13 @@ macro_rules! obligations {
 
 obligations! {
     TermNeverFalls "term-never-falls" "5.1"
-        "A server's term never falls, and its messages carry that term.";
+        "A server's term never decreases, and its messages carry that term.";
     OneVotePerTerm "one-vote-per-term" "5.2"
         "A server votes for at most one candidate in a term, and remembers that vote.";
     CandidateShowsItsLog "candidate-shows-its-log" "5.2; 5.4.1"
-        "A candidate begins a new term, names the end of its log, and leaves that log as it is.";
+        "A candidate starts a new term, advertises its last log entry, and does not change its log.";
     VoteNeedsUpToDateLog "vote-needs-up-to-date-log" "5.4.1"
-        "A vote answers a candidate whose log is at least as up-to-date as the voter's.";
+        "A server votes only for a requesting candidate whose log is at least as up-to-date as its own.";
     MajorityElects "majority-elects" "5.2; 6"
         "A candidate leads only with votes of its term from a majority of its latest configuration.";
     LeaderOnlyAppends "leader-only-appends" "5.3"
@@ -47,15 +47,15 @@ obligations! {
     LeaderSendsItsLog "leader-sends-its-log" "5.3; 7"
         "Only a leader sends entries or snapshots: parts of its log, with at most its commit index and round.";
     FollowerKeepsWhatAgrees "follower-keeps-what-agrees" "5.3; Figure 13"
-        "Any other server takes entries only from its leader, and keeps those that agree or are committed.";
+        "A non-leader accepts entries only from its leader, and keeps those that match or are committed.";
     AcknowledgementIsTrue "acknowledgement-is-true" "5.3"
-        "A follower acknowledges only what it has of its leader's log, or knows to be committed.";
+        "A follower acknowledges only entries that it shares with its leader, or knows to be committed.";
     MajorityCommits "majority-commits" "5.3; 6"
         "A leader commits only what a majority of its latest configuration has acknowledged in this term.";
     CommitInOwnTerm "commit-in-own-term" "5.4.2; Figure 8"
         "A leader moves its commit index only to an entry of its own term.";
     FollowerLearnsCommit "follower-learns-commit" "5.3"
-        "Any other server raises its commit index only over entries that its leader has committed, or it has applied.";
+        "A non-leader advances its commit index only over entries that its leader has committed, or it has applied.";
     ChangeAfterCommit "change-after-commit" "6; thesis 4.1; Ongaro 2015"
         "A new configuration keeps the former's majorities, or meets them and follows the former's commit in the leader's term.";
     SnapshotIsCommitted "snapshot-is-committed" "7"
@@ -63,9 +63,9 @@ obligations! {
     AppliesWhatIsCommitted "applies-what-is-committed" "5.3"
         "The state machine gets committed entries, in the order of the log.";
     StateIsWritten "state-is-written" "Figure 2, State"
-        "A server writes its term, its vote and its log as they are.";
+        "A server's disk writes match its term, vote and log.";
     PromiseWaitsForDisk "promise-waits-for-disk" "Figure 2, State; thesis 3.8"
-        "A request for votes, a vote or an acknowledgement leaves only when no crash can undo it.";
+        "A vote request, vote or acknowledgement is sent only when no crash can undo it.";
     ReadNotesCommit "read-notes-commit" "8; thesis 6.4"
         "A leader that has committed in its term gives a read its commit index and a new round.";
     ReadWaitsForMajority "read-waits-for-majority" "8; thesis 6.4"

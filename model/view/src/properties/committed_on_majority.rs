@@ -85,7 +85,7 @@ impl fmt::Display for Shortfall {
         let voters = voters.iter().join(", ");
         write!(
             out,
-            "The entry at index {index}, of term {term}, is committed, and {disks}. The voters are {voters}."
+            "The entry at index {index}, of term {term}, is committed, but {disks}. The voters are {voters}."
         )
     }
 }

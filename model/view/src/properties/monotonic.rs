@@ -30,13 +30,13 @@ pub fn violation(before: &View<'_>, after: &View<'_>) -> Option<String> {
         ("applied index", before.applied.0, after.applied.0),
     ];
     if let Some((name, was, is)) = own.into_iter().find(|(_, was, is)| is < was) {
-        return Some(format!("The {name} falls from {was} to {is}."));
+        return Some(format!("The {name} decreases from {was} to {is}."));
     }
     for &Progress { follower, match_index, next_index, .. } in &after.followers {
         let earlier = before.progress(follower).filter(|_| after.still_leads(before));
         if let Some(was) = earlier.map(|it| it.match_index).filter(|was| match_index < *was) {
             return Some(format!(
-                "The match index of {follower} falls from {was} to {match_index}."
+                "The match index of {follower} decreases from {was} to {match_index}."
             ));
         }
         if next_index <= match_index {
@@ -48,9 +48,9 @@ pub fn violation(before: &View<'_>, after: &View<'_>) -> Option<String> {
     }
     let (base, commit, last) = (after.log.base.index, after.commit, after.log.last().index);
     if commit < base {
-        return Some(format!("The commit index is {commit}, and the snapshot ends at {base}."));
+        return Some(format!("The commit index is {commit}, but the snapshot ends at {base}."));
     }
-    (commit > last).then(|| format!("The commit index is {commit}, and the log ends at {last}."))
+    (commit > last).then(|| format!("The commit index is {commit}, but the log ends at {last}."))
 }
 
 /// Returns whether an acknowledgement came late.

@@ -99,7 +99,7 @@ properties! {
         OlderTermHeldBack "older-term-held-back";
     /// See raft-checker's `node_properties::commit_not_stalled`.
     CommitNotStalled "commit-not-stalled"
-        "A leader commits what is on a majority and of its own term, at once (paper, \
+        "A leader immediately commits an entry of its own term that is on a majority (paper, \
          Figure 2, Leaders)."
         /// A leader committed several entries in one step.
         SeveralCommittedAtOnce "several-committed-at-once";
@@ -140,13 +140,13 @@ properties! {
         CommitLearned "commit-learned";
     /// See raft-checker's `node_properties::disk_is_fact`.
     DiskIsFact "disk-is-fact"
-        "Term, vote and log are on the disk or on their way, and a server knows which \
-         (paper, Figure 2, State)."
+        "Term, vote and log are durable or being written, and a server knows which (paper, Figure \
+         2, State)."
         /// A change of the log waits for the disk.
         LogWriteWaits "log-write-waits";
     /// See raft-checker's `node_properties::promise_is_durable`.
     PromiseIsDurable "promise-is-durable"
-        "What a reply confirms is on stable storage before it leaves (paper, Figure 2, \
+        "What a reply confirms is on stable storage before the reply is sent (paper, Figure 2, \
          State; thesis, 10.2.1)."
         /// A message had to wait for the disk.
         MessageWaited "message-waited";
@@ -169,8 +169,8 @@ properties! {
         ElectedBesideOutsider "elected-beside-outsider";
     /// See raft-checker's `node_properties::honest_pre_votes`.
     PreVotesAreHonest "pre-votes-are-honest"
-        "A server gives a pre-vote if it would vote for the sender, and changes nothing \
-         (thesis, 9.6)."
+        "A server grants a pre-vote if it would vote for the sender, and does not change its \
+         state (thesis, 9.6)."
         /// A server in contact with its leader was asked for a pre-vote.
         PreVoteInContact "pre-vote-in-contact";
     /// See raft-checker's `node_properties::undisturbed`.
@@ -181,8 +181,8 @@ properties! {
         OutsiderOfContact "outsider-of-contact";
     /// See raft-checker's `node_properties::no_captive_leader`.
     NoCaptiveLeader "no-captive-leader"
-        "A leader that hears no majority between two checks does not lead after the second \
-         (thesis, 6.2)."
+        "A leader that does not hear from a majority between two quorum checks steps down by the \
+         second (thesis, 6.2)."
         /// A leader stepped down because no majority answered.
         LeaderWithoutQuorum "leader-without-quorum";
     /// See raft-checker's `node_properties::transfer_ends`.
