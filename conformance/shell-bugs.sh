@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Puts each bug of specs/shell-bugs into a copy of the sources, one at a time, and writes into
+# Injects each bug of specs/shell-bugs into a copy of the sources, one at a time, and writes into
 # specs/shell-bugs.md which layer catches it, as what, and in how many steps.
 #
 #   conformance/shell-bugs.sh             tries all bugs and writes the table; 1 to 2 minutes for each
 #   conformance/shell-bugs.sh BUG...      tries these bugs and shows their rows
-#   conformance/shell-bugs.sh --check     tries nothing; every patch must fit and have its row
+#   conformance/shell-bugs.sh --check     tries nothing; every patch must apply and have its row
 #   conformance/shell-bugs.sh --again ... forgets the rows of earlier runs
 #
 # A row is kept in target/shell-bugs/rows until the sources, the patch or this script change, so a run
-# that was interrupted goes on where it was. The table is written when there is a row for every bug.
-# Ends with 0 if every bug is caught; 1 if one is not, or takes more than 300 s, or more than 60 steps
-# without a reason; 2 if a patch does not fit or does not compile, or the sources fail without a bug.
+# that was interrupted resumes. The table is written when there is a row for every bug.
+# Exits with 0 if every bug is caught; 1 if one is not, or takes more than 300 s, or more than 60 steps
+# without a reason; 2 if a patch does not apply or does not compile, or the sources fail without a bug.
 # Needs git and a Rust toolchain. Changes nothing outside target/ but specs/shell-bugs.md.
 #
 # A bug is a file specs/shell-bugs/NAME.patch. Its first line is a sentence: what is wrong. Lines between
@@ -77,24 +77,24 @@ check() {
         first=$(head -1 "$patch")
         case $first in
             [A-Z]*.) ;;
-            *) echo "$bug: the first line is no sentence: $first" && bad=1 ;;
+            *) echo "$bug: the first line is not a sentence: $first" && bad=1 ;;
         esac
         if sed -n '2,/^diff /{/^diff /d;/^$/d;/^# \(test: cargo test\|conform:\|simulate:\|long:\) ./d;p}' \
             "$patch" | grep -q .; then
             echo "$bug: a line before the diff is none of # test:, # conform:, # simulate:, # long:" && bad=1
         fi
         if ! git apply --check -C1 "$patch" 2>"$work/log"; then
-            echo "$bug: the patch does not fit any more:" && sed 's/^/    /' "$work/log" && bad=1
+            echo "$bug: the patch no longer applies:" && sed 's/^/    /' "$work/log" && bad=1
         fi
         grep -qF "| \`$bug\` | $first |" "$table" || {
-            echo "$bug: no row in $table, or another sentence; conformance/shell-bugs.sh writes it" && bad=1
+            echo "$bug: no row in $table, or its sentence differs; run conformance/shell-bugs.sh" && bad=1
         }
     done
     while read -r bug; do
-        [ -f "specs/shell-bugs/$bug.patch" ] || { echo "$bug: a row in $table, and no patch" && bad=1; }
+        [ -f "specs/shell-bugs/$bug.patch" ] || { echo "$bug: has a row in $table, but no patch" && bad=1; }
     done < <(sed -n 's/^| `\([^`]*\)` |.*/\1/p' "$table")
     ! grep -n "NOT CAUGHT" "$table" || bad=1
-    [ $bad -eq 0 ] && echo "$(find specs/shell-bugs -name '*.patch' | wc -l) bugs: every patch fits and has its row"
+    [ $bad -eq 0 ] && echo "$(find specs/shell-bugs -name '*.patch' | wc -l) bugs: every patch applies and has its row"
     return $((bad * 2))
 }
 
@@ -129,7 +129,7 @@ try_tests() {
             caught="test: \`$test\` does not end"
         elif [ $code -ne 0 ]; then
             tail -20 "$work/$bug.test" >&2
-            fail "$bug: \`$test\` fails, and no test of it"
+            fail "$bug: \`$test\` failed without reporting a failed test"
         elif ! grep -q '^test .* \.\.\. ok$' "$work/$bug.test"; then
             fail "$bug: \`$test\` runs no test"
         fi
@@ -163,7 +163,7 @@ try_conform() {
             fi ;;
         *)
             tail -20 "$work/$bug.conform" >&2
-            fail "$bug: conform ends with $code" ;;
+            fail "$bug: conform exited with $code" ;;
     esac
 }
 
@@ -180,7 +180,7 @@ try_simulate() {
         caught="simulate ($property)${steps:+, $steps}"
     elif [ $code -ne 0 ] && [ $code -ne 6 ] && [ $code -ne 124 ]; then
         tail -20 "$work/$bug.simulate" >&2
-        fail "$bug: simulate ends with $code"
+        fail "$bug: simulate exited with $code"
     fi
 }
 
@@ -193,7 +193,7 @@ all_of() {
 catch() {
     local bug=$1 other number
     caught=
-    put "$bug" || { cat "$work/log" >&2 && fail "$bug: the patch does not fit any more"; }
+    put "$bug" || { cat "$work/log" >&2 && fail "$bug: the patch no longer applies"; }
     try_tests "$bug"
     [ -n "$caught" ] || build "$bug"
     other=$(header "$bug" conform)
@@ -226,7 +226,7 @@ sound() {
         [ -n "$caught" ] || [ -z "$options" ] || try_simulate sound "$options"
     done < <(all_of simulate)
     [ -n "$caught" ] || try_tests sound
-    [ -z "$caught" ] || fail "the sources fail without a bug: $caught; see $work/sound.*"
+    [ -z "$caught" ] || fail "the sources fail without an injected bug: $caught; see $work/sound.*"
     echo "nothing fails"
 }
 
@@ -250,7 +250,7 @@ for argument in "$@"; do
         -h | --help) usage 0 ;;
         -*) usage 2 >&2 ;;
         *)
-            [ -f "specs/shell-bugs/$argument.patch" ] || fail "there is no specs/shell-bugs/$argument.patch"
+            [ -f "specs/shell-bugs/$argument.patch" ] || fail "specs/shell-bugs/$argument.patch does not exist"
             bugs+=("$argument") ;;
     esac
 done

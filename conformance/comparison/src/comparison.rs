@@ -80,7 +80,7 @@ pub fn answer(protocol: &dyn Protocol, case: &Case) -> Result<Answer, &'static s
     if memory.is_empty() {
         answer.map_err(|_| "panics")
     } else {
-        Err("keeps state beside the node")
+        Err("keeps hidden state outside the node")
     }
 }
 
@@ -136,7 +136,8 @@ fn first_start(config: Config, model: &mut Model) -> Result<Option<Difference>, 
     let is_equal =
         Answer::Restart(Node::boot(&Paper, Config::new(id, founders, limits, stability))) == model;
     let case = Case::Restart { config, disk: PersistentState::default(), applied: Index::ZERO };
-    let rust = Err("makes another node of these founders, by `Config::new` and `Node::boot`");
+    let rust =
+        Err("`Config::new` and `Node::boot` build a different node from these initial members");
     Ok((!is_equal).then_some(Difference { case, rust, model }))
 }
 

@@ -90,7 +90,7 @@ fn config(config: &Config) -> String {
     let founders: Vec<_> = config.voters.iter().map(ToString::to_string).collect();
     let feature = |is_on, name| if is_on { name } else { "" };
     format!(
-        "{}, founders [{}], batch {batch}, window {window}, reads {reads}{}{}",
+        "{}, initial members [{}], batch {batch}, window {window}, reads {reads}{}{}",
         config.id,
         founders.join(" "),
         feature(config.stability.pre_vote, ", pre-vote"),
@@ -101,7 +101,7 @@ fn config(config: &Config) -> String {
 /// Returns what the notation of a server leaves out.
 fn volatile(node: &Node) -> String {
     let (requested, durable) = (node.apply_requested, node.disk.durable.0);
-    format!("has asked to apply up to {requested}; its writes up to {durable} are durable")
+    format!("apply requested up to index {requested}; writes durable up to {durable}")
 }
 
 fn stored(disk: &PersistentState) -> String {

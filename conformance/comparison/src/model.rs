@@ -11,10 +11,10 @@ use raft_comparison_case::{Answer, Case};
 #[non_exhaustive]
 pub enum ModelError {
     /// Its program cannot be started, or has ended.
-    #[error("the model does not answer: {0}")]
+    #[error("no response from the Lean model: {0}")]
     Process(#[from] io::Error),
     /// What it has written is no answer.
-    #[error("the answer of the model cannot be read: {0}")]
+    #[error("cannot decode the Lean model's response: {0}")]
     Format(#[from] postcard::Error),
 }
 
@@ -51,7 +51,7 @@ impl Model {
         let mut length = u32::try_from(cases.len()).map_err(io::Error::other)?.to_le_bytes();
         input.write_all(&length)?;
         input.write_all(cases)?;
-        output.read_exact(&mut length).map_err(|_| io::Error::other("its program has ended"))?;
+        output.read_exact(&mut length).map_err(|_| io::Error::other("the process exited"))?;
         let mut answers = vec![0; u32::from_le_bytes(length) as usize];
         output.read_exact(&mut answers)?;
         Ok(answers)

@@ -50,7 +50,7 @@ pub fn suspects<'f>(
             is_new(rust, &then.rust),
             twin.is_some_and(|it| is_new(it, &then.model)),
         ) {
-            (true, false) => suspect(place, "only the Rust has changed"),
+            (true, false) => suspect(place, "only the Rust code has changed"),
             (false, true) => suspect(place, "only the model has changed"),
             (true, true) => suspect(place, "both have changed"),
             (false, false) => None,

@@ -118,7 +118,7 @@ fn a_changed_function_comes_first_if_the_step_can_use_it() {
     let mut then = now.clone();
     then.rust.retain(|it| !["grants_vote", "snapshot_taken"].contains(&it.name.as_str()));
     let found = suspected(&difference, &now, &[now.clone(), then]);
-    assert_eq!(found[0], "grantsVote grants_vote: only the Rust has changed");
+    assert_eq!(found[0], "grantsVote grants_vote: only the Rust code has changed");
     assert!(found.iter().all(|it| !it.contains("snapshot")), "{found:?}");
 
     let mut then = now.clone();

@@ -60,7 +60,7 @@ impl Allowed {
     fn admits(&self, started: &InspectedStart) -> Result<(), Divergence> {
         let found = &started.state;
         let Some(place) = self.disks.iter().position(|disk| disk == found) else {
-            let field = "what a crash leaves on the disk";
+            let field = "the disk contents after a crash";
             return Err(Divergence::of_several(field, &self.disks, found));
         };
         let base = found.log.base().index;
@@ -68,8 +68,8 @@ impl Allowed {
         let known = if applied == base { &self.bases[place] } else { &self.state_machine };
         let count = usize::try_from(applied.0).unwrap_or(usize::MAX);
         let differs = |what: &str, node: String| {
-            let model = format!("a prefix of {what} from index {base} on");
-            Divergence::in_words("what a crash leaves of the state machine", model, node)
+            let model = format!("a prefix of {what} that reaches at least index {base}");
+            Divergence::in_words("the state machine after a crash", model, node)
         };
         let Some(entries) = known.get(..count).filter(|_| applied >= base) else {
             return Err(differs(&format!("{known:?}"), format!("applied up to {applied}")));
@@ -154,8 +154,9 @@ pub(super) fn try_all(
 }
 
 fn try_one(allowed: &Allowed, setup: &Setup, disk: &Disk) -> Result<(), Divergence> {
-    let fails =
-        |failure| Divergence::in_words("whether it starts after a crash", "starts", failure);
+    let fails = |failure| {
+        Divergence::in_words("whether the server restarts after a crash", "starts", failure)
+    };
     allowed.admits(&InspectedStart::at(setup, disk).map_err(fails)?)
 }
 

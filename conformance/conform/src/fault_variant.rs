@@ -66,15 +66,15 @@ impl fmt::Display for FaultVariant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             FaultVariant::Plainly => write!(f, "after the step"),
-            FaultVariant::Asked => write!(f, "before the step, asked what it would accept"),
+            FaultVariant::Asked => write!(f, "before the step, when probed for accepted inputs"),
             FaultVariant::Crash { before, of } if *before as u64 > *of => {
                 write!(f, "after a crash at the end of the step")
             }
             FaultVariant::Crash { before, of } => {
-                write!(f, "after a crash before operation {before} of {of} on the disk")
+                write!(f, "after a crash before disk operation {before} of {of}")
             }
             FaultVariant::Fault { operation } => {
-                write!(f, "when operation {operation} of the step on the disk fails")
+                write!(f, "when disk operation {operation} of the step fails")
             }
             FaultVariant::Batch { steps } => write!(f, "after the last {steps} as one batch"),
             FaultVariant::BatchCrash { steps, before, of } if *before as u64 > *of => {
@@ -85,7 +85,7 @@ impl fmt::Display for FaultVariant {
                 "after the last {steps} as one batch, and a crash before operation {before} of {of}"
             ),
             FaultVariant::SecondWay => {
-                write!(f, "after a state that was reached on another path than the shortest")
+                write!(f, "after reaching a state by a path other than the shortest")
             }
         }
     }

@@ -42,12 +42,16 @@ pub fn try_all() -> Result<FirstStarts, Divergence> {
     let moments = record(&blank, "the first start")?;
     for (place, moment) in moments.iter().enumerate() {
         tried.crash_points += 1;
-        let what = format!("a start after a crash before operation {} of the first", place + 1);
+        let what = format!(
+            "a restart after a crash before disk operation {} of the first start",
+            place + 1
+        );
         for disk in left(moment, &mut random) {
             tried.disks += 1;
             for (second, moment) in record(&disk, &what)?.iter().enumerate() {
                 tried.again += 1;
-                let what = format!("{what}, and one before operation {} of the second", second + 1);
+                let what =
+                    format!("{what}, and another before operation {} of the second", second + 1);
                 start(&moment.after_power_loss(|| false), &what)?;
             }
         }
@@ -55,7 +59,8 @@ pub fn try_all() -> Result<FirstStarts, Divergence> {
     for operation in 0..moments.len() as u64 {
         tried.faults += 1;
         let disk = Disk::default();
-        let what = format!("a start after operation {} of the first failed", operation + 1);
+        let what =
+            format!("a restart after disk operation {} of the first start failed", operation + 1);
         disk.fail(Some(Fault::Once(operation)));
         // The server may stop or go on. Only the disk that it leaves is checked.
         drop(Running::start(&setup(), &disk, Duration::ZERO, 1, None));
@@ -94,7 +99,7 @@ fn record(disk: &Disk, what: &str) -> Result<Vec<Moment>, Divergence> {
 
 /// Checks that a server starts and is blank.
 fn start(disk: &Disk, what: &str) -> Result<(), Divergence> {
-    let differs = |node: String| Divergence::in_words(what, "a blank server", node);
+    let differs = |node: String| Divergence::in_words(what, "an empty server", node);
     match Running::start(&setup(), disk, Duration::ZERO, 1, None) {
         Err(failure) => Err(differs(failure.to_string())),
         Ok(running) => {

@@ -3,5 +3,5 @@
 pub use crate::transition_paths::LocalTransition as Step;
 
 /// The former name of [`CompletedTests`](crate::CompletedTests).
-#[deprecated(note = "its name is `CompletedTests`")]
+#[deprecated(note = "renamed to `CompletedTests`")]
 pub type Tried = crate::completed_tests::CompletedTests;

@@ -44,7 +44,9 @@ impl InspectedStart {
         let started = start(&directory, &startup(setup, 1), Box::new(machine.clone()))?;
         let durable = open_log(&disk.moment().after_power_loss(|| false), setup)?.1;
         if durable != started.state {
-            return Err("it relies on what a power loss would still take away".into());
+            return Err(
+                "the server started from unsynced data that a power loss would discard".into()
+            );
         }
         Ok(InspectedStart { state: started.state, machine })
     }

@@ -214,7 +214,7 @@ impl<'w> Lockstep<'w> {
             drawn: None,
             durable: RefCell::default(),
         };
-        lockstep.start().map_err(|failure| Divergence::failure("the start", failure))?;
+        lockstep.start().map_err(|failure| Divergence::failure("server startup", failure))?;
         Ok(lockstep)
     }
 
@@ -259,7 +259,8 @@ impl<'w> Lockstep<'w> {
 
     /// Does what [`fork`](Lockstep::fork) does. A disk that cannot be read is a divergence.
     pub(crate) fn copied(&self) -> Result<Option<Lockstep<'w>>, Divergence> {
-        self.fork().map_err(|failure| Divergence::failure("whether it can be copied", failure))
+        self.fork()
+            .map_err(|failure| Divergence::failure("whether the server can be copied", failure))
     }
 
     fn start(&mut self) -> Result<(), Failure> {
@@ -307,14 +308,14 @@ impl<'w> Lockstep<'w> {
         *self.watcher.lock().unwrap_or_else(PoisonError::into_inner) = Watcher::default();
         let done = actions.iter().try_for_each(|action| self.perform(action));
         let done = done.and_then(|()| self.settle());
-        done.map_err(|failure| Divergence::failure("whether it goes on", failure))?;
+        done.map_err(|failure| Divergence::failure("whether the server keeps running", failure))?;
         self.check_timer(timer, actions);
         Ok(())
     }
 
     fn perform_on_model(&mut self, settings: &Settings, action: &Action) -> Result<(), Divergence> {
         if !timer_runs(&self.model, action) {
-            return Err(impossible("this timer does not run"));
+            return Err(impossible("this timer is not running"));
         }
         let protocol = Refusing::default();
         let reaction = self.model.run(settings, &protocol, action).map_err(impossible)?;
@@ -373,7 +374,7 @@ impl<'w> Lockstep<'w> {
                 let (voters, learners) = (voters.clone(), learners.clone());
                 let wanted = Membership { voters, learners, ..Membership::default() };
                 let changed = self.running()?.replica.change_members(now, wanted);
-                changed.map_err(|refusal| format!("the members stay: {refusal:?}"))?;
+                changed.map_err(|refusal| format!("membership change rejected: {refusal:?}"))?;
             }
             Action::TransferLeadership { to, .. } => {
                 self.running()?.replica.transfer(now, Some(*to));
@@ -420,7 +421,7 @@ impl<'w> Lockstep<'w> {
         let now = self.now;
         let running = self.running()?;
         let before = running.reader.applied();
-        let applied = running.apply(now, most)?.ok_or("the state machine has nothing to do")?;
+        let applied = running.apply(now, most)?.ok_or("the state machine has no pending task")?;
         if let Applied::Entries { first, entries, answers } = applied {
             let known = self.refinement.entries(&self.model.state_machine);
             let earlier = usize::try_from(before.0).unwrap_or(usize::MAX).min(known.len());
@@ -428,7 +429,8 @@ impl<'w> Lockstep<'w> {
             let expected: Vec<_> = entries.iter().map(|entry| reference.apply(entry)).collect();
             self.last.applied.extend(entries.into_iter().zip(answers.iter().cloned()));
             if first != before.next() || answers != expected {
-                self.wrong_answer = Some(Divergence::of("the answers", expected, answers));
+                self.wrong_answer =
+                    Some(Divergence::of("the state machine's responses", expected, answers));
             }
         }
         self.save_state_machine()
@@ -500,10 +502,10 @@ impl<'w> Lockstep<'w> {
 }
 
 /// The field of a [`Divergence`] that is not a difference: the model cannot perform the action.
-const IMPOSSIBLE: &str = "whether it is possible";
+const IMPOSSIBLE: &str = "whether the action is possible";
 
 fn impossible(reason: impl std::fmt::Display) -> Divergence {
-    Divergence::in_words(IMPOSSIBLE, reason, "is not asked")
+    Divergence::in_words(IMPOSSIBLE, reason, "not run")
 }
 
 impl Divergence {
@@ -557,7 +559,9 @@ fn messages(sent: Sent) -> Result<Vec<(NodeId, Message)>, Failure> {
                 Some(PeerMessage::Message(message)) => Some(Ok((to, message))),
                 // It is sent during a snapshot transfer, and only resets a timer.
                 Some(PeerMessage::LeaderAlive(_)) => None,
-                None => Some(Err("a frame that no connection accepts".into())),
+                None => {
+                    Some(Err("the server sent a frame that is not a valid peer message".into()))
+                }
             });
             messages.collect()
         }

@@ -91,12 +91,14 @@ impl Scenario {
 
 fn try_sizes(sizes: Sizes, control: &Control) -> Result<LogStores, Divergence> {
     let Sizes { part, worthwhile, .. } = sizes;
-    let scenario = Scenario(format!("files with part {part} and worthwhile {worthwhile}"));
+    let scenario =
+        Scenario(format!("opening it with sizes part={part} and worthwhile={worthwhile}"));
     let mut tried = LogStores::default();
     let disk = Disk::default();
     disk.record();
     let points = work(&disk, sizes);
-    let points = points.map_err(|(_, error)| scenario.differs("goes on", error.to_string()))?;
+    let points =
+        points.map_err(|(_, error)| scenario.differs("keeps running", error.to_string()))?;
     let moments = disk.recorded();
     for (operation, moment) in moments.iter().enumerate() {
         if control.stopped().is_some() {
@@ -111,14 +113,14 @@ fn try_sizes(sizes: Sizes, control: &Control) -> Result<LogStores, Divergence> {
             let perhaps = points.get(done).map(|(_, state)| state.clone());
             Expected { state: state.unwrap_or_default(), perhaps }
         };
-        let ended = scenario.then(&format!("the end before operation {}", number + 1));
+        let ended = scenario.then(&format!("a crash before disk operation {}", number + 1));
         go_on_from_all(moment, &expected(done), sizes, &ended, &mut tried)?;
         // Or the operation fails, and then the process ends.
         let disk = Disk::default();
         disk.fail(Some(Fault::Once(number)));
-        let failed = scenario.then(&format!("operation {} failed", number + 1));
+        let failed = scenario.then(&format!("disk operation {} failed", number + 1));
         let Err((done, _)) = work(&disk, sizes) else {
-            return Err(failed.differs("the store stops", "it goes on"));
+            return Err(failed.differs("the store stops", "the store keeps running"));
         };
         go_on_from_all(&disk.moment(), &expected(done), sizes, &failed, &mut tried)?;
     }
@@ -162,11 +164,11 @@ fn go_on_from_all(
         for operation in 0..operations {
             tried.failed_starts += 1;
             let scenario =
-                scenario.then(&format!("operation {} of the start failed", operation + 1));
+                scenario.then(&format!("disk operation {} of the restart failed", operation + 1));
             let disk = left.after_kill();
             disk.fail(Some(Fault::Once(operation)));
             if open(&disk, sizes, 2).is_ok() {
-                return Err(scenario.differs("the start fails", "it goes on"));
+                return Err(scenario.differs("the restart fails", "the restart succeeds"));
             }
             let second = disk.moment();
             let losses = [false, true].map(|kept| second.after_power_loss(|| kept));
@@ -180,7 +182,7 @@ fn go_on_from_all(
 
 /// The ways in which the second process ends.
 const SECOND: [&str; 3] =
-    ["the power goes", "the power goes and what was written is there", "a kill"];
+    ["a power loss", "a power loss that keeps all unsynced writes", "a process kill"];
 
 /// Starts, commits more transactions, and simulates a power loss. Returns the number of disk
 /// operations of the start.
@@ -193,7 +195,8 @@ fn go_on(
 ) -> Result<u64, Divergence> {
     tried.runs += 1;
     let start = |disk: &Disk, seed, scenario: &Scenario| {
-        open(disk, sizes, seed).map_err(|error| scenario.differs("it starts", error.to_string()))
+        open(disk, sizes, seed)
+            .map_err(|error| scenario.differs("the store opens", error.to_string()))
     };
     let survives = |state: &PersistentState, kept: bool, what: &str| {
         let loss = scenario.then(what);
@@ -205,22 +208,23 @@ fn go_on(
     if state != expected.state && expected.perhaps.as_ref() != Some(&state) {
         return Err(scenario.differs(&expected.state, &state));
     }
-    survives(&state, false, "a start, a power loss")?;
+    survives(&state, false, "a restart, a power loss")?;
     for write in later_script(&state) {
         state.write(&write);
-        log.commit(vec![write]).map_err(|error| scenario.differs("goes on", error.to_string()))?;
+        log.commit(vec![write])
+            .map_err(|error| scenario.differs("keeps running", error.to_string()))?;
     }
     for kept in [false, true] {
-        survives(&state, kept, "a start, more transactions, a power loss")?;
+        survives(&state, kept, "a restart, more transactions, a power loss")?;
     }
     Ok(operations)
 }
 
 /// Returns disks that a crash at this moment may leave, each with a description.
 fn all_left(moment: &Moment) -> Vec<(String, Disk)> {
-    let mut left = vec![("the power went".to_owned(), moment.after_power_loss(|| false))];
+    let mut left = vec![("a power loss".to_owned(), moment.after_power_loss(|| false))];
     if !moment.is_settled() {
-        left.push(("a kill".to_owned(), moment.after_kill()));
+        left.push(("a process kill".to_owned(), moment.after_kill()));
     }
     let mut count = 0;
     moment.after_power_loss(|| {
@@ -231,7 +235,7 @@ fn all_left(moment: &Moment) -> Vec<(String, Disk)> {
         let mut places = 0..count;
         let disk = moment.after_power_loss(|| places.next().is_some_and(&choice));
         let kept: Vec<u32> = (0..count).filter(|place| choice(*place)).collect();
-        left.push((format!("the power went and left {kept:?} of {count} changes"), disk));
+        left.push((format!("a power loss that kept {kept:?} of {count} unsynced changes"), disk));
     }
     left
 }

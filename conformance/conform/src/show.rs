@@ -65,7 +65,7 @@ pub fn values(divergence: &Divergence) -> String {
         let _ = writeln!(out, "  node    {}", lines(node.as_deref()));
     }
     if differences.len() > PARTS {
-        let _ = writeln!(out, "  and {} parts more", differences.len() - PARTS);
+        let _ = writeln!(out, "  and {} more differences", differences.len() - PARTS);
     }
     out
 }

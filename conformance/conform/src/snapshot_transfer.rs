@@ -80,12 +80,14 @@ impl Disturbance {
 
     fn describe(self) -> String {
         match self {
-            Disturbance::Break(place) => format!("the connection breaks after {place} parts"),
-            Disturbance::Drop(place) => format!("part {} is left out", place + 1),
-            Disturbance::Repeat(place) => format!("part {} comes twice", place + 1),
-            Disturbance::Swap(place) => format!("part {} comes after the next one", place + 1),
-            Disturbance::Foreign(place) => format!("part {} is that of another file", place + 1),
-            Disturbance::Cut(place) => format!("part {} ends one byte early", place + 1),
+            Disturbance::Break(place) => format!("the connection breaks after {place} chunks"),
+            Disturbance::Drop(place) => format!("chunk {} is dropped", place + 1),
+            Disturbance::Repeat(place) => format!("chunk {} is duplicated", place + 1),
+            Disturbance::Swap(place) => {
+                format!("chunk {} is swapped with the next chunk", place + 1)
+            }
+            Disturbance::Foreign(place) => format!("chunk {} belongs to another file", place + 1),
+            Disturbance::Cut(place) => format!("chunk {} is truncated by one byte", place + 1),
         }
     }
 
@@ -144,7 +146,7 @@ pub fn try_all(snapshots: &[SnapshotFile], control: &Control) -> (Transfers, Opt
 }
 
 fn differs(model: &str, failure: &Failure) -> Divergence {
-    Divergence::in_words("the transfer", model, failure)
+    Divergence::in_words("the snapshot transfer", model, failure)
 }
 
 fn undisturbed(model: &str, failure: &Failure) -> Wrong {
@@ -233,7 +235,7 @@ impl<'a> Transfer<'a> {
         while let Some(frame) = sending.next_chunk()? {
             match over_the_wire(&frame)? {
                 Frame::SnapshotChunk(chunk) => parts.push(chunk),
-                _ => return Err("a part became something else".into()),
+                _ => return Err("a snapshot chunk was decoded as another frame type".into()),
             }
         }
         Ok(parts)
@@ -262,7 +264,7 @@ impl<'a> Transfer<'a> {
         for (place, moment) in moments.iter().enumerate() {
             tried.crash_points += 1;
             for disk in left(moment, &mut random) {
-                let what = format!("the power goes before operation {} on the disk", place + 1);
+                let what = format!("power loss before disk operation {}", place + 1);
                 let outcome = self.recovers(&disk, place + 1 == moments.len(), tried);
                 outcome.map_err(|divergence| (what, divergence))?;
             }
@@ -298,7 +300,7 @@ impl<'a> Transfer<'a> {
     /// Interleaves two connections in several orders, for the same snapshot or for two snapshots.
     fn mixed(&self, other: &SnapshotFile, tried: &mut Transfers) -> Result<(), Wrong> {
         for seed in 0..ORDERS {
-            let what = format!("mixed with a transfer of {}, order {seed}", other.name);
+            let what = format!("interleaved with a transfer of {}, order {seed}", other.name);
             let outcome = self.mixed_in_order(other, seed, tried);
             outcome.map_err(|divergence| (what, divergence))?;
         }
@@ -351,18 +353,18 @@ impl<'a> Transfer<'a> {
     fn check(&self, disk: &Disk, stored: bool) -> Result<(), Divergence> {
         let lost = disk.moment().after_power_loss(|| false);
         for (disk, when) in [(disk, "now"), (&lost, "after a power loss")] {
-            let field = format!("the file under the snapshot's name, {when}");
+            let field = format!("the received snapshot file, {when}");
             let wrong =
                 |node| Divergence::in_words(&field, "exactly the bytes that were sent", node);
             match self.file(disk).map_err(|failure| wrong(failure.to_string()))? {
-                None if stored => return Err(wrong("there is none".to_owned())),
+                None if stored => return Err(wrong("the file is missing".to_owned())),
                 None => {}
                 Some(bytes) if bytes == self.bytes => {}
                 Some(bytes) => {
                     let pairs = bytes.iter().zip(&self.bytes);
                     let first = pairs.take_while(|(found, sent)| found == sent).count();
                     let length = bytes.len();
-                    return Err(wrong(format!("{length} bytes, others from {first} on")));
+                    return Err(wrong(format!("{length} bytes, differing from offset {first}")));
                 }
             }
         }
@@ -396,12 +398,12 @@ impl<'a> Transfer<'a> {
         for _ in 0..CONNECTIONS {
             match self.connect(disk, None, tried) {
                 Ok(true) => return self.check(disk, true),
-                Ok(false) => "not all of it came".clone_into(&mut last),
+                Ok(false) => "the snapshot is incomplete".clone_into(&mut last),
                 Err(failure) => last = failure.to_string(),
             }
         }
         let model = format!("succeeds within {CONNECTIONS} connections");
-        Err(Divergence::in_words("the transfer after that", model, last))
+        Err(Divergence::in_words("the retried snapshot transfer", model, last))
     }
 }
 
@@ -414,7 +416,7 @@ fn goes_on((mut receiving, mut parts): Way) -> Result<Option<Way>, Failure> {
         receiving.finish()?;
         return Ok(None);
     }
-    let part = parts.next().ok_or("the sender has nothing more to say")?;
+    let part = parts.next().ok_or("the sender has no more snapshot chunks")?;
     receiving.add(&part)?;
     Ok(Some((receiving, parts)))
 }

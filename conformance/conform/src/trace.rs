@@ -252,12 +252,12 @@ fn followed(trace: &ClusterTrace) -> Result<ClusterTrace, BadTrace> {
             && let Message::InstallSnapshot(offer) = &mut envelope.message
             && !translate(&mut offer.snapshot, &snapshots)
         {
-            return unusable("a snapshot whose contents nobody knows");
+            return unusable("delivers a snapshot whose contents are unknown");
         }
         let server = servers.iter_mut().find(|server| server.id == id);
         let server = server.ok_or_else(|| bad(Impossible::NoSuchServer(id)))?;
         if !timer_runs(server, action) {
-            return unusable("the timer of another role; it does not run here");
+            return unusable("fires a timer that does not run in the server's current role");
         }
         server.run(&settings, &Paper, action).map_err(bad)?;
         let log = server.process.as_ref().map_or(&server.disk.log, |process| &process.node.log);
@@ -288,7 +288,7 @@ fn check(trace: &ClusterTrace) -> Result<(), BadTrace> {
     let Settings { servers, limits, .. } = &trace.settings;
     let bad = |reason: String| Err(BadTrace::Unusable(reason));
     if *servers == 0 || *servers > MAX_SERVERS {
-        return bad(format!("{servers} servers; there can be 1 to {MAX_SERVERS}"));
+        return bad(format!("the trace has {servers} servers; expected 1 to {MAX_SERVERS}"));
     }
     if limits.batch == 0 || limits.window == 0 || limits.reads == 0 {
         return bad("a limit is 0: batch, window and reads must be at least 1".to_owned());
@@ -297,8 +297,8 @@ fn check(trace: &ClusterTrace) -> Result<(), BadTrace> {
     if let Some(command) = long.filter(|_| !speaks_service(trace)) {
         let length = command.as_slice().len();
         return bad(format!(
-            "a command of {length} bytes, which is no request of the service; the names of the \
-             model's commands have at most {MAX_NAME}"
+            "a command of {length} bytes is neither a service request nor a model command (at \
+             most {MAX_NAME} bytes)"
         ));
     }
     let is_empty_snapshot = |action: &Action| match action {
@@ -308,7 +308,7 @@ fn check(trace: &ClusterTrace) -> Result<(), BadTrace> {
         _ => false,
     };
     match trace.actions.iter().position(is_empty_snapshot) {
-        Some(place) => bad(format!("step {}: a snapshot of nothing", place + 1)),
+        Some(place) => bad(format!("step {}: the snapshot covers no entries", place + 1)),
         None => Ok(()),
     }
 }

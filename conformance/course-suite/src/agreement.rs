@@ -11,11 +11,11 @@ pub(super) fn basic_agree(tester: &mut Tester) -> Result<(), Stop> {
     for number in 1..=3 {
         let before = tester.committed();
         demand(before < number, "nothing is committed before it was proposed", || {
-            format!("{before} commands are, before the one of number {number}")
+            format!("{before} commands were committed before command {number} was proposed")
         })?;
         let found = tester.one(&(number * 100).to_string(), servers, false)?;
         demand(found == number, "the commands have the numbers 1, 2, 3", || {
-            format!("the one of number {number} has {found}")
+            format!("command {number} was committed as number {found}")
         })?;
     }
     Ok(())
@@ -29,14 +29,16 @@ pub(super) fn rpc_bytes(tester: &mut Tester) -> Result<(), Stop> {
     let text = "x".repeat(5000);
     for number in 2..12 {
         let found = tester.one(&text, servers, false)?;
-        demand(found == number, "commands are numbered one by one", || {
-            format!("the one of number {number} has {found}")
+        demand(found == number, "commands are numbered consecutively", || {
+            format!("command {number} was committed as number {found}")
         })?;
     }
     let bytes = tester.cluster.counters.bytes - before;
-    demand(bytes <= 3 * 50_000 + 50_000, "50,000 bytes on 3 servers take at most 200,000", || {
-        format!("they took {bytes}")
-    })
+    demand(
+        bytes <= 3 * 50_000 + 50_000,
+        "replicating 50,000 bytes on 3 servers sends at most 200,000 bytes",
+        || format!("{bytes} bytes were sent"),
+    )
 }
 
 /// Checks for 2 s that no more than this number of commands is committed.
@@ -46,7 +48,7 @@ fn nothing_beyond(tester: &mut Tester, number: u64) -> Result<(), Stop> {
         tester.advance(LOOK)?;
         let committed = tester.committed();
         demand(committed <= number, "nothing is committed without a majority, for 2 s", || {
-            format!("{committed} commands are, and not {number}")
+            format!("{committed} commands are committed, expected {number}")
         })?;
     }
     Ok(())
@@ -57,7 +59,7 @@ fn numbered(tester: &mut Tester, leader: NodeId, numbers: &[u64]) -> Result<(), 
     let command = tester.command("numbered");
     tester.note(&format!("propose to {leader}"));
     let number = tester.start(leader, &command).map(|started| started.number);
-    let demanded = format!("{leader} leads, and takes a command as number {numbers:?}");
+    let demanded = format!("{leader} is leader, and accepts a command as number {numbers:?}");
     let right = number.is_some_and(|number| numbers.contains(&number));
     demand(right, &demanded, || format!("number {number:?}; {}", tester.describe()))
 }
@@ -141,7 +143,7 @@ pub(super) fn concurrent_starts(tester: &mut Tester) -> Result<(), Stop> {
         })?;
         let same = |term| tester.node(leader).is_some_and(|node| node.current_term == term);
         if started.iter().all(|started| same(started.term)) {
-            return tester.demand(all_done, "5 commands at once are all committed within 2 s");
+            return tester.demand(all_done, "5 concurrent commands are all committed within 2 s");
         }
     }
     tester.demand(false, "the term stays the same in one of 5 attempts")
@@ -154,7 +156,7 @@ pub(super) fn rejoin(tester: &mut Tester) -> Result<(), Stop> {
     let first = tester.one_leader()?;
     tester.disconnect(first);
     let lost = tester.start_many(first, 3).unwrap_or_default();
-    tester.demand(lost.len() == 3, "a leader that was cut off takes 3 commands")?;
+    tester.demand(lost.len() == 3, "a disconnected leader accepts 3 commands")?;
     tester.one("103", 2, true)?;
     let second = tester.one_leader()?;
     tester.disconnect(second);

@@ -100,8 +100,8 @@ pub(super) fn churn(tester: &mut Tester) -> Result<(), Stop> {
     let servers = tester.count();
     tester.one("last", servers, true)?;
     let seen: Vec<&String> = writers.iter().flat_map(|writer| &writer.seen).collect();
-    demand(!seen.is_empty(), "clients write something", || {
-        "they saw nothing committed".to_owned()
+    demand(!seen.is_empty(), "clients commit at least one value", || {
+        "no client saw a commit".to_owned()
     })?;
     tester.all().into_iter().try_for_each(|id| holds_all(tester, id, &seen))
 }
@@ -114,7 +114,7 @@ fn holds_all(tester: &Tester, id: NodeId, seen: &[&String]) -> Result<(), Stop> 
     let held: std::collections::HashSet<&str> = value.split_inclusive(',').collect();
     for text in seen {
         let demanded = "every value that a client saw committed is on every server";
-        demand(held.contains(text.as_str()), demanded, || format!("{id} does not hold {text}"))?;
+        demand(held.contains(text.as_str()), demanded, || format!("{id} is missing {text}"))?;
     }
     Ok(())
 }

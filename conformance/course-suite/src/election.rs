@@ -12,10 +12,12 @@ pub(super) fn initial_election(tester: &mut Tester) -> Result<(), Stop> {
     tester.one_leader()?;
     tester.advance(Duration::from_millis(50))?;
     let term = tester.one_term()?;
-    demand(term.0 > 0, "the term is at least 1", || format!("it is {term}"))?;
+    demand(term.0 > 0, "the term is at least 1", || format!("the term is {term}"))?;
     tester.advance(2 * ELECTION)?;
     let later = tester.one_term()?;
-    demand(term == later, "the term is stable over 2 s", || format!("it was {term}, is {later}"))?;
+    demand(term == later, "the term is stable over 2 s", || {
+        format!("the term changed from {term} to {later}")
+    })?;
     tester.one_leader().map(|_| ())
 }
 
@@ -62,16 +64,16 @@ pub(super) fn count(tester: &mut Tester) -> Result<(), Stop> {
         tester.demand(now < 5 * ELECTION, "a leader is elected within 5 s")?;
     }
     let calls = tester.cluster.checks().calls;
-    demand((1..=30).contains(&calls), "it takes 1 to 30 calls to elect a leader", || {
-        format!("it took {calls}")
+    demand((1..=30).contains(&calls), "electing a leader takes 1 to 30 RPCs", || {
+        format!("{calls} RPCs were sent")
     })?;
     for _ in 0..5 {
         if burst(tester)? {
             let before = tester.cluster.checks().calls;
             tester.advance(ELECTION)?;
             let calls = tester.cluster.checks().calls - before;
-            return demand(calls <= 3 * 20, "an idle second takes at most 60 calls", || {
-                format!("it took {calls}")
+            return demand(calls <= 3 * 20, "an idle second takes at most 60 RPCs", || {
+                format!("{calls} RPCs were sent")
             });
         }
     }
@@ -86,7 +88,7 @@ fn burst(tester: &mut Tester) -> Result<bool, Stop> {
     let Some(started) = tester.start_many(leader, 11) else { return Ok(false) };
     let Some(last) = started.last().copied() else { return Ok(false) };
     for (first, second) in started.iter().zip(&started[1..]) {
-        demand(second.number == first.number + 1, "numbers follow each other", || {
+        demand(second.number == first.number + 1, "commands are numbered consecutively", || {
             format!("{} comes after {}", second.number, first.number)
         })?;
     }
@@ -95,9 +97,9 @@ fn burst(tester: &mut Tester) -> Result<bool, Stop> {
     if tester.node(leader).is_none_or(|node| node.current_term != last.term) {
         return Ok(false);
     }
-    tester.demand(applied, "11 commands are committed on all within 2 s")?;
+    tester.demand(applied, "11 commands are committed on all servers within 2 s")?;
     let calls = tester.cluster.checks().calls - before;
-    demand(calls <= 42, "11 commands take at most 42 calls", || format!("they took {calls}"))?;
+    demand(calls <= 42, "11 commands take at most 42 RPCs", || format!("{calls} RPCs were sent"))?;
     Ok(true)
 }
 

@@ -87,7 +87,7 @@ impl Serving<'_> {
             let slice = end.min(self.tester.cluster.now() + LOOK);
             self.clients.run_until(&mut self.tester.cluster, slice)?;
             if let Some(complaint) = self.clients.complaint.take() {
-                demand(false, "the service answers as it should", || complaint)?;
+                demand(false, "the service's responses are valid", || complaint)?;
             }
             self.tester.look()?;
         }
@@ -141,7 +141,7 @@ impl Serving<'_> {
     fn end(mut self) -> Result<(), Stop> {
         self.clients.stop_at = self.tester.cluster.now();
         self.tester.note("clients begin nothing new");
-        let demanded = "every request is answered within 10 s when all is well";
+        let demanded = "every request is answered within 10 s after the faults end";
         self.until(PATIENCE, demanded, Clients::are_idle)?;
         let Serving { tester, clients } = self;
         // Over an unreliable network, agreement in time is not guaranteed.
@@ -150,9 +150,13 @@ impl Serving<'_> {
         tester.one("last", servers, true)?;
         let answered = clients.answered;
         tester.note(&format!("{answered} requests were answered"));
-        demand(answered > 0, "clients are answered", || "none was".to_owned())?;
+        demand(answered > 0, "at least one request is answered", || {
+            "no request was answered".to_owned()
+        })?;
         let report = check::<KvModel>(&clients.into_history(), Limit::default());
-        demand(report.is_linearizable(), "what clients saw is linearizable", || report.to_string())
+        demand(report.is_linearizable(), "the client history is linearizable", || {
+            report.to_string()
+        })
     }
 }
 
@@ -173,7 +177,7 @@ pub(super) fn generic(tester: &mut Tester, service: Service) -> Result<(), Stop>
             serving.crash_all()?;
         }
         let before = serving.clients.answered;
-        let demanded = "the service goes on within 10 s";
+        let demanded = "the service makes progress within 10 s";
         serving.until(PATIENCE, demanded, |clients| clients.answered > before)?;
         serving.sizes_are_right()?;
     }
@@ -211,7 +215,7 @@ pub(super) fn one_key(tester: &mut Tester) -> Result<(), Stop> {
         serving.serve(ELECTION)?;
         let found = serving.tester.cluster.get(id, b"k0")?.map(|found| found.value);
         let value = String::from_utf8_lossy(&found.unwrap_or_default()).into_owned();
-        let demanded = "each append took effect once, those of one client in their order";
+        let demanded = "each append is applied exactly once, in its client's order";
         demand(holds_each_once(&value), demanded, || format!("{id} holds {value}"))?;
     }
     serving.end()
@@ -251,8 +255,8 @@ pub(super) fn one_partition(tester: &mut Tester) -> Result<(), Stop> {
     let before = answered(&serving.clients);
     serving.serve(ELECTION)?;
     let after = answered(&serving.clients);
-    demand(before[2..] == after[2..], "nobody in a minority is answered, for 1 s", || {
-        format!("clients 2 and 3 were: {before:?} became {after:?}")
+    demand(before[2..] == after[2..], "the minority partition answers no request for 1 s", || {
+        format!("client 2 or 3 was answered: {before:?} became {after:?}")
     })?;
     let demanded = "the majority serves within 10 s of the partition";
     serving.until(PATIENCE, demanded, move |clients| {
@@ -260,7 +264,7 @@ pub(super) fn one_partition(tester: &mut Tester) -> Result<(), Stop> {
     })?;
     serving.tester.heal();
     (0..4).for_each(|client| serving.clients.confine(client, None));
-    let demanded = "what waited in the minority is done within 3 s of the heal";
+    let demanded = "requests pending in the minority complete within 3 s after the partition heals";
     let waiting = answered(&serving.clients);
     serving.until(3 * ELECTION, demanded, move |clients| {
         (2..4).all(|client| clients.answered_to(client) > waiting[client])
@@ -275,14 +279,14 @@ pub(super) fn snapshot_size(tester: &mut Tester) -> Result<(), Stop> {
     workload.think = Span(Duration::ZERO, Duration::ZERO);
     workload.requests = 800;
     let mut serving = Serving::begin(tester, workload);
-    let demanded = "800 operations are done within 60 s";
+    let demanded = "800 operations complete within 60 s";
     serving.until(60 * ELECTION, demanded, |clients| clients.answered == 800)?;
     serving.serve(ELECTION)?;
     serving.sizes_are_right()?;
     for id in serving.tester.all() {
         let bytes = serving.tester.snapshot_bytes(id);
         demand((1..=MOST_SNAPSHOT).contains(&bytes), "snapshots take 1 to 500 bytes", || {
-            format!("{id}'s takes {bytes}")
+            format!("{id}'s snapshot takes {bytes} bytes")
         })?;
     }
     serving.end()
@@ -300,17 +304,19 @@ pub(super) fn snapshot_rpc(tester: &mut Tester) -> Result<(), Stop> {
     serving.tester.partition(&others);
     serving.serve(5 * ELECTION)?;
     let before = serving.clients.answered;
-    serving.until(PATIENCE, "the majority serves", |clients| clients.answered > before + 50)?;
+    serving.until(PATIENCE, "the majority serves requests", |clients| {
+        clients.answered > before + 50
+    })?;
     serving.sizes_are_right()?;
     let installed = serving.tester.cluster.counters.snapshots;
     // Now the server that missed many commands is needed for the majority.
     serving.tester.partition(&[others[0], last]);
     let before = serving.clients.answered;
-    let demanded = "a majority serves of which one needs a snapshot";
+    let demanded = "the majority serves requests although one member needs a snapshot";
     serving.until(PATIENCE, demanded, |clients| clients.answered > before + 50)?;
     let now = serving.tester.cluster.counters.snapshots;
-    demand(now > installed, "the server that missed much is sent a snapshot", || {
-        format!("{now} snapshots were sent before and after")
+    demand(now > installed, "the lagging server is sent a snapshot", || {
+        format!("the number of snapshots sent stayed at {now}")
     })?;
     serving.tester.heal();
     serving.serve(ELECTION)?;

@@ -73,7 +73,7 @@ pub(super) fn all_crash(tester: &mut Tester) -> Result<(), Stop> {
         restart_all(tester)?;
         let after = tester.one("after", servers, true)?;
         demand(after > before, "the index never decreases", || {
-            format!("it was {before} and is {after}")
+            format!("the index went from {before} to {after}")
         })?;
     }
     Ok(())
@@ -86,12 +86,12 @@ pub(super) fn init(tester: &mut Tester) -> Result<(), Stop> {
     tester.advance(ELECTION)?;
     let before = bases(tester);
     let compacted = before.iter().any(|base| *base > 0);
-    tester.demand(compacted, "11 commands lead to a snapshot")?;
+    tester.demand(compacted, "11 commands trigger a snapshot")?;
     for _ in 0..2 {
         restart_all(tester)?;
         let kept = bases(tester).iter().zip(&before).all(|(after, before)| after >= before);
-        demand(kept, "where the log begins is kept over crashes", || {
-            format!("it began at {before:?}, and begins at {:?}", bases(tester))
+        demand(kept, "the log's first index survives crashes", || {
+            format!("the log began at {before:?}, and now begins at {:?}", bases(tester))
         })?;
         many(tester, 1)?;
     }

@@ -185,7 +185,7 @@ impl Tester {
             return demand(false, &demanded, || broken.what);
         }
         demand(self.cluster.now() <= WHOLE_TEST, "the test ends within 120 s", || {
-            "it goes on for longer".to_owned()
+            "the test is still running".to_owned()
         })?;
         self.count_commands();
         if self.conditions.snapshots == Snapshots::EveryTenCommands {
@@ -374,7 +374,9 @@ impl Tester {
             leaders.filter_map(|id| Some((self.node(id)?.current_term, id))).collect();
         leaders.sort_unstable();
         for pair in leaders.windows(2) {
-            let seen = || format!("{} and {} lead term {}", pair[0].1, pair[1].1, pair[0].0);
+            let seen = || {
+                format!("{} and {} are both leaders of term {}", pair[0].1, pair[1].1, pair[0].0)
+            };
             demand(pair[0].0 != pair[1].0, "a term has at most one leader", seen)?;
         }
         Ok(leaders.last().map(|(_, id)| *id))
@@ -387,7 +389,7 @@ impl Tester {
     /// A connected server leads.
     pub fn no_leader(&self) -> Result<(), Stop> {
         let leader = self.leader()?;
-        self.demand(leader.is_none(), "nobody who is connected leads without a majority")
+        self.demand(leader.is_none(), "no connected server is leader without a majority")
     }
 
     /// Returns the term of all connected servers.
@@ -462,7 +464,7 @@ impl Tester {
         for id in self.cluster.ids() {
             let bytes = self.log_bytes(id);
             let demanded = format!("a log takes less than {limit} bytes");
-            demand(bytes < limit, &demanded, || format!("{id}'s log takes {bytes}"))?;
+            demand(bytes < limit, &demanded, || format!("{id}'s log takes {bytes} bytes"))?;
         }
         Ok(())
     }
@@ -475,7 +477,7 @@ impl Tester {
     /// Returns a description of the state of each server.
     pub fn describe(&self) -> String {
         let one = |id: NodeId| {
-            let cut = if self.is_connected(id) { "" } else { ", cut off" };
+            let cut = if self.is_connected(id) { "" } else { ", disconnected" };
             match self.node(id) {
                 None => format!("{id} is down{cut}"),
                 Some(node) => {

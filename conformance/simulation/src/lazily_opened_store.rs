@@ -74,7 +74,7 @@ impl Lazy {
         }
         match &mut self.inner {
             Inner::Open(store) => Ok(store),
-            _ => Err("there is no store, but the reference".into()),
+            _ => Err("the store is not open; the reference implementation is in use".into()),
         }
     }
 }
@@ -172,7 +172,7 @@ impl LazyStore {
 fn whole(store: &KvStore) -> Result<Reference, Failure> {
     let mut bytes = Vec::new();
     store.snapshot()?.write_to(&mut bytes)?;
-    Reference::read(&bytes).ok_or_else(|| "the store writes something that is no snapshot".into())
+    Reference::read(&bytes).ok_or_else(|| "the store wrote an invalid snapshot".into())
 }
 
 impl OnDisk for LazyStore {
@@ -200,7 +200,11 @@ impl StateMachine for LazyStore {
         let mut lazy = lock(&self.0);
         if let Inner::Reference(reference) = &mut lazy.inner {
             if first != reference.applied.next() {
-                return Err(format!("entry {first} after {}", reference.applied).into());
+                return Err(format!(
+                    "cannot apply entry {first}: the applied index is {}",
+                    reference.applied
+                )
+                .into());
             }
             return Ok(entries.iter().map(|entry| reference.apply(entry)).collect());
         }

@@ -103,7 +103,8 @@ impl Reference {
     pub fn difference(&self, found: &Reference) -> Option<String> {
         let mut differences = Vec::new();
         if found.applied != self.applied {
-            differences.push(format!("reflects index {}, not {}", found.applied, self.applied));
+            differences
+                .push(format!("the applied index is {}, expected {}", found.applied, self.applied));
         }
         let text = |key: &Vec<u8>| format!("key {:?}", String::from_utf8_lossy(key));
         let value = |(version, value): &Versioned| {
@@ -237,13 +238,13 @@ fn compare<K: Ord, V: PartialEq>(
             None => differences.push(format!("{} is missing", name(key))),
             Some(other) if other != value => {
                 let (other, value) = (show(other), show(value));
-                differences.push(format!("{} is {other}, not {value}", name(key)));
+                differences.push(format!("{} is {other}, expected {value}", name(key)));
             }
             Some(_) => {}
         }
     }
     for key in found.keys().filter(|key| !expected.contains_key(key)) {
-        differences.push(format!("{} should not be there", name(key)));
+        differences.push(format!("{} should not exist", name(key)));
     }
 }
 

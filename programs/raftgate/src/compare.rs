@@ -115,8 +115,8 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 fn find<'m>(all: &'m [Mutant], id: &str) -> Result<&'m Mutant, Failure> {
     all.iter().find(|mutant| mutant.id.eq_ignore_ascii_case(id)).ok_or_else(|| {
         let similar = similar(id, all.iter().map(|mutant| mutant.id.as_str()));
-        let advice = did_you_mean(&similar, "specs/kill-matrix.md lists all");
-        Failure::input(format!("there is no mutant {id}"), &advice)
+        let advice = did_you_mean(&similar, "see specs/kill-matrix.md for all mutants");
+        Failure::input(format!("unknown mutant {id}"), &advice)
     })
 }
 
@@ -126,7 +126,7 @@ impl Comparison<'_> {
         let lake = &self.args.lake;
         let no_lean = |error: std::io::Error| {
             let advice =
-                "install the Lean of specs/proof/lean-toolchain, or name its `lake` with --lake";
+                "install the Lean version in specs/proof/lean-toolchain, or pass --lake PATH";
             Failure::input(format!("cannot run {}: {error}", lake.display()), advice)
         };
         // Two builds in one folder remove each other's files. If the file is missing, Lake says so.
@@ -135,7 +135,7 @@ impl Comparison<'_> {
             if self.interrupt.requested() {
                 return Ok(());
             }
-            self.progress.show("another process builds the model", None);
+            self.progress.show("waiting for another build of the Lean model", None);
             std::thread::sleep(std::time::Duration::from_millis(100));
         }
         let mut log = tempfile::tempfile().map_err(no_lean)?;
@@ -148,7 +148,7 @@ impl Comparison<'_> {
         command.stdout(log.try_clone().map_err(no_lean)?).stderr(log.try_clone().map_err(no_lean)?);
         let mut group = ProcessGroup::spawn(command.stdin(Stdio::null())).map_err(no_lean)?;
         let status = group.wait_while(|_| {
-            self.progress.show("Lean builds the model", None);
+            self.progress.show("building the Lean model", None);
             !self.interrupt.requested()
         });
         self.progress.clear();
@@ -159,8 +159,8 @@ impl Comparison<'_> {
         log.rewind().and_then(|()| log.read_to_string(&mut said)).map_err(no_lean)?;
         let mut errors = Output::stderr();
         said.lines().filter(|it| !it.starts_with("trace:")).for_each(|it| writeln!(errors, "{it}"));
-        let advice = "Lean's messages are above; nothing was compared";
-        Err(Failure::input(format!("the model in {PROOF} cannot be built"), advice))
+        let advice = "see Lean's errors above; nothing was compared";
+        Err(Failure::input(format!("cannot build the Lean model in {PROOF}"), advice))
     }
 
     /// Compares the sources up to the first difference, which does not depend on the threads.
@@ -221,7 +221,7 @@ impl Comparison<'_> {
             let texts = [source.name(), source.about()].map(str::to_owned);
             texts.into_iter().chain([it.steps, it.restarts, it.writes].map(count))
         };
-        let header = ["source", "what is in it", "steps", "restarts", "writes"];
+        let header = ["source", "description", "steps", "restarts", "writes"];
         out.print(&table(&header, counts.iter().map(row), 2..));
         let (exit, sentence) = match difference {
             Some((_, difference)) => {
@@ -232,11 +232,11 @@ impl Comparison<'_> {
             }
             None if self.interrupt.requested() => (Exit::Incomplete, INTERRUPTED.to_owned()),
             None => {
-                let what = "the Rust and the model give the same node and the same effects";
+                let what = "raft-core and the Lean model produce the same state and effects";
                 let steps = count(steps);
                 (
                     Exit::Fine,
-                    format!("EQUAL: {what} in {steps} steps. This is a test, and no proof."),
+                    format!("EQUAL: {what} in {steps} steps. This is a test, not a proof."),
                 )
             }
         };
@@ -256,7 +256,7 @@ impl Comparison<'_> {
         let hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(|_| {}));
         let smallest = shrink(found.case.clone(), |case| {
-            self.progress.show("shrinking the difference", None);
+            self.progress.show("shrinking the counterexample", None);
             difference(case).is_some()
         });
         let smallest = difference(&smallest).unwrap_or(found);
@@ -287,7 +287,13 @@ impl Comparison<'_> {
         let (exit, sentence) = if unnoticed.is_empty() {
             (Exit::Fine, format!("NOTICED: all {} mutants differ from the model.", rows.len()))
         } else {
-            (Exit::Vacuous, format!("UNNOTICED: no case shows {}.", unnoticed.join(", ")))
+            (
+                Exit::Vacuous,
+                format!(
+                    "UNNOTICED: no test case distinguishes {} from the model.",
+                    unnoticed.join(", ")
+                ),
+            )
         };
         out.print(&table(&["mutant", "source", "first field that differs"], rows, 3..));
         writeln!(out, "\n{}", wrap(&sentence, ""));
@@ -295,7 +301,7 @@ impl Comparison<'_> {
     }
 }
 
-const INTERRUPTED: &str = "INCOMPLETE: an interrupt came before the last step.";
+const INTERRUPTED: &str = "INCOMPLETE: interrupted before all steps were compared.";
 
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
 fn no_answer(error: ModelError) -> Failure {

@@ -155,7 +155,7 @@ fn run_trace(args: &Args, path: &Path) -> Result<Exit, Failure> {
     let files = Files::open(args)?;
     let mut watch = Watch::new(args.time_limit);
     let held = watch.run("the trace", |control, progress| hold(&trace, control, progress));
-    let advice = "nothing was tried; raftcheck replay shows what the model does with a whole trace";
+    let advice = "nothing was checked; use `raftcheck replay` to run a complete trace on the model";
     let (held, found) =
         held.map_err(|bad| Failure::input(format!("{}: {bad}", path.display()), advice))?;
     let stopped = watch.control.stopped();
@@ -218,7 +218,8 @@ impl Watch {
 /// Returns advice on how to reproduce a difference.
 fn replay_advice(args: &Args) -> String {
     match args.save.as_ref().map(|path| shell_word(&path.to_string_lossy())) {
-        Some(file) => format!("Again: raftgate conform --trace {file}"),
-        None => "Again: say --save FILE, and then raftgate conform --trace FILE".to_owned(),
+        Some(file) => format!("To reproduce: raftgate conform --trace {file}"),
+        None => "To reproduce: rerun with --save FILE, then run raftgate conform --trace FILE"
+            .to_owned(),
     }
 }

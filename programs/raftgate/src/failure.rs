@@ -50,7 +50,7 @@ impl Failure {
     fn help(&self) -> Option<String> {
         match self {
             Failure::Config(ConfigError::Unknown { nearest, .. }) => {
-                Some(did_you_mean(nearest, "no name is like it; `raftcheck list` shows all"))
+                Some(did_you_mean(nearest, "run `raftcheck list` to see all configurations"))
             }
             Failure::File(error) => error.help(),
             Failure::Input { advice, .. } => Some(advice.clone()),

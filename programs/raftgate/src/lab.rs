@@ -93,7 +93,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     out.print(&report::show(&tallies, seconds));
     if runs < wanted {
         let (runs, wanted) = (count(runs), count(wanted));
-        writeln!(out, "INCOMPLETE: {runs} of {wanted} runs were done; it was interrupted.");
+        writeln!(out, "INCOMPLETE: {runs} of {wanted} runs completed; it was interrupted.");
     }
     if let Some(directory) = args.keep_failures.as_ref().filter(|_| !interrupt.requested()) {
         for tally in &tallies {
@@ -109,7 +109,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 
 fn unknown(unknown: &UnknownTest) -> Failure {
     let nearest = unknown.nearest.join(", ");
-    let advice = format!("did you mean {nearest}? `raftgate lab --list` shows all");
+    let advice = format!("did you mean {nearest}? `raftgate lab --list` shows all tests");
     Failure::input(unknown.to_string(), &advice)
 }
 

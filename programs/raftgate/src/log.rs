@@ -105,7 +105,7 @@ enum Color {
 fn server(text: &str) -> Result<NodeId, String> {
     let text = text.trim();
     let number = text.strip_prefix(['n', 'N']).unwrap_or(text).parse();
-    number.map(NodeId).map_err(|_| "write n1, or 1".to_owned())
+    number.map(NodeId).map_err(|_| "expected a server id such as n1 or 1".to_owned())
 }
 
 pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {

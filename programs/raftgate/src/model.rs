@@ -70,7 +70,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         Protocol::Log if args.without.is_empty() => log::searches(args.larger),
         Protocol::Requests if args.without.is_empty() => requests::searches(args.larger),
         Protocol::Log | Protocol::Requests => {
-            return Err(Failure::input("this model has no guards", "leave out --without"));
+            return Err(Failure::input("this model has no guards to disable", "omit --without"));
         }
         Protocol::Lifecycle => {
             lifecycle::searches(args.larger, &choose("guard", &args.without, &lifecycle::GUARDS)?)
@@ -111,7 +111,7 @@ fn choose<T: Copy + Ord>(
         known.iter().find(|it| it.0 == name).map(|it| it.1).ok_or_else(|| {
             let advice =
                 did_you_mean(&similar(name, all()), &format!("choose from {}", all().join(", ")));
-            Failure::input(format!("there is no {what} {name:?}"), &advice)
+            Failure::input(format!("unknown {what} {name:?}"), &advice)
         })
     };
     names.iter().map(find).collect()
@@ -182,12 +182,14 @@ fn show(reports: &[Report], verdict: Verdict) -> String {
         Verdict::Holds => format!(
             "no state within the bounds violates a property ({properties} checked). --list shows the bounds."
         ),
-        Verdict::Violated => "see the steps above. specs/host.md explains the properties.".into(),
+        Verdict::Violated => {
+            "see the counterexample above, and the properties in specs/host.md.".into()
+        }
         Verdict::Vacuous => {
-            "nothing is violated, but a configuration never reaches what it is meant to test."
+            "no violation, but a configuration never reaches the situation it is meant to test."
                 .into()
         }
-        Verdict::Incomplete => "the search was stopped. Nothing was violated so far.".into(),
+        Verdict::Incomplete => "the search stopped early, with no violation so far.".into(),
     };
     format!("{text}\n{}: {meaning}\n", verdict.name())
 }

@@ -65,7 +65,9 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let mut is_fine = print(&mut out, &mutations, &explanations, args.compare);
     if args.since.is_none() {
         for change in explanations.unused(&mutations) {
-            let text = format!("Remove from {EXPLANATIONS} what is noticed or gone: {change}");
+            let text = format!(
+                "Remove from {EXPLANATIONS}, as the mutation is now caught or gone: {change}"
+            );
             writeln!(out, "{}", wrap(&text, ""));
             is_fine = false;
         }
@@ -151,9 +153,8 @@ fn write_diff(root: &Path, since: &str, folder: &Path) -> Result<PathBuf, Failur
 /// Takes over the outcomes of the last run, for lines that are still the same.
 fn resume(mutations: &mut [Mutation], last_run: &Path) -> Result<(), Failure> {
     let known = read(last_run).ok().and_then(|text| serde_json::from_str(&text).ok());
-    let missing = format!("there are no results of an earlier run in {}", last_run.display());
-    let known: Vec<Mutation> =
-        known.ok_or_else(|| Failure::input(missing, "leave out --resume"))?;
+    let missing = format!("no results of an earlier run in {}", last_run.display());
+    let known: Vec<Mutation> = known.ok_or_else(|| Failure::input(missing, "omit --resume"))?;
     for mutation in mutations {
         let is_same = |old: &&Mutation| old.name == mutation.name && old.line == mutation.line;
         mutation.outcome = known.iter().find(is_same).map_or(Outcome::Unnoticed, |old| old.outcome);
@@ -178,14 +179,15 @@ fn print(
     let (judge, remedy) = if compares {
         let outside = with(Outcome::Outside).count();
         (
-            format!("the comparison, {outside} are outside of it"),
+            format!("differential testing, {outside} are out of its scope"),
             "cases to conformance/comparison/src/far",
         )
     } else {
         ("a test".to_owned(), "a test to model/core/tests")
     };
     let summary = format!(
-        "{verdict}: of {} changes, {} fail {judge}, {} do not compile, {} are explained, and nobody notices {}.",
+        "{verdict}: of {} mutations, {} fail {judge}, {} do not compile, {} are explained, and {} \
+         survive unexplained.",
         mutations.len(),
         with(Outcome::Noticed).count(),
         with(Outcome::DoesNotCompile).count(),
@@ -194,7 +196,7 @@ fn print(
     );
     writeln!(out, "\n{}", wrap(&summary, ""));
     if !open.is_empty() {
-        writeln!(out, "Add {remedy}, or the reason to {EXPLANATIONS}.");
+        writeln!(out, "Add {remedy}, or an explanation to {EXPLANATIONS}.");
     }
     open.is_empty()
 }

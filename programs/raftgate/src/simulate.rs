@@ -115,7 +115,7 @@ fn run_all(args: &Args, interrupt: &Interrupt, began: Instant) -> Sum {
             sum.add(outcome);
         }
         let ratio = sum.simulated.as_secs_f64() / began.elapsed().as_secs_f64();
-        let what = format!("{ratio:.0} s/s, {} failed, runs:", sum.failed.len());
+        let what = format!("{ratio:.0}x real time, {} failed, runs:", sum.failed.len());
         progress.show(what, Some(Share { done: sum.runs, all }));
         let late = args.time_limit.is_some_and(|limit| began.elapsed() >= limit);
         if late || sum.failed.len() >= FAILURES { Next::BeginNoMore } else { Next::Begin }
@@ -182,7 +182,7 @@ fn save(
         Next::Begin
     });
     let Some((described, kept)) = made else {
-        writeln!(out, "\nIt was interrupted before anything was saved.");
+        writeln!(out, "\nInterrupted before the counterexample was saved.");
         return Ok(());
     };
     writeln!(out, "\n{described}\n\n{}", kept.shown);
@@ -197,8 +197,8 @@ fn describe(smallest: &Outcome) -> String {
     let names: Vec<String> = faults.iter().map(|fault| format!("{fault:?}")).collect();
     let faults = if names.is_empty() { "no faults".to_owned() } else { names.join(", ") };
     format!(
-        "The smallest run like seed {} that breaks {what}: {} servers, {faults},\n{steps} steps in \
-         {:.1} simulated seconds.",
+        "Smallest variant of seed {} that violates {what}: {} servers, {faults},\n\
+         {steps} steps in {:.1} simulated seconds.",
         variant.seed,
         variant.servers,
         simulated.as_secs_f64(),
@@ -218,11 +218,14 @@ fn keep(outcome: &Outcome, again: &str) -> Kept {
             if let Some(history) = &outcome.history {
                 return keep_history(history);
             }
-            let shown = "Each server does what the model does: the trace is the whole run, for \
-                         raftcheck replay and raftgate log.";
+            let shown = "Every server matches the model, so the whole run is saved.\n\
+                View it with raftcheck replay or raftgate log.";
             (whole, shown.to_owned())
         }
-        Err(error) => (whole, format!("The model cannot follow the run, so it is whole: {error}.")),
+        Err(error) => (
+            whole,
+            format!("The model cannot replay the run, so the trace was not shrunk: {error}."),
+        ),
     };
     let mut bytes = Vec::new();
     trace.write(&mut bytes).expect("a vector takes everything");
@@ -235,7 +238,7 @@ fn keep_history(history: &History<Operation, Answer>) -> Kept {
     let (history, shown) = match conflict::<KvModel>(history, &report) {
         Some(conflict) => {
             let shown = format!(
-                "Each server does what the model does; what clients were told shows the failure.\n\n{conflict}"
+                "Every server matches the model; the violation is in the client history.\n\n{conflict}"
             );
             (History::new(conflict.calls).expect("a part of a history is one"), shown)
         }
@@ -280,14 +283,14 @@ fn print(out: &mut Output, args: &Args, sum: &Sum, seconds: f64) {
         let Some(broken) = &failed.broken else { continue };
         let seed = failed.variant.seed;
         writeln!(out, "\nseed {seed} breaks {}:\n{}", broken.property, broken.what);
-        writeln!(out, "  with {:?}", failed.faults);
-        writeln!(out, "  again: raftgate simulate --seeds {seed}..{}", seed + 1);
+        writeln!(out, "  faults: {:?}", failed.faults);
+        writeln!(out, "  rerun: raftgate simulate --seeds {seed}..{}", seed + 1);
     }
     if let Some(reason) = sum.stopped {
         let (runs, all) = (count(sum.runs), count(args.seeds.end - args.seeds.start));
-        writeln!(out, "INCOMPLETE: {runs} of {all} runs were done; {}.", reason.sentence());
+        writeln!(out, "INCOMPLETE: {runs} of {all} runs completed; {}.", reason.sentence());
     } else if sum.failed.is_empty() {
-        writeln!(out, "Nothing was found. That is no proof.");
+        writeln!(out, "No violation found. Random simulation is not a proof.");
     }
 }
 

@@ -38,8 +38,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         shown.show(what, Some(Share { done: bytes, all: total }));
     });
     shown.clear();
-    let advice = "give the whole trace log of each server, one file for each; `raftd run --trace-log FILE` \
-                  writes it";
+    let advice = "pass one complete log per server, as written by `raftd run --trace-log FILE`";
     let report = result.map_err(|error| Failure::input(error.to_string(), advice))?;
     let written = json.write(&report.to_json());
     out.print(&show(&report));
@@ -55,8 +54,9 @@ fn show(report: &ValidationReport) -> String {
     }
     let (explained, rest) = (count(report.steps()), report.explain());
     format!(
-        "{servers}\nREFUSED: after {explained} steps no order of the rest is a run of the model.\n\
-         The next record of each server that is not explained:\n\n{rest}"
+        "{servers}\nREFUSED: after {explained} steps, no order of the remaining steps is a run of \
+         the model.\nThe first record of each server that could not be validated:\n\n\
+         {rest}"
     )
 }
 
@@ -76,7 +76,7 @@ fn servers(report: &ValidationReport) -> String {
             count(server.cut_lines.len() as u64),
         ]
     });
-    table(&["server", "log", "explained", "steps", "starts", "cut lines"], rows, 3..)
+    table(&["server", "log", "explained", "steps", "starts", "truncated"], rows, 3..)
 }
 
 fn summary(report: &ValidationReport) -> String {
@@ -84,14 +84,17 @@ fn summary(report: &ValidationReport) -> String {
     let sum = |of: fn(&ServerReport) -> u64| count(report.servers.iter().map(of).sum());
     let lines = [
         format!(
-            "{} messages left, {} receipts ({} of parts), {} of them repeated, {} messages lost.",
+            "{} messages sent, {} received ({} partial, {} duplicates), {} lost.",
             count(messages.sent),
             count(messages.received + messages.parts),
             count(messages.parts),
             count(messages.repeated),
             count(messages.lost),
         ),
-        format!("{} messages had to wait for writes and never left.", count(messages.never_left)),
+        format!(
+            "{} messages waited for a disk write and were never sent.",
+            count(messages.never_left)
+        ),
         format!(
             "{} elections won, {} entries committed, {} reads served.",
             count(report.elections),
@@ -99,7 +102,7 @@ fn summary(report: &ValidationReport) -> String {
             sum(|server| server.reads_served),
         ),
         format!(
-            "{} snapshots taken, {} installed; at restarts {} unreported writes were there, {} not.",
+            "{} snapshots taken, {} installed; {} in-flight writes survived a restart, {} were lost.",
             sum(|server| server.snapshots_taken),
             sum(|server| server.snapshots_installed),
             sum(|server| server.kept_writes),
@@ -107,10 +110,9 @@ fn summary(report: &ValidationReport) -> String {
         ),
     ];
     let verdict = format!("EXPLAINED: all {} steps are a run of the model.", count(report.steps()));
-    let means = "Each step is the model's, each message was sent before it was received, disks and \
-                 state machines kept to their rules, and the properties held along a global order.";
-    let means_not = "That says nothing about what clients were told, about what state machines and \
-                     snapshots contain, about lines that a kill took away before anybody saw anything \
-                     of them, or about other runs.";
+    let means = "Each step matches the model, each message was sent before it was received, disks \
+        and state machines followed their rules, and the properties held along a global order.";
+    let means_not = "Not checked: responses to clients, the contents of state machines and \
+        snapshots, log lines lost in a kill before they had any visible effect, and other runs.";
     format!("{}\n\n{verdict}\n{}\n{}\n", lines.join("\n"), wrap(means, ""), wrap(means_not, ""))
 }

@@ -94,7 +94,7 @@ impl<'de> Deserialize<'de> for Bytes {
             Json::Text(text) => Ok(text.as_str().into()),
             Json::Hex(Hex { hex }) => hex::decode(hex)
                 .map(Bytes::from)
-                .map_err(|_| de::Error::custom("`hex` holds pairs of hexadecimal digits")),
+                .map_err(|_| de::Error::custom("`hex` must contain pairs of hexadecimal digits")),
         }
     }
 }

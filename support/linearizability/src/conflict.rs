@@ -83,7 +83,7 @@ impl<O: fmt::Display, A: fmt::Display> fmt::Display for Conflict<O, A> {
         let Conflict { key, calls, others } = self;
         writeln!(
             f,
-            "Key {key}: these {} answers cannot all be right, whatever the other {others} calls did:\n",
+            "Key {key}: these {} responses cannot all be correct, whatever the other {others} calls did:\n",
             calls.len()
         )?;
         let lines: Vec<Line> =

@@ -174,13 +174,13 @@ impl fmt::Display for Explanation {
     /// key-value service.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(line) = &self.broken_by {
-            writeln!(f, "The first answer that nothing explains:\n    {line}\n")?;
+            writeln!(f, "The first response that cannot be linearized:\n    {line}\n")?;
         }
         let hidden = self.prefix.len().saturating_sub(SHOWN);
-        writeln!(f, "The longest order that was found places {} calls:\n", self.prefix.len())?;
+        writeln!(f, "The longest linearization found has {} calls:\n", self.prefix.len())?;
         let numbered = self.prefix.iter().zip(1..).skip(hidden);
         write_table(f, numbered.map(|(line, number)| (number.to_string(), line)))?;
-        writeln!(f, "\nThen the key is {}, and these are left:\n", self.state)?;
+        writeln!(f, "\nThe key is then {}, and these calls remain:\n", self.state)?;
         let stuck = self.stuck.iter().map(|line| {
             let mark = if Some(line) == self.broken_by.as_ref() { "X" } else { "-" };
             (mark.to_owned(), line)
@@ -188,7 +188,11 @@ impl fmt::Display for Explanation {
         write_table(f, stuck)?;
         match self.unused {
             0 => Ok(()),
-            unused => writeln!(f, "\nNor do {unused} calls of unknown outcome help."),
+            unused => writeln!(
+                f,
+                "\nThe {unused} remaining calls of unknown outcome do not \
+                extend the linearization either."
+            ),
         }
     }
 }

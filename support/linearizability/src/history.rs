@@ -69,7 +69,7 @@ pub struct History<O, A> {
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
     /// The source cannot be read.
-    #[error("the history cannot be read after line {line}: {source}")]
+    #[error("cannot read the history after line {line}: {source}")]
     Read {
         /// The last line that was read, counted from 1.
         line: usize,
@@ -77,7 +77,7 @@ pub enum HistoryError {
         source: io::Error,
     },
     /// A line is not a call.
-    #[error("line {line} is no call: {source}")]
+    #[error("line {line} is not a valid call: {source}")]
     NotACall {
         /// The line, counted from 1.
         line: usize,
@@ -86,8 +86,8 @@ pub enum HistoryError {
     },
     /// A call did not return after its invocation.
     #[error(
-        "call {place}, of client {client}: invoked at {invoked}, it cannot have returned at \
-         {returned}; one counter must number both"
+        "call {place} of client {client} returned at {returned}, not after its invocation at \
+         {invoked}; take both timestamps from one counter"
     )]
     ReturnBeforeCall {
         /// The call's position in the history, counted from 1. In a file without empty lines, this

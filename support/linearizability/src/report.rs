@@ -113,7 +113,10 @@ impl fmt::Display for HistoryReport {
                     writeln!(f, "Key {key} is NOT LINEARIZABLE.\n\n{explanation}")?;
                 }
                 Verdict::GaveUp(furthest) => {
-                    writeln!(f, "Key {key}: GAVE UP after {steps} steps. This is no success.")?;
+                    writeln!(
+                        f,
+                        "Key {key}: GAVE UP after {steps} steps. The result is inconclusive."
+                    )?;
                     write!(f, "Of its {calls} calls, {unknown} have an unknown outcome. ")?;
                     writeln!(f, "Raise the\nlimit, or record with more keys.\n\n{furthest}")?;
                 }

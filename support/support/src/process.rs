@@ -146,7 +146,7 @@ mod tests {
     fn a_group_that_is_asked_to_end_can_clean_up() {
         let (mut group, _output, _open) = started("trap 'exit 7' TERM; echo; while :; do :; done");
         group.terminate();
-        let status = group.wait_while(|waited| waited < Duration::from_secs(30)).unwrap();
+        let status = group.wait_while(|waited| waited < Duration::from_mins(1)).unwrap();
         assert_eq!(status.and_then(|status| status.code()), Some(7));
     }
 

@@ -50,9 +50,10 @@ impl FromStr for Shard {
             Some(Shard { place: part.checked_sub(1)?, count })
         };
         let is_possible = |it: &Shard| it.place < it.count && it.count <= Shard::MOST;
-        text.split_once('/').and_then(parse).filter(is_possible).ok_or_else(|| {
-            format!("write the part and their number, as in 1/4: from 1 on, up to {}", Shard::MOST)
-        })
+        text.split_once('/')
+            .and_then(parse)
+            .filter(is_possible)
+            .ok_or_else(|| format!("expected K/N such as 1/4, with 1 <= K <= N <= {}", Shard::MOST))
     }
 }
 

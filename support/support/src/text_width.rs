@@ -74,7 +74,7 @@ pub fn abridged(text: &str) -> String {
     }
     let head = text.floor_char_boundary(EACH_END);
     let tail = text.ceil_char_boundary(text.len() - EACH_END);
-    format!("{}\n({} bytes are left out)\n{}", &text[..head], tail - head, &text[tail..])
+    format!("{}\n({} bytes omitted)\n{}", &text[..head], tail - head, &text[tail..])
 }
 
 #[cfg(test)]

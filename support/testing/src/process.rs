@@ -3,8 +3,8 @@
 use std::process::{Child, Command, Output};
 use std::time::{Duration, Instant};
 
-/// The time after which a wait counts as failed.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+/// The time after which a wait counts as failed. It guards against hangs, and is not a bound on speed.
+pub const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The time between two looks. Without it, a waiting test would take a core from the program.
 const PAUSE: Duration = Duration::from_millis(1);

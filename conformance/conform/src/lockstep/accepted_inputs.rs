@@ -86,9 +86,9 @@ impl Lockstep<'_> {
         let model: Vec<_> = rejections(&self.effects(node, input)).collect();
         copy.replica.receive(copy.now, from, PeerMessage::Message(message));
         let seen = copy.watcher.lock().unwrap_or_else(PoisonError::into_inner);
-        same(&format!("whether {what} is refused"), &model, &seen.rejections)?;
+        same(&format!("whether {what} is rejected"), &model, &seen.rejections)?;
         if !model.is_empty() {
-            let what = format!("what {what}, which is refused, changes");
+            let what = format!("the node state after rejecting {what}");
             same(&what, running.replica.stepper().node(), copy.replica.stepper().node())?;
         }
         Ok(())
@@ -96,7 +96,11 @@ impl Lockstep<'_> {
 
     /// Compares whether a command and a read are accepted, and the input that the timer gives.
     fn would_begin(&self, node: &Node, running: &Running) -> Result<(), Divergence> {
-        same("what the timer is for", &timer_input(node), &self.copy(running).timer_input())?;
+        same(
+            "the input that the timer triggers",
+            &timer_input(node),
+            &self.copy(running).timer_input(),
+        )?;
         if running.replica.is_handing_over() {
             // Commands and reads wait until the outcome of the transfer is known.
             return Ok(());
@@ -191,26 +195,30 @@ fn messages(node: &Node) -> Vec<(&'static str, NodeId, Message)> {
     let no_snapshot = InstallSnapshot { term, snapshot: Snapshot::none(), read_round };
     let granted = RequestVoteReply { term: term.next(), granted: true };
     let mut probes = vec![
-        ("a question of a stranger", stranger, ask(term.next(), last)),
-        ("a heartbeat of the server itself", own, append(term, begin, Vec::new())),
+        ("a vote request from a non-member", stranger, ask(term.next(), last)),
+        ("a heartbeat from the server itself", own, append(term, begin, Vec::new())),
         ("a candidate with an entry of its own term", peer, {
             ask(term.next(), LogPosition { term: term.next(), index: last.index.next() })
         }),
         ("a heartbeat of term 0", peer, append(Term::ZERO, begin, Vec::new())),
-        ("a request whose terms descend", leader, append(term.next(), begin, descending)),
-        ("a heartbeat of the leader", leader, append(term, begin, Vec::new())),
-        ("an entry that contradicts what is committed", leader, {
+        (
+            "an AppendEntries with decreasing entry terms",
+            leader,
+            append(term.next(), begin, descending),
+        ),
+        ("a heartbeat from the leader", leader, append(term, begin, Vec::new())),
+        ("an entry that conflicts with a committed entry", leader, {
             let first = node.log.base();
             append(term.next(), first, vec![blank(term.next())])
         }),
-        ("an acknowledgement of what was never sent", peer, answer(last.index.next())),
-        ("an acknowledgement of all", peer, answer(last.index)),
-        ("a vote for a term that has not begun", peer, Message::RequestVoteReply(granted)),
-        ("a snapshot of nothing", leader, Message::InstallSnapshot(no_snapshot)),
+        ("an acknowledgement of an entry that was never sent", peer, answer(last.index.next())),
+        ("an acknowledgement of the whole log", peer, answer(last.index)),
+        ("a vote for a future term", peer, Message::RequestVoteReply(granted)),
+        ("an empty snapshot", leader, Message::InstallSnapshot(no_snapshot)),
     ];
     if let (Role::Follower { leader: Some(_), .. }, Some(usurper)) = (&node.role, usurper) {
         let heartbeat = append(node.current_term, begin, Vec::new());
-        probes.push(("a heartbeat of a second leader", usurper, heartbeat));
+        probes.push(("a heartbeat from a second leader", usurper, heartbeat));
     }
     probes
 }

@@ -8,7 +8,7 @@ use super::divergence::Divergence;
 use super::{Lockstep, Proposed};
 
 /// The field of a wrong answer in a [`Divergence`].
-const TOLD: &str = "what a client is told about its command";
+const TOLD: &str = "the command outcome reported to a client";
 
 impl Proposed {
     /// Returns a command that a node has just got.
@@ -75,7 +75,8 @@ impl Lockstep<'_> {
         let mut entries = self.refinement.contents(log.snapshot());
         entries.extend(self.refinement.entries(log.entries()));
         if proposed.is_some_and(|proposed| proposed.is_in_log(&entries)) {
-            self.wrong_answer = Some(Divergence::in_words(TOLD, "is in the log", "was not done"));
+            self.wrong_answer =
+                Some(Divergence::in_words(TOLD, "is in the log", "reported as not done"));
         }
     }
 }

@@ -30,7 +30,7 @@ impl Lockstep<'_> {
         same("the messages sent", &sent[0], &sent[1])?;
         same("the reads that are served", &self.last.served[0], &self.last.served[1])?;
         let watcher = self.watcher.lock().unwrap_or_else(PoisonError::into_inner);
-        same("what is refused", &self.last.refused, &watcher.rejections)?;
+        same("the rejected inputs", &self.last.refused, &watcher.rejections)?;
         drop(watcher);
         let expected = self.refinement.server(&self.model);
         let durable = self.durable(&expected.disk)?;
@@ -40,7 +40,7 @@ impl Lockstep<'_> {
             (Some(_), None) | (None, Some(_)) => {
                 let say = |up| if up { "up" } else { "down" };
                 let (model, node) = (expected.process.is_some(), self.running.is_some());
-                Err(Divergence::in_words("whether it is up", say(model), say(node)))
+                Err(Divergence::in_words("whether the server is up", say(model), say(node)))
             }
             (Some(process), Some(running)) => self.compare_running(&expected, process, running),
         }
@@ -57,9 +57,9 @@ impl Lockstep<'_> {
         actual.forget_what_is_settled();
         let Some(found) = &actual.process else { return Ok(()) };
         compare_nodes(&process.node, &found.node)?;
-        same("the writes on their way", &process.writes, &found.writes)?;
-        same("the messages that wait", &process.outbox, &found.outbox)?;
-        same("the tasks of the state machine", &process.apply_queue, &found.apply_queue)?;
+        same("the disk writes in flight", &process.writes, &found.writes)?;
+        same("the messages waiting for a disk write", &process.outbox, &found.outbox)?;
+        same("the apply queue", &process.apply_queue, &found.apply_queue)?;
         let model = process.storing.as_ref().map(|(index, _)| *index);
         let node = running.storing.as_ref().map(|storing| storing.view.index());
         same("the snapshot being stored", &model, &node)?;
@@ -130,17 +130,22 @@ fn compare_nodes(model: &Node, node: &Node) -> Result<(), Divergence> {
     same("log", &model.log, &node.log)?;
     same("commit_index", &model.commit_index, &node.commit_index)?;
     same("last_applied", &model.last_applied, &node.last_applied)?;
-    same("what was given to apply", &model.apply_requested, &node.apply_requested)?;
-    same("what is durable", &model.disk, &node.disk)?;
-    same("the node", model, node)
+    same(
+        "the last index passed to the state machine",
+        &model.apply_requested,
+        &node.apply_requested,
+    )?;
+    same("the node's record of durable writes", &model.disk, &node.disk)?;
+    same("the node state", model, node)
 }
 
 /// Compares the state machine with the state after these entries.
 fn compare_state(entries: &[raft_core::Entry], running: &Running) -> Result<(), Divergence> {
     let reference = Reference::of(entries);
-    same("the applied index of the state", &reference.applied, &running.reader.applied())?;
+    same("the state machine's applied index", &reference.applied, &running.reader.applied())?;
     let found = running.reader.whole();
-    let found =
-        found.map_err(|error| Divergence::of("the state", &reference, error.to_string()))?;
-    same("the state", &reference, &found)
+    let found = found.map_err(|error| {
+        Divergence::of("the state machine's contents", &reference, error.to_string())
+    })?;
+    same("the state machine's contents", &reference, &found)
 }

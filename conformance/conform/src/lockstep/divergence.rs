@@ -53,7 +53,7 @@ impl Divergence {
 
     /// Returns the divergence of a node that fails where the model goes on.
     pub(crate) fn failure(field: &str, failure: impl fmt::Display) -> Divergence {
-        Divergence::in_words(field, "goes on", failure)
+        Divergence::in_words(field, "keeps running", failure)
     }
 
     /// Returns the parts that differ, and at least one. If the model allows several values, returns the
@@ -102,7 +102,8 @@ pub(crate) fn same<T: PartialEq + Serialize>(
 }
 
 fn json(value: impl Serialize) -> String {
-    serde_json::to_string(&value).unwrap_or_else(|error| format!("a value without JSON: {error}"))
+    serde_json::to_string(&value)
+        .unwrap_or_else(|error| format!("cannot serialize the value as JSON: {error}"))
 }
 
 /// Gives each entry of each log in a value its index as a key. Two logs with different snapshots are then compared
@@ -152,7 +153,7 @@ mod tests {
 
     #[test]
     fn words_differ_as_a_whole() {
-        let (model, node) = (Some("goes on".to_owned()), Some("broken: yes".to_owned()));
+        let (model, node) = (Some("keeps running".to_owned()), Some("broken: yes".to_owned()));
         let differences = Divergence::failure("the start", "broken: yes").differences();
         assert_eq!(differences, [Difference { path: String::new(), model, node }]);
     }

@@ -25,7 +25,7 @@ impl Lockstep<'_> {
         let fires = actions.iter().any(|action| matches!(action, Action::ElectionTimeout { .. }));
         let anew = after >= self.now.saturating_sub(HOUSEKEEPING * 2) + TIMING.election_min;
         let right = if watcher.reset { anew } else { fires || after == before };
-        let say = |anew| if anew { "starts anew" } else { "goes on" };
+        let say = |anew| if anew { "is reset" } else { "keeps running" };
         self.timer_set = (!right).then(|| {
             Divergence::in_words("the election timer", say(watcher.reset), say(!watcher.reset))
         });
@@ -34,7 +34,7 @@ impl Lockstep<'_> {
             // comes from the random timeout.
             let drawn = after.saturating_sub(self.now).as_nanos() % APPLY_DELAY.as_nanos();
             if self.drawn.replace(drawn) == Some(drawn) {
-                let (model, node) = ("is drawn anew", "is the one before");
+                let (model, node) = ("is randomized again", "is unchanged");
                 self.timer_set = Some(Divergence::in_words("the election timeout", model, node));
             }
         }

@@ -29,7 +29,9 @@ fn a_step_that_is_not_possible_is_named() {
 #[test]
 fn a_timer_that_does_not_run_is_named() {
     let actions = vec![Action::Heartbeat { server: NodeId(1) }];
-    assert!(reason(&trace(plain(), actions)).starts_with("step 1: the timer of another role"));
+    assert!(
+        reason(&trace(plain(), actions)).starts_with("step 1: fires a timer that does not run")
+    );
 }
 
 #[test]
@@ -42,7 +44,7 @@ fn a_server_that_is_not_there_is_named() {
 fn clusters_that_nobody_can_start_are_refused() {
     for servers in [0, 65, u64::MAX] {
         let refused = reason(&trace(Settings { servers, ..plain() }, Vec::new()));
-        assert!(refused.contains("there can be 1 to 64"), "{refused}");
+        assert!(refused.contains("expected 1 to 64"), "{refused}");
     }
     let mut settings = plain();
     settings.limits.window = 0;
@@ -53,7 +55,7 @@ fn clusters_that_nobody_can_start_are_refused() {
 fn commands_that_are_neither_names_nor_requests_are_refused() {
     let command = Bytes::from(vec![b'x'; 1 << 21]);
     let actions = vec![Action::Propose { server: NodeId(1), command }];
-    assert!(reason(&trace(plain(), actions)).contains("no request of the service"));
+    assert!(reason(&trace(plain(), actions)).contains("neither a service request"));
 }
 
 #[test]
@@ -66,7 +68,7 @@ fn snapshots_whose_contents_nobody_knows_are_refused() {
         let envelope = Envelope { from: NodeId(1), to: NodeId(2), message };
         reason(&trace(plain(), vec![Action::Deliver(envelope)]))
     };
-    assert!(offer(Index(3), "snapshot-3-1-99-00000000").contains("nobody knows"));
-    assert!(offer(Index(3), "1-").contains("nobody knows"));
-    assert!(offer(Index(0), "").contains("a snapshot of nothing"));
+    assert!(offer(Index(3), "snapshot-3-1-99-00000000").contains("contents are unknown"));
+    assert!(offer(Index(3), "1-").contains("contents are unknown"));
+    assert!(offer(Index(0), "").contains("covers no entries"));
 }

@@ -54,6 +54,6 @@ fn a_damaged_source_is_noticed() -> Result<(), Failure> {
     let (_, scenario) = try_all(&files, &Control::default());
     let scenario = scenario.expect("no transfer of it can succeed");
     assert_eq!(scenario.name, name.to_string());
-    assert!(scenario.divergence.field.contains("the transfer"), "{scenario:?}");
+    assert!(scenario.divergence.field.contains("snapshot transfer"), "{scenario:?}");
     Ok(())
 }

@@ -32,7 +32,7 @@ fn a_follower_that_never_comes_back_is_missed() {
         tester.one("without n2", 3, true).map(|_| ())
     });
     assert_eq!(unmet.demanded, "command without n2 is committed on 3 servers within 10 s");
-    assert!(unmet.seen.contains("cut off"), "{}", unmet.seen);
+    assert!(unmet.seen.contains("disconnected"), "{}", unmet.seen);
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_log_that_is_never_compacted_grows_too_long() {
     let without = Test { conditions: Conditions::of(3), ..one("SnapshotBasic") };
     assert_eq!(unmet(&without).demanded, "a log takes less than 2000 bytes");
     let without = Test { conditions: Conditions::of(3), ..one("SnapshotInit") };
-    assert_eq!(unmet(&without).demanded, "11 commands lead to a snapshot");
+    assert_eq!(unmet(&without).demanded, "11 commands trigger a snapshot");
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn a_service_without_a_quorum_serves_nobody() {
     let mut test = one("Speed");
     test.scenario = one("Basic").scenario;
     test.conditions.loss = 1000;
-    assert_eq!(unmet(&test).demanded, "the service goes on within 10 s");
+    assert_eq!(unmet(&test).demanded, "the service makes progress within 10 s");
 }
 
 #[test]

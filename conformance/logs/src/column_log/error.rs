@@ -37,7 +37,7 @@ pub enum LogError {
         reason: String,
     },
     /// The last line is incomplete.
-    #[error("{}:{line}: the last line is cut", path.display())]
+    #[error("{}:{line}: the last line is truncated", path.display())]
     Cut {
         /// The file.
         path: PathBuf,
@@ -85,27 +85,27 @@ impl LogError {
     pub fn advice(&self) -> &'static str {
         match self {
             LogError::Read { source, .. } if source.kind() == io::ErrorKind::NotFound => {
-                "name files that exist, or wait for node logs with --follow"
+                "check the path, or use --follow to wait for node logs to appear"
             }
-            LogError::Read { .. } => "nothing more of it was shown",
+            LogError::Read { .. } => "the rest of the file was skipped",
             LogError::OtherSchema { .. } => {
                 "node logs are written by raftd --trace-log, cluster traces by raftcheck"
             }
-            LogError::Damaged { .. } => {
-                "what stands before that line was shown; copy the file again"
-            }
+            LogError::Damaged { .. } => "the lines before it were shown; copy the file again",
             LogError::Cut { .. } => {
-                "what stands before it was shown; if the server still writes, use --follow"
+                "the lines before it were shown; if the server is still writing, use --follow"
             }
             LogError::Trace { source: TraceError::OtherVersion { .. }, .. } => {
-                "nothing was shown of this file"
+                "the file was skipped"
             }
-            LogError::Trace { .. } => "what stands before it was shown; copy the whole file again",
+            LogError::Trace { .. } => {
+                "the steps before the error were shown; copy the whole file again"
+            }
             LogError::Impossible { .. } => {
-                "the steps before it were shown; the trace was made with other rules or by hand"
+                "the steps before it were shown; the trace was made with different rules or by hand"
             }
-            LogError::SameServer { .. } => "name one log for each server",
-            LogError::CannotFollow { .. } => "leave out --follow, or the trace",
+            LogError::SameServer { .. } => "pass one log per server",
+            LogError::CannotFollow { .. } => "omit --follow, or pass only node logs",
         }
     }
 }

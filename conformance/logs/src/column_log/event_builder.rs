@@ -271,11 +271,11 @@ impl EventBuilder {
             }
             Effect::TransferRefused { to, reason } => {
                 let why = event_text::transfer_refusal(*reason);
-                (Topic::Elec, None, format!("does not hand over to {to}: {why}"))
+                (Topic::Elec, None, format!("refuses leadership transfer to {to}: {why}"))
             }
             Effect::MembershipRefused { reason } => {
                 let why = event_text::variant(reason);
-                (Topic::Elec, None, format!("keeps the members: {why}"))
+                (Topic::Elec, None, format!("refuses membership change: {why}"))
             }
             Effect::Rejected(rejection) => {
                 (Topic::Drop, None, format!("rejected: {}", event_text::variant(rejection)))

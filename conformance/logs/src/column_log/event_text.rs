@@ -121,10 +121,10 @@ pub(super) fn log_indexes(write: &LogWrite) -> Option<(Index, Index)> {
 /// Describes why a leadership is not handed over.
 pub(super) fn transfer_refusal(refusal: TransferRefusal) -> String {
     match refusal {
-        TransferRefusal::NotLeader { leader: Some(leader) } => format!("{leader} leads"),
+        TransferRefusal::NotLeader { leader: Some(leader) } => format!("{leader} is leader"),
         TransferRefusal::NotLeader { leader: None } => "no known leader".to_owned(),
-        TransferRefusal::BadTarget => "it is no other voter".to_owned(),
-        TransferRefusal::TransferUnderWay { to } => format!("it hands over to {to} already"),
+        TransferRefusal::BadTarget => "the target is not another voter".to_owned(),
+        TransferRefusal::TransferUnderWay { to } => format!("a transfer to {to} is in progress"),
     }
 }
 
@@ -132,8 +132,8 @@ pub(super) fn transfer_refusal(refusal: TransferRefusal) -> String {
 pub(super) fn read_refusal(reason: ReadRefusal) -> String {
     match reason {
         ReadRefusal::NotLeader { leader } => ask(leader),
-        ReadRefusal::NothingCommittedInTerm => "nothing of its term is committed".to_owned(),
-        ReadRefusal::TooManyReads => "too many reads wait".to_owned(),
+        ReadRefusal::NothingCommittedInTerm => "no entry committed in this term yet".to_owned(),
+        ReadRefusal::TooManyReads => "too many pending reads".to_owned(),
     }
 }
 

@@ -91,7 +91,7 @@ impl FromStr for Span {
         let dashed = || text.split_once('-').filter(whole);
         let span = match text.split_once("..").or_else(dashed) {
             Some(("", "")) | None if text.len() < 3 && text.parse::<u64>().is_err() => {
-                return Err("write 7, 7..9, 7.. or ..9".to_owned());
+                return Err("expected a number or range: 7, 7..9, 7.. or ..9".to_owned());
             }
             Some((first, last)) => Span {
                 first: number(first, 0)?,
@@ -103,7 +103,10 @@ impl FromStr for Span {
             }
         };
         if span.first > span.last {
-            return Err(format!("{} comes after {}", span.first, span.last));
+            return Err(format!(
+                "the range start {} is greater than its end {}",
+                span.first, span.last
+            ));
         }
         Ok(span)
     }

@@ -37,7 +37,7 @@ impl Read for GrowingFile {
         let Some(file) = &mut self.file else { return Ok(0) };
         let count = file.read(buffer)?;
         if count == 0 && file.metadata()?.len() < self.read {
-            return Err(io::Error::other("it has become shorter while it was read"));
+            return Err(io::Error::other("the file was truncated while being read"));
         }
         self.read += count as u64;
         Ok(count)
@@ -141,13 +141,13 @@ impl NodeLog {
         match (record, self.server) {
             (NodeRecord::Start { config, .. }, server) => {
                 if let Some(server) = server.filter(|server| *server != config.id) {
-                    return Err(format!("{} starts in the log of {server}", config.id));
+                    return Err(format!("start record of {} in the log of {server}", config.id));
                 }
                 self.server = Some(config.id);
                 self.next = 1;
             }
             (NodeRecord::Step { .. }, None) => {
-                return Err("a step before the first start".to_owned());
+                return Err("step record before the first start record".to_owned());
             }
             (NodeRecord::Step { seq, .. }, Some(_)) if *seq != self.next => {
                 let last = self.next - 1;
@@ -163,7 +163,7 @@ impl NodeLog {
 /// again, its start record follows in the same line. In this case the incomplete record is ignored:
 /// no other server has seen anything of it.
 fn parse(line: &[u8]) -> Result<NodeRecord, String> {
-    let text = std::str::from_utf8(line).map_err(|_| "it is not UTF-8".to_owned())?;
+    let text = std::str::from_utf8(line).map_err(|_| "the line is not UTF-8".to_owned())?;
     let text = text.trim_end();
     // Most records are steps, and steps have no schema that must be checked.
     if text.starts_with("{\"step\":")

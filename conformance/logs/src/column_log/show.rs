@@ -120,7 +120,9 @@ impl Kind {
         let failed = |source| LogError::Read { path: path.to_owned(), source };
         if follow && !path.is_file() {
             if path == Path::new("-") || path.exists() {
-                return Err(failed(io::Error::other("only a file can grow; leave out --follow")));
+                return Err(failed(io::Error::other(
+                    "only regular files can be followed; omit --follow",
+                )));
             }
             return Ok(Kind::GrowingLog);
         }
@@ -143,7 +145,9 @@ impl Kind {
             Err(_) => {
                 text.take(HEAD).read_to_end(&mut head).map_err(failed)?;
                 let reason = mistaken(&String::from_utf8_lossy(&head), file_kind::Kind::NodeLog);
-                return Err(other(reason.unwrap_or_else(|| "it names no schema".to_owned())));
+                return Err(other(
+                    reason.unwrap_or_else(|| "the first line has no schema field".to_owned()),
+                ));
             }
         };
         let whole = Box::new(Cursor::new(head).chain(text));
@@ -152,7 +156,7 @@ impl Kind {
             SCHEMA => Ok(Kind::Trace(whole)),
             NODE_LOG_SCHEMA if follow => Ok(Kind::GrowingLog),
             NODE_LOG_SCHEMA => Ok(Kind::Log(whole)),
-            schema => Err(other(format!("it names {schema:?}"))),
+            schema => Err(other(format!("the schema is {schema:?}"))),
         }
     }
 }
@@ -168,7 +172,8 @@ fn show_trace(
     let Some(trace) = trace else { return Ok(errors) };
     let servers = trace.settings.servers;
     if servers > MOST_SERVERS {
-        let reason = format!("{servers} servers; traces are shown of {MOST_SERVERS} at most");
+        let reason =
+            format!("the trace has {servers} servers; at most {MOST_SERVERS} can be shown");
         errors.push(LogError::Damaged { path: path.to_owned(), line: 1, reason });
         return Ok(errors);
     }
@@ -362,11 +367,11 @@ impl Printer<'_> {
         };
         writeln!(out, "\n{} shown{hidden}.", counted(shown, "event"))?;
         if repeated > 0 {
-            writeln!(out, "{}, marked =, came a second time.", counted(repeated, "message"))?;
+            writeln!(out, "{}, marked =, arrived more than once.", counted(repeated, "message"))?;
         }
         if unsent > 0 {
             let messages = counted(unsent, "message");
-            writeln!(out, "{messages}, marked ?, are not known to be sent by these logs.")?;
+            writeln!(out, "{messages}, marked ?, had no matching send in these logs.")?;
         }
         if self.titled {
             writeln!(out)?;

@@ -199,7 +199,7 @@ impl Replayed {
         let fresh = broken.iter().filter(|property| !known.contains(property));
         let Some(builder) = self.builders.get(&server) else { return Vec::new() };
         let event = |property: Property| {
-            let text = format!("{} is broken. {}", property.name(), property.sentence());
+            let text = format!("{} is violated. {}", property.name(), property.sentence());
             Event { flag: Flag::Broken, ..builder.event(step, Topic::Fail, None, None, text) }
         };
         let events = fresh.map(event).collect();

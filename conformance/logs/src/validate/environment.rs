@@ -56,33 +56,33 @@ impl EnvironmentRule {
     pub const fn sentence(self) -> &'static str {
         match self {
             EnvironmentRule::FirstStartIsBlank => {
-                "A server that starts for the first time has a blank disk and a blank state machine."
+                "On its first start, a server must have an empty disk and an empty state machine."
             }
             EnvironmentRule::SameCluster => {
-                "A server keeps its id, and all servers have the same voters, at every start."
+                "At every start, a server must have the same id, and all servers the same initial voters."
             }
             EnvironmentRule::RestartFromDisk => {
-                "A server restarts from what its disk holds: all writes that were reported durable, \
-                 and of those after them any number of the oldest."
+                "A server must restart with all writes that were reported durable, plus any \
+                 prefix of the later writes."
             }
             EnvironmentRule::RestartApplied => {
-                "At a restart the state machine reflects at least the snapshot at the base of the \
-                 log, and at most what it was asked to apply before."
+                "After a restart, the state machine must include at least the snapshot at the \
+                 base of the log, and at most the entries that it was asked to apply."
             }
             EnvironmentRule::RestartIsSound => {
-                "A server does not start from a disk or a state machine that contradicts itself."
+                "A server must not start from an inconsistent disk or state machine."
             }
             EnvironmentRule::DurableWasIssued => {
-                "The disk reports writes that were issued, in that order, and each once."
+                "The disk must report only issued writes as durable, in order and once each."
             }
             EnvironmentRule::AppliedWasAsked => {
-                "The state machine reports what it was asked to do, in that order, and each index \
-                 once; a snapshot is not restored before it is the durable base of the log."
+                "The state machine must report only requested indexes as applied, in order and \
+                 once each; a snapshot must be the durable base of the log before it is restored."
             }
             EnvironmentRule::SnapshotOfApplied => {
-                "A snapshot is taken of a state that the state machine has reached."
+                "A snapshot must not be ahead of the applied index."
             }
-            EnvironmentRule::HaltedStops => "A server that has halted does nothing any more.",
+            EnvironmentRule::HaltedStops => "A halted server must take no further steps.",
         }
     }
 }
@@ -143,7 +143,8 @@ impl Environment {
             Input::Durable { mark } => self.hear_durable(*mark),
             Input::Applied { index } => self.hear_applied(*index),
             Input::SnapshotTaken { index, .. } if *index > self.applied => {
-                let detail = format!("of index {index}; {} is applied", self.applied);
+                let detail =
+                    format!("snapshot at index {index}, but the applied index is {}", self.applied);
                 refuse(EnvironmentRule::SnapshotOfApplied, detail)
             }
             _ => Ok(()),
@@ -154,7 +155,10 @@ impl Environment {
         let issued = self.writes.back().map_or(self.durable, |(mark, _)| *mark);
         if mark <= self.durable || mark > issued {
             let (durable, mark) = (self.durable.0, mark.0);
-            let detail = format!("write {mark}; {durable} is durable, {} is issued", issued.0);
+            let detail = format!(
+                "write {mark} reported durable; last durable write: {durable}, last issued: {}",
+                issued.0
+            );
             return refuse(EnvironmentRule::DurableWasIssued, detail);
         }
         while let Some((_, write)) = self.writes.pop_front_if(|(waiting, _)| *waiting <= mark) {
@@ -172,8 +176,10 @@ impl Environment {
         let fits = |(first, last): (Index, Index)| first <= index && index <= last;
         if index <= self.applied || !asked.clone().any(fits) {
             let last = asked.last().map_or(self.applied, |(_, last)| last);
-            let detail =
-                format!("index {index}; {} is applied, asked for is up to {last}", self.applied);
+            let detail = format!(
+                "index {index} reported applied; last applied: {}, last requested: {last}",
+                self.applied
+            );
             return refuse(EnvironmentRule::AppliedWasAsked, detail);
         }
         let is_done = |task: &mut Task| match task {
@@ -216,10 +222,10 @@ impl Environment {
         let Some(kept) = kept else {
             let detail = match first_difference("state", &self.disk, state) {
                 Some(difference) => format!(
-                    "{difference}; nor does any of the {} writes that were under way lead to it",
+                    "{difference}; no prefix of the {} writes in flight leads to this state either",
                     self.writes.len()
                 ),
-                None => "it differs".to_owned(),
+                None => "the restart state differs from the disk".to_owned(),
             };
             return refuse(EnvironmentRule::RestartFromDisk, detail);
         };
@@ -231,7 +237,7 @@ impl Environment {
         });
         let most = asked.last().unwrap_or(self.applied).max(base);
         if applied < base || applied > most {
-            let detail = format!("{applied}; it is between {base} and {most}");
+            let detail = format!("the applied index is {applied}; expected {base} to {most}");
             return refuse(EnvironmentRule::RestartApplied, detail);
         }
         *self = Environment::of(state.clone(), applied);

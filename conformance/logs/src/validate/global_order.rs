@@ -43,16 +43,19 @@ impl Merge {
         for path in paths {
             let mut log = LogReader::open(path)?;
             let Some(next) = log.next()? else {
-                return Err(log.wrong(1, "there is no start in it"));
+                return Err(log.wrong(1, "the log has no start record"));
             };
             let NodeRecord::Start { config, .. } = &next.record else {
-                return Err(log.wrong(next.line, "a log begins with a start"));
+                return Err(log.wrong(next.line, "the log must begin with a start record"));
             };
             // A server that has joined later names none.
             if !config.voters.is_empty()
                 && *voters.get_or_insert_with(|| config.voters.clone()) != config.voters
             {
-                let what = format!("{} names other voters than the logs before it", path.display());
+                let what = format!(
+                    "{} has different initial voters than the preceding logs",
+                    path.display()
+                );
                 return Err(ReadError::Mixed { what });
             }
             logs.push((config.id, ExplainedPrefix { log, next: Some(next), refusal: None }));

@@ -156,7 +156,8 @@ impl History {
                     let applied = replica.node.as_ref().map_or(Index::ZERO, |n| n.last_applied);
                     if reads::broken(committed, applied) {
                         let detail = format!(
-                            "a read is served at {applied}; {committed} was committed when it began"
+                            "a read was served at index {applied}, but index {committed} was \
+                             committed when it began"
                         );
                         return broken(Property::Reads, detail);
                     }
@@ -182,7 +183,9 @@ fn votes_are_facts(replicas: &[Replica], leader: &Node) -> Result<(), Broken> {
     let votes: BTreeSet<NodeId> = replicas.iter().filter(has_voted).map(|r| r.id).collect();
     if !leader.membership.has_majority(|voter| votes.contains(&voter)) {
         let (support, all) = (names(&votes), names(&leader.membership.voters));
-        let detail = format!("the disks of {support} support {id} in term {term}; {all} vote");
+        let detail = format!(
+            "{id} has no durable majority in term {term}: votes from {support}; voters are {all}"
+        );
         return broken(Property::VotesAreFacts, detail);
     }
     Ok(())

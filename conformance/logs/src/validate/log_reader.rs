@@ -137,7 +137,7 @@ impl LogReader {
             let Some(record) = found else { continue };
             if self.after_cut && matches!(record, NodeRecord::Step { .. }) {
                 let line = self.cut.last().copied().unwrap_or(self.line);
-                let what = "the line is cut short, and the incarnation goes on after it";
+                let what = "the line is truncated, but is not followed by a restart";
                 return Err(self.wrong(line, what));
             }
             self.after_cut = false;
@@ -160,7 +160,7 @@ impl LogReader {
 
     fn parse_line(&mut self) -> Result<Option<NodeRecord>, ReadError> {
         let Ok(text) = std::str::from_utf8(&self.buffer) else {
-            return Err(self.wrong(self.line, "it is not text"));
+            return Err(self.wrong(self.line, "the line is not UTF-8"));
         };
         if is_blank(text) {
             return Ok(None);

@@ -106,22 +106,23 @@ impl Refusal {
     pub const fn sentence(&self) -> &'static str {
         match self {
             Refusal::Sequence { .. } => {
-                "The steps of an incarnation are numbered 1, 2, 3, .. without a gap."
+                "The steps after each start must be numbered 1, 2, 3, .. without a gap."
             }
             Refusal::Environment { rule, .. } => rule.sentence(),
             Refusal::Diverges { .. } => {
-                "A step does to a server exactly what the model's step function does to it."
+                "Each logged step must have exactly the result of the model's step function."
             }
             Refusal::Property { property, .. } => property.sentence(),
-            Refusal::NeverSent { .. } => "A message that is received was sent.",
+            Refusal::NeverSent { .. } => "Every received message must have been sent.",
             Refusal::NotReleased { .. } => {
-                "A message that confirms a write is not received before that write is durable."
+                "A message that confirms a write must not be received before that write is durable."
             }
             Refusal::Circle { .. } => {
-                "A message is received after it was sent: there is an order of all steps in which \
-                 this is so."
+                "There must be a global order of steps in which every message is sent before it is received."
             }
-            Refusal::Waits { .. } => "It waits for a step that is not explained.",
+            Refusal::Waits { .. } => {
+                "This step depends on another step that could not be validated."
+            }
         }
     }
 
@@ -134,7 +135,7 @@ impl Refusal {
     pub fn details(&self) -> Vec<String> {
         match self {
             Refusal::Sequence { expected, found } => {
-                vec![format!("step {found} stands where step {expected} has to be")]
+                vec![format!("expected step {expected}, found step {found}")]
             }
             Refusal::Environment { detail, .. } | Refusal::Property { detail, .. } => {
                 vec![detail.clone()]
@@ -143,21 +144,24 @@ impl Refusal {
                 differences.iter().map(ToString::to_string).collect()
             }
             Refusal::NeverSent { from, has_log: true } => {
-                let copied = "was that log copied earlier than the others? Copy them when the servers have \
-                              stopped";
-                vec![format!("no line of the log of {from} sends it"), copied.to_owned()]
+                let copied = "was that log copied earlier than the others? Stop the servers \
+                    before copying their logs";
+                vec![
+                    format!("the log of {from} has no record of sending this message"),
+                    copied.to_owned(),
+                ]
             }
             Refusal::NeverSent { from, has_log: false } => {
-                vec![format!("there is no log of {from}")]
+                vec![format!("the log of the sender {from} was not given")]
             }
             Refusal::NotReleased { from, line, write, durable } => vec![format!(
-                "{from} asks for it on line {line}, after write {write}; its log reports durable \
-                 only up to write {durable}"
+                "{from} queues the message on line {line} until write {write} is durable, but its \
+                 log reports only writes up to {durable} as durable"
             )],
             Refusal::Circle { links } => links.iter().map(Dependence::describe).collect(),
             Refusal::Waits { from, line: Some(line) } => vec![format!("for line {line} of {from}")],
             Refusal::Waits { from, line: None } => {
-                vec![format!("for {from}, whose log is refused before it has sent this")]
+                vec![format!("for {from}, whose log is rejected before it sends this message")]
             }
         }
     }

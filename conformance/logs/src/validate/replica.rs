@@ -105,7 +105,8 @@ impl Replica {
         let first = self.node.is_none();
         let voters = self.node.as_ref().map(|node| &node.config.voters);
         if config.id != self.id || voters.is_some_and(|voters| *voters != config.voters) {
-            let detail = "another id, or other voters".to_owned();
+            let detail =
+                "the server restarted with a different id or different initial voters".to_owned();
             return Err(world(EnvironmentRule::SameCluster, detail));
         }
         if first && resumed {

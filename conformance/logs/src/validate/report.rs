@@ -127,7 +127,7 @@ impl ValidationReport {
             let place = format!("{}:{line}", server.path.display());
             let _ = writeln!(out, "- {place}  {record}");
             let detail = refusal.details().join("; ");
-            let _ = writeln!(out, "{}", wrap(&format!("not reached: it waits {detail}"), INDENT));
+            let _ = writeln!(out, "{}", wrap(&format!("not reached: waiting {detail}"), INDENT));
         }
         out
     }
@@ -145,7 +145,7 @@ fn explain_contradiction(server: &ServerReport, incomplete: &Incomplete) -> Stri
     }
     let asked = refusal.asked();
     if !asked.is_empty() {
-        let _ = writeln!(out, "  Rules that the model asked in this step:");
+        let _ = writeln!(out, "  Rules that the model evaluated in this step:");
     }
     for (rule, answer) in asked {
         let (name, source) = (rule.name(), rule.text().source);

@@ -62,7 +62,7 @@ fn missing_lines_and_other_servers_are_noticed() {
     let mut foreign = Cluster::new(3).logs();
     let foreign = format!("{log}{}", lines(&foreign.pop().expect("three logs")));
     for (text, expected) in
-        [(gap, "step 4 follows step 2"), (foreign, "n3 starts in the log of n1")]
+        [(gap, "step 4 follows step 2"), (foreign, "start record of n3 in the log of n1")]
     {
         let (some, errors) = shown_of(&text);
         assert!(some > 0);
@@ -112,7 +112,7 @@ fn what_is_no_log_is_not_shown() {
     let crowd = trace.replacen("\"servers\":3", "\"servers\":1000000", 1);
     let cases = [
         ("", "empty"),
-        ("hello\n", "names no schema"),
+        ("hello\n", "has no schema field"),
         ("{\"schema\":\"raft-check-report\"}\n", "raft-check-report"),
         (&newer, "schema version 3"),
         ("{\"schema\":\"raft-cluster-trace\",\"version\":7}\n", "schema version 7"),

@@ -72,5 +72,5 @@ fn a_broken_property_is_told_once_and_marked() {
     let broken: Vec<_> = events.iter().filter(|event| event.flag == Flag::Broken).collect();
     assert!(broken.iter().all(|event| event.topic == Topic::Fail && event.server == NodeId(2)));
     let named = |name| broken.iter().filter(|event| event.text.starts_with(name)).count();
-    assert_eq!((named("nobody-halts is broken"), named("can-recover is broken")), (1, 1));
+    assert_eq!((named("nobody-halts is violated"), named("can-recover is violated")), (1, 1));
 }

@@ -75,6 +75,6 @@ fn a_server_without_a_log_is_missed_where_it_is_heard() {
     let places = logs.contradictions();
     assert!(!places.is_empty());
     for place in places {
-        assert_eq!(place.refusal.details(), ["there is no log of n3"]);
+        assert_eq!(place.refusal.details(), ["the log of the sender n3 was not given"]);
     }
 }

@@ -107,10 +107,12 @@ impl Client {
         let reply = http::understand(operation, response)?;
         let late = matches!(self.doing, Doing::RetryingLate(_));
         match reply {
-            Reply::Session(_) if late => Err("that it has a session".to_owned()),
-            Reply::Stale if !late => Err("that its last request is an old one".to_owned()),
+            Reply::Session(_) if late => {
+                Err("that a session was opened, in response to a late retry".to_owned())
+            }
+            Reply::Stale if !late => Err("that its latest request is stale".to_owned()),
             Reply::SessionGone if self.session.is_none() => {
-                Err("that its session is gone, and it has none".to_owned())
+                Err("that its session has expired, but it has no session".to_owned())
             }
             reply => Ok(reply),
         }

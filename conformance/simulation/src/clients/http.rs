@@ -67,7 +67,7 @@ pub(super) fn understand(
 ) -> Result<Reply, String> {
     let answer = match (response.status, operation) {
         (200, Some(Operation::Get)) => {
-            let version = version(response)?.ok_or("a value without its version")?;
+            let version = version(response)?.ok_or("a value without a version (ETag)")?;
             Answer::Found { value: response.body.as_slice().into(), version }
         }
         (404, Some(Operation::Get)) => Answer::Missing,
@@ -78,7 +78,7 @@ pub(super) fn understand(
         (200, Some(_)) => {
             let Written { version: written, length } = parse(response)?;
             if version(response)? != Some(written) {
-                return Err(format!("two versions: {response:?}"));
+                return Err(format!("different versions in the ETag and the body: {response:?}"));
             }
             Answer::Written { version: written, length }
         }
@@ -101,14 +101,14 @@ fn refused(response: &HttpResponse) -> Result<Reply, String> {
         (410, Outcome::Unknown) => Ok(Reply::SessionGone),
         (409, Outcome::Unknown) => Ok(Reply::Stale),
         (504, Outcome::Unknown) => Ok(Reply::Unknown),
-        _ => Err(format!("an unexpected answer: {response:?}")),
+        _ => Err(format!("an unexpected response: {response:?}")),
     }
 }
 
 fn version(response: &HttpResponse) -> Result<Option<u64>, String> {
     let Some(tag) = &response.etag else { return Ok(None) };
     let version = tag.trim_matches('"').parse();
-    version.map(Some).map_err(|_| format!("{tag} is no version"))
+    version.map(Some).map_err(|_| format!("{tag} is not a valid version"))
 }
 
 fn parse<T: serde::de::DeserializeOwned>(response: &HttpResponse) -> Result<T, String> {

@@ -68,6 +68,8 @@ impl Operator {
             self.committed.extend(addresses.map(|address| address.peer));
         }
         let address = self.not_done.intersection(&self.committed).next()?;
-        Some(format!("the operator is told that {address} was not done, and it was"))
+        Some(format!(
+            "the membership change for {address} was reported as not done, but was committed"
+        ))
     }
 }

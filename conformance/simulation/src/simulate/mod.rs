@@ -268,7 +268,7 @@ fn recover(
         }
     }
     let what = format!(
-        "{majority:?} are up and connected, and commit nothing in {} s",
+        "the majority {majority:?} is up and connected, but committed nothing in {} s",
         length.recovery.as_secs()
     );
     cluster.checks().complain("recovery", what);
@@ -293,11 +293,12 @@ fn converge(cluster: &mut Cluster, clients: &mut Clients, length: Length) -> Res
         };
         let node = running.replica.stepper().node();
         let (commit, last, applied) = (node.commit_index, node.log.last_index(), node.last_applied);
-        let owes = if host.owes_answers() { " and owes answers" } else { "" };
+        let owes = if host.owes_answers() { " and has unanswered requests" } else { "" };
         format!("{id} has committed {commit} of {last}, applied {applied}{owes}")
     });
     let standing: Vec<String> = standing.chain(clients.busy()).collect();
-    let what = format!("all is well, and they do not agree: {}", standing.join(", "));
+    let what =
+        format!("the cluster did not converge after the faults ended: {}", standing.join(", "));
     cluster.checks().complain("convergence", what);
     Ok(())
 }

@@ -24,8 +24,7 @@ fn surplus_keys_and_sessions_are_differences_like_missing_ones() {
     assert_eq!(expected.difference(&expected.clone()), None);
     let found = state(["a", "c"], Operation::OpenSession);
     let difference = expected.difference(&found).expect("they differ");
-    for part in
-        ["key \"b\" is missing", "key \"c\" should not be there", "session 4 should not be there"]
+    for part in ["key \"b\" is missing", "key \"c\" should not exist", "session 4 should not exist"]
     {
         assert!(difference.contains(part), "{difference}");
     }

@@ -51,7 +51,7 @@ impl Report {
             },
         ));
         parts.extend(self.functions.iter().take(MOST_SHOWN).map(|(model, rust, why)| {
-            ("look at", vec![model.to_string(), format!("  beside {rust}: {why}")])
+            ("look at", vec![model.to_string(), format!("  models {rust}: {why}")])
         }));
         let mut text = "\n".to_owned();
         for (heading, mut lines) in parts {
@@ -67,10 +67,11 @@ impl Report {
     }
 
     pub(super) fn sentence(&self) -> String {
-        let first = self.functions.first().map(|(model, ..)| format!(" Begin with {model}."));
+        let first = self.functions.first().map(|(model, ..)| format!(" Start with {model}."));
         format!(
-            "DIFFERENT: the model gives another answer than the Rust, so its theorem does not cover this code. If \
-             the Rust is right, change the model in the same way, and run `raftcheck prove`.{}",
+            "DIFFERENT: the Lean model and the Rust code disagree, so the proof does not cover \
+             this code. If the Rust code is right, change the model to match, and run `raftcheck \
+             prove`.{}",
             first.unwrap_or_default()
         )
     }

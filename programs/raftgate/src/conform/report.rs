@@ -21,10 +21,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 /// The aspects that the check does not cover.
-const OUTSIDE: &str = "Outside of this: sessions, limits on sizes and on \
-                       what is under way, several commands in one step, threads and sockets, and real \
-                       time. The argument is that of the configurations: what their bounds leave out \
-                       is in `raftcheck list`.";
+const OUTSIDE: &str = "Not covered: sessions, size and in-flight limits, several commands in one \
+    step, threads, sockets and real time. The result holds only within the bounds of the \
+    configurations; see `raftcheck list`.";
 
 /// The roles, as columns.
 const ROLES: [&str; 4] = ["follower", "candidate", "leader", "down"];
@@ -109,7 +108,7 @@ impl Run {
             "disks",
             "faults",
             "batches",
-            "2nd ways",
+            "revisits",
             "walks",
             "time",
         ];
@@ -155,26 +154,26 @@ impl Run {
         };
         let mut lines = vec![
             format!(
-                "{} second ways into states that had been reached: {} hidden-state collisions \
-                 ({} steps after them, and their batches).",
+                "{} revisits of a state by another path: {} hidden-state collisions ({} following \
+                 steps tested, and their batches).",
                 sum(|config| config.second_ways),
                 sum(Conformed::collisions),
                 sum(|config| config.followed),
             ),
             format!(
-                "{} batches of two steps, {} longer ones; {} questions what would be accepted.",
+                "{} batches of two steps, {} longer batches; {} probes for accepted inputs.",
                 sum(|config| config.batches - config.longer),
                 sum(|config| config.longer),
                 sum(|config| config.asked),
             ),
             format!(
-                "{} random runs of the cluster, {} steps of servers.",
+                "{} random cluster runs, {} server steps.",
                 sum(|config| config.walks.runs),
                 sum(|config| config.walks.steps),
             ),
             format!(
-                "{} snapshots transferred: {} transfers disturbed, {} crashes, {} faults; \
-                 {} of {} connections refused.",
+                "{} snapshots transferred: {} transfers disrupted, {} crashes, {} faults; {} of \
+                 {} connections refused.",
                 all(|transfers| transfers.snapshots),
                 all(|transfers| transfers.disturbed),
                 all(|transfers| transfers.crash_points),
@@ -185,7 +184,7 @@ impl Run {
         ];
         if let Some(Ok(start)) = &self.start {
             lines.push(format!(
-                "First start: {} crashes, {} disks, {} crashes of the start after that, {} faults.",
+                "First start: {} crashes, {} disk states, {} crashes during restart, {} faults.",
                 count(start.crash_points),
                 count(start.disks),
                 count(start.again),
@@ -194,8 +193,8 @@ impl Run {
         }
         if let Some(Ok(log)) = &self.log_stores {
             lines.push(format!(
-                "Log store: {} failing or last operations, {} disks, {} failing starts after that, \
-                 {} runs to a power loss at the end.",
+                "Log store: {} crash or fault points, {} disk states, {} failed restarts, {} runs \
+                 ending in a power loss.",
                 count(log.operations),
                 count(log.disks),
                 count(log.failed_starts),
@@ -231,23 +230,26 @@ impl Run {
         let (covered, known) = (self.sum(Conformed::covered), self.sum(Conformed::known));
         let seconds = self.seconds;
         match self.exit() {
-            Exit::Diverged => "DIVERGED: see above.\n".to_owned(),
+            Exit::Diverged => {
+                "DIVERGED: the server differs from the model; see above.\n".to_owned()
+            }
             Exit::Fine if self.is_sample() => format!(
                 "SAMPLED: no difference in {} of {} local transitions, in {seconds:.1} s.\n\
-                 A sample does not show conformance. Without --sample, more are found, and all are tried.\n",
+                 A sample does not show conformance. Omit --sample to find and test all \
+                 transitions.\n",
                 count(covered),
                 count(known)
             ),
             Exit::Fine => format!(
-                "CONFORMS: all {} local transitions, in {seconds:.1} s. Production does what the model \
-                 does.\n{} of them are new; {} had been tried in earlier configurations.\n",
+                "CONFORMS: all {} local transitions, in {seconds:.1} s. The server matches the \
+                 model.\n{} of them are new; {} were already tested in earlier configurations.\n",
                 count(known),
                 count(known - self.sum(|config| config.tried_before)),
                 count(self.sum(|config| config.tried_before))
             ),
             _ => {
                 let mut out = format!(
-                    "INCOMPLETE: {} of {} known transitions were tried, in {seconds:.1} s.\n",
+                    "INCOMPLETE: {} of {} known transitions were tested, in {seconds:.1} s.\n",
                     count(covered),
                     count(known)
                 );
@@ -255,8 +257,7 @@ impl Run {
                     let _ = writeln!(out, "    {}", reason.sentence());
                 }
                 if self.not_begun > 0 {
-                    let _ =
-                        writeln!(out, "    configurations that were not begun: {}", self.not_begun);
+                    let _ = writeln!(out, "    configurations not started: {}", self.not_begun);
                 }
                 for ((config, _), left_out) in self.configs.iter().zip(&self.left_out) {
                     let (name, unreached) = (&config.config, config.unreached);
@@ -268,7 +269,7 @@ impl Run {
                     {
                         // A cluster with a counter that grows is not explored further.
                         let why = format!("see `raftcheck check {name}`");
-                        let _ = writeln!(out, "    {name}: not explored to its end; {why}");
+                        let _ = writeln!(out, "    {name}: not fully explored; {why}");
                     }
                 }
                 out
@@ -311,20 +312,23 @@ fn verdict(exit: Exit) -> &'static str {
 fn left_out_text(left_out: LeftOut) -> String {
     let rows = [
         (left_out.not_sampled, "transitions outside the sample"),
-        (left_out.idle_pairs, "pairs whose second step leaves the server unchanged"),
-        (left_out.batches_without_crashes, "batches were tried without crashes inside"),
-        (left_out.impossible_batches, "pairs cannot be a batch, and were tried step by step"),
+        (left_out.idle_pairs, "step pairs whose second step leaves the server unchanged"),
+        (left_out.batches_without_crashes, "batches tested without mid-batch crashes"),
+        (
+            left_out.impossible_batches,
+            "step pairs that cannot be batched, tested one step at a time",
+        ),
         (
             left_out.impossible_paths,
-            "tests differ on inputs that no cluster sends, and were repeated on another path",
+            "tests that diverged on inputs that no cluster sends, repeated on another path",
         ),
         (
             left_out.impossible_sequences,
-            "pairs or batches differ on such inputs, and no other path was found",
+            "step pairs or batches that diverged on such inputs, with no other path found",
         ),
     ];
     let lines = rows.map(|(number, what)| format!("{:>12} {what}\n", count(number)));
-    format!("\nLeft out:\n{}", lines.concat())
+    format!("\nSkipped:\n{}", lines.concat())
 }
 
 fn config_json(config: &Conformed, left_out: LeftOut, time: Duration) -> Value {
@@ -393,7 +397,7 @@ pub(crate) fn trace(
     let mut out = format!("{}\n\n", wrap(&trace.about, ""));
     let _ = writeln!(
         out,
-        "{} steps of {} servers: {} crash points, {} disks, {} faults, {} batches, {} questions.",
+        "{} steps of {} servers: {} crash points, {} disks, {} faults, {} batches, {} probes.",
         count(held.steps),
         trace.settings.servers,
         count(held.crash_points),
@@ -405,11 +409,11 @@ pub(crate) fn trace(
     let seconds = time.as_secs_f64();
     let _ = match exit {
         Exit::Fine => {
-            writeln!(out, "CONFORMS: production does what the model does, in {seconds:.1} s.")
+            writeln!(out, "CONFORMS: the server matches the model, in {seconds:.1} s.")
         }
         Exit::Diverged => writeln!(out, "DIVERGED, in {seconds:.1} s."),
         _ => {
-            let reason = stopped.map_or("not everything was tried", StopReason::sentence);
+            let reason = stopped.map_or("not all tests were run", StopReason::sentence);
             writeln!(out, "INCOMPLETE: {reason}.")
         }
     };

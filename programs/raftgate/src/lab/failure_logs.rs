@@ -34,13 +34,13 @@ pub(super) fn keep(
     let path = directory.join("story.txt");
     let mut story = report::failure(failed).trim_start().to_owned();
     if again.hash != failed.hash {
-        story.push_str("\nThe run was not the same when it was repeated for the logs.\n");
+        story.push_str("\nThe run behaved differently when it was repeated to record the logs.\n");
     }
-    let _ = writeln!(story, "\nIn columns: raftgate log {}\n", logs.join(" "));
+    let _ = writeln!(story, "\nTo view the logs: raftgate log {}\n", logs.join(" "));
     story += &again.story.join("\n");
     story.push('\n');
     write_new(&path, story.as_bytes())?;
-    writeln!(out, "kept in {}", directory.display());
+    writeln!(out, "saved in {}", directory.display());
     Ok(())
 }
 
@@ -83,10 +83,10 @@ mod tests {
         }
         let story = std::fs::read_to_string(place.join("story.txt")).expect("a story");
         assert!(story.starts_with("FailAgree FAILED with seed 5\n"), "{story}");
-        assert!(story.contains("demanded: command without n2 is committed on 3"), "{story}");
-        assert!(story.contains("again:    raftgate lab FailAgree --seeds 5..6"), "{story}");
+        assert!(story.contains("expected: command without n2 is committed on 3"), "{story}");
+        assert!(story.contains("rerun:    raftgate lab FailAgree --seeds 5..6"), "{story}");
         assert!(story.contains("s  crash n2"), "{story}");
-        assert!(!story.contains("not the same"), "{story}");
+        assert!(!story.contains("behaved differently"), "{story}");
 
         let refused = keep(&mut Output::stderr(), directory.path(), &test, &failed);
         let refused = refused.expect_err("it is there");

@@ -30,7 +30,7 @@ pub(super) fn show(tallies: &[Tally], wall: Duration) -> String {
         }
         if tally.failed.len() > TOLD {
             let seeds = tally.failed[TOLD..].iter().take(20).map(|failed| failed.seed).join(", ");
-            let more = format!("{} fails with more seeds: {seeds}", tally.test.name);
+            let more = format!("{} also fails with seeds: {seeds}", tally.test.name);
             let _ = writeln!(out, "\n{}", wrap(&more, ""));
         }
     }
@@ -64,16 +64,16 @@ fn table(tallies: &[Tally]) -> String {
 pub(super) fn failure(failed: &Outcome) -> String {
     let mut out = format!("\n{} FAILED with seed {}\n", failed.test, failed.seed);
     if let Some(unmet) = &failed.unmet {
-        out.push_str(&indented("demanded: ", &unmet.demanded));
+        out.push_str(&indented("expected: ", &unmet.demanded));
         let seen: String = unmet.seen.chars().take(SEEN).collect();
-        out.push_str(&indented("seen:     ", &seen));
+        out.push_str(&indented("actual:   ", &seen));
     }
     let from = failed.story.len().saturating_sub(LINES);
     for line in &failed.story[from..] {
         let _ = writeln!(out, "  {line}");
     }
     let (test, seed) = (failed.test, failed.seed);
-    let _ = writeln!(out, "  again:    raftgate lab {test} --seeds {seed}..{}", seed + 1);
+    let _ = writeln!(out, "  rerun:    raftgate lab {test} --seeds {seed}..{}", seed + 1);
     out
 }
 

@@ -69,9 +69,10 @@ impl<'a> CargoMutants<'a> {
     pub(super) fn list(&self) -> Result<Vec<Mutation>, Failure> {
         let mut list = self.command();
         let listed = output(list.args(["--list", "--colors=never"]).stderr(Stdio::inherit()));
-        let listed = listed.map_err(|_| failed("cannot list the changes"))?;
+        let listed = listed.map_err(|_| failed("cannot list the mutations"))?;
         let named = |name| {
-            let unknown = || failed(&format!("names no line of raft-core with {name:?}"));
+            let unknown =
+                || failed(&format!("listed {name:?}, which matches no line of raft-core"));
             Mutation::named(self.root, name).ok_or_else(unknown)
         };
         listed.lines().map(named).collect()
@@ -94,9 +95,9 @@ impl<'a> CargoMutants<'a> {
         let (which, target, filter) = match tests {
             Tests::Golden => ("the golden scripts", of_core, Some("golden::")),
             Tests::All => ("all tests of raft-core", of_core, None),
-            Tests::Comparison => ("the comparison", recording, None),
+            Tests::Comparison => ("the differential test", recording, None),
         };
-        complain(format!("Trying {} changes with {which}.", open.len()));
+        complain(format!("Testing {} mutations with {which}.", open.len()));
         let results = self.folder.join("mutants.out");
         let _ = std::fs::remove_dir_all(&results);
         let jobs = std::thread::available_parallelism().map_or(1, NonZero::get).min(MOST_JOBS);
@@ -122,10 +123,10 @@ impl<'a> CargoMutants<'a> {
         match code {
             Some(code) if ENDED.contains(&code) => Ok(()),
             Some(4) if matches!(tests, Tests::Comparison) => {
-                Err("needs a raftgate that was built from these sources of raft-core")
+                Err("needs a raftgate built from the current raft-core sources: rebuild raftgate")
             }
-            Some(4) => Err("needs tests that pass: run `cargo test -p raft-core`"),
-            _ => Err("did not come to its end; --resume goes on"),
+            Some(4) => Err("needs passing tests before it mutates: run `cargo test -p raft-core`"),
+            _ => Err("did not finish; continue with --resume"),
         }
     }
 
@@ -156,5 +157,5 @@ fn escaped(text: &str) -> String {
 }
 
 fn failed(what: &str) -> Failure {
-    Failure::input(format!("cargo-mutants {what}"), "its messages are above")
+    Failure::input(format!("cargo-mutants {what}"), "see the output above")
 }

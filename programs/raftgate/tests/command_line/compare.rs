@@ -22,7 +22,7 @@ fn without_lean_nothing_is_called_equal() {
 #[test]
 fn a_model_that_does_not_build_is_not_replaced_by_an_older_one() {
     let (said, error) = compare("--lake false", 2);
-    assert!(said.is_empty() && error.contains("cannot be built"), "{said}{error}");
+    assert!(said.is_empty() && error.contains("cannot build the Lean model"), "{said}{error}");
 }
 
 #[test]

@@ -30,7 +30,7 @@ fn a_configuration_that_conforms_ends_with_0() {
         "CONFORMS: all 686 local transitions",
         "686 of them are new",
         " 0 hidden-state collisions",
-        "Outside",
+        "Not covered",
     ] {
         assert!(out.contains(part), "{part} is missing:\n{out}");
     }
@@ -62,7 +62,8 @@ fn a_sample_says_that_it_is_one_and_counts_the_rest() {
 
 #[test]
 fn a_run_that_is_cut_short_ends_with_6() {
-    let output = conform(&[raft_testing::size("election-3", "commit-3"), "--time-limit", "1ms"]);
+    // The configuration is large, so that the work cannot end before the limit is noticed.
+    let output = conform(&["commit-3", "--time-limit", "1ms"]);
     let out = stdout(&output);
     assert_eq!(output.status.code(), Some(6), "{out}");
     assert!(out.contains("INCOMPLETE: ") && out.contains("the time limit was reached"), "{out}");

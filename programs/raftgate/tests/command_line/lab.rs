@@ -18,10 +18,7 @@ fn it_lists_every_test_with_a_sentence() {
     let output = lab(&["--list"]);
     let out = stdout(&output);
     assert!(output.status.success());
-    assert!(
-        out.contains("  Backup\n      Long logs that conflict are brought in line.\n"),
-        "{out}"
-    );
+    assert!(out.contains("  Backup\n      Long conflicting logs are repaired.\n"), "{out}");
     assert!(out.lines().all(|line| line.len() <= 100));
 }
 
@@ -52,7 +49,7 @@ fn a_wrong_name_or_number_is_refused() {
     let output = lab(&["Figure9"]);
     assert_eq!(output.status.code(), Some(2));
     let error = stderr(&output);
-    assert!(error.contains("there is no lab test \"Figure9\""), "{error}");
+    assert!(error.contains("unknown lab test \"Figure9\""), "{error}");
     assert!(error.contains("did you mean Figure8"), "{error}");
     for wrong in [["--seeds", "0"], ["--threads", "0"], ["--seeds", "7..3"]] {
         assert_eq!(lab(&wrong).status.code(), Some(2), "{wrong:?}");

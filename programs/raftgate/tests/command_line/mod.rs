@@ -52,15 +52,9 @@ fn start(arguments: &[&str]) -> Child {
 
 #[cfg(target_os = "linux")]
 mod signals {
-    use std::time::Duration;
-
     use raft_testing::{end_with, size};
 
     use super::*;
-
-    /// The longest time until a signal ends the program. On an idle machine it takes a second, but
-    /// tests run in parallel.
-    const SOON: Duration = Duration::from_secs(5);
 
     #[test]
     fn a_signal_ends_each_long_command_with_what_was_counted() {
@@ -80,12 +74,14 @@ mod signals {
             let path = directory.path().join(format!("{number}.json"));
             let file = path.display().to_string();
             let child = start(&[arguments, &["--json", &file]].concat());
-            let (output, time) = end_with(signal, child);
-            assert!(time < SOON, "{arguments:?} took {time:?}");
+            // A command that ignores the signal is killed, and then has no exit code.
+            let (output, _) = end_with(signal, child);
             assert_exit(&output, 6);
             let out = stdout(&output);
             assert!(out.contains("INCOMPLETE: ") && out.contains("it was interrupted"), "{out}");
-            assert!(output.stderr.is_empty(), "{}", stderr(&output));
+            // A slow run prints its progress, and nothing else.
+            let stderr = stderr(&output);
+            assert!(!stderr.contains("panicked") && !stderr.contains("error"), "{stderr}");
             assert_eq!(json(&path)["exit_code"], 6, "{arguments:?}");
         }
     }

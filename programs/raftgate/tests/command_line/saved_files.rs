@@ -85,7 +85,7 @@ fn logs_are_shown_however_they_were_saved() {
 fn a_pipe_is_not_followed() {
     let output = run(&["log", "--follow", "-"]);
     assert_exit(&output, 2);
-    assert!(stderr(&output).contains("leave out --follow"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("omit --follow"), "{}", stderr(&output));
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn logs_that_are_refused_end_with_3_and_the_line() {
     let out = stdout(&output);
     assert!(out.contains("REFUSED"), "{out}");
     assert!(out.contains("> after.commit: "), "{out}");
-    assert!(out.contains("Rules that the model asked in this step:"), "{out}");
+    assert!(out.contains("Rules that the model evaluated in this step:"), "{out}");
     fits(&out, directory.path());
 
     let result = raft_testing::json(&json);
@@ -88,9 +88,9 @@ fn files_that_cannot_be_read_end_with_2() {
         fs::write(&path, contents).expect("there is room for files");
         vec![paths[0].clone(), path]
     };
-    is_refused(&other("empty.jsonl", b""), "there is no start in it");
+    is_refused(&other("empty.jsonl", b""), "the log has no start record");
     is_refused(&other("other.jsonl", b"{\"schema\":\"x\"}\n"), "1:");
-    is_refused(&other("bytes.jsonl", &[0xfc, b'\n']), "it is not text");
+    is_refused(&other("bytes.jsonl", &[0xfc, b'\n']), "the line is not UTF-8");
     is_refused(&other("blank.jsonl", b"\n"), "1:");
     is_refused(&[paths[0].clone(), paths[0].clone()], "are both logs of n1");
     is_refused(&[directory.path().join("none.jsonl")], "cannot read");
@@ -103,5 +103,5 @@ fn logs_of_two_clusters_do_not_belong_together() {
     let mut logs = Cluster::ran(4, 200).logs;
     logs.files[2][0] = logs.files[2][0].replace("\"voters\":[1,2,3]", "\"voters\":[1,2,3,4]");
     let (_directory, paths) = logs.write();
-    is_refused(&paths, "names other voters");
+    is_refused(&paths, "has different initial voters");
 }

@@ -386,21 +386,21 @@ fn a_violation_is_explained_in_a_small_table() {
     let expected = "\
 Key \"k\" is NOT LINEARIZABLE.
 
-The first answer that nothing explains:
+The first response that cannot be linearized:
     client 6: get -> \"a\" v4
 
-The longest order that was found places 1 calls:
+The longest linearization found has 1 calls:
 
     client  called  returned  operation  answer
  1       1       1         2  put \"a\"    wrote v4, length 1
 
-Then the key is \"a\" v4, and these are left:
+The key is then \"a\" v4, and these calls remain:
 
     client  called  returned  operation  answer
  -       4       4         5  put \"c\"    wrote v9, length 1
  X       6       6         8  get        \"a\" v4
 
-Nor do 2 calls of unknown outcome help.
+The 2 remaining calls of unknown outcome do not extend the linearization either.
 
 NOT LINEARIZABLE: 6 calls, 1 of unknown outcome, 1 keys.";
     assert_eq!(report.to_string(), expected);

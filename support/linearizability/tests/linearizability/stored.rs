@@ -34,7 +34,10 @@ fn a_line_reads_as_it_is_documented() {
 fn a_broken_line_is_named() {
     let text = "\n{\"client\":4,\"key\":\"k\",\"operation\":\"got\",\"invoked\":18,\"outcome\":\"unknown\"}";
     let error = KvHistory::read(text.as_bytes()).expect_err("there is no such operation");
-    assert!(error.to_string().starts_with("line 2 is no call: unknown variant `got`"), "{error}");
+    assert!(
+        error.to_string().starts_with("line 2 is not a valid call: unknown variant `got`"),
+        "{error}"
+    );
     let odd = "{\"client\":4,\"key\":{\"hex\":\"f\"},\"operation\":\"get\",\"invoked\":1,\"outcome\":\"unknown\"}";
     let error = KvHistory::read(odd.as_bytes()).expect_err("half a byte");
     assert!(error.to_string().contains("pairs of hexadecimal digits"), "{error}");
