@@ -207,10 +207,14 @@ impl Config {
         let Options { cluster, id, address, .. } = &self.options;
         let longest = MAX_CLUSTER_NAME - PREFIX.len();
         if !(1..=longest).contains(&cluster.len()) {
-            return Err(NodeError::Config(format!("the name must have 1 to {longest} bytes")));
+            return Err(NodeError::Config(format!(
+                "the service name must be 1 to {longest} bytes long"
+            )));
         }
         if address.is_empty() && self.seeds.is_none() {
-            let why = format!("{id} is no founder, so `Config::address` has to say where it is");
+            let why = format!(
+                "{id} is not an initial member, so its address must be set with `Config::address`"
+            );
             return Err(NodeError::Config(why));
         }
         if let Some(bytes) = self.memory_budget.filter(|it| *it < Bounds::LEAST_MEMORY_BUDGET) {
@@ -228,7 +232,10 @@ impl Config {
             None => address.to_socket_addrs().ok()?.next(),
         };
         let listen = self.listen.or_else(resolved).ok_or_else(|| {
-            NodeError::Config(format!("the host of {address:?} is not known; see `Config::listen`"))
+            NodeError::Config(format!(
+                "cannot resolve the host of {address:?}; correct the address, or set \
+                 `Config::listen`"
+            ))
         })?;
         Ok(Options { cluster: format!("{PREFIX}{cluster}"), listen, ..self.options.clone() })
     }
@@ -259,7 +266,8 @@ impl Config {
             );
         }
         if security.is_some() && self.transport.is_some() {
-            let why = "`Config::tls` and `tls_files` are for a port of its own; a `Transport` brings its own TLS. Remove one of the two";
+            let why = "`Config::tls` and `tls_files` apply only to the built-in listener; a `Transport` \
+                 provides its own TLS. Remove one of the two";
             return Some(why.to_owned());
         }
         let mut addresses = founders.values().chain([address]).chain(self.seeds.iter().flatten());

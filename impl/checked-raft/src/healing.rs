@@ -50,7 +50,7 @@ pub(crate) fn heal(
     }
     let (options, network, began) = (config.options()?, config.network(), Instant::now());
     let Some(damaged) = operations::find_damage(&options)? else { return Ok(None) };
-    error!(damage = %damaged.error, "this server's data is damaged; it looks for a quorum to heal from");
+    error!(damage = %damaged.error, "this server's data is corrupt or missing; looking for a quorum to self-heal from");
     let gives_up = || is_cancelled() || began.elapsed() >= config.discovery_timeout;
     match damaged.permit_healing(&options, &network, attempts(config), &gives_up) {
         Ok(()) => {}
@@ -58,7 +58,7 @@ pub(crate) fn heal(
         Err(_) if is_cancelled() => return Err(damaged.error),
         // The start reports the damage, unless it does not need that file.
         Err(refusal) => {
-            error!(%refusal, "this server does not heal");
+            error!(%refusal, "cannot self-heal this server");
             return Ok(None);
         }
     }
@@ -71,14 +71,14 @@ pub(crate) fn heal(
         fs::remove_dir(&aside).map_err(at(&aside))?;
         is_empty?;
         let why = "self-healing cannot empty a state that lives outside the server's directory. Move both aside";
-        return Err(NodeError::Config(format!("{why}. The damage: {}", damaged.error)));
+        return Err(NodeError::Config(format!("{why}. Original error: {}", damaged.error)));
     }
     // The ballast holds no data, and the new data needs its space.
     let _ = fs::remove_file(options.data.join(ballast::FILE));
     move_durably(&config.folder, &aside, "raft")?;
     let (file, aside) = (damaged.path().display(), aside.display());
     Ok(Some(format!(
-        "{file} was damaged, so this server moved its data to {aside} and took a new id"
+        "{file} was corrupt or missing, so this server moved its data to {aside} and took a new id"
     )))
 }
 

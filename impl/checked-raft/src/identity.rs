@@ -54,7 +54,8 @@ impl Identity {
     pub(crate) fn for_restore(config: &Config) -> Result<Identity, NodeError> {
         let options = config.options()?;
         if !options.founders.keys().eq([&options.id]) {
-            let why = "an imported or restored cluster begins with one server. Make this one the only founder, and let the others join";
+            let why = "an imported or restored cluster begins with one server. Make this one the only \
+                 initial member, and let the others join";
             return Err(NodeError::Config(why.to_owned()));
         }
         let seat = config.seeds.as_ref().map(|_| seat_file::sole_founder(&options.address));

@@ -10,7 +10,7 @@ use crate::encoding::EncodingError;
 use crate::memory_view::{Content, Value, View, restore, restore_stored};
 
 /// A panic has poisoned the lock, and the state may show half a command.
-pub(crate) const POISONED: &str = "a command has panicked, and the server stops";
+pub(crate) const POISONED: &str = "`apply` panicked on a command; the server is stopping";
 
 /// Applies the bytes of a command at an index, and returns those of the answer.
 type Apply<S> = dyn Fn(&mut S, Index, &[u8]) -> Result<Bytes, EncodingError> + Send;

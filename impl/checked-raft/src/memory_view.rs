@@ -59,7 +59,7 @@ impl<S: Value> Content<S> {
     fn failure(&self) -> StateMachineError {
         match self {
             Content::Failed(error) => error.clone().into(),
-            _ => "the calls of a view are out of order".into(),
+            _ => "the methods of a snapshot view were called out of order".into(),
         }
     }
 }
@@ -151,7 +151,7 @@ pub(crate) fn restore_stored<S: Value>(
 fn origin(data: &mut dyn Read, own: u32) -> io::Result<Origin> {
     match read_version(data)? {
         version if version > own => Err(io::Error::other(format!(
-            "the snapshot has version {version}, and this program {own}; upgrade this server"
+            "the snapshot has version {version}, but this binary has version {own}; upgrade this server"
         ))),
         version if version == own => Ok(Origin::SameVersion),
         _ => Ok(Origin::Earlier),

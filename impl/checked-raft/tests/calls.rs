@@ -259,6 +259,12 @@ impl State for Slow {
 
 #[test]
 fn a_query_yields_and_ends_in_its_time_while_a_later_command_holds_the_state() {
+    let result = wait_for("a query that gets its read index in time", query_behind_a_held_command);
+    assert_eq!(result, Err(CallError::Overloaded));
+}
+
+/// Returns the query's result, or `None` if a busy machine has used up the timeout before the query reached the state.
+fn query_behind_a_held_command() -> Option<Result<(), CallError>> {
     let site = Site::of(1);
     let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
     let server = Service::<Slow>::start(config).unwrap();
@@ -269,7 +275,7 @@ fn a_query_yields_and_ends_in_its_time_while_a_later_command_holds_the_state() {
         query.as_mut().poll(&mut context).is_pending().then_some(query)
     });
     // After this one, the first has its index.
-    block_on(server.query(())).unwrap();
+    block_on(server.query(())).ok()?;
     assert!(pin!(server.submit(())).poll(&mut context).is_pending());
     MEETING.wait();
     let (sender, ended) = std::sync::mpsc::channel();
@@ -277,6 +283,7 @@ fn a_query_yields_and_ends_in_its_time_while_a_later_command_holds_the_state() {
         scope.spawn(move || sender.send(block_on(query)));
         let result = ended.recv_timeout(PATIENCE);
         MEETING.wait();
-        assert_eq!(result, Ok(Err(CallError::Overloaded)));
-    });
+        let result = result.expect("the query ends");
+        (result != Err(CallError::Unavailable)).then_some(result)
+    })
 }

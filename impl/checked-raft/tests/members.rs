@@ -46,7 +46,10 @@ fn a_server_that_does_not_run_never_votes() {
     let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(1));
     let server = Service::<Sum>::start(config).unwrap();
     block_on(server.join(PATIENCE)).unwrap();
-    let added = block_on(server.add_server(2, &site.address(2), Duration::ZERO));
+    let added = wait_for("a request that the leader has begun", || {
+        let added = block_on(server.add_server(2, &site.address(2), Duration::ZERO));
+        (added != Err(CallError::Unavailable)).then_some(added)
+    });
     assert_eq!(added, Err(CallError::Unknown), "it has become a learner, which is an effect");
     assert!(!server.watch().now().members.is_voter(NodeId(2)));
 }

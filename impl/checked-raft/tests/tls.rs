@@ -132,7 +132,7 @@ fn unusable_files_raise_an_alarm_and_never_replace_working_ones() {
         assert!(handshake(&site, &by_hand(&good)).is_some(), "{words}");
     }
     let error = start(&site, 1, &with(2, "")).unwrap_err().to_string();
-    assert!(error.contains("1.key cannot be used: there is no private key"), "{error}");
+    assert!(error.contains("1.key cannot be used: no private key found"), "{error}");
 }
 
 #[test]

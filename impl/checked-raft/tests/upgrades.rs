@@ -159,7 +159,10 @@ fn a_server_stops_at_the_snapshot_of_a_later_version() {
     compact(&new);
     drop(new);
     let refusal = Service::<first::Guests>::start(site.config(1)).unwrap_err().to_string();
-    assert!(refusal.contains("the snapshot has version 1, and this program 0"), "{refusal}");
+    assert!(
+        refusal.contains("the snapshot has version 1, but this binary has version 0"),
+        "{refusal}"
+    );
 }
 
 #[test]
@@ -180,9 +183,7 @@ fn an_old_server_reads_a_command_with_a_new_field_only_while_that_is_left_out() 
     }
     let read = |room| decode::<Old>(encode(&New::Arrive { guest: 1, room }).unwrap().as_slice());
     read(None).unwrap();
-    assert!(
-        read(Some(0)).unwrap_err().to_string().contains("a field that this program would drop")
-    );
+    assert!(read(Some(0)).unwrap_err().to_string().contains("a field that this binary would drop"));
 }
 
 #[test]

@@ -34,10 +34,13 @@ pub enum ApplyError {
     #[error("the state machine failed: {0}")]
     StateMachine(StateMachineError),
     /// The snapshot to restore cannot be read.
-    #[error("a snapshot cannot be restored: {0}")]
+    #[error("cannot restore a snapshot: {0}")]
     Snapshot(#[from] SnapshotError),
     /// The state machine violated the contract of [`StateMachine`].
-    #[error("the state machine gave {answers} answers to {entries} entries, or reflects {applied}")]
+    #[error(
+        "the state machine returned {answers} answers for {entries} entries and reports applied \
+         index {applied}; `apply` must answer each entry and advance `applied` to the last"
+    )]
     Contract {
         /// The number of answers that it returned.
         answers: usize,
@@ -76,7 +79,10 @@ impl Applier {
     pub(crate) fn keep_note(&mut self, mut note: FailureNote) {
         note.clear_up_to(self.applied());
         if let Some(entries) = note.suspects.clone() {
-            tracing::warn!("the previous run has stopped {}", Place::Entries(entries).describe());
+            tracing::warn!(
+                "in the previous run, the state machine stopped {}",
+                Place::Entries(entries).describe()
+            );
         }
         self.note = Some(note);
     }

@@ -89,18 +89,19 @@ pub enum Reply {
 pub enum CallError {
     /// No leader served the request within [`Bounds::request_timeout`](crate::Bounds::request_timeout).
     #[error(
-        "no leader has served the call in time, and nothing was changed. Does a majority of the \
-         servers run, and reach this one?"
+        "timed out waiting for a leader to serve the request; nothing was changed. Check that a \
+         majority of the servers is running and can reach this server"
     )]
     Unavailable,
     /// Backpressure: this server has too many requests, or too many command bytes, in flight. Retry later.
-    #[error("too much is under way, and nothing was changed; try again later")]
+    #[error("too many requests in flight; nothing was changed. Retry later")]
     Overloaded,
     /// The command exceeds [`MAX_CALL`] bytes, or its idempotency key exceeds [`MAX_NAME`] bytes.
     #[error(
-        "a command has at most {MAX_CALL} bytes when encoded, and its idempotency key at most {MAX_NAME}. \
-         A `Vec<u8>` is encoded at up to twice its length: if the payload itself is below the limit, it \
-         fits as `bytes::Bytes`, or with `#[serde(with = \"serde_bytes\")]`"
+        "request too large: the limit is {MAX_CALL} bytes for an encoded command, and {MAX_NAME} \
+         for its idempotency key. A `Vec<u8>` is encoded at up to twice its length: if the \
+         payload itself is below the limit, it fits as `bytes::Bytes`, or with `#[serde(with = \
+         \"serde_bytes\")]`"
     )]
     TooLarge,
     /// The server has stopped or is shutting down.
@@ -108,28 +109,40 @@ pub enum CallError {
     Stopped,
     /// The outcome is unknown: the command or membership change may have taken effect, or may still do so.
     #[error(
-        "it is unknown whether the call took or will take effect. A command with a name, and a change \
-         of the members, can be asked for again at any server"
+        "outcome unknown: the request may or may not take effect. Retry a command with the same \
+         idempotency key, or repeat a membership change, at any server"
     )]
     Unknown,
     /// The command was applied, but its answer exceeds [`MAX_CALL`] bytes or is no longer available on the leader.
-    #[error("the command was applied, but its answer is too long or no longer known")]
+    #[error(
+        "the command was applied, but its answer is too large or no longer available; query the \
+         state for the result"
+    )]
     AnswerLost,
     /// A command from this client with a higher sequence number was already applied. It is unknown whether an earlier
     /// attempt applied this one.
-    #[error("a command of this client with a higher number was applied; this call changed nothing")]
+    #[error(
+        "a command from this client with a higher sequence number was already applied; this \
+         request changed nothing. Send each client's commands one at a time"
+    )]
     Overtaken,
     /// This server's state has diverged from the majority. See [`Alarm::Differs`](crate::Alarm::Differs).
     #[error(
-        "the state of this server differs from that of the others; ask another server. If the difference is \
-         harmless, set `Config::consistency_alarm_only`"
+        "this server's state differs from the majority's; use another server. If the difference \
+         is harmless, set `Config::consistency_alarm_only`"
     )]
     Differs,
     /// The leader runs an older release that does not accept forwarded requests.
-    #[error("the leader {0} runs an earlier release, and serves only its own calls")]
+    #[error(
+        "the leader {0} runs an older release that does not accept forwarded requests; send the \
+         request to the leader, or upgrade it"
+    )]
     EarlierRelease(NodeId),
     /// The node was started without sessions, so it cannot deduplicate retried commands.
-    #[error("commands at any server need `RunningNode::start_with_sessions`")]
+    #[error(
+        "this node has no client sessions; start it with `RunningNode::start_with_sessions` to \
+         submit commands at any server"
+    )]
     NoSessions,
     /// The leader rejected the membership change.
     #[error("{0}")]
@@ -143,12 +156,13 @@ pub enum CallError {
     /// The leader's log has reached [`Bounds::log_bytes`](crate::Bounds::log_bytes): see
     /// [`Alarm::LogFull`](crate::Alarm::LogFull).
     #[error(
-        "the leader's log is full, and nothing was changed. A snapshot makes room; if snapshots fail, \
-         an alarm says why. To take commands meanwhile, restart with a higher `bounds.log_bytes`"
+        "the leader's log is full; nothing was changed. A snapshot makes room; if snapshots fail, \
+         an alarm says why. To accept commands meanwhile, restart with a higher \
+         `bounds.log_bytes`"
     )]
     LogFull,
     /// This server cannot join, because its peers reject its connections. Contains one peer's reason.
-    #[error("the other servers refuse this one: {0}")]
+    #[error("the other servers reject this server's connections: {0}")]
     Refused(String),
     /// This server rejects all requests: see [`Alarm::Fenced`](crate::Alarm::Fenced). Contains the reason and the remedy.
     #[error("this server is fenced: {0}")]
@@ -159,7 +173,8 @@ pub enum CallError {
     NoSpace(NoSpace),
     /// A member runs, or last ran, a program that cannot read this command. It would stop at it.
     #[error(
-        "the command was rejected, because the program of {member} does not know {lacks}. Upgrade or remove that member, and retry"
+        "the command was rejected, because the binary on {member} does not know {lacks}. Upgrade \
+         or remove that member, and retry"
     )]
     NotUpgraded {
         /// The member.

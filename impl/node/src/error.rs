@@ -15,7 +15,7 @@ use crate::storage::snapshot_store::SnapshotError;
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
     /// The options are invalid.
-    #[error("bad configuration: {0}")]
+    #[error("invalid configuration: {0}")]
     Config(String),
     /// The server cannot listen on the address.
     #[error("cannot listen for other servers on {address}: {error}")]
@@ -35,8 +35,9 @@ pub enum NodeError {
     },
     /// The data directory is not initialized, and the node was not asked to initialize it.
     #[error(
-        "there is no data in {}. If the server is new, create its data. If its data is gone, it has \
-         forgotten its vote and what it has acknowledged: replace it by a server with a new id",
+        "there is no data in {}. If the server is new, initialize its data directory. If its data \
+         was lost, it has forgotten its vote and what it has acknowledged: replace it with a \
+         server that has a new id",
         path.display()
     )]
     NoData {
@@ -44,15 +45,14 @@ pub enum NodeError {
         path: PathBuf,
     },
     /// The data directory already contains data.
-    #[error("there is data in {} already. Nothing was changed", path.display())]
+    #[error("{} already contains data. Nothing was changed", path.display())]
     DataExists {
         /// The directory.
         path: PathBuf,
     },
     /// A restore from backup or an import was interrupted.
     #[error(
-        "the creation of the data in {} from a backup was interrupted, or an import has failed. Remove the \
-         directory, and create the data again",
+        "a restore or import into {} was interrupted or failed. Remove the directory, and restore or import again",
         path.display()
     )]
     UnfinishedData {
@@ -70,8 +70,8 @@ pub enum NodeError {
     /// A membership configuration, in the log or from the leader, cannot be decoded. The node needs it to know which
     /// servers were removed.
     #[error(
-        "the members of the cluster are stored in a format that this program does not know. Another \
-         release has written them: run that one. Nothing acknowledged is lost"
+        "the cluster membership is stored in a format that this binary cannot read; run the \
+         release that wrote it. Nothing acknowledged is lost"
     )]
     UnknownMembers,
     /// A log write failed. The disk is in the same condition as after a crash.
@@ -82,8 +82,9 @@ pub enum NodeError {
     Apply(#[from] ApplyError),
     /// The snapshot on which the log builds cannot be read at startup.
     #[error(
-        "cannot read the snapshot that the log builds on: {0}. Bring that file back, as it was, or \
-         make it readable for this user; do not remove anything else, the log cannot be used without it"
+        "cannot read the snapshot that the log builds on: {0}. Put the original file back, or \
+         make it readable for this user. The log is unusable without it; do not remove any other \
+         file"
     )]
     OpenSnapshot(SnapshotError),
     /// A snapshot cannot be written, read or removed.
@@ -94,8 +95,8 @@ pub enum NodeError {
     Panicked(String),
     /// The state of the node, or of its disk, is inconsistent.
     #[error(
-        "the server's state contradicts itself ({0:?}); going on could lose data. Keep its data \
-         directory for an investigation, and replace the server"
+        "the server's Raft state is inconsistent ({0:?}); continuing could lose data. Keep its \
+         data directory for an investigation, and replace the server"
     )]
     Halt(HaltReason),
 }

@@ -17,7 +17,7 @@ const PART: usize = 256 << 10;
 
 /// The error in the place of a call that was not made, or whose result does not count.
 #[derive(Debug, thiserror::Error)]
-#[error("its state is not used any more")]
+#[error("the state machine is no longer in use: it has failed, or the node is stopping")]
 pub(crate) struct Blown;
 
 /// Lets calls pass until one has failed. Clones share their state.

@@ -146,9 +146,9 @@ impl Options {
             ("bounds.disk_timeout", bounds.disk_timeout.is_zero()),
         ];
         Some(if cluster.is_empty() || cluster.len() > MAX_CLUSTER_NAME {
-            format!("the cluster's name must have 1 to {MAX_CLUSTER_NAME} bytes")
+            format!("the cluster name must be 1 to {MAX_CLUSTER_NAME} bytes long")
         } else if !(1..=MAX_VOTERS).contains(&founders.len()) {
-            format!("1 to {MAX_VOTERS} servers form a cluster, not {}", founders.len())
+            format!("a cluster needs 1 to {MAX_VOTERS} initial members, not {}", founders.len())
         } else if timing.heartbeat.is_zero() || timing.heartbeat > timing.election_min / 2 {
             "the heartbeat must be above 0 and at most half of the shortest election timeout \
              (`timing.heartbeat`, `timing.election_min`)"

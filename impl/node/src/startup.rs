@@ -263,7 +263,11 @@ pub(crate) fn open_log(
         // The directory of snapshots is created after the log.
         let had_log = directory.contains(SNAPSHOT_DIRECTORY)?;
         let gone = || {
-            LogStoreError::Damaged("the log is gone or unreadable, and there was one: the directory of snapshots is there".to_owned())
+            LogStoreError::Damaged(
+                "the log is missing or unreadable, although the snapshot directory shows that one \
+                 existed"
+                    .to_owned(),
+            )
         };
         if had_log && missing == Some(LOG_FILES[0]) {
             return Err(gone());
@@ -354,8 +358,10 @@ fn restore(
         })?;
         if applier.applied() != snapshot.last_included_index {
             let (found, given) = (applier.applied(), snapshot.last_included_index);
-            let why =
-                format!("`restore` was given the index {given}, and `applied` is {found} after it");
+            let why = format!(
+                "`restore` was given index {given}, but `applied` returns {found} afterwards; \
+                     the two must match"
+            );
             return Err(ApplyError::StateMachine(why.into()).into());
         }
     } else {

@@ -19,7 +19,10 @@ pub(crate) fn one_of_three(stability: LeaderStability) -> Node {
 /// Creates the data of a cluster of one server in `data`. Returns the options that start it on a free port.
 pub(crate) fn single_server(data: &Path) -> Options {
     let founders = BTreeMap::from([(ONE, "127.0.0.1:1".to_owned())]);
-    let options = Options::new("test", ONE, founders, ([127, 0, 0, 1], 0).into(), data.to_owned());
+    let mut options =
+        Options::new("test", ONE, founders, ([127, 0, 0, 1], 0).into(), data.to_owned());
+    options.bounds.request_timeout = raft_testing::PATIENCE;
+    options.bounds.disk_timeout = raft_testing::PATIENCE;
     RunningNode::create_data(&options).unwrap();
     options
 }

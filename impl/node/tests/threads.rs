@@ -250,7 +250,7 @@ async fn a_node_answers_while_a_state_machine_that_was_quick_hangs() {
     gate.set_closed(true);
     let node = RunningNode::start(options, Box::new(Echo(Index::ZERO, gate.clone()))).unwrap();
     gate.wait_for_somebody();
-    let status = tokio::time::timeout(Duration::from_secs(10), node.handle.status()).await;
+    let status = tokio::time::timeout(raft_testing::PATIENCE, node.handle.status()).await;
     assert_eq!(status.unwrap().unwrap().applied_index, Index::ZERO);
     gate.set_closed(false);
     node.handle.shutdown().await;
@@ -296,6 +296,6 @@ async fn a_node_whose_leader_sends_members_in_an_unknown_format_stops_and_says_s
     let mut stream = TcpStream::connect(node.address).unwrap();
     stream.write_all(&frames).unwrap();
 
-    tokio::time::timeout(Duration::from_secs(20), node.handle.ended()).await.expect("it stops");
+    tokio::time::timeout(raft_testing::PATIENCE, node.handle.ended()).await.expect("it stops");
     assert!(matches!(node.join(), Err(NodeError::UnknownMembers)));
 }

@@ -382,7 +382,7 @@ impl State {
         let fails = self.fault.is_some_and(|(at, lasts)| number == at || lasts && number > at);
         if fails {
             self.failed += 1;
-            return Err(io::Error::other("the simulated disk fails"));
+            return Err(io::Error::other("simulated disk failure"));
         }
         Ok(())
     }

@@ -321,7 +321,7 @@ impl<M> Running<M> {
             }
         }
         match self.replica.halted() {
-            Some(reason) => Err(format!("the node halts: {reason:?}").into()),
+            Some(reason) => Err(format!("the node halted: {reason:?}").into()),
             None => Ok(()),
         }
     }
@@ -416,7 +416,8 @@ impl<M> Running<M> {
     /// Fails if the bytes are not valid messages.
     pub fn receive(&mut self, now: Duration, from: NodeId, bytes: &[u8]) -> Result<(), Failure> {
         for frame in frames(bytes)? {
-            let message = PeerMessage::of(frame).ok_or("a frame on the wrong connection")?;
+            let message =
+                PeerMessage::of(frame).ok_or("received a frame on the wrong connection")?;
             self.replica.receive(now, from, message);
         }
         Ok(())
@@ -442,7 +443,7 @@ impl<M> Running<M> {
             for _ in 0..chunks {
                 let Some(frame) = sending.next_chunk()? else { break };
                 let Frame::SnapshotChunk(chunk) = over_the_wire(&frame)? else {
-                    return Err("a chunk became something else".into());
+                    return Err("a snapshot chunk was decoded as another kind of frame".into());
                 };
                 receiving.add(&chunk)?;
             }

@@ -42,7 +42,7 @@ pub(crate) async fn run(arguments: &[String]) -> Result<(), BoxError> {
         [] => return serve(config, raft, address, directory).await,
         [it, file] if it == "import" => {
             Service::<Notes>::import(config, state::existing(file.as_ref())?).await?;
-            println!("This server has the notes of {file}. Start it, and the others empty.");
+            println!("Imported {file}. Start this server, then the others with empty directories.");
             return Ok(());
         }
         [it, file] if it == "restore" => {
@@ -51,7 +51,9 @@ pub(crate) async fn run(arguments: &[String]) -> Result<(), BoxError> {
         [it] if it == "recover" => Service::<Notes>::recover(config).await?.index,
         _ => return Err(USAGE.into()),
     };
-    println!("This server has the commands up to index {kept}. Start it, and the others empty.");
+    println!(
+        "Data kept up to index {kept}. Start this server, then the others with empty directories."
+    );
     Ok(())
 }
 
@@ -91,7 +93,7 @@ async fn expire(service: &Service<Notes>) {
         if let Ok(Some(_)) = service.query(Query::FirstExpired { now }).await
             && let Err(error) = service.submit(Command::Expire { now }).await
         {
-            tracing::warn!(%error, "notes expire late");
+            tracing::warn!(%error, "cannot delete expired notes; retrying");
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }

@@ -17,11 +17,11 @@ use cluster::Outcome;
 use large_state::{Plain, Sharded};
 use serde_json::json;
 
-const USAGE: &str = "usage: throughput FOLDER floor SECONDS
-       throughput FOLDER commands|reads leader|follower SECONDS BYTESxCLIENTS..
-       throughput FOLDER plain|frozen ENTRIES SERVERS
-       throughput FOLDER join MEGABYTES
-       throughput FOLDER slow SCENARIO_JSON
+const USAGE: &str = "usage: throughput DIR floor SECONDS
+       throughput DIR commands|reads leader|follower SECONDS BYTESxCLIENTS..
+       throughput DIR plain|frozen ENTRIES SERVERS
+       throughput DIR join MEGABYTES
+       throughput DIR slow SCENARIO_JSON
 With PROXY in the environment, the servers reach each other through `peers proxy`.
 With STRICT, they use strict durability.";
 

@@ -38,7 +38,8 @@ pub(crate) async fn measure(
 ) -> Outcome<()> {
     let servers = cluster::start::<Count>(folder, 3)?;
     for case in cases {
-        let (bytes, clients) = case.split_once('x').ok_or("a case is BYTESxCLIENTS")?;
+        let (bytes, clients) =
+            case.split_once('x').ok_or("expected a case of the form BYTESxCLIENTS")?;
         let (bytes, clients) = (bytes.parse()?, clients.parse()?);
         let server =
             cluster::find(&servers, if at_leader { Role::Leader } else { Role::Follower }).await?;

@@ -160,14 +160,13 @@ impl<'s, S: Checkable> Trial<'s, S> {
     fn end(mut self) -> Result<(), Mismatch> {
         self.catch_up()?;
         if self.is_reordered()? {
-            let line = "Only an order differs: the server has the values of a fresh copy, in other places of a \
-                        list or a tuple.";
+            let line = "The server has the same values as a fresh copy, but a list or tuple orders them differently.";
             return Err(self.mismatch(line.into()));
         }
         if let Some(Snapshot { view: Some(view), state, .. }) = &self.snapshot
             && canonical_bytes(&**view)? != *state
         {
-            let line = "The view no longer shows the state at which the snapshot began.";
+            let line = "The snapshot view changed after the snapshot began.";
             return Err(Mismatch::new(Diagnosis::ViewChanges, line.to_owned()));
         }
         Ok(self.snapshot.as_mut().map_or(Ok(()), Snapshot::finish)?)
@@ -242,7 +241,9 @@ impl<'s, S: Checkable> Trial<'s, S> {
         let Some(place) = states.iter().position(|it| it == state) else {
             return Some(evidence.due_to(Diagnosis::StartDiffers));
         };
-        evidence.lines.push(format!("Its state is the one after {} entries.", from + place));
+        evidence
+            .lines
+            .push(format!("The server's state matches the state after {} entries.", from + place));
         Some(evidence.due_to(Diagnosis::WrongApplied))
     }
 
@@ -269,7 +270,8 @@ impl<'s, S: Checkable> Trial<'s, S> {
             return Ok(());
         };
         let torn = excerpt(&torn.text);
-        let line = format!("The query gets {torn}, which is wrong before and after each entry.");
+        let line =
+            format!("The query returned {torn}, which matches no state before or after an entry.");
         Err(Mismatch::new(Diagnosis::TornRead, line))
     }
 
@@ -277,9 +279,10 @@ impl<'s, S: Checkable> Trial<'s, S> {
     fn catch_up(&mut self) -> Result<(), Mismatch> {
         self.apply(None)?;
         if self.server.state()? != self.expected[self.taken].state {
-            return Err(
-                self.mismatch("The state of the server is not that of a fresh copy.".into())
-            );
+            return Err(self.mismatch(
+                "The server's state differs from a fresh copy that applied the same commands."
+                    .into(),
+            ));
         }
         Ok(())
     }
@@ -355,11 +358,15 @@ impl<'s, S: Checkable> Trial<'s, S> {
         let folder = self.server.folder.after_kill().map_err(Failure::from)?;
         let had = self.applied();
         self.server = Instance::open(self.subject, ALONE, left, folder).map_err(|failure| {
-            Mismatch::new(Diagnosis::StartFails, format!("It does not start again: {failure}."))
+            Mismatch::new(
+                Diagnosis::StartFails,
+                format!("The server failed to restart: {failure}."),
+            )
         })?;
         let (applied, index) = (self.applied(), self.server.machine.applied());
-        let line =
-            format!("It had applied {had} entries. After the start, `applied` says {applied}.");
+        let line = format!(
+            "The server had applied {had} entries. After the restart, `applied` returns {applied}."
+        );
         if applied > had {
             return Err(Mismatch::new(Diagnosis::WrongApplied, line));
         }

@@ -125,7 +125,10 @@ impl StateMachine for Spy {
         for (index, entry) in (first.0..).map(Index).zip(&mut passed) {
             let mut step = None;
             if let Payload::Command(bytes) = &mut entry.payload {
-                let (number, command) = bytes.as_slice().split_first_chunk().ok_or("no number")?;
+                let (number, command) = bytes
+                    .as_slice()
+                    .split_first_chunk()
+                    .ok_or("the test command lacks its step number")?;
                 (step, *bytes) = (Some(usize::from_le_bytes(*number)), command.into());
             }
             match self.given.locked().entry(index) {

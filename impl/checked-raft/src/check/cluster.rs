@@ -182,7 +182,8 @@ impl<S: Checkable> Trial<'_, S> {
             self.take_answers()?;
         }
         let broken = self.cluster.broken();
-        broken.map_or(Ok(()), |it| Err(wrong(format!("`{}` is broken: {}.", it.property, it.what))))
+        broken
+            .map_or(Ok(()), |it| Err(wrong(format!("`{}` is violated: {}.", it.property, it.what))))
     }
 
     fn take_answers(&mut self) -> Result<(), Mismatch> {
@@ -202,8 +203,9 @@ impl<S: Checkable> Trial<'_, S> {
             (Step::Query(_, query), Ok(_)) => {
                 self.coverage.follower_reads += follows;
                 let running = self.cluster.running(open.server);
-                let machine =
-                    &running.ok_or_else(|| wrong("A server that is down answers.".into()))?.reader;
+                let machine = &running
+                    .ok_or_else(|| wrong("A server answered a request while it was down.".into()))?
+                    .reader;
                 let index = machine.inner.locked().applied();
                 Seen::Read(index, reply::<S>(machine.reader::<S>()?, query)?)
             }
@@ -239,7 +241,7 @@ impl<S: Checkable> Trial<'_, S> {
             Ok(_) => {
                 let node = self.cluster.running(NEWCOMER).map(|it| it.replica.stepper().node());
                 if !node.is_some_and(|node| node.membership.is_voter(NEWCOMER)) {
-                    return Err(wrong(format!("{NEWCOMER} has joined, and does not vote.")));
+                    return Err(wrong(format!("{NEWCOMER} finished joining, but is not a voter.")));
                 }
                 self.coverage.joins += 1;
             }
@@ -255,7 +257,9 @@ impl<S: Checkable> Trial<'_, S> {
         while !(self.open.is_empty() && self.again.is_empty() && self.members_agree()) {
             if self.cluster.now() >= end {
                 return Err(wrong(
-                    "Long after the faults, calls are open or members differ.".into(),
+                    "Long after the faults ended, requests are still pending or the members have \
+                     not converged."
+                        .into(),
                 ));
             }
             self.pass(20 * MS)?;
@@ -286,7 +290,7 @@ impl<S: Checkable> Trial<'_, S> {
         let given = self.cluster.application.given.locked();
         self.history.judge(subject, self.steps, &given, &finals)?;
         if with_sessions.len() > 1 {
-            return Err(wrong("The sessions of the servers differ.".into()));
+            return Err(wrong("The servers' client session tables differ.".into()));
         }
         let checks = self.cluster.checks();
         let commands = checks.decided.iter().filter(|it| matches!(it.payload, Payload::Command(_)));

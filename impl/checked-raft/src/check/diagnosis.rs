@@ -92,7 +92,7 @@ impl Diagnosis {
             }
             Self::LargeAnswer => (Cause::Fails, "gives an answer that is too large"),
             Self::ApplyPanics | Self::Fails => (Cause::Fails, "fails"),
-            Self::Cluster => (Cause::Cluster, "goes wrong in a cluster"),
+            Self::Cluster => (Cause::Cluster, "fails in a cluster"),
         }
     }
 
@@ -107,8 +107,8 @@ impl Diagnosis {
                 "The run passes without the delay, so the state depends on a clock. Put the time into the command."
             }
             Self::Batches => {
-                "The run passes if each entry is applied by itself. Each server cuts the log into other batches, so \
-                 each entry has to see those before it."
+                "The run passes if each entry is applied by itself. Each server batches the log \
+                 differently, so each entry has to see those before it."
             }
             Self::QueryWrites => {
                 "The run passes without the earlier queries. A query runs at one server and is not in the log, so \
@@ -119,32 +119,35 @@ impl Diagnosis {
                  depends on into the command or the state."
             }
             Self::TornRead => {
-                "Queries run on other threads than the state machine. Give each query a read transaction of its \
-                 own, or hold one lock for the whole change. This is a race, so the run may pass at times."
+                "Queries run on different threads from the state machine. Give each query a read \
+                 transaction of its own, or hold one lock for the whole change. This is a race, \
+                 so the run may pass sometimes."
             }
             Self::ViewChanges => {
                 "A snapshot is written while later commands are applied. What `frozen_view` or `snapshot` returns \
                  must share nothing that they change."
             }
             Self::RestoreDiffers => {
-                "The state differs right after the restore. Each value has to be read back as it was when the \
-                 snapshot began, and nothing of the former state may remain."
+                "The state differs right after the restore. Each value has to be read back as it \
+                 was when the snapshot began, and nothing of the previous state may remain."
             }
             Self::OutsideSnapshot => {
                 "What the snapshot holds was restored, so the difference comes from something that it does not \
                  hold. Store that too, rebuild it from the rest, or let no result depend on it."
             }
             Self::WrongApplied => {
-                "The node gives the state only the entries after `applied`. If `applied` is ahead of the disk, \
-                 commands are lost. If it is behind, they count twice. Store both in one atomic write."
+                "The node gives the state only the entries after `applied`. If `applied` is ahead \
+                 of the disk, commands are lost. If it is behind, they are applied twice. Store \
+                 both in one atomic write."
             }
             Self::StartDiffers => {
-                "Right after the start, the state is not one that the server has had. A part of it was not stored \
-                 with the rest, or `open` does not read it back."
+                "Right after the restart, the state matches none that the server had before. Part \
+                 of it was not stored atomically with the rest, or `open` does not read it back."
             }
             Self::OutsideDisk => {
-                "Right after the start, all that a snapshot holds was correct. So the difference comes from \
-                 something else that the former process had, and that `open` does not set up again."
+                "Right after the restart, everything that a snapshot holds was correct. So the \
+                 difference comes from something else that the previous process had, and that \
+                 `open` does not set up again."
             }
             Self::ApplyPanics => {
                 "A panic in `apply` stops every server, also after a restart. Return an error as the answer."

@@ -58,14 +58,14 @@ impl History {
         let index = match &seen {
             Seen::Read(index, _) => *index,
             Seen::Done(_) => indexes(given, step).next().ok_or_else(|| {
-                wrong(format!("The command of step {number} is answered, and was not applied."))
+                wrong(format!("The command of step {number} was acknowledged, but never applied."))
             })?,
             Seen::NotDone | Seen::Unknown => self.latest,
         };
         let after = self.after[&step];
         if index < after {
             return Err(wrong(format!(
-                "Step {number} is stale: it sees index {index}, and an earlier call has seen {after}."
+                "Step {number} is stale: it saw index {index}, but an earlier request had already seen {after}."
             )));
         }
         self.latest = self.latest.max(index);
@@ -88,7 +88,7 @@ impl History {
             {
                 let number = step + 1;
                 return Err(wrong(format!(
-                    "The command of step {number} was applied {count} times; {most} would be right."
+                    "The command of step {number} was applied {count} times; expected at most {most}."
                 )));
             }
         }
@@ -119,7 +119,9 @@ impl History {
         else {
             return Ok(());
         };
-        let mismatch = wrong(format!("The state of {server} is not that of a fresh copy."));
+        let mismatch = wrong(format!(
+            "The state of {server} differs from a fresh copy that applied the same commands."
+        ));
         Err(mismatch.with("At the end", copy.describe().as_deref(), description.as_deref()))
     }
 }

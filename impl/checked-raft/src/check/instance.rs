@@ -66,7 +66,10 @@ impl<S: Checkable> Instance<S> {
         let view = self.machine.snapshot()?;
         match (view.index(), self.machine.applied()) {
             (index, applied) if index == applied => Ok(view),
-            (index, applied) => Err(format!("a view at {applied} has the index {index}").into()),
+            (index, applied) => {
+                Err(format!("a snapshot view taken at index {applied} reports index {index}")
+                    .into())
+            }
         }
     }
 
@@ -83,7 +86,9 @@ impl<S: Checkable> Instance<S> {
 fn expect_applied(machine: &dyn StateMachine, index: Index, after: &str) -> Result<(), Failure> {
     match machine.applied() {
         applied if applied == index => Ok(()),
-        applied => Err(format!("`applied` is {applied} after {after}, and not {index}").into()),
+        applied => {
+            Err(format!("`applied` is {applied} after {after}, but should be {index}").into())
+        }
     }
 }
 
@@ -96,7 +101,7 @@ pub(super) fn apply(
     let answers = machine.apply(before.next(), entries)?;
     if answers.len() != entries.len() {
         let (answers, entries) = (answers.len(), entries.len());
-        return Err(format!("`apply` gives {answers} answers to {entries} entries").into());
+        return Err(format!("`apply` returned {answers} answers for {entries} entries").into());
     }
     expect_applied(machine, before.plus(entries.len()), "`apply`")?;
     Ok(answers)

@@ -48,7 +48,7 @@ impl Mismatch {
             let [expected, found] = [expected, found].map(|it| it.as_deref().unwrap_or("missing"));
             let path = if path.is_empty() { "the state" } else { path.trim_start_matches('.') };
             let (path, [expected, found]) = (excerpt(path), excerpts(expected, found));
-            format!("    `{path}` is {found}, and should be {expected}")
+            format!("    `{path}` is {found}, but should be {expected}")
         };
         self.lines.extend((!all.is_empty()).then(|| format!("{heading}:")));
         self.lines.extend(all.iter().take(LISTED).map(line));
@@ -86,6 +86,6 @@ pub(super) fn catching<T>(work: impl FnOnce() -> Result<T, Mismatch>) -> Result<
     let result = panic::catch_unwind(AssertUnwindSafe(work));
     IS_CATCHING.set(was_catching);
     result.unwrap_or_else(|_| {
-        Err(Mismatch::new(Diagnosis::Fails, format!("It has {}", CAUGHT.take())))
+        Err(Mismatch::new(Diagnosis::Fails, format!("The state machine {}", CAUGHT.take())))
     })
 }

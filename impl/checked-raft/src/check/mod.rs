@@ -221,7 +221,7 @@ impl<S: Checkable> Check<S> {
                 let tried = (0..attempts)
                     .try_for_each(|_| shrink::try_run(&self.subject, run.cluster, &run.steps))
                     .inspect_err(runtime::assert_not_caused_by_caller);
-                let stored = format!("The run is one of those in {}.", path.display());
+                let stored = format!("This run was replayed from {}.", path.display());
                 tried.map_err(|mismatch| Finding::new(&self.subject, &run, &mismatch, &stored))?;
             }
         }
@@ -236,7 +236,7 @@ impl<S: Checkable> Check<S> {
             Ok(()) => {
                 format!("The run is stored in {}, and is tried first from now on.", path.display())
             }
-            Err(error) => format!("The run cannot be stored in {}: {error}.", path.display()),
+            Err(error) => format!("Cannot save the failing run to {}: {error}.", path.display()),
         });
         Err(Finding::new(&self.subject, &run, &mismatch, &stored.unwrap_or_default()))
     }

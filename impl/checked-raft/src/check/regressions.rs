@@ -19,9 +19,7 @@ pub(super) fn read<S: Checkable>(path: &Path) -> Result<Vec<RunOf<S>>, String> {
     let run = |(line, number): (&str, usize)| {
         ron::from_str(line).map_err(|error| {
             let (path, why) = (path.display(), error.code);
-            format!(
-                "{path}:{number}: {why}. If the commands have changed, mend or remove this line"
-            )
+            format!("{path}:{number}: {why}. If the commands have changed, fix or remove this line")
         })
     };
     lines.filter(|(line, _)| !line.is_empty() && !line.starts_with("//")).map(run).collect()

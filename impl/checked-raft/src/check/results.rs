@@ -23,13 +23,13 @@ const CONFIRMATIONS: usize = 40;
 pub(super) fn delivered<S: Checkable>(answer: &Bytes) -> Result<S::Answer, Mismatch> {
     match answer.as_slice().len() {
         0 => {
-            let line = "An answer cannot be encoded, is beyond a limit, or would be read back as another \
-                        value. Its caller gets `AnswerLost`.";
+            let line = "An answer cannot be encoded, exceeds a limit, or would be read back as a \
+                 different value. Its caller gets `AnswerLost`.";
             Err(Mismatch::new(Diagnosis::Fails, line.into()))
         }
         1..=MAX_CALL => Ok(decode_known_fields(answer.as_slice()).map_err(Failure::from)?),
         length => {
-            let line = format!("An answer has {length} bytes, and the limit is {MAX_CALL}.");
+            let line = format!("An answer has {length} bytes, but the limit is {MAX_CALL}.");
             Err(Mismatch::new(Diagnosis::LargeAnswer, line))
         }
     }

@@ -128,7 +128,7 @@ impl<C: Debug, Q: Debug> fmt::Display for Step<C, Q> {
                 write!(f, "query {query:?}, while the server applies the entries so far")
             }
             Step::QueryDuring(CatchUp::Install, query) => {
-                write!(f, "query {query:?}, while the server restores the snapshot of another one")
+                write!(f, "query {query:?}, while the server restores another server's snapshot")
             }
             Step::Alone(event) => f.write_str(event.text()),
             Step::Cluster(fault) => fmt::Display::fmt(fault, f),
@@ -139,19 +139,19 @@ impl<C: Debug, Q: Debug> fmt::Display for Step<C, Q> {
 impl Event {
     fn text(self) -> &'static str {
         match self {
-            Event::Blank { changes_members: false } => "a new leader appends a blank entry",
-            Event::Blank { changes_members: true } => "an entry changes the members",
+            Event::Blank { changes_members: false } => "a new leader appends a no-op entry",
+            Event::Blank { changes_members: true } => "an entry changes the membership",
             Event::Apply => "the server applies the entries so far",
             Event::Sync => "the server applies the entries so far, and calls `sync`",
             Event::Snapshot => "the server applies the entries so far, and begins a snapshot",
-            Event::Install => "the server is behind, and restores the snapshot of another one",
+            Event::Install => "the server is behind, and restores another server's snapshot",
             Event::Crash { loses_power: false, .. } => {
-                "the server is killed while or after it applies these, and starts again"
+                "the server is killed while or after it applies these, and restarts"
             }
             Event::Crash { loses_power: true, .. } => {
-                "the server loses its power while or after it applies these, and starts again"
+                "the server loses power while or after it applies these, and restarts"
             }
-            Event::Pause => "the server goes on a second later than the fresh copy",
+            Event::Pause => "the server resumes a second later than the fresh copy",
         }
     }
 }
@@ -162,12 +162,12 @@ impl fmt::Display for Fault {
             Fault::Wait { milliseconds } => write!(f, "{milliseconds} ms pass"),
             Fault::Snapshot(server) => write!(f, "n{server} takes a snapshot"),
             Fault::Kill(server) => write!(f, "n{server} is killed"),
-            Fault::LosePower(server) => write!(f, "n{server} loses its power"),
-            Fault::Isolate(server) => write!(f, "n{server} is cut off"),
+            Fault::LosePower(server) => write!(f, "n{server} loses power"),
+            Fault::Isolate(server) => write!(f, "n{server} is partitioned from the others"),
             Fault::Mute(server) => write!(f, "the messages of n{server} are lost"),
-            Fault::StallState(server) => write!(f, "n{server} applies nothing for now"),
-            Fault::Disturb => f.write_str("the network loses, repeats and delays messages"),
-            Fault::HandOver => f.write_str("the leader hands over"),
+            Fault::StallState(server) => write!(f, "the state machine of n{server} stalls"),
+            Fault::Disturb => f.write_str("the network drops, duplicates and delays messages"),
+            Fault::HandOver => f.write_str("the leader transfers leadership"),
             Fault::Join => f.write_str("n4 joins"),
             Fault::Remove(server) => write!(f, "n{server} is removed"),
             Fault::Heal => f.write_str("all faults end, and all servers run"),

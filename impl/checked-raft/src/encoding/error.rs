@@ -17,7 +17,7 @@ const MESSAGE_LENGTH: usize = 400;
 #[non_exhaustive]
 pub enum EncodingError {
     /// The value fails to serialize, exceeds a limit, or does not survive a round trip.
-    #[error("a `{type_name}` cannot be written: {reason}")]
+    #[error("cannot encode a `{type_name}`: {reason}")]
     Write {
         /// The type of the value.
         type_name: &'static str,
@@ -25,7 +25,7 @@ pub enum EncodingError {
         reason: String,
     },
     /// The bytes do not match the type, or contain data that the type would drop.
-    #[error("a `{type_name}` cannot be read: {reason}")]
+    #[error("cannot decode a `{type_name}`: {reason}")]
     Read {
         /// The type that was expected.
         type_name: &'static str,
@@ -47,17 +47,17 @@ pub(super) enum Problem {
     Buffered(String),
     #[error("unknown {0} `{1:.MESSAGE_LENGTH$}`")]
     Unknown(&'static str, String),
-    #[error("it has a field that this program would drop, or a value that it would change")]
+    #[error("the data has a field that this binary would drop, or a value that it would change")]
     Dropped,
     #[error(
-        "it would be read back as another value. Look for an untagged enum in which an earlier variant \
-         fits too, for a field that is skipped in a tuple or in one direction, and for a `Deserialize` that \
-         discards what it reads, or changes it again each time"
+        "the value would change in a serialization round trip. Look for an untagged enum in which \
+         an earlier variant fits too, for a field that is skipped in a tuple or in one direction, \
+         and for a `Deserialize` that discards what it reads, or changes it again each time"
     )]
     Changed,
     #[error(
-        "its `Deserialize` changes a value, so a restored server has the changed one. If that can affect \
-         a result, normalise the value in `apply`"
+        "the type's `Deserialize` changes a value, so a restored server has the changed one. If \
+         that can affect a result, normalise the value in `apply`"
     )]
     Normalised,
     #[error(
@@ -65,17 +65,23 @@ pub(super) enum Problem {
          `skip_serializing_if` from it"
     )]
     Ambiguous,
-    #[error("it is nested more than {0} levels deep. Use a flat form, such as a `Vec` of nodes")]
+    #[error(
+        "the value is nested more than {0} levels deep. Use a flat form, such as a `Vec` of nodes"
+    )]
     TooDeep(usize),
-    #[error("it is nested too deeply for the stack. Use a flat form, such as a `Vec` of nodes")]
+    #[error(
+        "the value is nested too deeply for the stack. Use a flat form, such as a `Vec` of nodes"
+    )]
     OutOfStack,
-    #[error("it is longer than {0} bytes")]
+    #[error("the encoded value is longer than {0} bytes")]
     TooLong(usize),
-    #[error("its `Serialize` announces another number of items than it writes")]
+    #[error(
+        "the type's `Serialize` declares a length that differs from the number of items it writes"
+    )]
     WrongLength,
-    #[error("the bytes end within a value")]
+    #[error("unexpected end of input")]
     Truncated,
-    #[error("its `Serialize` or `Deserialize` has panicked: {0:.MESSAGE_LENGTH$}")]
+    #[error("the type's `Serialize` or `Deserialize` has panicked: {0:.MESSAGE_LENGTH$}")]
     Panicked(String),
 }
 
@@ -127,8 +133,9 @@ impl Error {
     /// Is for a snapshot with the program's own `VERSION`.
     pub(super) fn restoring<T>(self) -> EncodingError {
         let reason = format!(
-            "{self}. If a later version of the program has written the snapshot, upgrade this server. If \
-             this program is the later one, and is meant to discard that data, raise its `VERSION`"
+            "{self}. If a later version of the program wrote the snapshot, upgrade this server. \
+             If this program is the later one, and is meant to discard that data, raise its \
+             `VERSION`"
         );
         EncodingError::Read { type_name: type_name::<T>(), reason }
     }
@@ -137,14 +144,15 @@ impl Error {
     pub(super) fn reading<T>(self) -> EncodingError {
         let advice = match self.problem() {
             Problem::Dropped => {
-                ". If a later version of the program has written it, upgrade this server. If you have \
-                 removed a field on purpose, keep it with `#[serde(default, skip_serializing)]`"
+                ". If a later version of the program wrote the data, upgrade this server. If you \
+                 have removed a field on purpose, keep it with `#[serde(default, \
+                 skip_serializing)]`"
             }
             Problem::Unknown(..) => {
-                ". If a later version of the program has written it, upgrade this server"
+                ". If a later version of the program wrote the data, upgrade this server"
             }
             Problem::Serde(_) | Problem::Buffered(_) => {
-                ". If the type has changed since it was written, run a version that reads both forms"
+                ". If the type has changed since the data was written, run a version that reads both forms"
             }
             _ => "",
         };

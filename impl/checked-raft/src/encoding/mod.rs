@@ -64,7 +64,10 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, EncodingError> {
 /// serialization round trip, the submitter gets [`CallError::AnswerLost`].
 pub fn encode_answer<T: Serialize + DeserializeOwned>(answer: &T) -> Bytes {
     encode_call(answer, ANSWER).unwrap_or_else(|error| {
-        tracing::warn!(error = %error.writing::<T>(), "the answer to a command is lost");
+        tracing::warn!(
+            error = %error.writing::<T>(),
+            "cannot encode the answer to a command; its caller gets `AnswerLost`"
+        );
         Bytes::empty()
     })
 }

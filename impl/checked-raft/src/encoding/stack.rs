@@ -50,7 +50,7 @@ fn position() -> usize {
 }
 
 pub(super) fn on_large_stack<T: Send>(work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
-    large_stack::run(work).map_err(|error| message(format!("no thread can be started: {error}")))?
+    large_stack::run(work).map_err(|error| message(format!("cannot spawn a thread: {error}")))?
 }
 
 /// Does the work, and does it again on a large stack if this one is too small.

@@ -128,7 +128,11 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
     /// Returns the bytes, if they restore the state or its normal form.
     pub(crate) fn verified(&self) -> Result<&[u8], EncodingError> {
         if let Some(warning) = trial(&self.written, self.variant).map_err(Error::writing::<T>)? {
-            tracing::warn!(%warning, "the snapshot restores a normalised state");
+            tracing::warn!(
+                %warning,
+                "`Deserialize` normalises a value, so restoring this snapshot will change the \
+                 state"
+            );
         }
         Ok(&self.written.bytes)
     }
@@ -167,7 +171,7 @@ impl<T: Serialize + DeserializeOwned + Sync> EncodedState<T> {
         }
         let settings = Settings { lists_arrays: true, ..COMPARED };
         with_enough_stack(|| order::<T>(&self.written, settings)).unwrap_or_else(|error| {
-            tracing::debug!(%error, "the order of the state's lists is not compared");
+            tracing::debug!(%error, "the consistency check skips the order of the state's lists");
             Order::Unknown
         })
     }
@@ -249,7 +253,7 @@ impl<T: Serialize + DeserializeOwned + Sync> Summary<T> {
             Written { bytes: read_all(open)?.into(), depth, types, kinds, ..Written::default() };
         let stored = EncodedState { written, compared: None, variant };
         if stored.fingerprint().ok() != Some(self.fingerprint) {
-            let why = "the stored bytes are not those of the state. Does `frozen_view` share a part that changes?";
+            let why = "the stored snapshot does not match the state. Does `frozen_view` share a part that changes?";
             return Err(why.into());
         }
         Ok(stored.verified().map(drop)?)

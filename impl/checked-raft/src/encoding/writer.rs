@@ -251,7 +251,9 @@ impl<'s> Writer<'s> {
         let (Token::Array(2), Ok(tag), Token::Binary(data)) =
             (pair.next()?, rmp::decode::read_int(&mut pair.0), pair.next()?)
         else {
-            return Err(message("an extension type is a pair of an `i8` and bytes"));
+            return Err(message(
+                "a MessagePack extension type must be a pair of an `i8` and bytes",
+            ));
         };
         self.out.arrays.pop();
         encode::write_ext_meta(&mut *self.out.bytes, length_field(data.len())?, tag)?;
@@ -484,7 +486,9 @@ impl Compound<'_, '_> {
         self.writer.held -= usize::from(self.announced == 0);
         self.writer.out.types = self.outer_types.wrapping_add(scramble(self.writer.out.types));
         let length = length_field(match self.kind {
-            Kind::Map if self.parts % 2 == 1 => return Err(message("a key of a map has no value")),
+            Kind::Map if self.parts % 2 == 1 => {
+                return Err(message("a map key was serialized without a value"));
+            }
             Kind::Map => self.parts / 2,
             _ => self.parts,
         })?;

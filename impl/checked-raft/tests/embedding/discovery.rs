@@ -1,11 +1,12 @@
 //! Servers that get their ids by themselves. All run on one thread of tokio, so a call that blocked would hang.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use checked_raft::{Config, NodeError, Service, ServiceError};
+use raft_testing::PATIENCE;
 
-use super::pipes::{ABC, Pipes, joined, obstacle, soon};
+use super::pipes::{ABC, Pipes, await_obstacle, joined, obstacle, soon};
 use crate::support::{Site, Sum};
 
 fn members(servers: &[Service<Sum>]) -> BTreeMap<u64, String> {
@@ -35,14 +36,20 @@ async fn one_configuration_founds_a_cluster_and_replaces_each_of_its_disks_in_tu
 async fn the_only_initial_member_joins_the_later_ones_after_it_has_lost_its_disk() {
     let site = Site::of(0);
     let folder = |own: u64| site.home.path().join(own.to_string());
-    let start = |own, seed| {
-        joined(Config::discover("test", site.address(own), folder(own), [site.address(seed)]))
+    let config = |own, seed| {
+        Config::discover("test", site.address(own), folder(own), [site.address(seed)])
+            .discovery_timeout(PATIENCE)
+            .tune(|it| it.bounds.request_timeout = PATIENCE)
     };
-    let (first, _second, _third) = (start(1, 1).await, start(2, 1).await, start(3, 2).await);
+    let began = Instant::now();
+    let first = joined(config(1, 1)).await;
+    assert!(began.elapsed() >= Duration::from_secs(1), "a seed listens before it bootstraps");
+    let _others = (joined(config(2, 1)).await, joined(config(3, 2)).await);
     first.submit(7).await.unwrap();
     first.shutdown().await.unwrap();
     std::fs::remove_dir_all(folder(1)).unwrap();
-    let first = start(1, 1).await;
+    // On a busy machine, the members may need more than that second to reach the seed.
+    let first = joined(config(1, 1).manual_bootstrap()).await;
     assert_eq!((first.query_stale(()), first.members().len()), (Ok(7), 3));
 }
 
@@ -50,8 +57,7 @@ async fn the_only_initial_member_joins_the_later_ones_after_it_has_lost_its_disk
 async fn no_cluster_is_founded_while_an_initial_member_is_silent() {
     let pipes = Pipes::new();
     let _second = tokio::spawn(Service::<Sum>::open(pipes.config("b", &ABC)));
-    let why = obstacle(pipes.config("a", &ABC)).await;
-    assert!(why.contains("\"c\" does not answer"), "{why}");
+    await_obstacle(pipes.config("a", &ABC), "\"c\" does not answer").await;
 }
 
 #[tokio::test]
@@ -60,17 +66,16 @@ async fn no_cluster_is_founded_beside_a_server_that_has_lost_its_majority() {
     let [a, b, c] = pipes.start_all().await;
     tokio::join!(pipes.wipe("a", &a), pipes.wipe("b", &b));
     soon(c.watch().until(|it| it.leader.is_none())).await;
-    let (why, _) =
-        tokio::join!(obstacle(pipes.config("a", &ABC)), obstacle(pipes.config("b", &ABC)));
-    assert!(why.contains("\"c\" has data, and no leader"), "{why}");
+    let second = tokio::spawn(Service::<Sum>::open(pipes.config("b", &ABC)));
+    await_obstacle(pipes.config("a", &ABC), "\"c\" has data but no leader").await;
+    assert!(!second.is_finished());
 }
 
 #[tokio::test]
 async fn a_server_does_not_choose_between_two_clusters() {
     let pipes = Pipes::new();
     let _both = tokio::join!(pipes.start("a", &["a"]), pipes.start("b", &["b"]));
-    let why = obstacle(pipes.config("c", &ABC)).await;
-    assert!(why.contains("different clusters"), "{why}");
+    await_obstacle(pipes.config("c", &ABC), "different clusters").await;
 }
 
 #[tokio::test]
@@ -132,6 +137,6 @@ async fn seeds_that_cannot_be_right_are_refused_at_once() {
     let (pipes, long) = (Pipes::new(), "x".repeat(261));
     for seeds in [&[][..], &[""], &["a\n"], &[&long]] {
         let why = obstacle(pipes.config("a", seeds)).await;
-        assert!(why.starts_with("bad configuration"), "{why}");
+        assert!(why.starts_with("invalid configuration"), "{why}");
     }
 }

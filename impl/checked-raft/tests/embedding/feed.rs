@@ -139,13 +139,15 @@ async fn a_snapshot_from_the_leader_is_a_gap() {
 #[tokio::test]
 async fn a_query_waits_for_its_index_and_not_for_ever() {
     let site = Site::of(1);
-    let server =
-        joined(site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_secs(3))).await;
+    let server = joined(site.config(1)).await;
     let (index, _) = server.submit_indexed(None, 1).await.unwrap();
     assert_eq!(
         tokio::try_join!(server.query_after(index.next(), ()), server.submit(2)),
         Ok((3, 3))
     );
+    server.shutdown().await.unwrap();
+    let config = site.config(1).tune(|it| it.bounds.request_timeout = Duration::from_millis(50));
+    let server = Service::<Sum>::open(config).await.unwrap();
     assert_eq!(server.query_after(Index(u64::MAX), ()).await, Err(CallError::Unavailable));
 }
 

@@ -193,7 +193,7 @@ async fn a_context_must_give_the_same_initial_state_at_a_join_and_at_a_restart()
     refusal::<InMemory<Seeded<0>>>(site.config(2), 8).await;
     <Server>::open_with(site.config(2), 7).await?.join(PATIENCE).await?;
     let restart = <Server>::open_with(site.config(2), 8).await;
-    assert!(restart.unwrap_err().to_string().contains("its former context"));
+    assert!(restart.unwrap_err().to_string().contains("its original context"));
     Ok(Server::<1>::open_with(site.config(2), 8).await?.join(PATIENCE).await?)
 }
 

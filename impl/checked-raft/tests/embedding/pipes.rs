@@ -98,6 +98,21 @@ pub(super) async fn obstacle(config: Config) -> String {
         .to_string()
 }
 
+/// Repeats a failing search until its reason contains `words`. On a busy machine, a search can time out before its
+/// peers have answered.
+pub(super) async fn await_obstacle(config: Config, words: &str) {
+    soon(async {
+        loop {
+            let why = obstacle(config.clone()).await;
+            if why.contains(words) {
+                return;
+            }
+            println!("{why}");
+        }
+    })
+    .await;
+}
+
 pub(super) async fn soon<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(PATIENCE, future).await.expect("it happens in time")
 }

@@ -6,7 +6,7 @@ use checked_raft::node::MemberChangeError;
 use checked_raft::{Alarm, CallError, Config, Service, ServiceError};
 use raft_testing::{PATIENCE, copy_directory};
 
-use super::pipes::{ABC, Pipes, joined, obstacle, soon};
+use super::pipes::{ABC, Pipes, await_obstacle, joined, soon};
 use crate::support::{Site, Sum};
 
 async fn has_alarm(server: &Service<Sum>, is_wanted: fn(&Alarm) -> bool) {
@@ -36,8 +36,7 @@ async fn a_manual_bootstrap_happens_once_and_not_again_after_the_seeds_are_wiped
     let again = Service::<Sum>::bootstrap(config.clone()).await;
     assert!(matches!(again, Err(ServiceError::Refused(_))), "{again:?}");
     pipes.wipe("a", &server).await;
-    let why = obstacle(config).await;
-    assert!(why.contains("call `Service::bootstrap`"), "{why}");
+    await_obstacle(config, "call `Service::bootstrap`").await;
 }
 
 #[tokio::test]

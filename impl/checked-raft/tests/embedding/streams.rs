@@ -7,7 +7,7 @@ use std::time::Duration;
 use checked_raft::{Config, Peer, Service, Transport};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex};
 
-use super::pipes::{Pipes, joined, obstacle, soon};
+use super::pipes::{Pipes, await_obstacle, joined, obstacle, soon};
 use crate::support::Sum;
 
 #[tokio::test]
@@ -32,7 +32,7 @@ async fn two_servers_of_one_service_cannot_share_a_transport() {
     let pipes = Pipes::new();
     let _first = pipes.start("a", &["a"]).await;
     let why = obstacle(pipes.config("b", &["a"]).transport(&pipes.transport("a"))).await;
-    assert!(why.contains("runs on this transport already"), "{why}");
+    assert!(why.contains("already running on this transport"), "{why}");
 }
 
 #[tokio::test]
@@ -60,8 +60,7 @@ async fn a_name_that_leads_to_another_server_founds_no_cluster() {
     let second = pipes.transport("b");
     pipes.names.lock().unwrap().insert("c".to_owned(), second);
     let _second = tokio::spawn(Service::<Sum>::open(pipes.config("b", &seeds)));
-    let why = obstacle(pipes.config("a", &seeds)).await;
-    assert!(why.contains("at \"c\" calls itself \"b\""), "{why}");
+    await_obstacle(pipes.config("a", &seeds), "at \"c\" advertises the address \"b\"").await;
 }
 
 #[tokio::test(start_paused = true)]

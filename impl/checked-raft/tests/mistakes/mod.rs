@@ -33,7 +33,7 @@ fn ledger<const MISTAKE: u8>() -> Check<Ledger<MISTAKE>> {
 
 #[test]
 fn a_counter_that_the_snapshot_forgets_is_named() {
-    let words = "`forgotten.next_id` is 0, and should be 1";
+    let words = "`forgotten.next_id` is 0, but should be 1";
     let finding = assert_told(jobs::<{ in_memory::FORGETS_COUNTER }>(), Cause::Snapshot, words);
     assert_eq!(finding.commands, 2);
 }
@@ -83,7 +83,7 @@ fn an_applied_index_that_is_ahead_of_the_disk_is_found_in_simulated_and_in_real_
 
 #[test]
 fn an_applied_index_that_is_behind_the_disk_is_found() {
-    assert_told(ledger::<{ on_disk::APPLIED_BEHIND }>(), Cause::Disk, "`applied` says 0");
+    assert_told(ledger::<{ on_disk::APPLIED_BEHIND }>(), Cause::Disk, "`applied` returns 0");
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn two_writes_that_a_crash_can_part_are_found() {
 
 #[test]
 fn a_missing_sync_is_found_by_a_loss_of_power() {
-    assert_told(ledger::<{ on_disk::RENAMES_UNSYNCED }>(), Cause::Disk, "loses its power");
+    assert_told(ledger::<{ on_disk::RENAMES_UNSYNCED }>(), Cause::Disk, "loses power");
 }
 
 #[test]

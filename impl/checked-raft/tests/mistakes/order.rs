@@ -75,5 +75,5 @@ fn a_list_in_the_order_of_a_hash_map_is_named_although_no_result_shows_it() {
     let finding = table::<true>().run().unwrap_err();
     let report = finding.to_string();
     assert_eq!(finding.cause, Cause::NotDeterministic, "{report}");
-    assert!(report.contains("Only an order differs") && report.contains("`keys["), "{report}");
+    assert!(report.contains("the same values as a") && report.contains("`keys["), "{report}");
 }

@@ -60,7 +60,7 @@ impl PemFile<'_> {
     fn unreadable(self, error: &io::Error) -> PemError {
         let path = self.path.display();
         let message =
-            format!("cannot read {path}: {error}. Name a PEM file that this user can read");
+            format!("cannot read {path}: {error}. Specify a PEM file that this user can read");
         PemError { file: self.file, message, is_unreadable: true }
     }
 
@@ -69,18 +69,18 @@ impl PemFile<'_> {
         let length =
             File::open(self.path).and_then(|it| it.take(LARGEST + 1).read_to_end(&mut text));
         if length.map_err(|error| self.unreadable(&error))? as u64 > LARGEST {
-            return Err(self.unusable(&"it is longer than 1 MiB; is it the right file?"));
+            return Err(self.unusable(&"the file is larger than 1 MiB; check the path"));
         }
         parse(&text).map_err(|error| {
             self.unusable(&match error {
                 Error::Io(error) => error.to_string(),
                 Error::NoItemsFound => {
-                    format!("there is no {wanted} in it; it must be a PEM file with one")
+                    format!("no {wanted} found; expected a PEM file that contains one")
                 }
                 Error::MissingSectionEnd { .. } | Error::IllegalSectionStart { .. } => {
-                    "it is incomplete; write the whole file again".to_owned()
+                    "the PEM file is incomplete; write the whole file again".to_owned()
                 }
-                error => format!("{error}; it must be a PEM file with a {wanted}"),
+                error => format!("{error}; expected a PEM file with a {wanted}"),
             })
         })
     }
@@ -140,7 +140,7 @@ impl Credentials {
     pub fn check_for(&self, name: &str) -> Result<(), PemError> {
         let ([authority, certificate, _], now) = (self.files.each(), UnixTime::now());
         let verify = || -> Result<(), Box<dyn std::error::Error>> {
-            let (own, chain) = self.own.cert.split_first().ok_or("there is none")?;
+            let (own, chain) = self.own.cert.split_first().ok_or("no certificate found")?;
             self.of_servers.verify_server_cert(
                 own,
                 chain,
@@ -153,8 +153,9 @@ impl Credentials {
         };
         verify().map_err(|error| {
             certificate.unusable(&format!(
-                "other servers would refuse it ({error}). It has to be valid now, be signed by an authority in {}, \
-                 name {name} in its subjectAltName, and allow both serverAuth and clientAuth",
+                "other servers would reject this certificate ({error}). It must be valid now, be \
+                 signed by a CA in {}, name {name} in its subjectAltName, and allow both \
+                 serverAuth and clientAuth",
                 authority.path.display()
             ))
         })
@@ -192,10 +193,14 @@ impl PemFiles {
         // If the certificate and the key do not match, either of the two files can be the wrong one.
         let mismatch = |error: rustls::Error| {
             if matches!(error, rustls::Error::InvalidCertificate(_)) {
-                return certificate
-                    .unusable(&format!("{error}; it must be X.509 v3, with a subjectAltName"));
+                return certificate.unusable(&format!(
+                    "{error}; the certificate must be X.509 v3, with a subjectAltName"
+                ));
             }
-            let other = format!("{error}. Does it belong to the key in {}?", self.key.display());
+            let other = format!(
+                "{error}. Does the certificate belong to the key in {}?",
+                self.key.display()
+            );
             certificate.unusable(&other)
         };
         let own = CertifiedKey::from_der(chain, key, &provider).map_err(mismatch)?;

@@ -37,7 +37,7 @@ pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, Error> {
 /// Removes what the parser does not expect, such as blanks around lines.
 fn tidied(bytes: &[u8]) -> Result<Vec<u8>, Error> {
     if bytes.starts_with(DER) {
-        return Err(unusable("it is not in PEM but in DER; openssl can convert it"));
+        return Err(unusable("the file is in DER format; convert it to PEM with openssl"));
     }
     // PEM is ASCII, so this drops byte order marks and decodes UTF-16.
     let bytes: Vec<u8> = bytes.iter().copied().filter(|byte| (1..0x80).contains(byte)).collect();

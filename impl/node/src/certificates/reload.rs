@@ -118,7 +118,7 @@ impl Certificates {
         let loaded = self.current().files.load().and_then(|new| {
             new.check_for(&self.name)?;
             *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
-            info!("the certificates were read again");
+            info!("reloaded the TLS certificates");
             Ok(())
         });
         let loaded = loaded.map_err(|error| error.to_string());
@@ -159,7 +159,7 @@ fn watch(certificates: &Weak<Certificates>, reload: &AtomicBool) {
         if reload.swap(false, Ordering::Relaxed) || found != seen {
             (seen, warned) = (found, None);
             if let Err(error) = certificates.reload() {
-                warn!("the former certificates stay in use: {error}");
+                warn!("cannot reload the TLS certificates; keeping the current ones: {error}");
             }
         } else if certificates.problem.locked().is_some() && !found.contains(&None) {
             // Unchanged files can become usable: the issuer's clock was ahead, or no file descriptor was free. The

@@ -34,19 +34,22 @@ const CHUNK: usize = 256 << 10;
 #[non_exhaustive]
 pub enum BackupError {
     /// The input does not start with a backup header that this release recognizes.
-    #[error("this is no backup of checked-raft, or it is compressed, or of a later format")]
+    #[error(
+        "not a checked-raft backup; if it is compressed, decompress it, and if it has a newer \
+         format, use a newer release"
+    )]
     NoBackup,
     /// The backup is truncated, too long, or does not match its checksums.
-    #[error("the backup is damaged or incomplete; use another copy")]
+    #[error("the backup is corrupt or incomplete; use another copy")]
     Damaged,
     /// The backup belongs to another service. Contains its cluster name.
-    #[error("the backup is that of {0:?}, and not of this service")]
+    #[error("the backup belongs to {0:?}, not to this service")]
     Foreign(String),
     /// The backup was written by a newer version of the application. Contains the schema version of its state.
-    #[error("the state in the backup has version {0}; restore it with a program of that version")]
+    #[error("the state in the backup has version {0}; restore it with a binary of that version")]
     LaterVersion(u32),
     /// The application's writer or reader failed.
-    #[error("cannot transfer the backup: {0}")]
+    #[error("cannot read or write the backup: {0}")]
     Io(#[from] io::Error),
     /// The server already has data, or its disk failed.
     #[error(transparent)]
@@ -138,7 +141,7 @@ pub fn import(
 ) -> Result<Index, BackupError> {
     if view.index().0 > NUMBER_LIMIT / 2 {
         let why = format!(
-            "no log can continue after index {}; import the state with index 0",
+            "index {} is too high for the log to continue from; import the state with index 0",
             view.index()
         );
         return Err(NodeError::Config(why).into());

@@ -135,7 +135,8 @@ struct Founder<'f> {
 impl Founder<'_> {
     fn agree(&self) -> Result<Index, NodeError> {
         tracing::info!(
-            "waiting for a majority of the founders with this backup, or for one that serves"
+            "waiting for a majority of the initial members to start from this backup, or for one \
+             that is already serving"
         );
         let common =
             crc32fast::hash(format!("{} {}", self.options.cluster, self.backup).as_bytes());
@@ -198,7 +199,11 @@ impl Founder<'_> {
                 };
                 compared = Some((name, is_ours));
                 let Some(theirs) = founders.get(&from).filter(|_| is_ours) else {
-                    tracing::warn!(%from, %name, "it has begun with another backup than this server");
+                    tracing::warn!(
+                        %from, %name,
+                        "ignoring a peer that was restored from a different backup; restore all \
+                         initial members from the same backup"
+                    );
                     continue;
                 };
                 let identity = Identity { backup: Some(name), ..self.identity.clone() };
@@ -210,7 +215,9 @@ impl Founder<'_> {
                 };
                 match dial_context.dialler(from, theirs, Purpose::Snapshot).greets().await {
                     Ok(()) => return name.last_included.index,
-                    Err(why) => tracing::warn!(%from, why, "this server cannot join it"),
+                    Err(why) => {
+                        tracing::warn!(%from, why, "cannot join the restored peer: the handshake failed")
+                    }
                 }
             }
         }

@@ -112,7 +112,7 @@ fn create_from(
 ) -> Result<(), NodeError> {
     check(options)?;
     if !options.founders.contains_key(&options.id) {
-        let why = "a server that joins a cluster begins empty, and not with a backup";
+        let why = "a server that joins an existing cluster must start empty, not from a backup";
         return Err(NodeError::Config(why.to_owned()));
     }
     restore::create_from(&directory(options)?, &identity(options), backup, renumber, rand::random())

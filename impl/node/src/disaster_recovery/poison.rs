@@ -53,7 +53,7 @@ pub fn recover_without(
         let (recovery, write) =
             force_new_cluster::prepare(&directory, &state, &startup.config, startup.seed, mode)?;
         force_new_cluster::decide(&*directory, store, write)?;
-        tracing::warn!(%index, "the recovery has dropped a command");
+        tracing::warn!(%index, "recovery dropped a command from the log, as requested");
         Ok(recovery)
     })
 }

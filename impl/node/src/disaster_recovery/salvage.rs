@@ -75,7 +75,7 @@ impl Remains {
         if files.logs.iter().any(|it| is_first_layout(&**it)) {
             return Err(failed(io::Error::new(
                 ErrorKind::Unsupported,
-                "a log of layout 2 cannot be salvaged",
+                "cannot salvage a log in format version 2",
             )));
         }
         let [first, second] = files.logs.each_ref().map(|it| Prefix::read(&**it).map_err(failed));

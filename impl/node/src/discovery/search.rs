@@ -52,7 +52,7 @@ pub fn find_seat(
         tokio::spawn(listening.map_err(|error| NodeError::Listen { address, error })?);
         search.run(gives_up).await.map_err(LifecycleError::GaveUp)
     })?;
-    info!(%id, is_founder = seat.founders.contains_key(&id), "this server has found its cluster");
+    info!(%id, is_founder = seat.founders.contains_key(&id), "discovered the cluster");
     Ok(seat_file::take(&directory, &options.cluster, seat, rand::random())?)
 }
 
@@ -79,7 +79,7 @@ impl Search {
                 Err(Obstacle::Unconfirmed) if !has_listened => {}
                 Err(obstacle) if gives_up() => return Err(obstacle),
                 Err(obstacle) if Instant::now() >= next_warning => {
-                    warn!(%obstacle, "this server has no data, and waits for its cluster");
+                    warn!(%obstacle, "this server has no data; waiting to join or bootstrap a cluster");
                     next_warning = Instant::now() + WARNING;
                 }
                 Err(_) => {}

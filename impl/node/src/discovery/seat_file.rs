@@ -104,7 +104,7 @@ pub fn taken(directory: &dyn Directory) -> Result<Seat, NodeError> {
 pub(crate) fn lock(directory: &dyn Directory) -> Result<File, NodeError> {
     let locked = directory.open_alone(LOCK_FILE).map_err(|error| match error.kind() {
         kind @ io::ErrorKind::ResourceBusy => {
-            io::Error::new(kind, "another server uses it; stop that first")
+            io::Error::new(kind, "in use by another server; stop that server first")
         }
         _ => error,
     });
@@ -117,7 +117,7 @@ fn without_seat(directory: &dyn Directory) -> NodeError {
     }
     let identity = startup::stored_identity(directory).ok().flatten();
     if identity.is_some_and(|it| it.node == drawn_id(it.node.0 << 12)) {
-        let why = "missing. To replace this server, start it with an empty directory";
+        let why = "the file is missing. To replace this server, start it with an empty directory";
         return NodeError::File {
             path: directory.path(FILE),
             error: io::Error::new(io::ErrorKind::NotFound, why),
@@ -131,7 +131,8 @@ fn without_seat(directory: &dyn Directory) -> NodeError {
 }
 
 fn read(directory: &dyn Directory) -> Result<Option<Stage>, NodeError> {
-    let if_damaged = "damaged. To replace this server, start it with an empty directory";
+    let if_damaged =
+        "the file is corrupt. To replace this server, start it with an empty directory";
     checksummed::read_file(directory, FILE, if_damaged)
         .map_err(NodeError::file(directory.path(FILE)))
 }

@@ -25,28 +25,30 @@ pub use log_reader::LogReader;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// This server does not lead. The command was not and will not be applied.
-    #[error("this server does not lead")]
+    #[error("this server is not the leader")]
     NotLeader {
         /// The leader, if this server knows it.
         leader: Option<NodeId>,
     },
     /// Too much work is in progress. The command was not and will not be applied.
-    #[error("too much is under way; try again later")]
+    #[error("too many requests in flight; retry later")]
     Overloaded,
     /// The command is longer than [`MAX_COMMAND`]. It was not and will not be applied.
-    #[error("a command is at most {MAX_COMMAND} bytes long")]
+    #[error("command too large: the limit is {MAX_COMMAND} bytes")]
     TooLarge,
     /// The node had stopped before the call. The command was not and will not be applied.
     #[error("the node has stopped")]
     Stopped,
     /// Another leader's entry was committed in place of the command's entry, or in place of an
     /// entry before it. The command was not and will not be applied.
-    #[error("another leader's entry was committed in the command's place")]
+    #[error(
+        "the command was not applied, because another leader's entry replaced it; it is safe to retry"
+    )]
     Superseded,
     /// The command may have been applied, or may still be applied. Its time limit has passed, the
     /// node has stopped, or its entry was replaced in this server's log and may still be in the
     /// logs of other servers.
-    #[error("it is unknown whether the command was or will be applied")]
+    #[error("outcome unknown: the command may or may not be applied")]
     Unknown,
 }
 
@@ -54,17 +56,19 @@ pub enum ProposeError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// This server does not lead, or stopped leading during the read.
-    #[error("this server does not lead")]
+    #[error("this server is not the leader")]
     NotLeader {
         /// The leader, if this server knows it.
         leader: Option<NodeId>,
     },
     /// Too many reads are in progress, or the leader has not yet committed an entry in its term.
-    #[error("not now; try again soon")]
+    #[error(
+        "too many reads in flight, or the leader has not yet committed an entry in its term; retry shortly"
+    )]
     Overloaded,
     /// No majority confirmed within [`Bounds::request_timeout`](crate::Bounds::request_timeout)
     /// that this server still leads.
-    #[error("no majority confirmed in time that this server still leads")]
+    #[error("read timed out: no majority confirmed that this server is still the leader")]
     TimedOut,
     /// The node has stopped.
     #[error("the node has stopped")]
@@ -75,37 +79,42 @@ pub enum ReadError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransferError {
     /// This server does not lead.
-    #[error("this server does not lead")]
+    #[error("this server is not the leader")]
     NotLeader {
         /// The leader, if this server knows it.
         leader: Option<NodeId>,
     },
     /// The target is this server itself, or not a member.
-    #[error("the target must be another member")]
+    #[error("the target of a leadership transfer must be another member")]
     BadTarget,
     /// No target was named, and no follower that could serve clients has answered lately. Or the named target says
     /// that it could not serve them.
-    #[error("whoever should take over has not answered lately, or is not ready to lead")]
+    #[error(
+        "cannot transfer leadership: the target has not responded recently, or is not ready to lead"
+    )]
     NobodyAnswers,
     /// The leadership is being handed over to another server.
-    #[error("the leadership is being handed over to {to}")]
+    #[error("a leadership transfer to {to} is already in progress")]
     UnderWay {
         /// The target of that transfer.
         to: NodeId,
     },
     /// The target did not take over within an election timeout. This server leads on. The target may have been
     /// asked, and can still take over.
-    #[error("the target did not take over in time, and may still do so; this server leads on")]
+    #[error(
+        "leadership transfer timed out; this server is still the leader, but the target may yet take over"
+    )]
     TimedOut,
     /// Another server than the target leads now.
-    #[error("{leader} leads now instead")]
+    #[error("{leader} became leader instead of the transfer's target")]
     OtherLeader {
         /// The leader.
         leader: NodeId,
     },
     /// This server does not lead any more, or has stopped, and knows no leader yet. The target may take over.
     #[error(
-        "this server does not lead any more, and knows no leader yet; the target may take over"
+        "this server is no longer the leader, and knows of no new leader yet; the transfer's \
+         target may still take over"
     )]
     NoLeader,
     /// The node has stopped.

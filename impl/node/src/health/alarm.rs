@@ -107,14 +107,17 @@ impl fmt::Display for Alarm {
             Alarm::Slow => write!(f, "the member lags so far that it has paused replication"),
             Alarm::SnapshotFailed(why) => write!(f, "the member cannot write a snapshot: {why}"),
             Alarm::OrderDiffers(index) => {
-                write!(f, "a list in the member's state has another order at index {index}")
+                write!(f, "a list in the member's state has a different order at index {index}")
             }
             Alarm::SnapshotDamaged(what) | Alarm::DiskDamaged(what) => {
-                write!(f, "the member found damage on its disk: {what}")
+                write!(f, "the member found corruption on its disk: {what}")
             }
             Alarm::LogFull => write!(f, "the member's log is full"),
             Alarm::SplitBrain(address) => {
-                write!(f, "split brain: the server at {address} has another cluster of this name")
+                write!(
+                    f,
+                    "split brain: the server at {address} belongs to another cluster with this name"
+                )
             }
             Alarm::Fenced(why) => write!(f, "the member is fenced: {why}"),
             Alarm::SlowDisk(time) => write!(f, "a write to the member's disk has taken {time:.1?}"),
@@ -149,12 +152,13 @@ impl Alarm {
             }
             Alarm::NotReached(_) => "Start it, check the network, or remove it from the cluster",
             Alarm::Refused(_) => {
-                "The logs and its `join` name the reason, such as other data or another configuration. Correct that"
+                "Correct the cause, such as mismatched data or configuration; the logs and the \
+                 error from the member's `join` name it"
             }
             Alarm::Stranger { .. } => {
                 "Stop that server, or give it a new id and an empty directory"
             }
-            Alarm::Moved(_) => "If this alarm stays, set its new address in every configuration",
+            Alarm::Moved(_) => "If this alarm persists, set its new address in every configuration",
             Alarm::LowSpace(_) => "Enlarge the disk, or delete data",
             Alarm::Slow | Alarm::FallingBehind => "Check its disk, CPU and link, or lower the load",
             Alarm::SnapshotFailed(_) => "Fix that cause before the log is full; the server retries",

@@ -117,7 +117,7 @@ pub(crate) fn digest(view: &dyn SnapshotView, rate: u64, wanted: &dyn Fn() -> bo
         // A later comparison has begun, or the server stops. Nothing has failed.
         Err(_) if !wanted() => Digest::Missing,
         Err(error) => {
-            tracing::warn!(%error, "the state is not compared this time");
+            tracing::warn!(%error, "skipping this consistency check: cannot compute the state's checksum");
             Digest::Missing
         }
     }
@@ -132,7 +132,7 @@ struct Hashed<'w> {
 impl Write for Hashed<'_> {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
         if !(self.wanted)() {
-            return Err(io::Error::other("the comparison was given up"));
+            return Err(io::Error::other("the consistency check was cancelled"));
         }
         self.checksum.update(data);
         self.limit.passed += data.len() as u64;

@@ -153,7 +153,11 @@ impl Connected {
         };
         if heard.latest.as_ref().is_some_and(had_more) {
             stored_alarms.note_went_back(self.1);
-            tracing::error!(server = %self.1, "it has come back with an older copy of its data");
+            tracing::error!(
+                server = %self.1,
+                "a member restarted with an older copy of its data; find out what reverted its \
+                 disk, and replace the server"
+            );
         }
         (heard.latest, heard.arrived) = (Some(report), Some(Instant::now()));
     }
@@ -298,7 +302,11 @@ impl Monitor {
         });
         for server in comparison.differing() {
             if !self.stored_alarms.differing.contains_key(&server) {
-                tracing::error!(%server, index = %round.index, "its state differs from that of others; the alarm names the remedy");
+                tracing::error!(
+                    %server, index = %round.index,
+                    "a member's state differs from other members' states; the alarm names the \
+                     remedy"
+                );
             }
             let alarm =
                 self.stored_alarms.differing.entry(server).or_insert(Alarm::Disputed(round.index));
@@ -320,7 +328,10 @@ impl Monitor {
         });
         for server in reordered {
             if self.reordered.insert(server, Alarm::OrderDiffers(index)).is_none() {
-                tracing::warn!(%server, %index, "its state differs from that of others in the order of a list");
+                tracing::warn!(
+                    %server, %index,
+                    "a list in a member's state is ordered differently than on other members"
+                );
             }
         }
     }

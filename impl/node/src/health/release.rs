@@ -63,11 +63,18 @@ pub(crate) type Announcements = BTreeMap<NodeId, Announcement>;
 
 /// A damaged file does not prevent a start: the members announce themselves again.
 pub(crate) fn read_announcements(files: &SmallFiles) -> Announcements {
-    let read =
-        || files.read(FILE)?.map(|bytes| checksummed::decode(&bytes, "it is damaged")).transpose();
-    let read = read().inspect_err(
-        |error| tracing::warn!(%error, file = FILE, "the file is ignored, and will be rewritten"),
-    );
+    let read = || {
+        files
+            .read(FILE)?
+            .map(|bytes| checksummed::decode(&bytes, "the file is corrupt"))
+            .transpose()
+    };
+    let read = read().inspect_err(|error| {
+        tracing::warn!(
+            %error, file = FILE,
+            "cannot read the file of the members' versions; ignoring it until it is rewritten"
+        )
+    });
     read.ok().flatten().unwrap_or_default()
 }
 

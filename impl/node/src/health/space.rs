@@ -27,8 +27,7 @@ impl Space {
 /// The reason why the state may not grow. The command was not and will not be applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[error(
-    "the disk of {server} is nearly full: {} MB are free, and {} MB of them are its reserve. Delete data, or \
-     enlarge the disk",
+    "the disk of {server} is nearly full: {} MB free, with a reserve of {} MB. Delete data, or enlarge the disk",
     free / 1_000_000, reserve.min(free) / 1_000_000
 )]
 pub struct NoSpace {

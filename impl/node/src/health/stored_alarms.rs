@@ -47,8 +47,8 @@ impl StoredAlarms {
 
     pub(crate) fn read(files: &SmallFiles) -> io::Result<StoredAlarms> {
         let bytes = files.read(FILE)?.unwrap_or_default();
-        let why =
-            "damaged. It names servers whose data were wrong. Remove it, and compare the states";
+        let why = "the file is corrupt. It lists the servers whose data diverged or was reverted. \
+             Remove it, and run a consistency check";
         parse(&bytes).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, why))
     }
 

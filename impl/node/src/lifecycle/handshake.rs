@@ -12,17 +12,17 @@ use crate::storage::snapshot_store::SnapshotName;
 /// The reason why the sender of a handshake is not a peer of its receiver.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Mismatch {
-    #[error("this is cluster \"{here}\", not \"{there}\"")]
+    #[error("cluster name mismatch: this is cluster \"{here}\", not \"{there}\"")]
     OtherCluster { here: String, there: String },
-    #[error("this is {here}, not {wanted}; check the addresses")]
+    #[error("server id mismatch: this is {here}, not {wanted}; check the addresses")]
     WrongAddress { here: NodeId, wanted: NodeId },
-    #[error("there is another {0}: two servers have one id")]
+    #[error("duplicate server id: another server is also {0}; give each server its own id")]
     SameId(NodeId),
-    #[error("the founding members differ: {from} has {}, {here} has {}", ids(theirs), ids(ours))]
+    #[error("the initial members differ: {from} has {}, {here} has {}", ids(theirs), ids(ours))]
     OtherFounders { from: NodeId, theirs: BTreeSet<NodeId>, here: NodeId, ours: BTreeSet<NodeId> },
     #[error(
-        "the founding members began with different backups: {from} with {}, {here} with {}. All of them \
-         need the same one",
+        "the initial members were restored from different backups: {from} from {}, {here} from \
+         {}. Restore all of them from the same backup",
         or_none(*theirs), or_none(*ours)
     )]
     OtherBackup {
@@ -32,8 +32,8 @@ pub enum Mismatch {
         ours: Option<SnapshotName>,
     },
     #[error(
-        "{0} was removed from the cluster. Stop it. To use its machine again, give the server an id that \
-         no server has had, and an empty data directory"
+        "{0} was removed from the cluster. Stop it. To reuse its machine, give the server a new \
+         id and an empty data directory"
     )]
     Removed(NodeId),
 }

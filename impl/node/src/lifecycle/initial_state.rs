@@ -59,9 +59,9 @@ impl Basis {
         };
         (self.cannot_join(other) || other.cannot_join(self)).then(|| {
             format!(
-                "{own} and {peer} have different initial states{larger}. To bring existing data, create the \
-                 cluster with `Service::import` at one server, and start the others empty. After a schema \
-                 change, raise `VERSION`"
+                "{own} and {peer} have different initial states{larger}. To import existing data, \
+                 create the cluster with `Service::import` at one server, and start the others \
+                 empty. After a schema change, raise `VERSION`"
             )
         })
     }

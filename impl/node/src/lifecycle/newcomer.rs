@@ -39,20 +39,24 @@ pub enum Obstacle {
     Silent(String, String),
     /// The address of a server with data.
     #[error(
-        "{0:?} has data, and no leader. Start a majority of its cluster; if that is lost, recover or restore"
+        "{0:?} has data but no leader. Start a majority of its cluster; if that is lost, recover or restore"
     )]
     NoLeader(String),
     /// An address in each.
-    #[error("{0:?} and {1:?} belong to different clusters of this name. Stop the wrong one")]
+    #[error("{0:?} and {1:?} belong to different clusters with this name. Stop the wrong one")]
     TwoClusters(String, String),
     /// The address that was asked, and the one that has answered.
-    #[error("the server at {0:?} calls itself {1:?}. Spell each address in one way")]
+    #[error(
+        "the server at {0:?} advertises the address {1:?}. Spell each address identically everywhere"
+    )]
     OtherAddress(String, String),
     /// An address, and the seeds there.
-    #[error("{0:?} is empty too, and has other seeds: {1:?}. All initial members need the same")]
+    #[error(
+        "{0:?} is also empty, but has different seeds: {1:?}. Give all initial members the same seeds"
+    )]
     OtherSeeds(String, BTreeSet<String>),
     /// Two addresses.
-    #[error("{0:?} and {1:?} have copies of one directory. Empty one of them")]
+    #[error("{0:?} and {1:?} have copies of the same data directory. Empty one of them")]
     SameId(String, String),
     /// The first seed.
     #[error("{0:?} has not bootstrapped the cluster yet; its log says why")]
@@ -64,7 +68,7 @@ pub enum Obstacle {
     )]
     NotRequested,
     /// A later round will tell.
-    #[error("the initial members have not yet given the same answers twice")]
+    #[error("waiting for a second round of discovery to confirm the initial members' responses")]
     Unconfirmed,
 }
 

@@ -21,7 +21,7 @@ const MAX_HEALINGS: usize = 3;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The address of a server with data, and the initial members of its cluster.
-    #[error("{0:?} already belongs to a cluster, so no other is bootstrapped")]
+    #[error("{0:?} already belongs to a cluster, so a new cluster cannot be bootstrapped")]
     HasData(String, BTreeSet<NodeId>),
     /// The seeds cannot bootstrap a cluster yet.
     #[error(transparent)]
@@ -34,8 +34,8 @@ pub enum Refusal {
     NotSeed(String),
     /// The address of a server whose cluster has a quorum.
     #[error(
-        "a cluster of this name is running at {0:?}, and a second one would be a split brain. Let \
-         this server join that cluster, or stop all of its servers first"
+        "a cluster with this name is running at {0:?}, and a second one would be a split brain. \
+         Let this server join that cluster, or stop all of its servers first"
     )]
     ClusterRuns(String),
     /// The directory must not count as a member.
@@ -43,12 +43,14 @@ pub enum Refusal {
     Fenced(Fence),
     /// The damaged directory may have the last copy of some writes.
     #[error(
-        "no quorum of its cluster answers through the seeds. Start the other members, or salvage one if all are damaged"
+        "no quorum of this server's cluster answers through the seeds. Start the other members, \
+         or salvage one if all are corrupt"
     )]
     NoQuorum,
     /// The disk keeps damaging data.
     #[error(
-        "it has healed {MAX_HEALINGS} times. Replace the disk, or remove the directories `damaged-*` to allow more"
+        "this server has already self-healed {MAX_HEALINGS} times. Replace the disk, or remove \
+         the directories `damaged-*` to allow more"
     )]
     HealedTooOften,
     /// The entry is compacted, does not exist, or is no command.

@@ -53,9 +53,9 @@ pub enum Fence {
     Superseded(String),
     /// This restored or recovered server found another cluster. Wiping the other server lifts the fence too.
     #[error(
-        "this server was restored or recovered, but another cluster of this name runs at {0:?}. Keep \
-         the data of one of them, and restart the other's servers with empty directories. If the \
-         other cluster is gone for good, stop this server and recover it"
+        "this server was restored or recovered, but another cluster with this name runs at {0:?}. \
+         Keep the data of one of them, and restart the other's servers with empty directories. If \
+         the other cluster is gone for good, stop this server and recover it"
     )]
     Rival(String),
 }

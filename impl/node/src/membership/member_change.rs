@@ -45,7 +45,7 @@ pub enum MemberChange {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum MemberChangeError {
     /// This server does not lead, and has not begun the change.
-    #[error("this server does not lead")]
+    #[error("this server is not the leader")]
     NotLeader {
         /// The leader, if this server knows it.
         leader: Option<NodeId>,
@@ -55,24 +55,24 @@ pub enum MemberChangeError {
     NotMember(NodeId),
     /// The server was a member.
     #[error(
-        "{0} was removed from the cluster, and an id is used once: give the server an id that no server \
-         has had, and an empty data directory"
+        "{0} was removed from the cluster, and ids cannot be reused: give the server a new id and \
+         an empty data directory"
     )]
     WasRemoved(NodeId),
     /// Nobody would vote.
-    #[error("{0} is the only server that votes; promote another one first")]
+    #[error("{0} is the only voter; promote another server first")]
     LastVoter(NodeId),
     /// The address cannot be one.
-    #[error("an address has at most {MAX_ADDRESS} bytes")]
+    #[error("address too long: the limit is {MAX_ADDRESS} bytes")]
     LongAddress,
     /// There are too many members.
-    #[error("a cluster has at most {MAX_VOTERS} members")]
+    #[error("a cluster can have at most {MAX_VOTERS} members; remove one first")]
     TooMany,
     /// The learner lacks too many entries. It can be promoted soon.
-    #[error("{0} has not caught up yet")]
+    #[error("{0} has not caught up yet; retry shortly")]
     Behind(NodeId),
     /// The learner does not answer, or only receives a snapshot. It can be promoted when it does.
-    #[error("{0} has not caught up yet, or does not answer")]
+    #[error("{0} has not caught up yet, or does not answer; check that it is running, and retry")]
     Silent(NodeId),
     /// After the change, no majority of the voters would answer. Nothing was changed.
     #[error("{}", no_majority(silent, instead))]
@@ -84,8 +84,8 @@ pub enum MemberChangeError {
     },
     /// The member answers at its present address, and not at the new one. Nothing was changed.
     #[error(
-        "{server} answers at its present address, and not at {address} ({why}); the other servers would \
-         lose it. Check the address, or stop {server} before it moves"
+        "{server} answers at its current address, but not at {address} ({why}); the other servers \
+         would lose contact with it. Check the address, or stop {server} before it moves"
     )]
     NotThere {
         /// The member.
@@ -96,14 +96,16 @@ pub enum MemberChangeError {
         why: String,
     },
     /// Another change is not complete.
-    #[error("another change of the members is under way")]
+    #[error("another membership change is in progress; retry when it completes")]
     UnderWay,
     /// The leader cannot change members at this moment: it was just elected, or hands over.
-    #[error("not now; try again soon")]
+    #[error("the leader was just elected or is transferring leadership; retry shortly")]
     NotNow,
     /// The change may have taken effect, or may still do so: it was not committed in time, or this server
     /// stopped leading or stopped before. It can be asked for again.
-    #[error("it is unknown whether the change took or will take effect; it can be asked for again")]
+    #[error(
+        "outcome unknown: the membership change may or may not take effect; it is safe to retry"
+    )]
     Unknown,
     /// The node has stopped.
     #[error("the node has stopped")]
@@ -130,8 +132,8 @@ fn no_majority(silent: &BTreeSet<NodeId>, instead: &BTreeSet<NodeId>) -> String 
         format!("Remove {} instead, or start {them} first", names(instead, " or "))
     };
     format!(
-        "{} {do_not} answer. After this change, no majority of the voters would answer, and all reads and \
-         writes would end. {advice}",
+        "{} {do_not} answer. After this change, no majority of the voters would answer, and all \
+         reads and writes would fail. {advice}",
         names(silent, " and ")
     )
 }

@@ -74,12 +74,8 @@ pub const fn histogram(
 /// All metrics of a node.
 pub const METRICS: &[Metric] = &[
     gauge("raft_term", Unit::Count, &[], "The current term."),
-    gauge("raft_is_leader", Unit::Count, &[], "1 on a server that leads, else 0."),
-    counter(
-        "raft_pre_votes_started_total",
-        &[],
-        "How often this server became a pre-candidate, to ask whether others would vote for it.",
-    ),
+    gauge("raft_is_leader", Unit::Count, &[], "1 if this server is the leader, else 0."),
+    counter("raft_pre_votes_started_total", &[], "Pre-vote rounds that this server started."),
     counter("raft_elections_started_total", &[], "Elections that this server started."),
     counter(
         "raft_step_downs_total",
@@ -98,7 +94,7 @@ pub const METRICS: &[Metric] = &[
     ),
     gauge("raft_last_index", Unit::Count, &[], "The index of the last entry of the log."),
     gauge("raft_commit_index", Unit::Count, &[], "The highest index known to be committed."),
-    gauge("raft_applied_index", Unit::Count, &[], "The last index that the state reflects."),
+    gauge("raft_applied_index", Unit::Count, &[], "The last index applied to the state machine."),
     gauge(
         "raft_snapshot_index",
         Unit::Count,
@@ -135,7 +131,7 @@ pub const METRICS: &[Metric] = &[
     counter(
         "raft_rejected_messages_total",
         &["reason"],
-        "Messages that no correct server can have sent.",
+        "Peer messages rejected because no correct server could have sent them.",
     ),
     counter(
         "raft_rejected_frames_total",
@@ -182,25 +178,25 @@ pub const METRICS: &[Metric] = &[
         "raft_restore_size_bytes",
         Unit::Bytes,
         &[],
-        "The size of the leader's snapshot by which this server catches up, or 0.",
+        "Size of the leader's snapshot that this server is installing, or 0.",
     ),
     gauge(
         "raft_restore_received_bytes",
         Unit::Bytes,
         &[],
-        "The part of that snapshot that has arrived.",
+        "Bytes received of the snapshot being installed.",
     ),
     gauge(
         "raft_restore_restored_bytes",
         Unit::Bytes,
         &[],
-        "The part of that snapshot that the state machine has read.",
+        "Bytes of the snapshot being installed that the state machine has read.",
     ),
     gauge(
         "raft_backpressure_seconds",
         Unit::Seconds,
         &[],
-        "How long this leader delays commands, because a log is more than half full.",
+        "Delay that this leader adds to commands while its own or a quorum's snapshots lag.",
     ),
     counter("raft_snapshot_failures_total", &["operation"], "Snapshot transfers that failed."),
 ];

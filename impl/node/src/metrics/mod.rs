@@ -293,11 +293,11 @@ impl NodeMetrics {
         }
         let term = node.current_term;
         if after.asks_for_pre_votes && !before.asks_for_pre_votes {
-            info!(%term, "asking for pre-votes");
+            info!(%term, "starting a pre-vote");
             self.handles.pre_votes.increment(1);
         }
         if after.term > before.term && node.voted_for == Some(node.id()) {
-            info!(%term, "calling an election");
+            info!(%term, "starting an election");
             self.handles.elections.increment(1);
         }
         if before.leads && !after.leads {
@@ -306,7 +306,7 @@ impl NodeMetrics {
                 (false, true) => StepDown::Transfer,
                 (false, false) => StepDown::HigherTerm,
             };
-            info!(%term, ?reason, "not the leader any more");
+            info!(%term, ?reason, "stepped down as leader");
             reason.counter().increment(1);
         }
     }
@@ -319,9 +319,9 @@ impl NodeMetrics {
             self.leader = Some((term, leader));
             self.handles.leader_changes.increment(1);
             if leader == id {
-                info!(%id, %term, "leads");
+                info!(%id, %term, "became leader");
             } else {
-                info!(%id, %term, %leader, "follows");
+                info!(%id, %term, %leader, "following a leader");
             }
         }
     }

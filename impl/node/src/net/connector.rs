@@ -116,7 +116,7 @@ impl Connector {
             Connector::Program(transport) => {
                 let taken = || {
                     NodeError::Config(format!(
-                        "a server of {cluster:?} runs on this transport already"
+                        "a server of {cluster:?} is already running on this transport"
                     ))
                 };
                 Ok((Port::Program(transport.listen(cluster).ok_or_else(taken)?), address))
@@ -172,7 +172,7 @@ async fn accept<F: Future<Output = Result<(), NetError>> + Send>(
             Ok(accepted) => accepted,
             Err(error) => {
                 // Probably there are no file descriptors left. Existing connections continue.
-                warn!(%error, "cannot accept connections for the moment");
+                warn!(%error, "cannot accept peer connections; retrying");
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             }

@@ -154,7 +154,7 @@ impl Dialler {
             if let Ok(usual) = self.dial_at(&self.address).await {
                 return Some(usual);
             }
-            warn!(peer = %self.hello.to, from = self.address, to = fallback, "it has moved");
+            warn!(peer = %self.hello.to, from = self.address, to = fallback, "peer has moved to a new address");
             *self.fallbacks.taken.locked() = Some(fallback);
             return Some(connection);
         }
@@ -289,7 +289,7 @@ async fn keep_connected(
             Ok(connection) => {
                 let taken = dialler.fallbacks.taken.locked().clone();
                 let address = taken.unwrap_or_else(|| dialler.address.clone());
-                info!(%peer, address, "connected");
+                info!(%peer, address, "connected to peer");
                 (wait, last_error) = (RETRY, String::new());
                 // The kernel notices that a TCP connection is dead. Another stream may stall for ever.
                 let has_keepalive = matches!(dialler.connector, Connector::Program(_));
@@ -315,7 +315,7 @@ async fn keep_connected(
 fn complain(peer: NodeId, address: &str, error: &NetError, last: &mut String) {
     let text = error.to_string();
     if text != *last {
-        warn!(%peer, address, error = text, "no connection; trying again");
+        warn!(%peer, address, error = text, "no connection to peer; retrying");
         *last = text;
     }
 }

@@ -63,7 +63,7 @@ impl Incoming {
             Err(error @ NetError::Wire(WireError::Version(_))) => {
                 // A server of this version reads the reason. A server of another version sees in the
                 // first byte of the answer which version this is.
-                warn!(%error, "a server was refused");
+                warn!(%error, "rejected a peer connection");
                 connection.refuse(error.to_string(), false).await?;
                 connection.finish().await;
                 return Err(error);
@@ -87,7 +87,9 @@ impl Incoming {
         if self.opening.cluster() == cluster {
             self.connection.send_other(|out| answer.encode(out)).await?;
         } else {
-            self.connection.refuse(format!("this is {cluster:?}"), false).await?;
+            self.connection
+                .refuse(format!("cluster name mismatch: this is {cluster:?}"), false)
+                .await?;
         }
         self.connection.finish().await;
         Ok(())
@@ -112,6 +114,6 @@ impl Places {
 pub(super) async fn greeting(part: impl Future<Output = Result<(), NetError>>) {
     if let Err(error) = tokio::time::timeout(GREETING, part).await.unwrap_or(Err(NetError::Slow)) {
         rejected_frame(error.label()).increment(1);
-        debug!(%error, "a connection was refused");
+        debug!(%error, "rejected an incoming connection");
     }
 }

@@ -103,8 +103,8 @@ fn read(files: &SmallFiles) -> io::Result<BTreeMap<NodeId, u64>> {
         let _ = files.write(PEERS_FILE, with_checksum);
     }
     disks.ok_or_else(|| {
-        let why = "damaged. It names the disks of the other servers. If none of them has lost its data, \
-                   remove the file";
+        let why = "the file is corrupt. It records the disk identities of the other servers. If none of \
+             them has lost its data, remove the file";
         io::Error::new(io::ErrorKind::InvalidData, why)
     })
 }

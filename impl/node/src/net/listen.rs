@@ -58,18 +58,19 @@ pub(crate) struct Listener {
 /// The reason why a greeting is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum GreetingError {
-    #[error("the certificate does not name {0}")]
+    #[error("the peer's certificate does not name {0}")]
     Certificate(NodeId),
     #[error("the stream is authenticated as {peer:?}, which is not {from}")]
     OtherPeer { peer: Peer, from: NodeId },
     #[error(transparent)]
     Mismatch(#[from] Mismatch),
     #[error(
-        "{0} has been here with another data directory: either two servers have one id, or {0} has \
-         lost its data, and then it could vote twice. Replace it by a server with a new id"
+        "{0} previously connected with a different data directory: either two servers share an \
+         id, or {0} has lost its data and could vote twice. Replace it with a server that has a \
+         new id"
     )]
     OtherDisk(NodeId),
-    #[error("{here} cannot store that it has met {from}: {why}")]
+    #[error("{here} cannot record the disk identity of {from}: {why}")]
     NotStored { here: NodeId, from: NodeId, why: String },
 }
 
@@ -134,7 +135,7 @@ impl Listener {
         let examined = blocking(move || listener.examine(ip, &claimed, &credentials));
         if let Err(objection) = examined.await? {
             let (why, ip) = (objection.to_string(), ip.map(tracing::field::display));
-            warn!(from = %hello.from, address = hello.address, ip, why, "a server was refused");
+            warn!(from = %hello.from, address = hello.address, ip, why, "rejected a peer connection");
             let is_removed = matches!(objection, GreetingError::Mismatch(Mismatch::Removed(_)));
             connection.refuse(why, is_removed).await?;
             return Err(objection.into());
@@ -210,7 +211,7 @@ impl Listener {
         let listener = self.clone();
         let task = self.supervisor.task("raft-connection", async move {
             let _open = OpenConnection::new("incoming");
-            info!(%from, ?purpose, "a server connected");
+            info!(%from, ?purpose, "peer connected");
             let end = match purpose {
                 Purpose::Messages => listener.messages(connection, from).await,
                 Purpose::Snapshot => {
@@ -223,11 +224,11 @@ impl Listener {
             match end {
                 Ok(()) => {}
                 Err(NetError::Io(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                    info!(%from, "a server disconnected");
+                    info!(%from, "peer disconnected");
                 }
                 Err(error) => {
                     rejected(error.label());
-                    warn!(%from, %error, "the connection of a server ended");
+                    warn!(%from, %error, "incoming peer connection failed");
                 }
             }
         });

@@ -69,16 +69,16 @@ pub(crate) enum NetError {
     Io(#[from] io::Error),
     #[error("{0}")]
     Wire(#[from] WireError),
-    #[error("no answer within {} s", GREETING.as_secs())]
+    #[error("the peer did not respond within {} s", GREETING.as_secs())]
     Slow,
     #[error("{0}")]
     Greeting(#[from] listen::GreetingError),
-    #[error("it refuses: {0}")]
+    #[error("rejected by the peer: {0}")]
     Refused(String),
     /// A refusal because this server was removed from the cluster.
-    #[error("it refuses: {0}")]
+    #[error("rejected by the peer: {0}")]
     Removed(String),
-    #[error("it says something out of turn")]
+    #[error("protocol error: the peer sent an unexpected frame")]
     OutOfTurn,
     #[error("{0}")]
     Snapshot(#[from] crate::storage::snapshot_store::SnapshotError),

@@ -109,14 +109,14 @@ impl Sender {
             let is_declined = is_reached && sent.is_err() && self.took.locked().is_none();
             doublings = if is_declined { DOUBLINGS.min(doublings + 1) } else { 0 };
             match sent {
-                Ok(()) => info!(%peer, %index, "the snapshot is there"),
+                Ok(()) => info!(%peer, %index, "snapshot transfer finished"),
                 Err(error) => {
                     // If the server cannot be reached, the connection for messages reports that already.
                     if self.took.locked().is_some() {
-                        warn!(%peer, %index, %error, "a snapshot did not arrive; it is tried again");
+                        warn!(%peer, %index, %error, "snapshot transfer failed; retrying");
                         SnapshotOperation::SEND.failed();
                     } else {
-                        debug!(%peer, %index, %error, "a snapshot cannot be sent");
+                        debug!(%peer, %index, %error, "cannot send a snapshot");
                     }
                     tokio::time::sleep(RETRY * (1 << doublings)).await;
                 }
@@ -215,7 +215,8 @@ impl Reception {
         let mut next_offer = self.offered.subscribe();
         let received = async {
             let Ok(begun) = tokio::time::timeout(READING, self.begin(&offer, store)).await else {
-                let why = "it is still reading the part that it has".to_owned();
+                let why =
+                    "the receiver is still reading its partial copy of the snapshot".to_owned();
                 return connection.send(&Frame::Refused(why)).await;
             };
             receive_and_store(connection, begun?, offer, from, inbox).await

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use raft_core::{InstallSnapshot, Membership, NodeId, ReadRound, Snapshot, Term};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
@@ -172,7 +172,7 @@ async fn who_claims_to_be_a_server_that_its_certificate_does_not_name_does_not_l
         // Server 2, with its own certificate, claims to be server 3 with a new disk.
         let lie = Hello { purpose, ..hello(THREE, 99) };
         let refused = one.greet(lie, Some(authority.security(TWO))).await;
-        assert_eq!(refused, Err("the certificate does not name n3".to_owned()));
+        assert_eq!(refused, Err("the peer's certificate does not name n3".to_owned()));
         assert_eq!(one.why_refused(THREE), None, "nothing is known of server 3");
     }
     for purpose in [Purpose::Messages, Purpose::Snapshot] {
@@ -230,11 +230,8 @@ async fn a_greeting_with_anything_wrong_in_it_leaves_no_disk_behind() {
     let wrong = [
         (Hello { cluster: "other".to_owned(), ..hello(THREE, 99) }, "not \"other\""),
         (Hello { to: TWO, ..hello(THREE, 99) }, "this is n1, not n2"),
-        (
-            Hello { founders: [ONE, THREE].into(), ..hello(THREE, 99) },
-            "the founding members differ",
-        ),
-        (hello(ONE, 99), "there is another n1"),
+        (Hello { founders: [ONE, THREE].into(), ..hello(THREE, 99) }, "the initial members differ"),
+        (hello(ONE, 99), "another server is also n1"),
     ];
     for (hello, words) in wrong {
         let why = one.greet(hello, None).await.unwrap_err();
@@ -274,7 +271,7 @@ async fn a_server_of_other_founders_is_refused_and_both_sides_know_why() {
     let other = Hello { founders: [THREE, FOUR, FIVE].into(), ..hello(THREE, 3) };
     let dialler = one.dialler(other, None);
     let Err(NetError::Refused(why)) = dialler.dial().await else { panic!("it is listened to") };
-    assert_eq!(why, "the founding members differ: n3 has 3 4 5, n1 has 1 2 3");
+    assert_eq!(why, "the initial members differ: n3 has 3 4 5, n1 has 1 2 3");
     assert_eq!(one.why_refused(THREE).as_ref(), Some(&why));
     assert_eq!(dialler.refusals.lately(ONE, By::Them, Instant::now()), Some(why));
     // A refusal ends when a later greeting is accepted.
@@ -290,7 +287,7 @@ async fn founders_with_different_backups_refuse_each_other_and_a_server_that_joi
     assert!(backup.is_some());
     let why = one.greet(Hello { backup, ..hello(THREE, 3) }, None).await.unwrap_err();
     let words =
-        "began with different backups: n3 with snapshot-1200-3-53000-0a1b2c3d, n1 with none";
+        "restored from different backups: n3 from snapshot-1200-3-53000-0a1b2c3d, n1 from none";
     assert!(why.contains(words), "{why}");
     assert_eq!(one.known_peers.address(THREE), None, "nothing is known of it");
     assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
@@ -302,7 +299,7 @@ async fn a_second_disk_under_a_known_id_is_refused_and_the_first_one_still_accep
     let one = One::listens(None);
     assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
     let why = one.greet(hello(THREE, 4), None).await.unwrap_err();
-    assert!(why.contains("n3 has been here with another data directory"), "{why}");
+    assert!(why.contains("n3 previously connected with a different data directory"), "{why}");
     assert_eq!(one.why_refused(THREE), Some(why.clone()));
     assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
     let restarted = One::listens_with(one.directory, None);
@@ -345,7 +342,10 @@ async fn a_greeting_of_another_wire_format_is_refused_in_words_that_name_both_fo
         panic!("welcome")
     };
     let (theirs, ours) = (VERSION - 1, VERSION);
-    assert_eq!(why, format!("wire format version {theirs}, this program speaks version {ours}"));
+    assert_eq!(
+        why,
+        format!("unsupported wire format version {theirs}; this binary uses version {ours}")
+    );
     assert_eq!(one.greet(hello(THREE, 3), None).await, Ok(()));
 }
 
@@ -373,7 +373,8 @@ async fn a_server_that_answers_in_another_wire_format_counts_as_one_that_refuses
     assert!(connection.is_err());
     let why = dialler.refusals.lately(ONE, By::Them, Instant::now());
     let (theirs, ours) = (VERSION + 1, VERSION);
-    let words = format!("wire format version {theirs}, this program speaks version {ours}");
+    let words =
+        format!("unsupported wire format version {theirs}; this binary uses version {ours}");
     assert_eq!(why, Some(words));
 }
 
@@ -410,9 +411,10 @@ fn offer(term: u64) -> InstallSnapshot {
     InstallSnapshot { term: Term(term), snapshot, read_round: ReadRound(0) }
 }
 
+/// Waits for less than the 30 s after which a silent transfer is closed anyway.
 async fn is_closed(mut connection: Connection) -> bool {
     matches!(
-        tokio::time::timeout(3 * super::GREETING, connection.receive(MAX_GREETING)).await,
+        tokio::time::timeout(Duration::from_secs(28), connection.receive(MAX_GREETING)).await,
         Ok(Err(_))
     )
 }

@@ -82,7 +82,10 @@ impl Transport {
                 (None, Opening::Inquiry(_)) => {
                     incoming
                         .connection
-                        .refuse("no service of this name runs there".to_owned(), false)
+                        .refuse(
+                            "no service with this name is running at that address".to_owned(),
+                            false,
+                        )
                         .await?;
                 }
                 // For a member, this server is down. A refusal would end its `join`.

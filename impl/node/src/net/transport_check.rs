@@ -66,7 +66,9 @@ impl Transport {
 async fn require<T>(what: &str, test: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let result =
         timeout(PATIENCE, test).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-    result.map_err(|it| io::Error::new(it.kind(), format!("the transport fails \"{what}\": {it}")))
+    result.map_err(|it| {
+        io::Error::new(it.kind(), format!("the transport fails the requirement \"{what}\": {it}"))
+    })
 }
 
 struct Loopback<'l> {
@@ -147,7 +149,7 @@ impl Loopback<'_> {
                 io::Error::new(error.kind(), why)
             })?;
             if other.read_u8().await.is_ok() {
-                return Err(io::Error::other("more bytes arrive than were sent"));
+                return Err(io::Error::other("received more bytes than were sent"));
             }
         }
         Ok(())
@@ -164,6 +166,9 @@ async fn expect(stream: &mut (impl AsyncRead + Unpin), sent: &[u8]) -> io::Resul
     stream.read_exact(&mut arrived).await?;
     match sent.iter().zip(&arrived).position(|(sent, arrived)| sent != arrived) {
         None => Ok(()),
-        Some(place) => Err(io::Error::other(format!("byte {place} of {} differs", sent.len()))),
+        Some(place) => Err(io::Error::other(format!(
+            "byte {place} of {} differs from what was sent",
+            sent.len()
+        ))),
     }
 }

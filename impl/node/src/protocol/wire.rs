@@ -125,16 +125,16 @@ pub struct Chunk {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The first byte is not [`VERSION`].
-    #[error("wire format version {0}, this program speaks version {VERSION}")]
+    #[error("unsupported wire format version {0}; this binary uses version {VERSION}")]
     Version(u8),
     /// The body is longer than [`MAX_BODY`].
-    #[error("a frame of {0} bytes, the limit is {MAX_BODY}")]
+    #[error("frame too large: {0} bytes, but the limit is {MAX_BODY}")]
     TooLong(u32),
     /// The checksum does not match the body.
-    #[error("the checksum does not fit the frame")]
+    #[error("corrupt frame: checksum mismatch")]
     Checksum,
     /// The body is not a [`Frame`].
-    #[error("the frame's body makes no sense")]
+    #[error("malformed frame body")]
     Body,
 }
 

@@ -27,7 +27,10 @@ impl Replica {
                 self.input(now, Input::Read { id: ReadId(self.next_id) });
             }
             Some(Evidence::Proof) => {
-                tracing::error!(follower = %from, "it has lost acknowledged entries, and gets them again");
+                tracing::error!(
+                    follower = %from,
+                    "a follower has lost acknowledged entries; resending them. Check its disk"
+                );
                 self.stepper.forget_progress(from);
             }
         }

@@ -256,7 +256,11 @@ impl Replica {
     pub fn space_measured(&mut self, space: Space, applied: Index) {
         let Space { free, reserve } = space;
         match (self.is_short_of_space(), space.is_short()) {
-            (false, true) => tracing::warn!(free, reserve, "the disk is nearly full"),
+            (false, true) => tracing::warn!(
+                free,
+                reserve,
+                "the disk is nearly full; delete data, or enlarge the disk"
+            ),
             (true, false) => {
                 tracing::info!(free, reserve, "the disk has space again");
                 self.next_snapshot = self.next_snapshot.min(self.last_housekeeping + PAUSE);

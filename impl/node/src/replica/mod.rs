@@ -396,7 +396,7 @@ impl Replica {
                     self.metrics.snapshot_bytes = name.length;
                     self.new_base = Some((self.stepper.node().disk.issued, name));
                 }
-                Err(error) => warn!(%error, "old snapshots stay on the disk"),
+                Err(error) => warn!(%error, "cannot remove old snapshots"),
             }
         }
     }
@@ -459,7 +459,7 @@ impl Replica {
                 self.unmeasured_bytes += accepted;
                 self.backlog.note_accepted(accepted, was_backlogged);
                 for (from, rejection) in self.stepper.take_rejections() {
-                    warn!(%from, ?rejection, "a message was refused");
+                    warn!(%from, ?rejection, "rejected an invalid Raft message from a peer");
                     rejected_message(rejection).increment(1);
                 }
             }

@@ -184,8 +184,8 @@ impl Replica {
         self.pending_transfer = None;
         transfer_ended(outcome);
         match outcome {
-            Ok(()) => tracing::info!(%to, "the leadership was handed over"),
-            Err(error) => tracing::warn!(%to, %error, "the leadership was not handed over"),
+            Ok(()) => tracing::info!(%to, "leadership transfer succeeded"),
+            Err(error) => tracing::warn!(%to, %error, "leadership transfer failed"),
         }
         self.ended_transfers.extend(requests.into_iter().map(|id| (id, outcome.map(|()| to))));
     }

@@ -60,7 +60,7 @@ impl Replica {
         for (name, error) in damaged {
             // Any other one was removed on purpose.
             if self.needed_snapshots().any(|needed| needed == name) {
-                tracing::error!(%error, "a snapshot is damaged or missing; another one is taken");
+                tracing::error!(%error, "a snapshot is corrupt or missing; taking a new one. Inspect the disk");
                 self.scrub.damaged = self.scrub.damaged.max(Some(name.last_included.index));
                 self.scrub.found = Some((now, error.to_string()));
             }

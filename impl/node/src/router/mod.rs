@@ -392,7 +392,7 @@ impl<T, R: Consensus> Router<T, R> {
                 self.close(number, &Ok(Reply::Done));
             }
             Outcome::Changed(Err(error)) if !error.may_pass() => {
-                tracing::warn!(%error, "the leader refuses a change of the members");
+                tracing::warn!(%error, "the leader rejected a membership change");
                 self.refuse(now, number, CallError::Members(error));
             }
             Outcome::Changed(result) => {

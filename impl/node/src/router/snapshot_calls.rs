@@ -67,7 +67,7 @@ impl<T> SnapshotCalls<T> {
             .is_some_and(|it| now.saturating_sub(it) >= replica.bounds().request_timeout)
         {
             self.fail(
-                "the last one is damaged, and the next needs a newly committed entry",
+                "the latest snapshot is corrupt, and a new one cannot be taken until another entry is committed",
                 replies,
             );
         }

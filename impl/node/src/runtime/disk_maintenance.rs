@@ -44,11 +44,11 @@ impl DiskMaintenance {
                 if let Err(error) =
                     measure(&files.directory.path(""), ballast.as_deref(), &snapshots, &monitor)
                 {
-                    tracing::debug!(%error, "the space on the disk is not known");
+                    tracing::debug!(%error, "cannot determine the free disk space");
                 }
                 let applied = monitor.lock().own.applied;
                 if let Err(error) = snapshots.remove_abandoned(applied, ABANDONED) {
-                    tracing::debug!(%error, "the part of a snapshot stays on the disk");
+                    tracing::debug!(%error, "cannot remove an abandoned partial snapshot");
                 }
                 let stored_alarms = monitor.lock().stored_alarms.clone();
                 // After a failure, the next round tries again.

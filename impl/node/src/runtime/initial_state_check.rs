@@ -40,9 +40,9 @@ impl InitialStateCheck {
                 && stage == LogStage::FromFirstEntry
                 && stored.is_some_and(|it| it.contradicts(found))
             {
-                let why = "the initial state is not the one on which this server's log builds. Start it with \
-                           its former context. To bring existing data, create a cluster with `Service::import`. \
-                           After a schema change, raise `VERSION`";
+                let why = "the initial state is not the one on which this server's log builds. Start \
+                     the server with its original context. To import existing data, create a \
+                     cluster with `Service::import`. After a schema change, raise `VERSION`";
                 return Err(NodeError::Config(why.to_owned()));
             }
             // A full disk must not keep the server out of its cluster.

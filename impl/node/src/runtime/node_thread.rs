@@ -63,10 +63,10 @@ impl Drop for NodeThread {
         }
         if system::receive(&ended, PATIENCE) == Err(RecvTimeoutError::Timeout) {
             tracing::error!(
-                "a node was dropped, and still waits for its disk or its state machine"
+                "a dropped node has not stopped: it is still waiting for its disk or state machine"
             );
         } else if let Err(error) = join(thread) {
-            tracing::error!(%error, "a node that was dropped had failed");
+            tracing::error!(%error, "a node had stopped with an error when it was dropped");
         }
     }
 }

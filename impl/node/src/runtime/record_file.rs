@@ -8,8 +8,8 @@ use crate::storage::small_files::SmallFiles;
 const FILE: &str = "lifecycle";
 
 pub(crate) fn read(files: &SmallFiles) -> Result<Option<Record>, NodeError> {
-    let if_damaged = "damaged. It has this directory's address, and says whether it is fenced. If the \
-                      directory is no copy and its cluster was not recovered elsewhere, remove the file";
+    let if_damaged = "the file is corrupt. It records this server's address, and whether it is fenced. If the \
+         directory is not a copy and its cluster was not recovered elsewhere, remove the file";
     let decode =
         |bytes: Option<Vec<u8>>| bytes.map(|it| checksummed::decode(&it, if_damaged)).transpose();
     files.read(FILE).and_then(decode).map_err(NodeError::file(files.directory.path(FILE)))

@@ -166,7 +166,7 @@ impl RunningNode {
         // The start after a recovery applies commands.
         let start = || {
             catch_unwind(AssertUnwindSafe(start))
-                .unwrap_or_else(|panic| Err(NodeError::Panicked(describe("the start", &*panic))))
+                .unwrap_or_else(|panic| Err(NodeError::Panicked(describe("startup", &*panic))))
         };
         Ok((large_stack::run(start).map_err(NodeError::file("thread"))??, made))
     }

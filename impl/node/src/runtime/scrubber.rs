@@ -89,10 +89,10 @@ fn scrub(
         let path = directory.path(name);
         monitor.lock().note_disk_damage(match obstacle {
             None => {
-                format!("{} was damaged or missing, and was rewritten from memory", path.display())
+                format!("{} was corrupt or missing, and was rewritten from memory", path.display())
             }
             Some(error) => format!(
-                "{} is damaged or missing, and cannot be rewritten: {error}",
+                "{} is corrupt or missing, and cannot be rewritten: {error}",
                 path.display()
             ),
         });

@@ -71,7 +71,7 @@ impl TraceLog {
     pub(crate) fn flush(&mut self) {
         self.await_write(Duration::ZERO);
         if self.is_writing && self.out.len() > BACKLOG {
-            self.complain(Err(io::Error::other("its disk is too slow")));
+            self.complain(Err(io::Error::other("the trace log's disk is too slow")));
         } else if !self.is_writing && !self.out.is_empty() {
             self.is_writing = self.writes.send(std::mem::take(&mut self.out)).is_ok();
             self.await_write(PATIENCE);
@@ -93,7 +93,7 @@ impl TraceLog {
         if let Err(error) = result
             && !std::mem::replace(&mut self.failed, true)
         {
-            tracing::error!(%error, "the trace log is incomplete from here on");
+            tracing::error!(%error, "cannot write the trace log; it is incomplete from here on");
         }
     }
 }

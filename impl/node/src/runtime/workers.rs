@@ -361,7 +361,7 @@ fn do_tasks(
     if applier.applied() > synced
         && let Err(error) = applier.sync()
     {
-        tracing::warn!(%error, "the state machine was not synced; the next start takes longer");
+        tracing::warn!(%error, "cannot sync the state machine; the next start will take longer");
     }
 }
 
@@ -401,7 +401,7 @@ pub(crate) fn store_snapshot(
                 WorkerEvent::SnapshotStored(name, verification)
             }
             Err(error) if error.is_lack_of_space() => {
-                tracing::warn!(%error, "the disk has no space for a snapshot; it is tried again");
+                tracing::warn!(%error, "not enough disk space for a snapshot; retrying");
                 WorkerEvent::SnapshotLacksSpace
             }
             Err(SnapshotError::StateMachine(error)) if error.is::<Blown>() => return,
@@ -436,11 +436,11 @@ pub(crate) fn remove_snapshots(
 ) {
     let work = move || {
         if let Err(error) = remove() {
-            tracing::warn!(%error, "an old snapshot cannot be removed");
+            tracing::warn!(%error, "cannot remove an old snapshot");
         }
     };
     if let Err(error) = supervisor.thread("raft-remove", work) {
-        tracing::warn!(%error, "old snapshots were not removed");
+        tracing::warn!(%error, "cannot remove old snapshots");
     }
 }
 

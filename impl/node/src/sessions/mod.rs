@@ -184,7 +184,9 @@ pub(crate) fn open_entry(
 ) -> Result<Option<(Envelope, &[u8])>, StateMachineError> {
     let Payload::Command(bytes) = &entry.payload else { return Ok(None) };
     let unknown = || {
-        format!("the entry of index {index} belongs to no session. Has another program written it?")
+        format!(
+            "the entry at index {index} has no client session header; check that this application wrote the log"
+        )
     };
     Ok(Some(Envelope::open(bytes.as_slice()).ok_or_else(unknown)?))
 }
@@ -257,7 +259,8 @@ impl<M: StateMachine + ?Sized> StateMachine for Sessions<M> {
     fn sync(&mut self) -> Result<(), StateMachineError> {
         let answers = checksummed::encode(&self.answers.by_index)?;
         if let Err(error) = replace_file(&*self.directory, ANSWERS_FILE, &answers) {
-            tracing::warn!(%error, "the answers to the latest commands may not outlast a restart");
+            tracing::warn!(%error, "cannot save the answers to the latest commands; they may not \
+                 survive a restart");
         }
         self.inner.sync()
     }
@@ -321,6 +324,6 @@ fn open_inner(open: Reopen<'_>) -> io::Result<Box<dyn Read>> {
 fn read_part<T: DeserializeOwned>(data: &mut dyn Read) -> io::Result<T> {
     checksummed::read(
         data,
-        "the sessions in the snapshot are damaged, or are those of another program",
+        "the client sessions in the snapshot are corrupt, or were written by another application",
     )
 }

@@ -51,7 +51,8 @@ pub(crate) fn read_file<T: DeserializeOwned>(
 /// Reads the contents of a file. An intact value of an unknown form is not damage.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8], if_damaged: &str) -> io::Result<T> {
     read::<()>(&mut &*bytes, if_damaged)?;
-    let unknown = "it has a format that this release does not know; run the release that wrote it";
+    let unknown =
+        "the file has a format that this release does not know; run the release that wrote it";
     read(&mut &*bytes, unknown).map_err(|_| io::Error::new(io::ErrorKind::Unsupported, unknown))
 }
 

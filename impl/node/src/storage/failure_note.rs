@@ -32,7 +32,7 @@ impl FailureNote {
 
     pub(crate) fn suspect(&mut self, entries: RangeInclusive<Index>) {
         if let Err(error) = self.write(&entries) {
-            tracing::debug!(%error, "cannot note the position of the state machine");
+            tracing::debug!(%error, "cannot record which entry the state machine is applying");
         }
         self.suspects = Some(entries);
     }

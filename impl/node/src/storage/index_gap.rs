@@ -65,7 +65,7 @@ pub(crate) fn set_pending(directory: &dyn Directory, first: Index) -> io::Result
 }
 
 pub(crate) fn pending(directory: &dyn Directory) -> io::Result<Option<Index>> {
-    let if_damaged = "the file `pending-gap` is damaged; repeat the recovery";
+    let if_damaged = "the file `pending-gap` is corrupt; repeat the recovery";
     checksummed::read_file(directory, PENDING_FILE, if_damaged)
 }
 

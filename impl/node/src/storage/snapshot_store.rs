@@ -98,11 +98,11 @@ impl FromStr for SnapshotName {
 pub enum SnapshotError {
     /// The handle is not the name of a snapshot, or is the name of another snapshot.
     #[error(
-        "\"{0}\" is not the name of this snapshot. The file has to keep the name that it was given"
+        "\"{0}\" is not the name of this snapshot. Snapshot files must keep their original names"
     )]
     BadName(String),
     /// The contents of a file do not match its name.
-    #[error("{} is damaged: {reason}", path.display())]
+    #[error("{} is corrupt: {reason}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -110,7 +110,7 @@ pub enum SnapshotError {
         reason: String,
     },
     /// The state machine could not be written or read.
-    #[error("the state machine: {0}")]
+    #[error("state machine error: {0}")]
     StateMachine(StateMachineError),
     /// The file system failed.
     #[error("{}: {error}", path.display())]
@@ -288,7 +288,7 @@ impl SnapshotStore {
         if found == name.length {
             return Ok(file);
         }
-        let reason = format!("{found} bytes instead of {}", name.length);
+        let reason = format!("the file has {found} bytes instead of {}", name.length);
         Err(SnapshotError::Damaged { path: self.directory.path(&text), reason })
     }
 
@@ -472,7 +472,10 @@ impl Incoming {
     pub fn add(&mut self, offset: u64, data: &[u8]) -> Result<(), SnapshotError> {
         let end = self.paced.length.saturating_add(data.len() as u64);
         if offset != self.paced.length || end > self.name.length {
-            let reason = format!("bytes {offset} to {end} do not belong at {}", self.paced.length);
+            let reason = format!(
+                "unexpected snapshot chunk: bytes {offset} to {end}, with {} received so far",
+                self.paced.length
+            );
             let path = self.store.directory.path(&self.part);
             return Err(SnapshotError::Damaged { path, reason });
         }

@@ -196,9 +196,7 @@ fn a_disk_that_voted_among_others_is_refused_and_not_touched() {
         let refusal = LogStore::open(disks.files(), &other, 1, Sizes::default()).unwrap_err();
         assert!(matches!(refusal, LogStoreError::OtherFounders { .. }), "{refusal}");
         assert!(
-            refusal
-                .to_string()
-                .contains("the members 1 2 3 have formed, the configuration names 1 2")
+            refusal.to_string().contains("initial members 1 2 3, but the configuration lists 1 2")
         );
     }
     for (now, then) in disks.files.iter().zip(&before.files) {

@@ -92,7 +92,7 @@ impl Checks {
         {
             self.complain(
                 "monotonic",
-                format!("{} starts in {term:?}, later than it ever was", node.id()),
+                format!("{} restarted in {term:?}, a higher term than it ever had", node.id()),
             );
         }
         let view = View::of_node(node);
@@ -180,7 +180,10 @@ impl Checks {
             } => self.calls += 1,
             Effect::Halt(reason) => self.complain("nobody-halts", format!("{id}: {reason:?}")),
             Effect::Rejected(reason) => {
-                self.complain("nothing-rejected", format!("{id} refuses a message: {reason:?}"));
+                self.complain(
+                    "nothing-rejected",
+                    format!("{id} rejected a Raft message as invalid: {reason:?}"),
+                );
             }
             _ => {}
         }

@@ -82,7 +82,7 @@ impl<A: Application> Cluster<A> {
     pub(super) fn stop(&mut self, id: NodeId, failure: &Failure) {
         let failed = self.hosts[place(id)].disk.failed() > 0;
         if !failed {
-            let what = format!("{id} stops though its disk is sound: {failure}");
+            let what = format!("{id} stopped although its disk is intact: {failure}");
             self.checks().complain("nobody-halts", what);
         }
         if let Err(error) = self.crash(id, Survives::All) {
@@ -131,7 +131,9 @@ impl<A: Application> Cluster<A> {
                 let wrong = !A::follow(&mut host.reference, first, &entries, &answers);
                 host.volatile.last_applied = entries.iter().cloned().zip(answers).collect();
                 if wrong {
-                    let what = format!("{id} answers entries from {first} on wrongly");
+                    let what = format!(
+                        "{id} returned wrong answers for the entries starting at index {first}"
+                    );
                     self.checks().complain("state-machine-safety", what);
                 }
             }
@@ -140,7 +142,9 @@ impl<A: Application> Cluster<A> {
                 let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
                 let outcome = match checks.decided.get(..last) {
                     Some(entries) => self.hosts[place(id)].check_state(&self.application, entries),
-                    None => Err(format!("{id} restores what nobody has decided")),
+                    None => Err(format!(
+                        "{id} restored a snapshot that does not match the committed log"
+                    )),
                 };
                 if let Err(what) = outcome {
                     checks.complain("snapshot-is-prefix", what);

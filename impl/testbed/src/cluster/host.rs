@@ -243,7 +243,7 @@ impl<A: Application> Host<A> {
         let before = std::mem::replace(&mut self.durable, self.left.clone());
         Ok(kept(before.clone(), &pending, &self.left).ok_or_else(|| {
             format!(
-                "{}: after a crash the disk holds {}; before, it held {}, and {} writes were on the way",
+                "{}: after a crash the disk holds {}; before, it held {}, and {} writes were in flight",
                 self.id(),
                 summary(&self.left),
                 summary(&before),
@@ -297,14 +297,19 @@ impl<A: Application> Host<A> {
             && clock > *since + timeout
         {
             let (id, waits) = (id.0, clock.saturating_sub(*since));
-            return Some(format!("{}: command {id} waits for {waits:?}", self.id()));
+            return Some(format!(
+                "{}: command {id} has been pending past its timeout, for {waits:?}",
+                self.id()
+            ));
         }
         let replica = &self.running.as_ref()?.replica;
         let commands = (self.volatile.proposed.len(), replica.commands());
         let reads = (self.frontend.as_ref().map_or(0, Frontend::reads), replica.reads());
         let [commands, reads] =
             [("commands", commands), ("reads", reads)].map(|(what, (waiting, known))| {
-                (waiting > known).then(|| format!("{waiting} {what} wait, and it knows of {known}"))
+                (waiting > known).then(|| {
+                    format!("{waiting} {what} are pending, but the server tracks only {known}")
+                })
             });
         Some(format!("{}: {}", self.id(), commands.or(reads)?))
     }
@@ -358,7 +363,7 @@ impl<A: Application> Host<A> {
         if count >= ENOUGH && longest.saturating_sub(shortest) < range / 4 {
             let id = self.id();
             return Err(format!(
-                "{id} drew {count} election timeouts, from {shortest:?} to {longest:?}"
+                "{id} does not randomize enough: its {count} election timeouts span only {shortest:?} to {longest:?}"
             ));
         }
         Ok(())

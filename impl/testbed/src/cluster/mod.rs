@@ -474,7 +474,7 @@ impl<A: Application> Cluster<A> {
         let seed = self.random.random();
         let observer = Arc::clone(&self.checks) as Arc<Mutex<dyn Observe + Send>> as Observer;
         if let Err(failure) = host.start(&mut self.application, self.now, seed, observer) {
-            let what = format!("{id} does not start again from what is on its disk: {failure}");
+            let what = format!("{id} cannot restart from its disk: {failure}");
             self.checks().complain("nobody-halts", what);
             return Ok(());
         }
@@ -486,7 +486,7 @@ impl<A: Application> Cluster<A> {
         let known = usize::try_from(applied.0).unwrap_or(usize::MAX);
         let outcome = match checks.decided.get(..known) {
             Some(entries) => host.check_state(&self.application, entries),
-            None => Err(format!("{id} has applied {applied}, which nobody has decided")),
+            None => Err(format!("{id} has applied index {applied}, which is not committed")),
         };
         if let Err(what) = outcome {
             checks.complain("state-machine-safety", what);

@@ -173,7 +173,7 @@ impl<A: Application> Cluster<A> {
     /// Delivers the next frame. Returns whether it was the last one and the snapshot is stored.
     fn transfer_frame(&mut self, transfer: &mut Transfer) -> Result<bool, Failure> {
         let host = &mut self.hosts[place(transfer.to)];
-        let running = host.running.as_mut().ok_or("nobody is there")?;
+        let running = host.running.as_mut().ok_or("the snapshot's receiver is unreachable")?;
         let attempt = transfer.attempt.as_mut().ok_or("the connection broke")?;
         transfer.frames += 1;
         if self.network.snapshot_frames.is_some_and(|most| transfer.frames > most) {
@@ -181,7 +181,9 @@ impl<A: Application> Cluster<A> {
         }
         let Some(receiving) = &mut transfer.receiving else {
             let offer = over_the_wire(&Frame::SnapshotOffer(attempt.offer.clone()))?;
-            let Frame::SnapshotOffer(offer) = offer else { return Err("not an offer".into()) };
+            let Frame::SnapshotOffer(offer) = offer else {
+                return Err("expected a snapshot offer".into());
+            };
             // A new offer ends the transfer before it.
             self.transfers
                 .under_way
@@ -193,7 +195,7 @@ impl<A: Application> Cluster<A> {
         };
         if let Some(frame) = attempt.sending.next_chunk()? {
             let Frame::SnapshotChunk(chunk) = over_the_wire(&frame)? else {
-                return Err("not a chunk".into());
+                return Err("expected a snapshot chunk".into());
             };
             self.counters.bytes += chunk.data.as_slice().len() as u64;
             receiving.add(&chunk)?;

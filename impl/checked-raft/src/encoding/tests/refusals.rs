@@ -34,10 +34,10 @@ fn filter(depth: usize) -> Filter {
 fn a_variant_that_would_come_back_as_another_is_refused() {
     #[derive(Serialize, Deserialize)]
     struct Meters(u8);
-    assert_refused([Either::<u32, u64>::Second(1)], "another value");
-    assert_refused([Either::<Newtype<u8>, _>::Second(Meters(1))], "another value");
-    assert_refused((Either::<u8, u16>::Second(1), Either::<u16, u8>::Second(1)), "another value");
-    assert_refused(Either::<u8, u8>::Second(1), "another value");
+    assert_refused([Either::<u32, u64>::Second(1)], "round trip");
+    assert_refused([Either::<Newtype<u8>, _>::Second(Meters(1))], "round trip");
+    assert_refused((Either::<u8, u16>::Second(1), Either::<u16, u8>::Second(1)), "round trip");
+    assert_refused(Either::<u8, u8>::Second(1), "round trip");
 }
 
 #[test]
@@ -47,7 +47,10 @@ fn a_field_that_would_come_back_changed_is_named() {
         #[serde(skip_deserializing)]
         count: u8,
     }
-    assert_refused(Field { value: OneWay { count: 1 } }, "in `value.count`: it would be read back");
+    assert_refused(
+        Field { value: OneWay { count: 1 } },
+        "in `value.count`: the value would change",
+    );
 }
 
 #[test]
@@ -160,7 +163,7 @@ fn a_command_that_this_program_would_not_read_whole_asks_for_an_upgrade() {
         Other,
     }
     let longer = encode(&serde_json::json!({"value": 1, "room": 2})).unwrap();
-    assert_unreadable::<Field<u8>>(longer.as_slice(), "in `room`: it has a field");
+    assert_unreadable::<Field<u8>>(longer.as_slice(), "in `room`: the data has a field");
     assert_unreadable::<Flat<u8>>(longer.as_slice(), "upgrade this server");
     assert_unreadable::<(u8, u8)>(encode(&(1, 2, 3)).unwrap().as_slice(), "upgrade this server");
     assert_unreadable::<f32>(encode(&0.1_f64).unwrap().as_slice(), "upgrade this server");

@@ -71,13 +71,13 @@ fn a_type_that_borrows_from_its_bytes_gets_them_whole() {
 #[test]
 fn a_state_that_would_be_restored_as_another_is_refused() {
     let why = reads(&vec![Either::<u8, u16>::Second(1)], |_| ()).unwrap_err();
-    assert!(why.contains("read back as another value"), "{why}");
+    assert!(why.contains("would change in a serialization round trip"), "{why}");
 }
 
 #[test]
 fn a_file_with_another_state_is_refused() {
     let why = reads(&vec![1, 2], |file| file[1] = 3).unwrap_err();
-    assert!(why.contains("not those of the state"), "{why}");
+    assert!(why.contains("does not match the state"), "{why}");
 }
 
 #[test]

@@ -345,7 +345,11 @@ impl EventLoop {
             )
         {
             if self.of_former_cluster.insert(from) {
-                warn!(%from, "a server of the cluster before the restore is ignored; stop it");
+                warn!(
+                    %from,
+                    "ignoring a server that belongs to the cluster from before the restore; stop \
+                     that server"
+                );
             }
             return;
         }
@@ -386,13 +390,13 @@ impl EventLoop {
             }
             WorkerEvent::Scrubbed(damaged) => self.replica.end_scrub(self.now(), damaged),
             WorkerEvent::SnapshotFailed(error) => {
-                tracing::error!(error, "the state machine wrote no snapshot; it is tried again");
+                tracing::error!(error, "the state machine failed to write a snapshot; retrying");
                 self.router.snapshot_failed(&error);
                 self.snapshot_failure = Some(error);
                 self.replica.snapshot_failed(self.now());
             }
             WorkerEvent::SnapshotLacksSpace => {
-                self.router.snapshot_failed("the disk has no space for it");
+                self.router.snapshot_failed("not enough disk space for the snapshot");
                 self.replica.snapshot_lacks_space(self.now());
             }
             WorkerEvent::AddressChecked(change, found) => {

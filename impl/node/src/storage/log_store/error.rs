@@ -12,12 +12,14 @@ use super::record::{FORMAT, SECTOR};
 #[derive(Debug, thiserror::Error)]
 pub enum LogStoreError {
     /// Another process has the log open.
-    #[error("another process is using it; a server's data belongs to one process")]
+    #[error(
+        "another process is using the log; stop that process, or choose another data directory"
+    )]
     InUse,
     /// The log belongs to another server.
     #[error(
-        "it belongs to {} of cluster \"{}\", not to {} of cluster \"{}\"; \
-         check the configuration, or choose another data directory",
+        "the log belongs to {} of cluster \"{}\", not to {} of cluster \"{}\"; check the \
+         configuration, or choose another data directory",
         found.node, found.cluster, wanted.node, wanted.cluster
     )]
     Foreign {
@@ -28,13 +30,14 @@ pub enum LogStoreError {
     },
     /// The identity, which contains the name of the cluster, does not fit into a sector.
     #[error(
-        "what says whose log it is does not fit into {SECTOR} bytes; choose a shorter cluster name"
+        "the log's identity header does not fit into {SECTOR} bytes; choose a shorter cluster name"
     )]
     IdentityTooLong,
     /// The log belongs to the right server, but to a cluster with other founders.
     #[error(
-        "its data belongs to a cluster that the members {} have formed, the configuration names {}. \
-         Nothing was changed; name the same ids again. Members join and leave while the cluster runs",
+        "the log belongs to a cluster with the initial members {}, but the configuration lists \
+         {}. Nothing was changed; configure the original ids, and add or remove members while the \
+         cluster runs",
         ids(found),
         ids(wanted)
     )]
@@ -46,15 +49,15 @@ pub enum LogStoreError {
     },
     /// The log was written in another layout.
     #[error(
-        "its layout has version {0}, this program reads versions 2 and {FORMAT}. Nothing was changed; run the \
-         release that has written it"
+        "the log has format version {0}, but this binary reads versions 2 and {FORMAT}. Nothing \
+         was changed; run the release that wrote it"
     )]
     Format(u32),
     /// The contents of the log are inconsistent.
     #[error(
-        "it is damaged: {0}. Nothing was changed. Replace the server by one with a new id; if no server can \
-         start, salvage one. Do not bring back an older copy of its files: it has forgotten votes and \
-         acknowledged writes"
+        "the log is corrupt: {0}. Nothing was changed. Replace the server with one that has a new \
+         id; if no server can start, salvage one. Do not restore an older copy of its files: that \
+         copy lacks votes and acknowledged writes"
     )]
     Damaged(String),
     /// The disk or the file system failed.

@@ -53,16 +53,16 @@ pub(crate) fn owner(backend: &dyn StorageBackend) -> io::Result<Option<Identity>
 /// Fails if a later transaction was `written` than can be `read`.
 pub(super) fn check_nothing_is_lost(written: u64, read: u64) -> Result<(), LogStoreError> {
     if written > read {
-        let what =
-            format!("transaction {written} was written, the last that can be read is {read}");
+        let what = format!(
+            "transaction {written} was written, but the last readable transaction is {read}"
+        );
         return Err(LogStoreError::Damaged(what));
     }
     Ok(())
 }
 
 pub(super) fn acknowledged_is_gone() -> LogStoreError {
-    let what = "the file \"acknowledged\" is gone or damaged; without it nobody can tell whether \
-                the log is complete";
+    let what = "the file \"acknowledged\" is missing or corrupt, so the log cannot be verified as complete";
     LogStoreError::Damaged(what.to_owned())
 }
 
@@ -216,7 +216,7 @@ impl File {
         let number = in_first_record(&*self.backend, |start| Some(start.number))?;
         // The first record fits into a sector, so a power loss cannot tear it.
         if number.is_none() && !self.is_blank()? {
-            return Err(LogStoreError::Damaged("its first record is not intact".to_owned()));
+            return Err(LogStoreError::Damaged("the log's first record is invalid".to_owned()));
         }
         Ok(number)
     }

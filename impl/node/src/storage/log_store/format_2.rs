@@ -110,7 +110,7 @@ pub(super) fn convert(
     }
     tracing::info!(
         founders = ids(&identity.founders),
-        "converted the log from layout {VERSION} to {FORMAT}; the release that wrote it cannot read it any more"
+        "converted the log from format version {VERSION} to {FORMAT}; the release that wrote it can no longer read it"
     );
     Ok(())
 }
@@ -138,7 +138,7 @@ fn furthest(
     let (place, contents) = whole
         .into_iter()
         .max_by_key(|(place, contents)| (contents.number, is_former[*place], begun[*place]))
-        .ok_or_else(|| LogStoreError::Damaged("neither of its files has everything".to_owned()))?;
+        .ok_or_else(|| LogStoreError::Damaged("neither log file is complete".to_owned()))?;
     file::check_nothing_is_lost(written, contents.number)?;
     Ok((place, contents))
 }

@@ -312,7 +312,7 @@ impl LogStore {
     /// The disk failed. Its contents are unknown now.
     pub fn commit(&mut self, writes: Vec<Write>) -> Result<(), LogStoreError> {
         if std::mem::replace(&mut self.activity, Activity::Failed) == Activity::Failed {
-            return Err(io::Error::other("an earlier write has failed").into());
+            return Err(io::Error::other("an earlier write to the log failed").into());
         }
         self.write_transaction(writes)?;
         self.activity = Activity::Writing;
@@ -418,7 +418,7 @@ impl LogStore {
     pub fn read(&self) -> Result<PersistentState, LogStoreError> {
         let contents = self.files[self.active].read()?;
         let contents =
-            contents.ok_or_else(|| LogStoreError::Damaged("it is not a log".to_owned()))?;
+            contents.ok_or_else(|| LogStoreError::Damaged("not a Raft log file".to_owned()))?;
         contents.state()
     }
 }
@@ -446,5 +446,7 @@ fn find_active(files: &[File; 2]) -> Result<Option<Found>, LogStoreError> {
             return Ok(Some(Found { active, contents, highest }));
         }
     }
-    Err(LogStoreError::Damaged("it ends before the state with which it was begun, and the other log file is incomplete too".to_owned()))
+    Err(LogStoreError::Damaged(
+        "one log file ends within its initial state, and the other is incomplete too".to_owned(),
+    ))
 }
