@@ -58,7 +58,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &AskArgs) -> Result<Exit, Failure
             show_runs(&mut out, scenario, &answers.questions[place], args.table.width())?;
             writeln!(
                 out,
-                "This is question {}. `--show N` prints the run of another.\n",
+                "This is question {}. Use `--show N` to see the run for another question.\n",
                 place + 1
             );
         }
@@ -133,7 +133,9 @@ fn show_runs(
         if out.has_colours() { describe_server_in_colour } else { describe_server };
     let mut parts = vec![format!("{}\n", printable(&answered.ask))];
     if answered.witnesses.is_empty() {
-        parts.push("No run decides this question: it needs a look at all states.\n".to_owned());
+        parts.push(
+            "No single run answers this question: the answer depends on all states.\n".to_owned(),
+        );
     }
     for witness in &answered.witnesses {
         let replay = replay(scenario, witness)
@@ -159,14 +161,14 @@ fn exit(all: &[Answers], scenarios: &[QueriedScenario]) -> Exit {
 fn sum_up(all: &[Answers], not_begun: &[&str]) -> String {
     let mut lines: Vec<String> = all.iter().flat_map(problems).collect();
     if !not_begun.is_empty() {
-        lines.push(format!("INCOMPLETE: not begun: {}.", not_begun.join(", ")));
+        lines.push(format!("INCOMPLETE: not started: {}.", not_begun.join(", ")));
     }
     let questions = || all.iter().flat_map(|answers| &answers.questions);
     let answered = questions().filter(|answered| answered.answer.is_some());
     let expected =
         |answered: &&Answered| answered.expected.is_some() && answered.expected == answered.answer;
     let compared = if questions().all(|answered| answered.expected.is_none()) {
-        "no answer is expected".to_owned()
+        "no expected answers given".to_owned()
     } else {
         format!("{} of them as expected", answered.clone().filter(expected).count())
     };
@@ -179,16 +181,17 @@ fn sum_up(all: &[Answers], not_begun: &[&str]) -> String {
 fn problems(answers: &Answers) -> Vec<String> {
     let scenario = &answers.name;
     let broken = answers.broken.iter();
-    let broken = broken.map(|property| format!("VIOLATED: {scenario} breaks {}.", property.name()));
+    let broken =
+        broken.map(|property| format!("VIOLATED: {scenario} violates {}.", property.name()));
     let numbered = || (1..).zip(&answers.questions);
     let name = |answer: Option<Answer>| answer.map_or("", Answer::name);
     let wrong = numbered().filter(|(_, answered)| answered.is_wrong()).map(|(number, answered)| {
         let (answer, expected) = (name(answered.answer), name(answered.expected));
         format!(
-            "WRONG: question {number} of {scenario}: {answer}, and the file expects {expected}."
+            "WRONG: question {number} of {scenario}: {answer}, but the file expects {expected}."
         )
     });
-    let reason = answers.incomplete_because.unwrap_or("a property is broken");
+    let reason = answers.incomplete_because.unwrap_or("a property is violated");
     let open = numbered().filter(|(_, answered)| answered.answer.is_none());
     let open =
         open.map(|(number, _)| format!("INCOMPLETE: question {number} of {scenario}: {reason}."));

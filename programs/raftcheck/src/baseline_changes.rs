@@ -17,7 +17,7 @@ const MOST: usize = 12;
 pub(crate) fn show(changes: &[Changes], compared: usize, baseline: &Path) -> String {
     let path = baseline.display();
     if changes.is_empty() {
-        return format!("As in {path}: counts, rules and local transitions.\n");
+        return format!("Matches {path}: counts, rules and local transitions are unchanged.\n");
     }
     let mut out = String::new();
     for change in changes {
@@ -27,8 +27,9 @@ pub(crate) fn show(changes: &[Changes], compared: usize, baseline: &Path) -> Str
     let _ = writeln!(out, "CHANGED: {differ} of {compared} configurations differ from {path}.");
     let file = shell_word(&baseline.to_string_lossy());
     let advice = format!(
-        "A refactoring changes nothing. To accept the change: raftcheck bless --baseline {file}. To see \
-         every local transition: raftcheck check CONFIG --transitions FILE, before and after, and diff."
+        "A refactoring should cause no difference. To accept the change: raftcheck bless --baseline {file}. To see \
+         every local transition, run raftcheck check CONFIG --transitions FILE before and after the change, \
+         and diff the files."
     );
     let _ = writeln!(out, "{}", wrap(&advice, "    "));
     out
@@ -41,7 +42,7 @@ pub(crate) fn accepted(changes: &[Changes], compared: usize, baseline: &Path) ->
         show_configuration(&mut out, change);
     }
     let (path, same) = (baseline.display(), compared - changes.len());
-    let _ = writeln!(out, "ACCEPTED in {path}: {} changed, {same} as before.", changes.len());
+    let _ = writeln!(out, "ACCEPTED in {path}: {} changed, {same} unchanged.", changes.len());
     out
 }
 
@@ -55,11 +56,11 @@ fn show_configuration(out: &mut String, changes: &Changes) {
     match example {
         Some(step) => show_step(out, step),
         None if transitions.is_empty() => {}
-        None => out.push_str("  the examples of the baseline happen as before\n"),
+        None => out.push_str("  the baseline's example transitions are unchanged\n"),
     }
     out.push_str("  counts\n");
     if changes.other_states && counts.is_empty() {
-        let _ = writeln!(out, "    as many states, and other ones");
+        let _ = writeln!(out, "    the number of states is unchanged, but the states differ");
     }
     for change in counts {
         let _ = writeln!(out, "    {:28} {}", change.name, numbers(change));
@@ -72,7 +73,7 @@ fn show_configuration(out: &mut String, changes: &Changes) {
     }
     show_rest(out, transitions.len(), "classes of local transitions");
     if !rules.is_empty() {
-        let _ = writeln!(out, "  answers of rules in local transitions: yes, no");
+        let _ = writeln!(out, "  rule evaluations in local transitions: yes, no, decisive");
     }
     for change in rules.iter().take(MOST) {
         let [before, now] = [change.before, change.now].map(answers);
@@ -85,8 +86,8 @@ fn show_configuration(out: &mut String, changes: &Changes) {
 fn show_step(out: &mut String, step: &ChangedStep) {
     let title = match (&step.before, &step.now) {
         (Some(_), Some(_)) => "a local transition that differs",
-        (None, _) => "a local transition that is new",
-        (_, None) => "a local transition that does not happen any more",
+        (None, _) => "a new local transition",
+        (_, None) => "a local transition that no longer occurs",
     };
     let _ = writeln!(out, "  {title}");
     if let Some(Example { server, input, .. }) = step.before.as_ref().or(step.now.as_ref()) {
@@ -112,7 +113,7 @@ fn numbers(change: &Change<u64>) -> String {
 
 fn answers(answers: Option<RuleAnswers>) -> String {
     answers.map_or_else(
-        || "not asked".to_owned(),
+        || "not evaluated".to_owned(),
         |RuleAnswers { yes, no, decisive }| [yes, no, decisive].map(count).join(", "),
     )
 }
@@ -121,9 +122,9 @@ fn class(change: &Change<u64>) -> String {
     let (Change { name, before, now }, numbers) = (change, numbers(change));
     match (before, now) {
         (None, Some(now)) => format!("{name}: {}, new", count(*now)),
-        (Some(before), None) => format!("{name}: {}, gone", count(*before)),
+        (Some(before), None) => format!("{name}: {}, removed", count(*before)),
         (Some(before), Some(now)) if before == now => {
-            format!("{name}: {} as before, some of them others", count(*now))
+            format!("{name}: {} as before, but some transitions differ", count(*now))
         }
         _ => format!("{name}: {numbers}"),
     }

@@ -45,7 +45,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &BenchArgs) -> Result<Exit, Failu
     out.print(&table::measurements(&all));
     written?;
     if !complete {
-        out.print("INCOMPLETE: it was interrupted\n");
+        out.print("INCOMPLETE: the benchmark was interrupted\n");
         out.finish()?;
         return Ok(Exit::Incomplete);
     }

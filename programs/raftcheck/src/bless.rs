@@ -61,7 +61,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &BlessArgs) -> Result<Exit, Failu
         file.write(baseline.to_toml().as_bytes())?;
         out.print(&baseline_changes::accepted(&changed, configs.len(), &args.baseline));
     } else {
-        writeln!(out, "\nNothing is accepted: not every configuration holds.");
+        writeln!(out, "\nThe baseline was not updated: not every configuration holds.");
     }
     out.finish()?;
     Ok(exit)

@@ -20,7 +20,7 @@ use raft_view::exit_code::Exit;
 use raft_view::properties::PropertySet;
 use raft_view::verdict::{Network, Report, Verdict};
 
-use crate::args::{CheckArgs, StrategyArg};
+use crate::args::{CheckArgs, SearchArgs, StrategyArg};
 use crate::baseline_comparison::Comparison;
 use crate::checkpoints_and_hosts::{ReachedLimit, scale};
 use crate::counterexample::{self, Traces};
@@ -35,28 +35,37 @@ use crate::{chosen_configs, memory, mutants, queries, stopped_search, table};
 const SIMULATION_TIME: Duration = Duration::from_secs(10);
 
 pub(crate) fn run(folder: Option<&Path>, args: &CheckArgs) -> Result<Exit, Failure> {
-    let mut search = args.search.clone();
-    if args.strategy == Some(StrategyArg::Simulation) {
-        search.time_limit.get_or_insert(SIMULATION_TIME);
-    }
+    let search = limits(args);
     let job = if args.scale.hosts.is_some() { None } else { Job::join()? };
     for (option, path) in [("--baseline", &args.baseline), ("--transitions", &args.transitions)] {
         refuse_without_effect(job.is_some() && path.is_some(), option, "under mpirun")?;
     }
     let hosts = job.as_ref().map(|job| job.hosts.clone());
-    let exit = run_watched(folder, args, hosts, &mut Watch::new(&search))?;
+    let ending = |total: &Total<'_>, advice: &str| total.conclusion() + advice;
+    let exit = run_watched(folder, args, hosts, &mut Watch::new(&search), &ending)?;
     if let Some(job) = job {
         job.leave();
     }
     Ok(exit)
 }
 
+/// Returns the user's limits, with a default time limit for random runs.
+fn limits(args: &CheckArgs) -> SearchArgs {
+    let mut search = args.search.clone();
+    if args.strategy == Some(StrategyArg::Simulation) {
+        search.time_limit.get_or_insert(SIMULATION_TIME);
+    }
+    search
+}
+
 /// Does what [`run`] does, with the limits of a watch. Of the processes of a job, only the first reports.
+/// `ending` makes the text after the summary, from the total and the advice for a stopped search.
 pub(crate) fn run_watched(
     folder: Option<&Path>,
     args: &CheckArgs,
     of_job: Option<Hosts>,
     watch: &mut Watch<'_>,
+    ending: &dyn Fn(&Total<'_>, &str) -> String,
 ) -> Result<Exit, Failure> {
     let is_alone = of_job.is_none();
     let is_silent = of_job.as_ref().is_some_and(|hosts| hosts.place().0 > 0);
@@ -92,7 +101,7 @@ pub(crate) fn run_watched(
         }
         let place = format!("{} ({} of {})", config.name, results.reports.len() + 1, configs.len());
         if let Err(error) = config.check_script() {
-            writeln!(out, "SKIPPED a line: {error}");
+            writeln!(out, "SKIPPED a line of the configuration's script: {error}");
         }
         let is_built_in =
             folder.is_none() && !args.has_overrides() && catalog.all().contains(config);
@@ -110,8 +119,8 @@ pub(crate) fn run_watched(
     let written = json.write(&total.json()).and(junit.write(&total.suite()));
     let listed = comparison.as_ref().map_or(Ok(()), Comparison::write);
     results.print(&mut out, folder, args, &traces)?;
-    out.print(&total.show());
-    out.print(&stopped_search::advice(&results.reports, &configs, &args.scale));
+    out.print(&total.summary());
+    out.print(&ending(&total, &stopped_search::advice(&results.reports, &configs, &args.scale)));
     if let Some(comparison) = comparison.as_ref().filter(|_| total.verdict() == Verdict::Holds) {
         out.print(&comparison.show());
     }
@@ -172,7 +181,7 @@ impl Results<'_> {
             args.has_overrides() && self.reports.len() == 1 && args.bounds.except.is_empty();
         let last = match (&args.own.save, self.mutant) {
             (Some(path), _) => Some(format!(
-                "Saved. To repeat it: raftcheck check {}",
+                "Saved. To repeat this check: raftcheck check {}",
                 shell_word(&path.to_string_lossy())
             )),
             (_, Some(it)) => Some(format!(
@@ -187,7 +196,7 @@ impl Results<'_> {
         if args.scale.process.unwrap_or_default() == 0 {
             counterexample::print(out, &self.reports, traces, &|name| by_name(folder, args, name));
         } else if self.reports.iter().any(|it| it.verdict == Verdict::Violated) {
-            writeln!(out, "\nProcess 0 shows the run.");
+            writeln!(out, "\nSee the output of process 0 for the counterexample.");
         }
         queries::print(out, &self.queries, self.mutant, traces)
     }
@@ -201,7 +210,7 @@ fn options(args: &CheckArgs, configs: &[BoundedConfig]) -> Result<Options, Failu
         "without --strategy simulation",
     )?;
     let compares = args.baseline.is_some() || args.transitions.is_some();
-    refuse_without_effect(is_simulation && compares, "--baseline", "with random runs")?;
+    refuse_without_effect(is_simulation && compares, "--baseline", "with --strategy simulation")?;
     let network = args.network.map(Network::from);
     let is_any = |config: &BoundedConfig| network.unwrap_or(config.network) == Network::Any;
     let useless_strategy = args.strategy.is_some() && configs.iter().all(is_any);
@@ -280,5 +289,19 @@ fn strategy(args: &CheckArgs) -> Strategy {
             let seed = args.seed.unwrap_or_default();
             Strategy::Stateright(stateright::Strategy::Simulation { seed })
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_limit_overrides_the_default_of_a_simulation() {
+        let mut args =
+            CheckArgs { strategy: Some(StrategyArg::Simulation), ..CheckArgs::default() };
+        assert_eq!(limits(&args).time_limit, Some(SIMULATION_TIME));
+        args.search.time_limit = Some(Duration::from_millis(100));
+        assert_eq!(limits(&args).time_limit, args.search.time_limit);
     }
 }

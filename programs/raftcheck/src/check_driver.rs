@@ -30,7 +30,7 @@ pub(crate) fn run(
 ) -> Result<Exit, Failure> {
     refuse_options_of_configurations(folder, args)?;
     if mpi_job::is_launched() {
-        complain("MPI does not share the search of a driver, so each process does all of it.");
+        complain("MPI cannot distribute a --driver search, so each process runs the whole search.");
     }
     let bounds = args.bounds.bounds(Bounds::default())?;
     let options = Options {
@@ -67,7 +67,8 @@ pub(crate) fn run(
             format!("raftcheck replay {} --driver {}", shell_word(trace), shell_word(command));
         writeln!(
             out,
-            "Go on with\n    {replay}\nand add --html run.html for a page, or --svg run.svg for a picture.\n"
+            "To replay the counterexample:\n    {replay}\nAdd --html run.html for an interactive page, or --svg \
+             run.svg for a sequence diagram.\n"
         );
     } else if let Some(excuse) = traces.excuse().filter(|_| report.run.is_some()) {
         writeln!(out, "{excuse}\n");

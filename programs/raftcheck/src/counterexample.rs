@@ -69,7 +69,7 @@ impl Traces {
     /// Returns the reason why no runs are stored, if there is one.
     pub(crate) fn excuse(&self) -> Option<String> {
         let error = self.0.as_ref().err()?;
-        Some(format!("No run was kept: {error}. Name a folder with --traces."))
+        Some(format!("No trace was saved: {error}. Choose a writable directory with --traces."))
     }
 
     /// Stores a trace under a name and the broken property, and notes its path in the report.
@@ -132,7 +132,7 @@ pub(crate) fn print(
     }
     let others: Vec<&Report> = violated().filter(|other| !std::ptr::eq(*other, shortest)).collect();
     if !others.is_empty() {
-        writeln!(out, "\nOther configurations find it too, or something else:");
+        writeln!(out, "\nViolations in other configurations:");
     }
     for report in others {
         let property = report.property.map_or("?", Property::name);
@@ -164,11 +164,11 @@ fn print_never_asked(out: &mut Output, reports: &[Report]) {
     if never.is_empty() {
         writeln!(
             out,
-            "\nEvery rule was asked in some explored step; what broke is one that is asked."
+            "\nEvery Raft rule was evaluated in some explored step, so no rule is missing entirely."
         );
         return;
     }
-    writeln!(out, "\nRules that no explored step asked:");
+    writeln!(out, "\nRules that no explored step evaluated:");
     for rule in never {
         writeln!(out, "    {}  ({})", rule.name(), rule.text().source);
         writeln!(out, "{}", text_width::wrap(rule.text().sentence, "        "));
@@ -178,32 +178,34 @@ fn print_never_asked(out: &mut Output, reports: &[Report]) {
 fn print_run(out: &mut Output, report: &Report, by_name: &dyn Fn(&str) -> Option<String>) {
     writeln!(out, "\n{} is VIOLATED", report.name);
     let Some(violation) = &report.violation else {
-        writeln!(out, "    The limits left no time to make a trace; run again with more.");
+        writeln!(out, "    The search stopped before a trace was built; rerun with higher limits.");
         return;
     };
     match (violation.shortest, report.network) {
         (true, _) => {}
         (false, Network::Any) => writeln!(
             out,
-            "    It needs more of the network than the bounds of the configuration allow. No step can\n    \
-             be left out of this run, but it need not be a shortest one."
+            "    The counterexample exceeds the configuration's network bounds. No step can be removed\n    from \
+             it, but a shorter counterexample may exist."
         ),
         (false, Network::Bounded) => writeln!(
             out,
-            "    This run need not be a shortest one; the limits left no time for that."
+            "    A shorter counterexample may exist: the search for the shortest one stopped early."
         ),
     }
     writeln!(out);
     match Replay::run(&violation.trace.settings, &violation.trace.actions) {
         Ok(replay) => show(out, &replay, text_width::terminal_width()),
-        Err(error) => writeln!(out, "    The trace does not replay: {error}. Please report this."),
+        Err(error) => {
+            writeln!(out, "    Cannot replay the trace: {error}. Please report this bug.");
+        }
     }
     for property in &report.also_broken {
-        writeln!(out, "Also broken on the way: {}", property.name());
+        writeln!(out, "Also violated along the way: {}", property.name());
     }
     if let Some(trace) = &report.trace {
         let trace = shell_word(trace);
-        writeln!(out, "\nGo on with");
+        writeln!(out, "\nTo inspect the counterexample:");
         writeln!(out, "    raftcheck replay {trace}");
         writeln!(out, "    raftcheck replay {trace} --svg run.svg");
         if let Some(config) = by_name(&report.name) {

@@ -33,9 +33,12 @@ pub(crate) fn run(folder: Option<&Path>, args: &CoverageArgs) -> Result<Exit, Fa
     if let Some(path) = &args.check {
         let path = path.display();
         if is_stale {
-            writeln!(out, "STALE: write it again with `raftcheck coverage --write {path}`.");
+            writeln!(
+                out,
+                "STALE: regenerate the rule map with `raftcheck coverage --write {path}`."
+            );
         } else {
-            writeln!(out, "{path} is current.");
+            writeln!(out, "{path} is up to date.");
         }
     }
     if let Some(file) = write {
@@ -52,7 +55,7 @@ fn print_configuration(out: &mut Output, entry: &Entry) {
     let name = &entry.name;
     writeln!(
         out,
-        "{name:24} {local:>9} local transitions, {asked} rules asked, {decisive} decisive"
+        "{name:24} {local:>9} local transitions, {asked} rules evaluated, {decisive} decisive"
     );
 }
 
@@ -76,7 +79,7 @@ fn print_gaps(out: &mut Output, baseline: &Baseline) -> Exit {
     writeln!(out);
     for rule in Rule::ALL {
         if let Some(reason) = coverage::excuse(*rule) {
-            writeln!(out, "Listed with a reason: {}: {reason}", rule.name());
+            writeln!(out, "Exempt from rule coverage: {}: {reason}", rule.name());
         }
     }
     let gaps = coverage::gaps(baseline);

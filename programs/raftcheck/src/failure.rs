@@ -28,7 +28,7 @@ pub(crate) enum Failure {
     Several(Vec<Failure>),
     #[error("{source_name}: {}", mistake.message)]
     Query { source_name: &'static str, text: String, mistake: Mistake },
-    #[error("{option} is for one scenario")]
+    #[error("{option} requires exactly one scenario")]
     NotForAllScenarios { option: &'static str },
     #[error("{scenario} has no question {number}")]
     UnknownQuestion { scenario: String, number: u16, questions: usize },
@@ -38,43 +38,43 @@ pub(crate) enum Failure {
     Bounds(String),
     #[error("the argument {name:?} has no effect with --driver")]
     ConfigWithDriver { name: String },
-    #[error("a driver is one argument, and these are several: {words}")]
+    #[error("the driver command must be one argument, but got several: {words}")]
     UnquotedDriver { words: String },
     #[error(transparent)]
     Driver(DriverError),
-    #[error("{} is a run of a driver's Raft", path.display())]
+    #[error("replaying {} requires a driver", path.display())]
     NoDriver { path: PathBuf },
     #[error("{}: {reason}", path.display())]
     Unusable { path: PathBuf, reason: String },
     #[error("{}: step {step} is not possible: {reason}", path.display())]
     OtherRun { path: PathBuf, step: usize, reason: String },
-    #[error("{} exists already", path.display())]
+    #[error("{} already exists", path.display())]
     NotEmpty { path: PathBuf },
-    #[error("there is no slice {name:?}")]
+    #[error("unknown slice {name:?}")]
     UnknownSlice { name: String, similar: Vec<String> },
-    #[error("{} has no proof", folder.display())]
+    #[error("no Lean proof found in {}", folder.display())]
     NoProof { folder: PathBuf },
-    #[error("nothing is proved, because {} cannot be started: {source}", lake.display())]
+    #[error("nothing is proved: {} cannot be started: {source}", lake.display())]
     NoProver { lake: PathBuf, source: std::io::Error, version: String },
-    #[error("there is no mutant {id:?}")]
+    #[error("unknown mutant {id:?}")]
     UnknownMutant { id: String, similar: Vec<String> },
     #[error("cannot read {}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
-    #[error("there is no witness {name:?}")]
+    #[error("unknown witness {name:?}")]
     UnknownWitness { name: String, similar: Vec<String> },
     #[error(transparent)]
     File(#[from] FileError),
     #[error(transparent)]
     Print(#[from] PrintError),
-    #[error("cannot serve at {address}: {source}")]
+    #[error("cannot listen on {address}: {source}")]
     Serve { address: std::net::SocketAddr, source: std::io::Error },
     #[error("{option} has no effect {mode}")]
     NoEffect { option: &'static str, mode: &'static str },
-    #[error("{config} was not explored to its end with {engine}")]
+    #[error("cannot benchmark {config}: the search ({engine}) failed or found a violation")]
     NotMeasured { config: String, engine: &'static str },
-    #[error("{option} is for one configuration, over any network")]
+    #[error("{option} requires exactly one configuration, with --network any")]
     NotForAll { option: &'static str },
-    #[error("the exploration in {} has reached its memory limit of {} before", folder.display(), bytes(*reached))]
+    #[error("the search checkpointed in {} already reached a memory limit of {}", folder.display(), bytes(*reached))]
     SameLimit { folder: PathBuf, reached: u64 },
     #[error(transparent)]
     Search(#[from] SearchError),
@@ -134,25 +134,28 @@ impl Failure {
     fn help(&self) -> Option<String> {
         Some(match self {
             Failure::Config(ConfigError::Unknown { nearest, .. }) => {
-                did_you_mean(nearest, "no name is like it; `raftcheck list` shows all")
+                did_you_mean(nearest, "no similar name; `raftcheck list` shows all configurations")
             }
-            Failure::Scenario(ScenarioError::Unknown { nearest, .. }) => {
-                did_you_mean(nearest, "no name is like it; `raftcheck ask` answers all")
-            }
+            Failure::Scenario(ScenarioError::Unknown { nearest, .. }) => did_you_mean(
+                nearest,
+                "no similar name; `raftcheck ask` runs all built-in scenarios",
+            ),
             Failure::UnknownQuestion { questions, .. } => {
-                format!("its questions are 1 to {questions}; nothing was explored")
+                format!("choose a question from 1 to {questions}; nothing was explored")
             }
-            Failure::UnknownWitness { similar, .. } => {
-                did_you_mean(similar, "no name is like it; `raftcheck list --properties` shows all")
-            }
+            Failure::UnknownWitness { similar, .. } => did_you_mean(
+                similar,
+                "no similar name; `raftcheck list --properties` shows all witnesses",
+            ),
             Failure::UnknownMutant { similar, .. } => {
-                did_you_mean(similar, "no id is like it; `raftcheck mutants --list` shows all")
+                did_you_mean(similar, "no similar id; `raftcheck mutants --list` shows all mutants")
             }
-            Failure::UnknownSlice { similar, .. } => {
-                did_you_mean(similar, "no name is like it; `raftcheck steps` shows all")
-            }
+            Failure::UnknownSlice { similar, .. } => did_you_mean(
+                similar,
+                "no similar name; `raftcheck steps` runs and lists all slices",
+            ),
             Failure::NoProver { version, .. } => {
-                format!("install Lean: `conda install -c conda-forge lean4={version}`, or elan")
+                format!("install Lean: `conda install -c conda-forge lean4={version}`, or use elan")
             }
             Failure::File(error) => error.help()?,
             _ => self.fixed_help()?.to_owned(),
@@ -161,38 +164,45 @@ impl Failure {
 
     fn fixed_help(&self) -> Option<&'static str> {
         Some(match self {
-            Failure::NotForAllScenarios { .. } => "name one; nothing was explored",
+            Failure::NotForAllScenarios { .. } => "specify one scenario; nothing was explored",
             Failure::Config(ConfigError::Bounds { .. }) => {
-                "change the numbers in the file or the flags; nothing was explored"
+                "change the bounds in the file or the flags; nothing was explored"
             }
             Failure::Bounds(_) => "`raftcheck check --help` lists the bounds; nothing was explored",
             Failure::ConfigWithDriver { .. } => {
-                "put the whole command in quotes, and name a file of bounds with --bounds"
+                "put the whole command in quotes; to pass a bounds file, use --bounds"
             }
             Failure::UnquotedDriver { .. } => {
                 "put the whole command in quotes: raftcheck hunt \"python3 driver.py\""
             }
-            Failure::NoDriver { .. } => "add --driver \"COMMAND\", as for the check that found it",
+            Failure::NoDriver { .. } => {
+                "add --driver \"COMMAND\", with the driver that produced this run"
+            }
             Failure::OtherRun { .. } => {
-                "this Raft does not make the recorded run; if you have repaired it, check it again"
+                "this Raft does not reproduce the recorded run; if you have fixed the bug, check it again"
             }
             Failure::Lab(error) => error.help()?,
             Failure::Tla(error) => error.help()?,
             Failure::Search(error) => help_with_search(error),
             Failure::Baseline(BaselineError::Io { .. }) => {
-                "name it with --baseline; `raftcheck bless` writes one. Nothing was explored"
+                "pass the file with --baseline, or create it with `raftcheck bless`; nothing was explored"
             }
             Failure::Baseline(BaselineError::Schema { .. }) => {
-                "remove it, and write a new one with `raftcheck bless`; nothing was explored"
+                "delete the baseline and regenerate it with `raftcheck bless`; nothing was explored"
             }
-            Failure::NotForAll { .. } => "name one, and add --network any; nothing was explored",
+            Failure::NotForAll { .. } => {
+                "specify one configuration and add --network any; nothing was explored"
+            }
             Failure::SameLimit { .. } => {
-                "go on with a larger --memory-limit, or begin again with more processes and another folder; \
+                "resume with a larger --memory-limit, or start over with more processes and another directory; \
                  nothing was explored"
             }
-            Failure::NoProof { .. } => "run this in a clone, or name its specs/proof with --proof",
-            Failure::NotEmpty { .. } => "name another folder; nothing was written",
-            Failure::NoEffect { .. } => "leave it out; nothing was done",
+            Failure::NoProof { .. } => {
+                "run this in a clone of the repository, or pass the path of specs/proof \
+                with --proof"
+            }
+            Failure::NotEmpty { .. } => "choose another directory; nothing was written",
+            Failure::NoEffect { .. } => "remove the option; nothing was done",
             Failure::Trace { source: TraceError::Truncated { .. }, .. } => {
                 "copy the whole file again; nothing was replayed"
             }
@@ -205,34 +215,36 @@ fn help_with_search(error: &SearchError) -> &'static str {
     match error {
         SearchError::Checkpoint(error) => match error {
             CheckpointError::Exists { .. } => {
-                "go on from it with --resume, or name another folder; nothing was explored"
+                "resume from the checkpoint with --resume, or choose another directory; nothing was explored"
             }
             CheckpointError::Missing { .. } => {
-                "name the folder of an earlier --checkpoint; nothing was explored"
+                "pass the directory of an earlier --checkpoint; nothing was explored"
             }
             CheckpointError::NoCommonRound | CheckpointError::Damaged { .. } => {
-                "begin again with --checkpoint and another folder; nothing was explored"
+                "start over with --checkpoint and another directory; nothing was explored"
             }
             CheckpointError::Foreign { .. } => {
-                "run the same program with the same configuration and options, or begin again with \
-                 --checkpoint and another folder; nothing was explored"
+                "run the same binary with the same configuration and options, or start over with --checkpoint and \
+                 another directory; nothing was explored"
             }
-            CheckpointError::InUse { .. } => "wait for it, or name another folder",
+            CheckpointError::InUse { .. } => {
+                "wait for the other process to exit, or choose another directory"
+            }
             CheckpointError::Io { .. } | CheckpointError::NoSpace { .. } => {
-                "the checkpoint before it, if there was one, is intact"
+                "the previous checkpoint, if any, is intact"
             }
         },
         SearchError::Peer(error) => match error {
             PeerError::Lost { .. } => {
-                "INCOMPLETE: start all processes again, with --resume if they wrote checkpoints"
+                "INCOMPLETE: restart all processes, with --resume if they wrote checkpoints"
             }
             PeerError::Stopped { .. } => "INCOMPLETE: nothing was explored",
             PeerError::Foreign { .. } => {
-                "start all with the same program, configuration, options and hosts"
+                "start all processes with the same binary, configuration, options and hosts file"
             }
             PeerError::Listen { .. } => {
-                "the line of this process in the hosts file has to lead to this machine; if its name \
-                 cannot, write 0.0.0.0:PORT there"
+                "this process's address in the hosts file must resolve to this machine; if it cannot, use \
+                 0.0.0.0:PORT on that line"
             }
         },
     }

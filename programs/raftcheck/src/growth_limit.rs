@@ -54,7 +54,8 @@ impl GrowthLimit {
     pub(crate) fn sentence(self) -> &'static str {
         let states = count(self.states);
         // Reports hold static texts, so this one is leaked, once for a check.
-        format!("it grows far beyond its baseline of {states} states; --time-limit lets it go on")
+        format!("the search grew far beyond its baseline of {states} states; `raftcheck check` with --time-limit \
+            lifts this cap")
             .leak()
     }
 }

@@ -92,7 +92,7 @@ fn watch(pipe: &Pipe, options: &Options) -> Result<Report, raft_hunt::Error> {
         let (steps, (progress, announced)) =
             (control.progress.transitions.load(Ordering::Relaxed), &mut *lock());
         if steps == 0 {
-            progress.show("hunt  waits for the drivers to start", None);
+            progress.show("hunt  waiting for the drivers to start", None);
         } else {
             progress.show(
                 format_args!("hunt  {} steps  {} found", count(steps), announced.len()),
@@ -121,7 +121,10 @@ fn print(out: &mut Output, report: &Report, paths: &[Option<&Path>], driver: &st
         );
         if let Some(path) = path {
             let (path, driver) = (shell_word(&path.to_string_lossy()), shell_word(driver));
-            writeln!(out, "Go on with\n    raftcheck replay {path} --driver {driver}\n");
+            writeln!(
+                out,
+                "To replay the counterexample:\n    raftcheck replay {path} --driver {driver}\n"
+            );
         }
     }
     out.print(&report.conclusion(style));
@@ -132,18 +135,19 @@ fn suite(report: &Report, options: &Options) -> Suite {
     let finding = |it: &Finding| {
         let name = it.cause.name();
         if it.is_known {
-            return Case::new(&name, Exit::Fine, "known, and found again", String::new());
+            return Case::new(&name, Exit::Fine, "known finding, found again", String::new());
         }
-        let details = format!("{}\nIts script:\n{}", it.show(Style::default()), it.script);
+        let details =
+            format!("{}\nScript to reproduce it:\n{}", it.show(Style::default()), it.script);
         Case { rank: it.harm() as u8, ..Case::new(&name, Exit::Violated, &it.headline(), details) }
     };
     let (exit, message) = match report.exit() {
         // As in one hunt, the finding of any shard counts before this.
-        _ if report.error.is_some() => (Exit::Incomplete, "the driver has failed"),
-        Exit::Fine | Exit::Violated => (Exit::Fine, "it has come to its end"),
-        Exit::Vacuous => (Exit::Vacuous, "no run got anywhere"),
-        other if report.was_stopped => (other, "it was stopped early"),
-        other => (other, "its time was too short"),
+        _ if report.error.is_some() => (Exit::Incomplete, "the driver failed"),
+        Exit::Fine | Exit::Violated => (Exit::Fine, "the hunt finished"),
+        Exit::Vacuous => (Exit::Vacuous, "no run made progress"),
+        other if report.was_stopped => (other, "the hunt was stopped early"),
+        other => (other, "the hunt was too short; increase --time"),
     };
     let hunt = Case::new("the hunt", exit, message, report.conclusion(Style::default()));
     let complete = report.searches.iter().filter(|it| it.end == End::Complete).count() as u64;
@@ -160,7 +164,7 @@ fn suite(report: &Report, options: &Options) -> Suite {
             "{:?} with {sizes:?} servers ({rest:016x} of its features, --known and --from)",
             report.about.name
         ),
-        claim: "NOTHING NEW. Long runs prove nothing, and a longer hunt goes further.".to_owned(),
+        claim: "NOTHING NEW. Random runs prove nothing; a longer hunt may find more.".to_owned(),
         counts: counts.map(|(unit, amount)| (unit.to_owned(), amount)).into(),
         seconds: report.time.as_secs_f64(),
         cases: report.findings.iter().map(finding).chain([hunt]).collect(),

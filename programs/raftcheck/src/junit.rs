@@ -58,7 +58,7 @@ impl JunitArgs {
         refuse_without_effect(
             !out.is_stdout(),
             "--junit -",
-            "beside another file on standard output",
+            "when another report also goes to standard output",
         )?;
         Ok((Output::stderr(), JunitFile(file)))
     }

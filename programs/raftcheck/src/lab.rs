@@ -74,7 +74,7 @@ fn suite(args: &LabArgs, all: &[String], outcomes: &[Outcome]) -> Suite {
             args.stage,
             args.race
         ),
-        claim: "Every solution holds as far as it is written.".to_owned(),
+        claim: "Every solution holds in the stages that it implements.".to_owned(),
         counts: [("solutions".to_owned(), outcomes.len() as u64)].into(),
         seconds: 0.0,
         cases: outcomes.iter().map(case).collect(),
@@ -131,15 +131,18 @@ impl Lab<'_> {
         match (report.test(), test) {
             (Some(GoTest { text, beside, command, .. }), Some(file)) => {
                 file.write(text.as_bytes())?;
-                writeln!(out, "The test is written. With it beside {beside}, run: {command}");
+                writeln!(out, "Wrote the Go test. With it next to {beside}, run: {command}");
             }
             (Some(_), None) => {
-                writeln!(out, "To get that test, add --write-test raftcheck_test.go");
+                writeln!(
+                    out,
+                    "To save the counterexample as a Go test, add --write-test raftcheck_test.go"
+                );
             }
             (None, _) => {}
         }
         if is_missing {
-            writeln!(out, "\nThere is no run to write.");
+            writeln!(out, "\nThere is no counterexample to write.");
         }
         if let Some((text, file)) = report.log().zip(log) {
             file.write(text.as_bytes())?;
@@ -171,10 +174,13 @@ impl Lab<'_> {
             .map(|it| counts.get(&it.code()).unwrap_or(&0));
         writeln!(
             out,
-            "\n{} solutions. Holds as far as written: {fine}. Violated: {violated}. Incomplete: {open}.",
+            "\n{} solutions. Holds as far as implemented: {fine}. Violated: {violated}. Incomplete: {open}.",
             outcomes.len()
         );
-        writeln!(out, "For the bounds and the runs, check one solution alone, or add --html FILE.");
+        writeln!(
+            out,
+            "For bounds and counterexamples, check a single solution, or add --html FILE."
+        );
         outcomes
     }
 

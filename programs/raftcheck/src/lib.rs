@@ -96,11 +96,11 @@ fn run(args: Args) -> Result<Exit, Failure> {
             hunt::run(&args)
         }
         Command::Init(args) => {
-            refuse_without_effect(configs.is_some(), "--configs", "on a new driver")?;
+            refuse_without_effect(configs.is_some(), "--configs", "on `raftcheck init`")?;
             init::run(&args)
         }
         Command::Merge(args) => {
-            refuse_without_effect(configs.is_some(), "--configs", "on results")?;
+            refuse_without_effect(configs.is_some(), "--configs", "on `raftcheck merge`")?;
             merge::run(&args)
         }
         Command::Steps(args) => steps::run(configs, &args),

@@ -38,13 +38,16 @@ fn read(path: &Path) -> Result<(Shard, Suite), Failure> {
     let failed = |source| Failure::Read { path: path.to_owned(), source };
     let text = raft_cli::text::read_at_most(path, LARGEST).map_err(failed)?;
     let other = |reason: String| {
-        Failure::unusable(path, &format!("this is not what --shard with --json writes: {reason}"))
+        Failure::unusable(
+            path,
+            &format!("not a result file written by --shard with --json: {reason}"),
+        )
     };
     let results = serde_json::from_str(&text);
     let Results { shard: Part { part, suite } } = results.map_err(|it| other(it.to_string()))?;
     // Only a class can have fewer cases than shards.
     if suite.cases.is_empty() && suite.command != "lab" {
-        return Err(other("it has no case".to_owned()));
+        return Err(other("the file contains no test cases".to_owned()));
     }
     Ok((part.parse().map_err(other)?, suite))
 }
@@ -58,12 +61,15 @@ fn merge(files: &[PathBuf]) -> Result<Suite, Failure> {
     for (file, part) in files.iter().zip(&parts) {
         let (own, first) = (work(part), work(&parts[0]));
         if own != first {
-            let reason =
-                format!("it is one of {own}, and {} is one of {first}", files[0].display());
+            let reason = format!(
+                "shards of different jobs: this file is one of {own}, but {} is one of {first}",
+                files[0].display()
+            );
             return Err(Failure::unusable(file, &reason));
         }
         if let Some(other) = seen.insert(part.0.place(), file) {
-            let reason = format!("it is shard {}, as {} is", part.0, other.display());
+            let reason =
+                format!("duplicate shard {}, which is also in {}", part.0, other.display());
             return Err(Failure::unusable(file, &reason));
         }
     }

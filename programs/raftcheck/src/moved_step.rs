@@ -26,7 +26,10 @@ pub(crate) fn describe(
             parts.extend(first("node", &json!(node), &json!(found.0)));
         }
         Some(Difference { found: Err(wrong), .. }) => parts.push(("then", vec![wrong.to_owned()])),
-        None => parts.push(("then", vec!["it did not do the same a second time".to_owned()])),
+        None => parts.push((
+            "then",
+            vec!["the difference did not recur when the step was repeated".to_owned()],
+        )),
     }
     parts
 }

@@ -40,7 +40,10 @@ mod job {
             };
             let universe = ManuallyDrop::new(universe);
             if threading < Threading::Serialized {
-                return Err(Failure::unusable("MPI", &"its library lacks MPI_THREAD_SERIALIZED"));
+                return Err(Failure::unusable(
+                    "MPI",
+                    &"the MPI library does not support MPI_THREAD_SERIALIZED",
+                ));
             }
             let hosts = Hosts::connected(Arc::new(World));
             Ok(Some(Job { hosts: hosts.map_err(|it| Failure::unusable("MPI", &it))?, universe }))
@@ -95,7 +98,7 @@ mod job {
     }
 
     fn too_large() -> io::Error {
-        io::Error::other("the blocks of a round have more than the 2 GiB that MPI takes")
+        io::Error::other("the data exchanged in one search round exceeds MPI's limit of 2 GiB")
     }
 }
 

@@ -138,7 +138,7 @@ impl<'a> Results<'a> {
         self.done += 1;
         self.cut |= tried.cut;
         let Some(tier) = tier else {
-            writeln!(out, "{:28} is left to the nightly tier", mutant.id);
+            writeln!(out, "{:28} skipped: needs the nightly tier", mutant.id);
             return;
         };
         report(out, mutant, &tried);
@@ -175,24 +175,30 @@ impl<'a> Results<'a> {
         let killed = self.all().filter(|(mutant, tried)| tried.kill(mutant).is_some()).count();
         let controls = self.all().filter(|(mutant, _)| mutant.origin == Origin::Control).count();
         let all = self.all().count();
-        writeln!(out, "\n{killed} of {all} mutants killed; {controls} are controls.");
+        writeln!(out, "\n{killed} of {all} mutants killed; {controls} are negative controls.");
         for (mutant, _) in self.all().filter(unexplained) {
             writeln!(out, "UNEXPLAINED: {}: {}", mutant.id, mutant.wrong);
         }
         if not_tried > 0 || self.cut {
             let cut = self.all().filter(|(_, tried)| tried.cut).count();
-            writeln!(out, "INCOMPLETE: {not_tried} mutants were not tried, {cut} were cut short.");
+            writeln!(
+                out,
+                "INCOMPLETE: {not_tried} mutants were not tried, {cut} were stopped early."
+            );
             return Ok(Exit::Incomplete);
         }
         let smoke = matrix::section("What the smoke tier kills", &self.smoke);
         if let (Some(path), Some(text)) = (&args.check, earlier) {
             let path = path.display();
             if !text.contains(&smoke) {
-                writeln!(out, "STALE: the smoke part of {path} is not what was just found.");
-                writeln!(out, "Write it again with `raftcheck mutants --write {path}`.");
+                writeln!(
+                    out,
+                    "STALE: the smoke tier's section of {path} does not match these results."
+                );
+                writeln!(out, "Regenerate it with `raftcheck mutants --write {path}`.");
                 return Ok(Exit::Vacuous);
             }
-            writeln!(out, "{path} is current.");
+            writeln!(out, "{path} is up to date.");
         }
         if let Some(file) = write {
             let nightly = matrix::section("What needs the nightly tier", &self.nightly);
@@ -216,7 +222,7 @@ fn report(out: &mut Output, mutant: &Mutant, tried: &trial::Trial) {
     };
     let verdict = match (tried.kill(mutant), mutant.survives) {
         (Some(kill), _) => format!("killed: {}", by(kill)),
-        (None, _) if tried.cut => "cut short".to_owned(),
+        (None, _) if tried.cut => "stopped early".to_owned(),
         (None, Some(_)) => "survives, explained".to_owned(),
         (None, None) => "SURVIVES".to_owned(),
     };
@@ -232,7 +238,7 @@ fn report(out: &mut Output, mutant: &Mutant, tried: &trial::Trial) {
     if let Some(named) = &tried.named {
         writeln!(out, "{:28}   and {}", "", by(named));
     } else if let Some(named) = mutant.breaks.filter(|_| !tried.is_killed_as_named(mutant)) {
-        writeln!(out, "{:28}   {} not within these bounds", "", named.name());
+        writeln!(out, "{:28}   {} not violated within these bounds", "", named.name());
     }
 }
 
@@ -241,7 +247,9 @@ fn show(out: &mut Output, mutant: &Mutant, trace: &ClusterTrace) {
     writeln!(out, "{}\n", wrap(&trace.about, "    "));
     match Replay::run_of_mutant(mutant, &trace.settings, &trace.actions) {
         Ok(replay) => counterexample::show(out, &replay, terminal_width()),
-        Err(error) => writeln!(out, "The run does not replay: {error}. Please report this."),
+        Err(error) => {
+            writeln!(out, "Cannot replay the counterexample: {error}. Please report this bug.");
+        }
     }
     writeln!(out);
 }

@@ -29,24 +29,28 @@ pub(crate) fn run(args: &MutantArgs) -> Result<Exit, Failure> {
             StepsTrial::of(mutant, args.search.threads.number(), &watch)
         });
         if interrupt.requested() || out.is_closed() {
-            writeln!(out, "INCOMPLETE: it was interrupted.");
+            writeln!(out, "INCOMPLETE: mutation testing was interrupted.");
             return Ok(Exit::Incomplete);
         }
-        let found =
-            trial.found.map(|(slice, fault)| format!("breaks {}, in {slice}", fault.name()));
-        let found = found.unwrap_or_else(|| "keeps the obligations".to_owned());
+        let found = trial
+            .found
+            .map(|(slice, fault)| format!("violates {}, in slice {slice}", fault.name()));
+        let found = found.unwrap_or_else(|| "satisfies the obligations".to_owned());
         let unexplained = if trial.is_explained() { "" } else { ": UNEXPLAINED" };
         writeln!(out, "{:28} {found}{unexplained}", mutant.id);
         trials.push((mutant, trial));
     }
     let found = trials.iter().filter(|(_, trial)| trial.found.is_some()).count();
-    writeln!(out, "\n{found} of {} mutants are found by their steps alone.", trials.len());
+    writeln!(out, "\n{found} of {} mutants are killed by `raftcheck steps` alone.", trials.len());
     let mut is_fine = trials.iter().all(|(_, trial)| trial.is_explained());
     let (section, former) = (by_steps::section(&trials), former.unwrap_or_default());
     if let Some(path) = &args.check {
         let is_current = former.ends_with(&section);
-        let state =
-            if is_current { "is current" } else { "is STALE: write it with --steps --write" };
+        let state = if is_current {
+            "is up to date"
+        } else {
+            "is STALE: regenerate it with --steps --write"
+        };
         writeln!(out, "{} {state}.", path.display());
         is_fine &= is_current;
     }

@@ -28,11 +28,11 @@ use crate::{claims, statement};
 
 /// The theorems, and what each says.
 const THEOREMS: [(&str, &str); 5] = [
-    ("Core.safe", "a cluster of the model's nodes has Figure 3 and linearizable reads"),
-    ("Core.durable", "an acknowledged write survives, and a crashed server starts again"),
-    ("Core.not_vacuous", "it can elect, crash, change its members, commit and read"),
-    ("Raft.safe", "any servers that keep the obligations are safe"),
-    ("Raft.each_is_needed", "without any one obligation, there is a run with damage"),
+    ("Core.safe", "the Lean model satisfies Figure 3, and its reads are linearizable"),
+    ("Core.durable", "acknowledged writes survive, and a crashed server can restart"),
+    ("Core.not_vacuous", "the model can elect, crash, change its membership, commit and read"),
+    ("Raft.safe", "any servers that satisfy the obligations are safe"),
+    ("Raft.each_is_needed", "dropping any one obligation allows a safety violation"),
 ];
 
 /// The axioms of Lean's own logic.
@@ -78,7 +78,8 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
             }
             let verdict = format!(
                 "NOT PROVED: see above. The proof is written for Lean {version}. If you have changed the model, \
-                 the change is unsafe, or the lemma at the first error has to follow it (CONTRIBUTING.md)."
+                 either the change is unsafe, or the lemma at the first error needs updating \
+                 (CONTRIBUTING.md)."
             );
             writeln!(out, "\n{}", wrap(&verdict, ""));
             Exit::Violated
@@ -86,7 +87,7 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
         Err(NotProved::Stopped) => {
             writeln!(
                 out,
-                "INCOMPLETE: the time limit or an interrupt came first. Nothing is proved."
+                "INCOMPLETE: the proof check timed out or was interrupted. Nothing is proved."
             );
             Exit::Incomplete
         }
@@ -97,8 +98,8 @@ pub(crate) fn run(args: &ProveArgs) -> Result<Exit, Failure> {
 
 fn another_statement(folder: &Path, differences: &[&str]) -> Result<Exit, Failure> {
     let sentence = format!(
-        "NOT PROVED: the statement in {} is not the one that this program was built with. These files are missing \
-         or differ: {}. If you have changed the statement, build the program from the same sources: \
+        "NOT PROVED: the theorem statement in {} is not the one that raftcheck was built with. These files are \
+         missing or differ: {}. If you have changed the statement, rebuild raftcheck from the same sources: \
          `cargo run --release -- prove`.",
         folder.display(),
         differences.join(", ")
@@ -161,7 +162,7 @@ impl Lean<'_> {
             (ProcessGroup::spawn(&mut command).map_err(no_prover)?, Progress::new());
         let status = group.wait_while(|_| {
             let share = fs::read_to_string(&log).ok().and_then(|output| share(&output));
-            progress.show("Lean checks the proof", share);
+            progress.show("checking the proof with Lean", share);
             self.began.elapsed() < self.args.time_limit && !self.interrupt.requested()
         });
         progress.clear();
@@ -193,7 +194,9 @@ fn only_usual_axioms(output: String) -> Result<(), NotProved> {
         return Ok(());
     }
     let allowed = AXIOMS.join(", ");
-    Err(NotProved::Refused(output + &format!("Each theorem has to rest on {allowed} alone.")))
+    Err(NotProved::Refused(
+        output + &format!("Each theorem may depend only on the axioms {allowed}."),
+    ))
 }
 
 /// Returns how many of its jobs Lake has done, by the last `[done/all]` of its output.
@@ -207,12 +210,12 @@ fn share(output: &str) -> Option<Share> {
 fn proved(folder: &Path, seconds: f64) -> String {
     let rows = THEOREMS.map(|(name, says)| [name, says, "PROVED"].map(str::to_owned));
     let verdict = format!(
-        "PROVED, by Lean in {seconds:.0} s: the algorithm of raft-core, as the model in {} has it, with \
-         every handler and the restart. It has Election Safety, Leader Append-Only, Log Matching, Leader \
-         Completeness, State Machine Safety, and linearizable reads at leaders and followers. An \
-         acknowledged command is at its index in every state that has come that far, and stays on the \
-         disks of a quorum. Servers, terms, entries, writes under way, crashes, snapshots and changes of \
-         the members have no bound.",
+        "PROVED, by Lean in {seconds:.0} s: raft-core's algorithm, as modelled in {}, including every handler and \
+         restarts. It guarantees Election Safety, Leader Append-Only, Log Matching, Leader Completeness, \
+         State Machine Safety, and linearizable reads at leaders and followers. An acknowledged command is \
+         at its index in every state machine that has reached that index, and stays on the disks of a \
+         quorum. Servers, terms, entries, writes in flight, crashes, snapshots and membership changes are \
+         unbounded.",
         printable(&folder.join("Core").display().to_string())
     );
     let table = table(&["theorem", "what it says", "verdict"], rows, 3..);

@@ -100,7 +100,7 @@ fn on_raft_core(
         writeln!(out, "DIFFERENT: {divergence}");
         return Ok(Exit::Diverged);
     }
-    writeln!(out, "{} steps, and nothing is broken.", replay.steps.len());
+    writeln!(out, "{} steps, and nothing is violated.", replay.steps.len());
     Ok(Exit::Fine)
 }
 
@@ -145,8 +145,9 @@ fn by_script(
     let style = Style { width: args.table.width(), colours: out.has_colours() };
     let Some(worst) = replay.findings.first() else {
         let caveat = replay.is_cut_short.then_some(
-            "INCOMPLETE: the last view hides what its step has done, so no later step and no recovery was \
-            tried. A view has to show each entry before a snapshot replaces it, and the state in which a server stops.",
+            "INCOMPLETE: the last view (the state that the driver reports) hides the effect of its step, so later \
+             steps and recovery were not checked. A view must show each entry before a snapshot replaces it, \
+             and the state in which a server stops.",
         );
         Drawing::of_script(&replay).with_caveat(caveat).write(files)?;
         out.print(&replay.show(style));

@@ -49,8 +49,10 @@ pub(crate) fn stored(traces: &Traces) -> Result<Vec<Script>, Failure> {
     let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let files = files.map(|file| file.path()).filter(is_stored).sorted().collect_vec();
     if files.len() > MOST_STORED {
-        let reason =
-            format!("it has {} stored runs, and a hunt takes at most {MOST_STORED}", files.len());
+        let reason = format!(
+            "the directory has {} stored runs, but a hunt replays at most {MOST_STORED}; remove some",
+            files.len()
+        );
         return Err(Failure::unusable(folder, &reason));
     }
     files.iter().map(|path| read(path)).collect()

@@ -56,7 +56,8 @@ impl Class {
         let copies = temporary.and_then(|it| TempDir::with_prefix_in("raftcheck-class-", it));
         let copies = copies.map_err(unreadable(&std::env::temp_dir()))?;
         let [solution] = &raft_course::find(course)?[..] else {
-            let reason = "it has several solutions; name the skeleton's package for Raft";
+            let reason =
+                "the directory contains several solutions; point --skeleton at its Raft package";
             return Err(Failure::unusable(course, &reason));
         };
         let skeleton = Skeleton::new(&solution.package, &copies.path().join("skeleton"));
@@ -269,7 +270,9 @@ impl Skeleton {
         originals.retain(|path, _| is_go(path));
         let found = raft_course::find(&self.place(copy, &package.home)).ok();
         let solution = found.and_then(|it| it.into_iter().next());
-        let solution = solution.ok_or_else(|| io::Error::other("it lacks the lab's functions"))?;
+        let solution = solution.ok_or_else(|| {
+            io::Error::other("the submission does not define the lab's functions")
+        })?;
         Ok(Overlay { solution, originals })
     }
 }
@@ -313,8 +316,10 @@ fn files(top: &Path) -> io::Result<Vec<File>> {
                 files.push(File { path, package });
             }
             if seen > MOST_ENTRIES || bytes > MOST_BYTES {
-                let text =
-                    format!("it has more than {MOST_ENTRIES} files or {} MiB", MOST_BYTES >> 20);
+                let text = format!(
+                    "the directory exceeds the limit of {MOST_ENTRIES} files or {} MiB",
+                    MOST_BYTES >> 20
+                );
                 return Err(io::Error::other(text));
             }
         }

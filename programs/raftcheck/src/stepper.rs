@@ -70,7 +70,7 @@ fn serve(server: &Server, api: &Api) -> std::io::Error {
     std::thread::scope(|scope| {
         let workers: Vec<_> = (0..WORKERS).map(|_| scope.spawn(work)).collect();
         let ended = workers.into_iter().filter_map(|worker| worker.join().ok());
-        ended.last().unwrap_or_else(|| std::io::Error::other("no thread is left"))
+        ended.last().unwrap_or_else(|| std::io::Error::other("all worker threads have exited"))
     })
 }
 
@@ -101,7 +101,7 @@ fn answer(api: &Api, mut request: tiny_http::Request) {
         body: &body,
     };
     let answer = catch_unwind(AssertUnwindSafe(|| api.answer(&asked)));
-    let answer = answer.unwrap_or_else(|_| Answer::error(500, "the model panicked at this run"));
+    let answer = answer.unwrap_or_else(|_| Answer::error(500, "the model panicked on this run"));
     // Somebody who has gone does not need the answer.
     let _ = request.respond(response(answer));
 }

@@ -121,7 +121,7 @@ impl Steps {
         self.rows.iter().filter(|row| row.name != RANDOM)
     }
 
-    fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Verdict {
         if self.failure().is_some() {
             Verdict::Violated
         } else if self.rows.iter().any(|row| row.outcome.stopped) || self.slices().next().is_none()
@@ -159,8 +159,8 @@ impl Steps {
     /// Says what was enumerated, up to which size, and how much of it was moved.
     pub(crate) fn enumerated(&self) -> String {
         format!(
-            "{}. A sample of {} of them gives the moved result with indexes, terms and rounds moved \
-             up, as far as 2^62",
+            "{}. A sample of {} of them behaves identically with indexes, terms and rounds shifted up as far as \
+             2^62",
             self.claim(&format!("{} steps", count(self.sum(|it| it.steps)))),
             count(self.sum(|it| it.moved)),
         )
@@ -169,8 +169,8 @@ impl Steps {
     fn claim(&self, steps: &str) -> String {
         let most = |of: fn(&Size) -> u64| self.slices().map(|it| of(&it.size)).max().unwrap_or(0);
         format!(
-            "raft-core keeps the {} obligations in all {steps} of one server in {}, with up to {} \
-             servers, {} entries and {} terms (not all at once)",
+            "raft-core satisfies the {} obligations in all {steps} of one server in {}, with up to {} servers, {} \
+             entries and {} terms (not all at once)",
             Obligation::ALL.len(),
             if self.is_whole { "the slices of `raftcheck steps`" } else { "these slices" },
             most(|size| size.servers),
@@ -183,16 +183,16 @@ impl Steps {
     pub(crate) fn sentence(&self) -> String {
         match (self.failure(), self.verdict()) {
             (Some(raft_steps::Failure { fault: Fault::Moved(_), .. }), _) => {
-                "VIOLATED: a step does something else with large numbers, so the slices say nothing of \
-                 a server that has run for long."
+                "VIOLATED: a step behaves differently with large numbers, so the results for small states do not \
+                 apply to a long-running server."
                     .to_owned()
             }
             (Some(failure), _) => format!(
-                "VIOLATED: a step breaks {}, so the theorem does not cover this code.",
+                "VIOLATED: a step violates {}, so the safety proof does not cover this code.",
                 failure.fault.name()
             ),
             (None, Verdict::Holds) if self.shard.count() > 1 => format!(
-                "No step of shard {} breaks an obligation. `raftcheck merge` gives the verdict of all shards.",
+                "No step of shard {} violates an obligation. `raftcheck merge` gives the verdict of all shards.",
                 self.shard
             ),
             (None, Verdict::Holds) => format!(
@@ -200,9 +200,9 @@ impl Steps {
                 self.enumerated()
             ),
             _ if self.slices().next().is_none() => {
-                "INCOMPLETE: random steps broke no obligation, which proves nothing.".to_owned()
+                "INCOMPLETE: random steps violated no obligation, but a sample proves nothing.".to_owned()
             }
-            _ => "INCOMPLETE: the time limit or an interrupt came before the last step.".to_owned(),
+            _ => "INCOMPLETE: the check of single steps timed out or was interrupted.".to_owned(),
         }
     }
 
@@ -218,7 +218,9 @@ impl Steps {
             None if row.outcome.stopped || self.slices().next().is_none() => {
                 Case::new(row.name, Exit::Incomplete, &self.sentence(), String::new())
             }
-            None => Case::new(row.name, Exit::Fine, "no step breaks an obligation", String::new()),
+            None => {
+                Case::new(row.name, Exit::Fine, "no step violates an obligation", String::new())
+            }
         };
         let StepsArgs { names, servers, entries, terms, random, seed, mutant, .. } = args;
         // Another program may have another raft-core, or number its tasks otherwise.
@@ -286,7 +288,7 @@ impl Row {
 fn choose(args: &StepsArgs) -> Result<Vec<(&'static str, &'static str, Size)>, Failure> {
     let scale = Scale::new(args.servers, args.entries, args.terms);
     let mut all: Vec<_> = slices(scale).iter().map(|it| (it.name, it.about, it.size)).collect();
-    all.push((RANDOM, "all of it, by chance", scale.of_sample()));
+    all.push((RANDOM, "everything, random", scale.of_sample()));
     if let Some(name) = args.names.iter().find(|name| all.iter().all(|it| it.0 != *name)) {
         let similar = similar(name, all.iter().map(|it| it.0));
         return Err(Failure::UnknownSlice { name: name.clone(), similar });

@@ -22,16 +22,16 @@ pub(crate) fn advice(reports: &[Report], configs: &[BoundedConfig], scale: &Scal
     let Some((reason, report, config)) = stopped else { return String::new() };
     let resume = match (scale.checkpoint.as_ref().or(scale.resume.as_ref()), report.network) {
         (Some(folder), _) => format!(
-            "A checkpoint was written. To continue, repeat the command with --resume {} and without --checkpoint.",
+            "A checkpoint was written. To resume, repeat the command with --resume {} and without --checkpoint.",
             shell_word(&folder.to_string_lossy())
         ),
-        (None, Network::Any) => "With --checkpoint DIR, a stopped search can be continued by --resume DIR.".to_owned(),
+        (None, Network::Any) => "With --checkpoint DIR, you can resume a stopped search with --resume DIR.".to_owned(),
         (None, Network::Bounded) => {
             "Try --network any: it covers more, often in fewer states, and can resume from a --checkpoint.".to_owned()
         }
     };
     let memory = (reason == StopReason::MemoryLimit)
-        .then(|| "--memory-limit SIZE allows more memory.".to_owned());
+        .then(|| "To allow more memory, use --memory-limit SIZE.".to_owned());
     smaller(config)
         .into_iter()
         .chain(memory)

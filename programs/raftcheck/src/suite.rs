@@ -90,6 +90,6 @@ mod as_code {
         let all = [Internal, Usage, Violated, Diverged, Incomplete, Vacuous, Changed, Fine];
         let code = u8::deserialize(from)?;
         let exit = all.into_iter().find(|exit| exit.code() == code);
-        exit.ok_or_else(|| D::Error::custom(format!("there is no exit code {code}")))
+        exit.ok_or_else(|| D::Error::custom(format!("unknown exit code {code}")))
     }
 }

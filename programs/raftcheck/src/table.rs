@@ -153,10 +153,10 @@ pub(crate) fn configs(configs: &[BoundedConfig]) -> String {
         let about = wrap(&config.about, INDENT);
         let leaves_out = wrap(&format!("Leaves out: {}", config.leaves_out), INDENT);
         let properties = match config.properties {
-            None => "does not say".to_owned(),
+            None => "not specified".to_owned(),
             Some(all) => all.iter().map(Property::name).collect::<Vec<_>>().join(", "),
         };
-        let properties = wrap(&format!("Is for: {properties}"), INDENT);
+        let properties = wrap(&format!("Must test: {properties}"), INDENT);
         let also =
             config.any_network_in.map(|tier| format!(" (over any network in {})", tier.name()));
         let claim = format!("Claims: {}{}", claim(config), also.unwrap_or_default());

@@ -59,7 +59,7 @@ impl Work<'_> {
             export::write(folder, &modules)?;
             let transitions = count(modules.iter().map(|module| module.transitions).sum());
             let folder = folder.display();
-            writeln!(self.out, "{transitions} distinct local transitions are in {folder}.");
+            writeln!(self.out, "Exported {transitions} distinct local transitions to {folder}.");
         }
         Ok(())
     }
@@ -108,7 +108,7 @@ impl Work<'_> {
             let added = self.watch.run(name, |control| export.add(config, threads, control)).0?;
             write!(self.out, " {name:24} {:>17}", count(added.transitions));
             if !added.complete {
-                write!(self.out, "  up to a violation, which `raftcheck check` shows");
+                write!(self.out, "  stopped at a violation; see `raftcheck check`");
                 self.exit = Exit::Violated;
             }
             writeln!(self.out);
@@ -176,7 +176,11 @@ impl Work<'_> {
             }
         }
         if self.exit == Exit::Fine {
-            writeln!(self.out, "\nEQUAL: both reach the same tuples, and TLC finds no violation.");
+            writeln!(
+                self.out,
+                "\nEQUAL: raftcheck and TLC reach the same tuples of server states, and TLC finds \
+                no violation."
+            );
         }
         Ok(())
     }

@@ -47,7 +47,7 @@ pub(crate) fn run(folder: Option<&Path>, args: &TraceArgs) -> Result<Exit, Failu
             Exit::Vacuous
         }
         Err(reason) => {
-            writeln!(out, "INCOMPLETE: {} before {sought}.", reason.sentence());
+            writeln!(out, "INCOMPLETE: {} before a run to {sought} was found.", reason.sentence());
             Exit::Incomplete
         }
     };

@@ -106,9 +106,12 @@ impl<'a> Total<'a> {
         };
         let other = |name, exit, message| Case::new(name, exit, message, String::new());
         let mut cases = self.reports.iter().map(case).collect_vec();
-        cases.extend(self.not_begun.iter().map(|name| other(name, Exit::Incomplete, "not begun")));
+        cases
+            .extend(self.not_begun.iter().map(|name| other(name, Exit::Incomplete, "not started")));
         cases.extend(
-            self.changes.first().map(|_| other("baseline", Exit::Changed, "something differs")),
+            self.changes
+                .first()
+                .map(|_| other("baseline", Exit::Changed, "results differ from the baseline")),
         );
         let seconds = self.reports.iter().map(|report| report.seconds).sum();
         Suite { command: "check".to_owned(), seconds, cases, ..Suite::default() }
@@ -133,14 +136,27 @@ impl<'a> Total<'a> {
         }
     }
 
-    /// Returns the text with the numbers, the witnesses and the verdict, which comes last.
-    pub(crate) fn show(&self) -> String {
+    /// Returns the text that precedes the verdict: the numbers and, where they matter, the witnesses.
+    pub(crate) fn summary(&self) -> String {
         let mut out = self.numbers();
+        let holds = self.verdict() == Verdict::Holds && !self.is_brief;
+        if holds || (self.verdict() == Verdict::Vacuous && !self.missed.is_empty()) {
+            let _ = writeln!(out, "\n{}", table::witnesses(self.reports));
+        }
+        if holds {
+            out += "Run `raftcheck list` to see what the bounds leave out.\n";
+        }
+        out
+    }
+
+    /// Returns the verdict as text.
+    pub(crate) fn conclusion(&self) -> String {
+        let mut out = String::new();
         match self.verdict() {
             Verdict::Violated => out += "VIOLATED: see above.\n",
             Verdict::Incomplete => out += &self.incomplete(),
             Verdict::Vacuous if self.missed.is_empty() => {
-                out += "VACUOUS: a query was not put to the test; see above.\n";
+                out += "VACUOUS: a query was never exercised within these bounds; see above.\n";
             }
             Verdict::Holds if self.is_brief => {
                 let own = if self.queries.is_empty() { "" } else { "your queries, and " };
@@ -150,13 +166,8 @@ impl<'a> Total<'a> {
                     "HOLDS within these bounds: {own}the {tested} of {all} built-in properties that were tested."
                 );
             }
-            Verdict::Vacuous => {
-                let _ = writeln!(out, "\n{}", table::witnesses(self.reports));
-                out += &self.vacuous();
-            }
+            Verdict::Vacuous => out += &self.vacuous(),
             Verdict::Holds => {
-                let _ = writeln!(out, "\n{}", table::witnesses(self.reports));
-                out += "What the bounds leave out is in `raftcheck list`.\n";
                 out += &wrap(&format!("HOLDS: {}", self.what_was_tested()), "");
                 out.push('\n');
             }
@@ -170,13 +181,14 @@ impl<'a> Total<'a> {
         let states = count(sum(|report| report.distinct_states));
         let unfolded = count(sum(|report| report.orbit_states));
         let peak = bytes(reports.iter().map(|report| report.peak_bytes).max().unwrap_or(0));
-        let seconds: f64 = reports.iter().map(|report| report.seconds).sum();
+        // An empty `sum` of floats would print as -0.0.
+        let seconds = reports.iter().fold(0.0, |total, report| total + report.seconds);
         let odds: f64 = reports.iter().map(|report| report.collision_odds).sum();
         let blocked = count(sum(|report| report.blocked_by_in_flight));
         let folded = if reports.iter().any(|it| it.symmetry.is_some()) {
-            format!("{unfolded} without folding renamed servers")
+            format!("{unfolded} without symmetry reduction")
         } else {
-            "none folded".to_owned()
+            "no symmetry reduction".to_owned()
         };
         let any = reports.iter().filter(|report| report.network == Network::Any).count();
         let any_crashes = reports.iter().filter(|report| report.any_crashes).count();
@@ -186,7 +198,7 @@ impl<'a> Total<'a> {
         if any > 0 {
             let _ = writeln!(
                 out,
-                "{any} of {all} with any network: messages lost, repeated and reordered without bounds."
+                "{any} of {all} with any network: messages lost, duplicated and reordered without bounds."
             );
         }
         if any_crashes > 0 {
@@ -226,7 +238,7 @@ impl<'a> Total<'a> {
             }
         }
         if !self.not_begun.is_empty() {
-            let not_begun = format!("not begun: {}", self.not_begun.join(", "));
+            let not_begun = format!("not started: {}", self.not_begun.join(", "));
             let _ = writeln!(out, "{}", wrap(&not_begun, "    "));
         }
         out
@@ -239,7 +251,7 @@ impl<'a> Total<'a> {
             let names = missed().map(|property| property.name()).join(", ");
             let witnesses = missed().map(|property| property.witness().name()).join(", ");
             let line = format!(
-                "VACUOUS: {} is for {names}, and did not test it, because this did not occur: {witnesses}.",
+                "VACUOUS: {} must test {names}, but these witnesses were never reached: {witnesses}.",
                 report.name,
             );
             let _ = writeln!(out, "{}", wrap(&line, ""));

@@ -198,7 +198,7 @@ impl fmt::Display for Line<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let progress = &self.control.progress;
         if let Some(what) = progress.waits_for() {
-            return write!(out, "{}  waits for {what}", self.name);
+            return write!(out, "{}  waiting for {what}", self.name);
         }
         let transitions = progress.transitions.load(Ordering::Relaxed);
         let depth = match progress.depth.load(Ordering::Relaxed) {

@@ -34,19 +34,19 @@ pub(crate) fn explain(
 ) -> String {
     let (title, sentence) = match fault {
         Fault::Broken(obligation, _) => (
-            format!("A step breaks the obligation {}", obligation.name()),
+            format!("A step violates the obligation {}", obligation.name()),
             format!("{} ({})", obligation.sentence(), obligation.source()),
         ),
         Fault::Moved(_) => (
-            "A moved step is wrong".to_owned(),
-            "The step below is right. With its numbers moved up it has to do the same. Look for a cast, \
-             a narrow type or a threshold."
+            "A step fails with large numbers".to_owned(),
+            "The step below is correct, and must behave identically when its numbers are shifted up. Look for a \
+             cast, a narrow integer type or a threshold."
                 .to_owned(),
         ),
         _ => (
             "A step leads to a state that is not well-formed".to_owned(),
-            "Nothing is known of the steps from such a state. If the state is harmless, allow it in \
-             well_formed.rs and states.rs of model/steps."
+            "Steps from such a state are not checked. If the state is harmless, allow it in well_formed.rs and \
+             states.rs of model/steps."
                 .to_owned(),
         ),
     };
@@ -66,7 +66,8 @@ pub(crate) fn explain(
     let rules = Listening::default();
     // Only the questions matter here.
     let _ = case.judge(&rules);
-    let whose = if mutant.is_some() { "the unchanged raft-core asks" } else { "raft-core asked" };
+    let whose =
+        if mutant.is_some() { "the unchanged raft-core evaluates" } else { "raft-core evaluated" };
     let _ = write!(out, "\nRules that {whose} in this step:\n{}", list_rules(&rules.asked()));
     out
 }
@@ -91,7 +92,7 @@ impl DamageSearch<'_> {
         if let Fault::Moved(_) = wrong.fault {
             writeln!(
                 out,
-                "\nNo run with damage is looked for: no search of a cluster gets to such numbers."
+                "\nSkipped the search for a cluster-level counterexample: no search reaches such large numbers."
             );
             return Ok(true);
         }
@@ -109,7 +110,10 @@ impl DamageSearch<'_> {
                 } else if started.elapsed() >= TIME_FOR_ONE {
                     control.stop(StopReason::TimeLimit);
                 }
-                progress.show(format_args!("looking for damage in {}", config.name), None);
+                progress.show(
+                    format_args!("searching {} for a cluster-level counterexample", config.name),
+                    None,
+                );
             };
             let search = || damage::search(&config, self.mutant, threads.number(), &control);
             let found = watched(INTERVAL, look, search);
@@ -121,9 +125,9 @@ impl DamageSearch<'_> {
             tried.push(format!("{}{part}", config.name));
         }
         let none = format!(
-            "No run with damage was found; tried: {}. The damage may need a larger cluster or a longer \
-             run. Or the state above cannot be reached, or the code is safe for a reason that the \
-             obligations do not know.",
+            "No cluster-level counterexample was found; tried: {}. It may need a larger cluster or a longer run. \
+             Alternatively, the state above is unreachable, or the code is safe for a reason that the \
+             obligations do not capture.",
             if tried.is_empty() { "none".to_owned() } else { tried.iter().join(", ") }
         );
         writeln!(out, "\n{}", wrap(&none, ""));
@@ -133,10 +137,10 @@ impl DamageSearch<'_> {
     fn show_run(&self, out: &mut Output, name: &str, trace: &ClusterTrace) -> Result<(), Failure> {
         let (replay, cause) =
             damage::replay(trace, self.mutant).map_err(|error| Failure::unusable(name, &error))?;
-        writeln!(out, "\nThe damage, in a cluster that starts with empty disks ({name}):\n");
+        writeln!(out, "\nA cluster-level counterexample, starting from empty disks ({name}):\n");
         counterexample::show_without_rules(out, &replay, terminal_width());
         if let Some((place, fault)) = cause {
-            let cause = format!("Step {} breaks {}: {}.", place + 1, fault.name(), fault.wrong());
+            let cause = format!("Step {} violates {}: {}.", place + 1, fault.name(), fault.wrong());
             writeln!(out, "{}", wrap(&cause, ""));
         }
         // The trace of a mutant is no run of raft-core.
@@ -145,7 +149,7 @@ impl DamageSearch<'_> {
         {
             writeln!(
                 out,
-                "\nGo on with\n    raftcheck replay {}",
+                "\nTo replay the counterexample:\n    raftcheck replay {}",
                 shell_word(&path.to_string_lossy())
             );
         }

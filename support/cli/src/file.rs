@@ -10,7 +10,7 @@ use crate::output::is_closed;
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
     /// The file exists, and the user has not allowed to overwrite it.
-    #[error("{} exists already", path.display())]
+    #[error("{} already exists", path.display())]
     Exists {
         /// The file.
         path: PathBuf,
@@ -35,11 +35,11 @@ impl FileError {
     pub fn help(&self) -> Option<String> {
         match self {
             FileError::Exists { can_force: true, .. } => {
-                Some("name another file, or say --force to overwrite it".to_owned())
+                Some("choose another file, or use --force to overwrite it".to_owned())
             }
-            FileError::Exists { .. } => Some("name another file".to_owned()),
+            FileError::Exists { .. } => Some("choose another file".to_owned()),
             FileError::Write { .. } => None,
-            FileError::NothingToForce => Some("leave it out".to_owned()),
+            FileError::NothingToForce => Some("remove --force".to_owned()),
         }
     }
 }

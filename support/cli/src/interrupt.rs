@@ -18,7 +18,7 @@ impl Interrupt {
     pub fn listen() -> Interrupt {
         let interrupt = Interrupt::default();
         if let Err(error) = interrupt.register() {
-            crate::output::complain(format_args!("signals cannot be caught: {error}"));
+            crate::output::complain(format_args!("cannot install signal handlers: {error}"));
         }
         interrupt
     }

@@ -16,7 +16,7 @@ pub fn parse<P: Parser>() -> P {
     let matches = with_any_case(P::command()).subcommand(manual::command()).get_matches();
     if let Some(folder) = manual::wanted(&matches) {
         if let Err(error) = manual::write(P::command(), folder) {
-            complain(format_args!("error: cannot write into {}: {error}", folder.display()));
+            complain(format_args!("error: cannot write to {}: {error}", folder.display()));
             std::process::exit(2);
         }
         std::process::exit(0);
@@ -38,7 +38,7 @@ fn with_any_case(command: Command) -> Command {
 ///
 /// A message about the mistake in the text.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    const FORM: &str = "write a number of seconds, or a number with a unit, such as 90s or 10m";
+    const FORM: &str = "expected a number of seconds, or a number with a unit, such as 90s or 10m";
     let text = text.trim();
     let is_number = text.contains(|letter: char| letter.is_ascii_digit())
         && text.chars().all(|letter| letter.is_ascii_digit() || letter == '.');
@@ -46,7 +46,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         return humantime::parse_duration(text).map_err(|error| format!("{error}; {FORM}"));
     }
     let seconds: f64 = text.parse().map_err(|_| FORM.to_owned())?;
-    Duration::try_from_secs_f64(seconds).map_err(|_| "it is too long".to_owned())
+    Duration::try_from_secs_f64(seconds).map_err(|_| "the duration is too long".to_owned())
 }
 
 /// Parses a [`duration`] that must not be zero.
@@ -56,7 +56,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 /// A message about the mistake in the text.
 pub fn positive_duration(text: &str) -> Result<Duration, String> {
     match duration(text)? {
-        Duration::ZERO => Err("it must not be zero".to_owned()),
+        Duration::ZERO => Err("the duration must not be zero".to_owned()),
         duration => Ok(duration),
     }
 }
@@ -76,7 +76,7 @@ pub fn seeds(text: &str) -> Result<Range<u64>, String> {
     };
     let number = |text: &str| text.trim().parse::<u64>().map_err(|_| bad());
     let (first, end) = (number(first)?, number(end)?.checked_add(with_end).ok_or_else(bad)?);
-    if first < end { Ok(first..end) } else { Err(format!("there is no seed in {text}")) }
+    if first < end { Ok(first..end) } else { Err(format!("the seed range {text} is empty")) }
 }
 
 /// On how many threads a program works.

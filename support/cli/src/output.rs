@@ -98,7 +98,7 @@ impl Output {
 
 /// The error for text that could not be printed.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot print: {0}")]
+#[error("cannot write output: {0}")]
 pub struct PrintError(io::Error);
 
 /// Returns whether an error means that the reader has closed the pipe.

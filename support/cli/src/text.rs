@@ -59,7 +59,7 @@ pub fn open(path: &Path) -> io::Result<Text> {
     }
     let file = File::open(path)?;
     if file.metadata()?.is_dir() {
-        return Err(unusable("it is a folder; name a file"));
+        return Err(unusable("expected a file, but found a directory"));
     }
     decode(path, file)
 }
@@ -112,7 +112,7 @@ fn bytes_at_most(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if open(path)?.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
         return Err(unusable(format!(
-            "it is longer than {} MiB, the limit for this kind of file; is it the right one?",
+            "the file is longer than {} MiB, the limit for this kind of file; check the path",
             most >> 20
         )));
     }
@@ -139,8 +139,9 @@ fn decode(path: &Path, mut source: impl Read + Send + 'static) -> io::Result<Tex
     if let Some((_, format, unpack)) = COMPRESSED.iter().find(|(magic, ..)| head.starts_with(magic))
     {
         let path = shell_word(&path.to_string_lossy());
-        let advice =
-            format!("it is compressed with {format}; unpack it first: {unpack} {path} > FILE");
+        let advice = format!(
+            "the file is compressed with {format}; unpack it first: {unpack} {path} > FILE"
+        );
         return Err(unusable(advice));
     }
     let mut decoder = DecodeReaderBytesBuilder::new();
@@ -165,7 +166,7 @@ impl<R: Read> Read for ShortLines<R> {
         self.length = after_end.unwrap_or(self.length + read);
         if self.length > self.most {
             return Err(unusable(format!(
-                "a line is longer than {} MiB; is it a text?",
+                "a line is longer than {} MiB; check that this is a text file",
                 self.most >> 20
             )));
         }
@@ -238,7 +239,7 @@ mod tests {
     fn a_compressed_file_is_refused_with_the_command_that_unpacks_it() {
         let refused =
             saved("my run.gz", b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03").expect_err("gzip");
-        assert!(refused.starts_with("it is compressed with gzip"), "{refused}");
+        assert!(refused.starts_with("the file is compressed with gzip"), "{refused}");
         assert!(
             refused.contains("gzip -dc '/") && refused.contains("my run.gz' > FILE"),
             "{refused}"
@@ -254,7 +255,10 @@ mod tests {
             read_settings(&path).map(|text| text.len()).map_err(|error| error.to_string())
         };
         assert_eq!(read(1 << 20), Ok(1 << 20));
-        assert!(read((1 << 20) + 1).is_err_and(|text| text.starts_with("it is longer than 1 MiB")));
+        assert!(
+            read((1 << 20) + 1)
+                .is_err_and(|text| text.starts_with("the file is longer than 1 MiB"))
+        );
     }
 
     #[test]
@@ -271,7 +275,7 @@ mod tests {
     fn a_folder_is_refused_as_such() {
         let folder = tempfile::tempdir().expect("a folder");
         let refused = read(folder.path()).expect_err("a folder").to_string();
-        assert_eq!(refused, "it is a folder; name a file");
+        assert_eq!(refused, "expected a file, but found a directory");
     }
 
     #[test]

@@ -177,7 +177,7 @@ fn parse<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, Failure> {
 
 fn number(text: &str) -> Result<u8, String> {
     let number = text.trim().parse().ok().filter(|number| *number != ANY);
-    number.ok_or_else(|| format!("write a number from 0 to {}", ANY - 1))
+    number.ok_or_else(|| format!("expected a number from 0 to {}", ANY - 1))
 }
 
 fn number_or_any(text: &str) -> Result<u8, String> {
@@ -190,7 +190,8 @@ fn number_or_any(text: &str) -> Result<u8, String> {
 fn members(text: &str) -> Result<Members, String> {
     let ids = |list: &str| -> Result<Vec<u64>, &str> {
         let ids = list.split(',').map(|id| id.trim().trim_start_matches('n').parse());
-        ids.try_collect().map_err(|_| "write voters as 1,2,3, or voters and learners as 1,2+3")
+        ids.try_collect()
+            .map_err(|_| "expected voters such as 1,2,3, or voters and learners such as 1,2+3")
     };
     Ok(match text.split_once('+') {
         Some((voters, learners)) => Members { voters: ids(voters)?, learners: ids(learners)? },
@@ -201,6 +202,6 @@ fn members(text: &str) -> Result<Members, String> {
 fn property(text: &str) -> Result<Property, String> {
     let found = CHECKED.into_iter().find(|property| name::find(text, [property.name()]).is_some());
     found.ok_or_else(|| {
-        format!("a driver is checked for {}", CHECKED.map(Property::name).join(", "))
+        format!("expected one of these properties: {}", CHECKED.map(Property::name).join(", "))
     })
 }

@@ -130,13 +130,13 @@ impl Api {
         let method = match path {
             "/" | "/api/starts" => "GET",
             "/api/view" | "/api/witness" | "/api/answer" | "/api/trace" => "POST",
-            _ => return Err(Refused(404, format!("there is no {path:?}"))),
+            _ => return Err(Refused(404, format!("path {path:?} not found"))),
         };
         if request.method != method {
-            return Err(Refused(405, format!("{path} is asked for with {method}")));
+            return Err(Refused(405, format!("{path} requires the method {method}")));
         }
         if request.body.len() > MOST_BYTES {
-            return Err(Refused(413, format!("a request has at most {MOST_BYTES} bytes")));
+            return Err(Refused(413, format!("the request body exceeds {MOST_BYTES} bytes")));
         }
         let answer = match path {
             "/" => {
@@ -188,7 +188,9 @@ impl Api {
 
     fn witness(&self, request: &WitnessRequest) -> Result<Value, Refused> {
         let Start::Configuration(name) = &request.start else {
-            return Err(Refused::bad("a shortest run is looked for within a configuration"));
+            return Err(Refused::bad(
+                "searching for a shortest run requires a configuration, not a scenario or trace",
+            ));
         };
         let config = self.find(name)?;
         let witness = request.property.witness();
@@ -203,8 +205,8 @@ impl Api {
             }
             Ok(None) => format!("No run within the bounds of {name} reaches {sought}."),
             Err(_) => format!(
-                "No run that reaches {sought} was found within {} seconds. Go on with \
-                 `raftcheck trace {name} --witness {sought}`, or take a smaller configuration.",
+                "No run that reaches {sought} was found within {} seconds. Search longer with `raftcheck trace \
+                 {name} --witness {sought}`, or choose a smaller configuration.",
                 SEARCH_TIME.as_secs()
             ),
         };
@@ -255,8 +257,8 @@ fn named<'a, T>(
     name: &str,
 ) -> Result<&'a T, Refused> {
     all.iter().find(|it| name_of(it) == name).ok_or_else(|| {
-        let help = did_you_mean(&similar(name, all.iter().map(name_of)), "no name is like it");
-        Refused::bad(&format!("there is no {kind} {name:?}; {help}"))
+        let help = did_you_mean(&similar(name, all.iter().map(name_of)), "no similar name");
+        Refused::bad(&format!("unknown {kind} {name:?}; {help}"))
     })
 }
 

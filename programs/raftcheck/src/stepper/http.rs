@@ -64,10 +64,13 @@ pub(crate) fn check_sender(request: &Request<'_>) -> Result<(), Refused> {
     };
     let address = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
     if !name.eq_ignore_ascii_case("localhost") && address.parse::<IpAddr>().is_err() {
-        return Err(Refused(403, "open the page by its address, or as localhost".to_owned()));
+        return Err(Refused(
+            403,
+            "host name not allowed; open the page by IP address or as localhost".to_owned(),
+        ));
     }
     if request.origin.is_some_and(|origin| origin != format!("http://{host}")) {
-        return Err(Refused(403, "another site has sent this request".to_owned()));
+        return Err(Refused(403, "cross-origin requests are not allowed".to_owned()));
     }
     Ok(())
 }

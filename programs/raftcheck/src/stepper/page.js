@@ -21,7 +21,7 @@ async function ask(path, body) {
   try {
     answer = await fetch(path, body && { method: "POST", body: JSON.stringify(body) });
   } catch {
-    throw new Error("The server does not answer. Is raftcheck step-through still running?");
+    throw new Error("The server is not responding. Is raftcheck step-through still running?");
   }
   const value = await answer.json();
   if (!answer.ok) throw new Error(value.error);
@@ -161,7 +161,7 @@ async function follow(otherwise) {
   if (linked && await show(linked, { keep: true })) return;
   const problem = by("problem").textContent;
   if (!run) await show({ start: otherwise, actions: [], at: null });
-  if (linked === undefined) complain(new Error("The link is damaged."));
+  if (linked === undefined) complain(new Error("The link is corrupt."));
   else if (linked) complain(new Error(`The link cannot be shown: ${problem}`));
 }
 
@@ -199,7 +199,7 @@ function scenarioOfRun() {
 
 function aboutStart() {
   const config = configurations.find((known) => known.name === run.start.configuration);
-  if (config) return `${config.about} ${config.network === "any" ? "Any network." : "A network with bounds."}`;
+  if (config) return `${config.about} ${config.network === "any" ? "Any network." : "Bounded network."}`;
   const scenario = scenarioOfRun();
   if (scenario) return `${scenario.about} Any network. Bounds: ${scenario.bounds}.`;
   return "A trace that was pasted or linked. Any network, and no bounds on what happens.";
@@ -286,7 +286,7 @@ function renderColumns() {
   drawLogs(by("logs"), view.states, view.states_before);
   by("columns").replaceChildren(...view.servers.map((name) => serverColumn(name)), networkColumn());
   if (view.at < view.script) {
-    by("status").textContent = `The script has ${view.script} steps; you choose from its end on.`;
+    by("status").textContent = `The script has ${view.script} steps; you choose the steps after it.`;
   } else if (view.possible.length === 0) {
     by("status").textContent = "Nothing more is possible within the bounds.";
   }
@@ -341,7 +341,7 @@ function propertyState(property) {
   const go = (step, words, type) => make(
     "button", { type: "button", class: `small ${type}`, "data-key": key, click: () => goTo(step) }, words,
   );
-  if (broken) return go(broken, `broken at step ${broken}`, "bad");
+  if (broken) return go(broken, `violated at step ${broken}`, "bad");
   if (witnessed) return go(witnessed, `holds, tested at step ${witnessed}`, "good");
   if (run.start.configuration === undefined) return make("span", { class: "quiet" }, "not tested yet");
   const label = `Show me a run that tests ${property.name}`;
@@ -399,9 +399,9 @@ async function openTrace(event) {
 async function copyLink() {
   try {
     await navigator.clipboard.writeText(location.href);
-    by("status").textContent = "The link is copied. It holds the whole run.";
+    by("status").textContent = "Link copied. It contains the whole run.";
   } catch {
-    by("status").textContent = "The address of this page is the link. It holds the whole run.";
+    by("status").textContent = "The address of this page is the link. It contains the whole run.";
   }
 }
 

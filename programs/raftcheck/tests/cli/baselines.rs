@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raft_testing::{assert_exit, json, stderr, stdout};
 
-use crate::support::{SMALL, folder_with, raftcheck};
+use crate::support::{SMALL, folder_with, folder_with_endless, raftcheck};
 
 fn with_terms(terms: usize) -> String {
     SMALL.replace("max_term = 1", &format!("max_term = {terms}"))
@@ -21,7 +21,7 @@ fn what_was_accepted_is_found_again() {
     bless(folder.path());
     let output = raftcheck(&["check", "small.toml", "--baseline", "baseline.toml"], folder.path());
     assert_exit(&output, 0);
-    assert!(stdout(&output).contains("As in baseline.toml"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("Matches baseline.toml"), "{}", stdout(&output));
 }
 
 #[test]
@@ -70,8 +70,8 @@ fn a_configuration_that_is_not_in_the_baseline_ends_with_4() {
 
 #[test]
 fn an_incomplete_exploration_is_not_accepted() {
-    let (folder, _) = folder_with("small.toml", SMALL);
-    let arguments = ["bless", "replication-3", "--time-limit", "60ms", "--baseline", "new.toml"];
+    let folder = folder_with_endless();
+    let arguments = ["bless", "endless.toml", "--time-limit", "60ms", "--baseline", "new.toml"];
     assert_exit(&raftcheck(&arguments, folder.path()), 6);
     assert!(!folder.path().join("new.toml").exists(), "nothing was accepted");
 }
@@ -148,7 +148,7 @@ fn rules_that_no_configuration_exercises_are_listed() {
     for exercised in ["one-vote-per-term was never asked", "no election timeout of a follower"] {
         assert!(!text.contains(exercised), "{text}");
     }
-    assert!(coverage("--check").contains("rules.md is current."));
+    assert!(coverage("--check").contains("rules.md is up to date."));
     std::fs::write(folder.path().join("rules.md"), "").expect("it can be written");
     assert!(coverage("--check").contains("STALE: "));
 }

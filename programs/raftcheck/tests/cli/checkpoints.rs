@@ -72,7 +72,7 @@ fn the_same_command_does_not_reach_the_same_memory_limit_again_and_again() {
         let output = with_limit(limit);
         assert_exit(&output, 2);
         let error = stderr(&output);
-        assert!(error.contains("has reached its memory limit of 2.0 MB before"), "{error}");
+        assert!(error.contains("already reached a memory limit of 2.0 MB"), "{error}");
     }
     assert_exit(&with_limit("3MB"), 6);
     assert_exit(&with_limit("3MB"), 2);
@@ -165,7 +165,7 @@ fn checkpoints_are_for_one_configuration_over_any_network() {
         assert_exit(&output, 2);
         let error = stderr(&output);
         assert!(
-            error.contains("--checkpoint is for one configuration, over any network"),
+            error.contains("--checkpoint requires exactly one configuration, with --network any"),
             "{error}"
         );
     }

@@ -88,7 +88,7 @@ fn a_name_that_is_like_no_other_is_not_taken_for_one() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let output = raftcheck(&["check", "xyzzy"], folder.path());
     assert_exit(&output, 2);
-    assert!(stderr(&output).contains("no name is like it"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("no similar name"), "{}", stderr(&output));
 }
 
 #[test]

@@ -186,7 +186,7 @@ fn members_in_a_file_of_bounds_mean_one_change() {
 fn a_file_is_drawn_again_only_with_force() {
     let python = with_trace();
     python.write("run.html", "old");
-    assert_says(&python.run(&format!("replay {TRACE} --html run.html")), 2, &["say --force"]);
+    assert_says(&python.run(&format!("replay {TRACE} --html run.html")), 2, &["use --force"]);
     assert_says(&python.run(&format!("replay {TRACE} --force")), 2, &["--force has no effect"]);
     assert_eq!(python.read("run.html"), "old");
     assert_exit(&python.run(&format!("replay {TRACE} --html run.html --force")), 1);

@@ -58,5 +58,5 @@ fn the_page_is_served_at_the_address_that_is_printed() {
 
     let taken = raftcheck(&["explore", "--address", address], folder.path());
     assert_exit(&taken, 2);
-    assert!(stderr(&taken).contains("cannot serve at"), "{}", stderr(&taken));
+    assert!(stderr(&taken).contains("cannot listen on"), "{}", stderr(&taken));
 }

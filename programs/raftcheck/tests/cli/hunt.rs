@@ -4,13 +4,13 @@ use std::process::Output;
 
 use raft_testing::{assert_exit, end_with, stdout};
 
-use crate::python::{DRIVER, Python, assert_says};
+use crate::python::{DRIVER, LONG_TIMEOUT, Python, assert_says};
 use crate::support::{raftcheck, start};
 
 const STORED: &str = "raftcheck-traces/hunt-one-vote-per-term.txt";
 
 fn hunt(python: &Python, options: &str) -> Output {
-    let words = ["hunt", DRIVER, "--threads", "1", "--seed", "1"]
+    let words = ["hunt", DRIVER, LONG_TIMEOUT, "--threads", "1", "--seed", "1"]
         .into_iter()
         .chain(options.split_whitespace());
     raftcheck(&words.collect::<Vec<_>>(), python.path())
@@ -32,7 +32,7 @@ fn forgetful() -> Python {
 /// Hunts in a Raft without a new mistake, for as long as this machine needs to try enough.
 fn hunt_enough(python: &Python, options: &str) -> Output {
     let mut hunts =
-        [3, 12, 48].into_iter().map(|it| hunt(python, &format!("--time {it} {options}")));
+        [3, 12, 48, 192].into_iter().map(|it| hunt(python, &format!("--time {it} {options}")));
     hunts.find(|output| output.status.code() != Some(6)).expect("the machine is fast enough")
 }
 
@@ -85,7 +85,11 @@ fn shards_with_other_sizes_are_not_one_hunt() {
     for part in 1..=2 {
         hunt(&python, &format!("--time 0.1s --servers {part} --shard {part}/2 --json {part}.json"));
     }
-    assert_says(&raftcheck(&["merge", "1.json", "2.json"], python.path()), 2, &["it is one of"]);
+    assert_says(
+        &raftcheck(&["merge", "1.json", "2.json"], python.path()),
+        2,
+        &["shards of different jobs"],
+    );
 }
 
 #[test]
@@ -95,7 +99,7 @@ fn a_script_by_hand_runs_and_its_mistakes_are_named() {
     assert_says(
         &python.run("replay run.txt"),
         0,
-        &["L1 [-1] c0", "3 steps, and nothing is broken"],
+        &["L1 [-1] c0", "3 steps, and nothing is violated"],
     );
     assert_says(&raftcheck(&["replay", "run.txt"], python.path()), 2, &["add --driver"]);
     python.write("run.txt", "n1 election timeout\nn2 <- n1 append\n");
@@ -166,7 +170,7 @@ fn the_page_of_a_replay_says_what_was_not_judged() {
     python.write("run.txt", "n1 election timeout\n");
     assert_says(&python.run("replay run.txt --html run.html"), 0, &["not checked"]);
     let page = python.read("run.html");
-    assert!(page.contains("not checked") && !page.contains("nothing is broken"));
+    assert!(page.contains("not checked") && !page.contains("nothing is violated"));
 }
 
 #[test]
@@ -185,7 +189,7 @@ fn another_message_to_a_candidate_is_not_taken_for_a_vote() {
     let early = "if message[\"term\"] > self.term:\n            self.tell(sender, \"stale\")";
     let python = Python::with("if message[\"term\"] > self.term:", early);
     python.write("run.txt", "n1 election timeout\nn2 <- n1 vote?\nn2 CRASH and restart, keeps 0\n");
-    assert_says(&python.run("replay run.txt"), 0, &["nothing is broken"]);
+    assert_says(&python.run("replay run.txt"), 0, &["nothing is violated"]);
     let python = python.and("self.tell(sender, \"stale\")\n            self.term,", "self.term,").and(
         "self.term, self.voted_for = message[\"term\"], None",
         "self.term, self.voted_for = message[\"term\"], None\n            if message[\"kind\"] == \"vote?\":\n                self.voted_for = sender\n                self.tell(sender, \"vote\")\n                return self.store()",

@@ -19,7 +19,7 @@ fn the_driver_in_python_runs_at_once() {
 fn nothing_is_written_if_one_file_exists() {
     let (folder, path) = folder_with("raft.c", "mine");
     let refused = raftcheck(&["init", "c", "."], folder.path());
-    assert_says(&refused, 2, &["raft.c exists already", "nothing was written"]);
+    assert_says(&refused, 2, &["raft.c already exists", "nothing was written"]);
     assert_eq!(std::fs::read_to_string(path).unwrap(), "mine");
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
 }

@@ -25,10 +25,7 @@ fn the_moved_steps_are_counted_in_the_verdict_and_in_the_json_report() {
     let [moved, steps] = ["moved", "steps"].map(|key| report["slices"][0][key].as_u64().unwrap());
     assert!((steps / 20..steps / 12).contains(&moved), "{report}");
     let text = stdout(&run(line)).replace('\n', " ").replace(',', "");
-    assert!(
-        text.contains(&format!("A sample of {moved} of them gives the moved result")),
-        "{text}"
-    );
+    assert!(text.contains(&format!("A sample of {moved} of them behaves identically")), "{text}");
 }
 
 #[test]

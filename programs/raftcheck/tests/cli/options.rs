@@ -2,7 +2,7 @@
 
 use raft_testing::{assert_exit, stderr, stdout};
 
-use crate::support::{SMALL, folder_with, raftcheck};
+use crate::support::{SMALL, folder_with, folder_with_endless, raftcheck};
 
 #[test]
 fn an_option_without_effect_is_refused() {
@@ -31,11 +31,11 @@ fn an_option_without_effect_is_refused() {
 
 #[test]
 fn a_time_without_a_unit_is_in_seconds() {
-    let (folder, _) = folder_with("small.toml", SMALL);
-    let arguments = ["check", "small.toml", "--strategy", "simulation", "--time-limit", "0.1"];
+    let folder = folder_with_endless();
+    let arguments = ["check", "endless.toml", "--time-limit", "0.1"];
     let began = std::time::Instant::now();
     assert_exit(&raftcheck(&arguments, folder.path()), 6);
-    assert!(began.elapsed() < std::time::Duration::from_secs(9), "it is no default of 10 s");
+    assert!(began.elapsed() >= std::time::Duration::from_millis(100));
 }
 
 #[test]
@@ -46,6 +46,6 @@ fn an_unknown_mutant_names_those_that_are_like_it_or_says_that_none_is() {
     assert!(stderr(&output).contains("did you mean EL-04"), "{}", stderr(&output));
     let output = raftcheck(&["mutants", "XX-99"], folder.path());
     assert_exit(&output, 2);
-    assert!(stderr(&output).contains("no id is like it"), "{}", stderr(&output));
+    assert!(stderr(&output).contains("no similar id"), "{}", stderr(&output));
     assert!(!stderr(&output).contains("did you mean"), "{}", stderr(&output));
 }

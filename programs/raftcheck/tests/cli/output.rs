@@ -2,7 +2,7 @@
 
 use raft_testing::{assert_exit, json, stderr, stdout};
 
-use crate::support::{SMALL, command, folder_with, raftcheck, start};
+use crate::support::{SMALL, command, complaints, folder_with, raftcheck, start};
 
 #[test]
 fn no_line_is_wider_than_100_columns() {
@@ -28,7 +28,7 @@ fn a_reader_that_goes_away_is_no_error_and_the_verdict_stands() {
         drop(child.stdout.take());
         let output = child.wait_with_output().expect("it ends");
         assert_exit(&output, code);
-        assert_eq!(stderr(&output), "", "{arguments:?}");
+        assert_eq!(complaints(&output), "", "{arguments:?}");
     }
     assert_eq!(json(&folder.path().join("r.json"))["verdict"], "HOLDS");
 }
@@ -40,7 +40,7 @@ fn mutants_that_nobody_reads_about_are_not_run() {
     drop(child.stdout.take());
     let output = child.wait_with_output().expect("it ends");
     assert_exit(&output, 6);
-    assert_eq!(stderr(&output), "");
+    assert_eq!(complaints(&output), "");
     let report = json(&folder.path().join("r.json"));
     assert!(report["mutants_not_tried"].as_u64() > Some(0), "{report}");
 }

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 use std::process::{Child, Output};
+use std::time::{Duration, Instant};
 
 use raft_testing::{assert_exit, end_with, wait_for};
 use tempfile::TempDir;
 
-use crate::python::{Python, assert_says};
+use crate::python::{LONG_TIMEOUT, Python, assert_says, says};
 use crate::support::{raftcheck, start};
 
 /// The beginning of a script that greets, and reads the first request.
@@ -22,6 +23,21 @@ fn check(script: &str, options: &[&str]) -> Output {
     raftcheck(&[&["check", "--driver", script], options].concat(), folder.path())
 }
 
+/// Asserts the diagnosis of a driver that runs into a short timeout. A driver that the machine stalls is correctly
+/// diagnosed as slow instead, so the check is repeated for up to a minute.
+#[track_caller]
+fn assert_diagnosis(script: &str, parts: &[&str]) {
+    let began = Instant::now();
+    let output = loop {
+        let output = check(script, &["--driver-timeout=500ms"]);
+        assert_exit(&output, 2);
+        if parts.iter().all(|it| says(&output, it)) || began.elapsed() > Duration::from_mins(1) {
+            break output;
+        }
+    };
+    assert_says(&output, 2, parts);
+}
+
 #[test]
 fn a_wrong_greeting_is_explained() {
     for (script, message) in [
@@ -34,7 +50,7 @@ fn a_wrong_greeting_is_explained() {
         (r#"echo '{"name":"mine"}'"#, "missing field `protocol`"),
         (r#"echo '{"protocol":1,"nam":""}'"#, "unknown field `nam`"),
     ] {
-        assert_says(&check(script, &[]), 2, &[message]);
+        assert_says(&check(script, &[LONG_TIMEOUT]), 2, &[message]);
     }
 }
 
@@ -56,7 +72,7 @@ fn a_wrong_answer_is_explained_with_its_request() {
         ("seq 100000 >&2; exit 3", "99999 100000"),
         ("sleep 600 & exit 3", "ended before its answer (exit status: 3)"),
     ] {
-        assert_says(&check(&format!("{GREETS} {script}"), &[]), 2, &[message, REQUEST]);
+        assert_says(&check(&format!("{GREETS} {script}"), &[LONG_TIMEOUT]), 2, &[message, REQUEST]);
     }
 }
 
@@ -69,7 +85,7 @@ fn silence_is_explained_by_its_cause() {
         (format!("{GREETS} cat; echo '{{}}'"), "answer came only after its input was closed"),
         (format!("cat; {GREETS}"), "greeting came only after its input was closed"),
     ] {
-        assert_says(&check(&script, &["--driver-timeout=500ms"]), 2, &[message]);
+        assert_diagnosis(&script, &[message]);
     }
 }
 
@@ -85,7 +101,7 @@ fn a_driver_may_begin_with_a_byte_order_mark() {
 #[test]
 fn a_build_may_take_longer_than_the_timeout() {
     let script = format!("test -e built || cat > built; {GREETS} echo reached");
-    assert_says(&check(&script, &["--driver-timeout=500ms"]), 2, &["it wrote: reached", REQUEST]);
+    assert_diagnosis(&script, &["it wrote: reached", REQUEST]);
 }
 
 #[test]
@@ -131,13 +147,17 @@ fn a_process_is_replaced_after_its_most_starts() {
 
 #[test]
 fn the_time_limit_ends_the_wait_for_a_greeting() {
-    assert_says(&check(HANGS, &["--time-limit=100ms"]), 6, &["the time limit was reached"]);
+    assert_says(
+        &check(HANGS, &["--time-limit=100ms", LONG_TIMEOUT]),
+        6,
+        &["the time limit was reached"],
+    );
 }
 
 #[test]
 fn the_memory_of_a_driver_counts() {
     let script = "python3 -c 'import signal; held = b\"x\" * 200_000_000; signal.pause()'";
-    let output = check(script, &["--memory-limit=150MB", "--time-limit=20s"]);
+    let output = check(script, &["--memory-limit=150MB", "--time-limit=2m", LONG_TIMEOUT]);
     assert_says(&output, 6, &["the memory limit was reached"]);
 }
 

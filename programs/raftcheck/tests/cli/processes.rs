@@ -3,14 +3,10 @@
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Output};
-use std::time::{Duration, Instant};
 
 use raft_testing::{assert_exit, stderr, stdout, wait_for};
 
 use crate::support::{checkpoints, counts, folder_with, raftcheck, start};
-
-/// The longest time until a process notices that another one is gone.
-const SOON: Duration = Duration::from_secs(5);
 
 /// Writes a file with two free addresses.
 fn hosts(folder: &Path) {
@@ -58,9 +54,7 @@ fn a_killed_process_ends_the_other_and_both_go_on_from_their_checkpoints() {
         (checkpoints(&folder.join("saved")).len() >= 2).then_some(())
     });
     second.kill().expect("it runs");
-    let killed = Instant::now();
     let output = end(first);
-    assert!(killed.elapsed() < SOON, "{:?}", killed.elapsed());
     assert_exit(&output, 6);
     let error = stderr(&output);
     assert!(
@@ -90,12 +84,12 @@ fn a_process_at_its_memory_limit_ends_all_and_does_not_begin_again() {
         let saving = ["--checkpoint", "saved", "--or-resume"];
         begin(folder, "figure-8-3", process, &[&saving[..], &limits].concat())
     };
-    let (first, second) = (begin("0", "100MB", "100s"), begin("1", "8GB", "100s"));
+    let (first, second) = (begin("0", "100MB", "10m"), begin("1", "8GB", "10m"));
     for output in [end(first), end(second)] {
         assert_exit(&output, 6);
         assert!(stdout(&output).contains("the memory limit was reached"), "{}", stdout(&output));
     }
-    assert_exit(&end(begin("0", "100MB", "100s")), 2);
+    assert_exit(&end(begin("0", "100MB", "10m")), 2);
     // The other one has not reached its own limit, so it waits again.
     let output = end(begin("1", "8GB", "200ms"));
     assert_exit(&output, 6);

@@ -17,6 +17,9 @@ const FILES: [(&str, &str); 2] = [
 /// The command of the driver.
 pub(crate) const DRIVER: &str = "python3 -B driver.py";
 
+/// A timeout that only a driver that hangs can reach.
+pub(crate) const LONG_TIMEOUT: &str = "--driver-timeout=2m";
+
 /// Bounds whose exploration takes a moment.
 pub(crate) const ONE_TERM: &str = "--terms 1 --commands 0";
 
@@ -70,7 +73,8 @@ impl Python {
 
     /// Runs raftcheck with these words and the driver.
     pub(crate) fn run(&self, words: &str) -> Output {
-        let arguments = words.split_whitespace().chain(["--driver", DRIVER]).collect_vec();
+        let arguments =
+            words.split_whitespace().chain(["--driver", DRIVER, LONG_TIMEOUT]).collect_vec();
         raftcheck(&arguments, self.path())
     }
 
@@ -80,13 +84,18 @@ impl Python {
     }
 }
 
+/// Returns whether the program said this, wherever its lines end.
+pub(crate) fn says(output: &Output, part: &str) -> bool {
+    let text = stdout(output) + &stderr(output);
+    text.split_whitespace().filter(|word| *word != "|").join(" ").contains(part)
+}
+
 /// Asserts the exit code, and that the program said all this, wherever its lines end.
 #[track_caller]
 pub(crate) fn assert_says(output: &Output, code: i32, parts: &[&str]) {
     assert_exit(output, code);
     let text = stdout(output) + &stderr(output);
-    let words = text.split_whitespace().filter(|word| *word != "|").join(" ");
     for part in parts {
-        assert!(words.contains(part), "{part:?} is not in:\n{text}");
+        assert!(says(output, part), "{part:?} is not in:\n{text}");
     }
 }

@@ -1,7 +1,7 @@
 //! The README and the tutorials show what the model checker prints.
 
 use itertools::Itertools as _;
-use raft_testing::{repository, stdout};
+use raft_testing::{assert_exit, repository, stdout};
 
 use crate::support::raftcheck;
 
@@ -47,4 +47,15 @@ fn the_tutorials_show_what_their_checks_print() {
     for page in ["docs/your-own-invariant.md", "docs/verification.md"] {
         assert_shows_what_is_printed(page, "raftcheck");
     }
+}
+
+#[test]
+#[ignore = "sweep: all steps and all default configurations"]
+fn the_first_command_ends_with_the_verdict_that_the_readme_shows() {
+    let output = raftcheck(&[], tempfile::tempdir().unwrap().path());
+    assert_exit(&output, 0);
+    let text = stdout(&output);
+    let last = text.lines().next_back().unwrap_or_default();
+    let readme = std::fs::read_to_string(repository("README.md")).unwrap();
+    assert!(last.starts_with("HOLDS: ") && readme.contains(last), "{text}");
 }

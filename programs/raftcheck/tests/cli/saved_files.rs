@@ -121,7 +121,7 @@ fn a_file_of_another_kind_is_said_to_be_one_with_its_command() {
         (["check", "split.toml"], "this is a scenario, for `raftcheck ask`"),
         (["ask", "small.toml"], "this is a bounded configuration, for `raftcheck check`"),
         (["replay", "small.toml"], "this is a bounded configuration, for `raftcheck check`"),
-        (["replay", "."], "it is a folder"),
+        (["replay", "."], "found a directory"),
         (["check", "small"], "did you mean small.toml?"),
     ] {
         let output = raftcheck(&arguments, folder.path());

@@ -2,7 +2,7 @@
 
 use raft_testing::{assert_exit, parse_json, stderr, stdout};
 
-use crate::support::{folder_with, raftcheck};
+use crate::support::{complaints, folder_with, raftcheck};
 
 /// A scenario whose exploration takes a moment.
 const ELECTION: &str = r#"
@@ -36,7 +36,7 @@ fn answers_as_expected_exit_0() {
     assert_exit(&output, 0);
     let text = stdout(&output);
     assert!(text.contains("2 of 2 questions answered, 2 of them as expected."), "{text}");
-    assert_eq!(stderr(&output), "", "progress is for terminals");
+    assert_eq!(complaints(&output), "", "progress is for terminals");
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn a_wrong_pinned_answer_exits_1() {
     assert_exit(&output, 1);
     let text = stdout(&output);
     assert!(
-        text.contains("WRONG: question 1 of election: yes, and the file expects no."),
+        text.contains("WRONG: question 1 of election: yes, but the file expects no."),
         "{text}"
     );
 }
@@ -69,7 +69,7 @@ fn an_unknown_scenario_exits_2_and_names_those_that_are_like_it() {
     assert_exit(&output, 2);
     assert!(stderr(&output).contains("did you mean split-vote?"), "{}", stderr(&output));
     for (arguments, message) in [
-        (&["ask", "--show", "1"][..], "--show is for one scenario"),
+        (&["ask", "--show", "1"][..], "--show requires exactly one scenario"),
         (&["ask", "election.toml", "--show", "3"], "election has no question 3"),
         (&["ask", "election.toml", "--show", "0"], "0 is not in 1.."),
         (&["ask", "missing.toml"], "cannot read missing.toml"),
@@ -82,12 +82,17 @@ fn an_unknown_scenario_exits_2_and_names_those_that_are_like_it() {
 
 #[test]
 fn a_time_limit_makes_it_incomplete() {
-    let (folder, _) = folder_with("election.toml", ELECTION);
-    let arguments = ["ask", "figure-7-a-leads", "--time-limit", "100ms", "--threads", "1"];
+    let endless = ELECTION
+        .replace("lost = [\"AppendEntries\"]", "")
+        .replace("max_term = 1", "max_term = 9")
+        .replace("election_timeouts = 2", "election_timeouts = 20")
+        .replace("n1 leads and n2 leads", "n1 leads in 1 and n2 leads in 1");
+    let (folder, _) = folder_with("endless.toml", &endless);
+    let arguments = ["ask", "endless.toml", "--time-limit", "100ms", "--threads", "1"];
     let output = raftcheck(&arguments, folder.path());
     assert_exit(&output, 6);
     let text = stdout(&output);
-    assert!(text.contains("INCOMPLETE: question 2 of figure-7-a-leads: the time limit"), "{text}");
+    assert!(text.contains("INCOMPLETE: question 2 of endless: the time limit"), "{text}");
 }
 
 #[test]
@@ -100,7 +105,7 @@ fn show_prints_the_run_that_decides_a_question() {
     assert!(text.contains("L1 [-1] c0"), "{text}");
     let output = raftcheck(&["ask", "election.toml", "--show", "2"], folder.path());
     assert_exit(&output, 0);
-    assert!(stdout(&output).contains("No run decides this question"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("No single run answers this question"), "{}", stdout(&output));
 }
 
 #[test]

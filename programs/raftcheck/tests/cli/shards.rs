@@ -56,7 +56,7 @@ fn a_shard_is_read_as_windows_saves_it() {
 
 #[test]
 fn a_shard_counts_once() {
-    assert_says(&run("merge 1.json 1.json", two_shards().path()), 2, &["it is shard 1/2, as"]);
+    assert_says(&run("merge 1.json 1.json", two_shards().path()), 2, &["duplicate shard 1/2"]);
 }
 
 #[test]
@@ -64,8 +64,12 @@ fn shards_of_other_work_and_other_files_are_refused() {
     let folder = two_shards();
     run(&format!("{STEPS} --servers 2 --shard 2/2 --json other.json"), folder.path());
     run(&format!("{STEPS} --json whole.json"), folder.path());
-    assert_says(&run("merge 1.json other.json", folder.path()), 2, &["other.json: it is one of"]);
-    assert_says(&run("merge 1.json whole.json", folder.path()), 2, &["not what --shard"]);
+    assert_says(
+        &run("merge 1.json other.json", folder.path()),
+        2,
+        &["other.json: shards of different jobs"],
+    );
+    assert_says(&run("merge 1.json whole.json", folder.path()), 2, &["not a result file"]);
 }
 
 #[test]
@@ -86,7 +90,7 @@ fn a_junit_file_replaces_an_earlier_one_and_no_other_file() {
     }
     let xml = std::fs::read_to_string(folder.path().join("out.xml")).unwrap();
     assert!(xml.contains("tests=\"1\" failures=\"0\"") && xml.contains("name=\"small\""), "{xml}");
-    assert_says(&run("check small.toml --junit small.toml", folder.path()), 2, &["exists already"]);
+    assert_says(&run("check small.toml --junit small.toml", folder.path()), 2, &["already exists"]);
 }
 
 #[test]

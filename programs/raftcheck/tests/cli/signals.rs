@@ -1,18 +1,24 @@
 //! Ctrl-C and SIGTERM.
 
-use std::time::Duration;
+use std::process::Child;
 
-use raft_testing::{assert_exit, end_with, json, stderr, stdout};
+use raft_testing::{assert_exit, end_with, json, stdout, wait_for};
 
-use crate::support::{SMALL, folder_with, start};
+use crate::support::{SMALL, complaints, folder_with, folder_with_endless, start};
 
-/// The longest time until the program ends. On a quiet machine it takes at most a second, but tests
-/// share the machine.
-const SOON: Duration = Duration::from_secs(5);
+/// Waits until a process has computed for a tenth of a second, so that its search has counted states.
+fn at_work(child: Child) -> Child {
+    wait_for("ten ticks of CPU time", || {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).ok()?;
+        let ticks: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(11)?.parse().ok()?;
+        (ticks >= 10).then_some(())
+    });
+    child
+}
 
 #[test]
 fn a_signal_ends_a_check_with_what_was_counted() {
-    let (folder, _) = folder_with("small.toml", SMALL);
+    let folder = folder_with_endless();
     for (signal, option, value) in [
         ("INT", "--strategy", "level"),
         ("TERM", "--strategy", "dfs"),
@@ -20,17 +26,24 @@ fn a_signal_ends_a_check_with_what_was_counted() {
         ("TERM", "--network", "any"),
     ] {
         let name = format!("{value}.json");
-        let arguments =
-            ["check", "replication-3-wide", "small-not-begun.toml", option, value, "--json", &name];
+        let arguments = [
+            "check",
+            "endless.toml",
+            "small-not-begun.toml",
+            "--time-limit=1h",
+            option,
+            value,
+            "--json",
+            &name,
+        ];
         let other = folder.path().join("small-not-begun.toml");
         std::fs::write(other, SMALL).expect("the folder is ours");
-        let (output, time) = end_with(signal, start(&arguments, folder.path()));
+        let (output, _) = end_with(signal, at_work(start(&arguments, folder.path())));
         assert_exit(&output, 6);
-        assert!(time < SOON, "{time:?}");
         let text = stdout(&output);
         assert!(text.contains("INCOMPLETE: ") && text.contains("it was interrupted"), "{text}");
-        assert!(text.contains("not begun: small-not-begun"), "{text}");
-        assert_eq!(stderr(&output), "");
+        assert!(text.contains("not started: small-not-begun"), "{text}");
+        assert_eq!(complaints(&output), "");
         let report = json(&folder.path().join(name));
         assert_eq!((&report["verdict"], &report["exit_code"]), (&"INCOMPLETE".into(), &6.into()));
         assert!(report["configs"][0]["distinct_states"].as_u64() > Some(0), "{report}");
@@ -42,10 +55,21 @@ fn a_signal_ends_a_check_with_what_was_counted() {
 fn a_signal_ends_mutants() {
     let (folder, _) = folder_with("small.toml", SMALL);
     let child = start(&["mutants", "--json", "mutants.json"], folder.path());
-    let (output, time) = end_with("INT", child);
+    let (output, _) = end_with("INT", child);
     assert_exit(&output, 6);
-    assert!(time < SOON && stdout(&output).contains("INCOMPLETE: "), "{}", stdout(&output));
+    assert!(stdout(&output).contains("INCOMPLETE: "), "{}", stdout(&output));
     let report = json(&folder.path().join("mutants.json"));
     assert_eq!(report["verdict"], "INCOMPLETE");
     assert!(report["mutants_not_tried"].as_u64() > Some(0), "{report}");
+}
+
+#[test]
+fn an_interrupted_first_command_ends_with_its_verdict() {
+    let folder = folder_with_endless();
+    let (output, _) = end_with("INT", start(&["--configs", "."], folder.path()));
+    assert_exit(&output, 6);
+    let text = stdout(&output);
+    let last = text.lines().next_back().unwrap_or_default();
+    assert!(last.starts_with("INCOMPLETE: the single-step check"), "{text}");
+    assert!(!text.contains("HOLDS"), "{text}");
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
-use raft_testing::json;
+use raft_testing::{json, stderr};
 use tempfile::TempDir;
 
 /// A configuration whose exploration takes a moment.
@@ -23,6 +23,26 @@ proposals = 0
 heartbeats = 0
 in_flight = 2
 "#;
+
+/// Returns a folder with `endless.toml`, a configuration whose search only a limit or a signal ends.
+pub(crate) fn folder_with_endless() -> TempDir {
+    let text = SMALL
+        .replace("max_term = 1", "max_term = 6")
+        .replace("proposals = 0", "proposals = 4")
+        .replace("heartbeats = 0", "heartbeats = 1")
+        .replace("in_flight = 2", "in_flight = 4");
+    folder_with("endless.toml", &text).0
+}
+
+/// Returns standard error without the progress lines that a search prints once it has taken ten seconds.
+pub(crate) fn complaints(output: &Output) -> String {
+    let is_late_progress = |line: &str| {
+        let time = line.rsplit("  ").next().and_then(|it| it.split(',').next());
+        let time = time.and_then(|it| raft_cli::options::duration(it).ok());
+        time.is_some_and(|it| it.as_secs() >= 10)
+    };
+    stderr(output).split_inclusive('\n').filter(|line| !is_late_progress(line)).collect()
+}
 
 pub(crate) fn raftcheck(arguments: &[&str], folder: &Path) -> Output {
     command(arguments, folder).output().expect("raftcheck was built")

@@ -1,8 +1,8 @@
 //! The verdicts of a check, and its exit codes.
 
-use raft_testing::{assert_exit, json, stderr, stdout};
+use raft_testing::{assert_exit, json, stdout};
 
-use crate::support::{SMALL, folder_with, raftcheck};
+use crate::support::{SMALL, complaints, folder_with, folder_with_endless, raftcheck};
 
 #[test]
 fn a_configuration_that_holds_exits_0_and_is_quiet_on_stderr() {
@@ -10,7 +10,7 @@ fn a_configuration_that_holds_exits_0_and_is_quiet_on_stderr() {
     let output = raftcheck(&["check", "small.toml"], folder.path());
     assert_exit(&output, 0);
     assert!(stdout(&output).contains("HOLDS"));
-    assert_eq!(stderr(&output), "", "progress is for terminals");
+    assert_eq!(complaints(&output), "", "progress is for terminals");
 }
 
 #[test]
@@ -29,11 +29,11 @@ fn the_table_names_the_engine_that_has_explored() {
 
 #[test]
 fn a_time_limit_makes_it_incomplete() {
-    let (folder, _) = folder_with("small.toml", SMALL);
+    let folder = folder_with_endless();
     let bounded =
         ["level", "bfs", "dfs"].map(|s| ["--network", "bounded", "--strategy", s].to_vec());
     for options in bounded.into_iter().chain([vec!["--network", "any"]]) {
-        let limits = ["check", "replication-3", "--time-limit", "60ms", "--threads", "1"];
+        let limits = ["check", "endless.toml", "--time-limit", "60ms", "--threads", "1"];
         let output = raftcheck(&[&limits, options.as_slice()].concat(), folder.path());
         assert_exit(&output, 6);
         assert!(stdout(&output).contains("INCOMPLETE"), "{}", stdout(&output));
@@ -42,9 +42,9 @@ fn a_time_limit_makes_it_incomplete() {
 
 #[test]
 fn a_memory_limit_makes_it_incomplete() {
-    let (folder, _) = folder_with("small.toml", SMALL);
+    let folder = folder_with_endless();
     for network in ["any", "bounded"] {
-        let limit = ["check", "replication-3", "--memory-limit", "20MB", "--network", network];
+        let limit = ["check", "endless.toml", "--memory-limit", "20MB", "--network", network];
         let output = raftcheck(&limit, folder.path());
         assert_exit(&output, 6);
         assert!(stdout(&output).contains("memory limit"), "{}", stdout(&output));
@@ -141,7 +141,7 @@ fn a_configuration_that_misses_what_it_is_for_exits_5_alone_and_in_a_tier() {
         let output = raftcheck(arguments, folder.path());
         assert_exit(&output, 5);
         let text = stdout(&output);
-        assert!(text.contains("VACUOUS: a-missing is for reads"), "{text}");
+        assert!(text.contains("VACUOUS: a-missing must test reads"), "{text}");
         assert!(!text.contains("HOLDS:"), "{text}");
         let report = json(&folder.path().join(format!("{name}.json")));
         assert_eq!((&report["verdict"], &report["exit_code"]), (&"VACUOUS".into(), &5.into()));

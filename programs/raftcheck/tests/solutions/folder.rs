@@ -147,6 +147,21 @@ impl Course {
     pub(crate) fn check(&self, args: &[&str]) -> Said {
         lab(self.folder().path(), args)
     }
+
+    /// Expects INCOMPLETE with these texts. If the machine is too slow for the time limit, longer limits are tried.
+    #[track_caller]
+    pub(crate) fn is_incomplete(&self, args: &[&str], mut seconds: u32, parts: &[&str]) -> Said {
+        loop {
+            let limit = seconds.to_string();
+            let said = self.check(&[args, &["--time-limit", limit.as_str()]].concat());
+            let has_all = parts.iter().all(|part| said.text.contains(part));
+            if has_all || said.code == Some(1) || seconds >= 60 {
+                said.expect(6, parts);
+                return said;
+            }
+            seconds *= 4;
+        }
+    }
 }
 
 /// Checks with longer and longer limits, until each stage that is checked has had so many random runs. So a slow machine

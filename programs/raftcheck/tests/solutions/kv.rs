@@ -331,9 +331,7 @@ fn a_clerk_without_a_method_of_the_course_is_no_verdict() {
 #[ignore = "left to the night for its time"]
 fn a_service_that_does_not_build_leaves_raft_its_report() {
     let course = with_append().edit(SERVER, IS_NEW, "unknown");
-    course
-        .check(&["--time-limit", "1s"])
-        .expect(6, &["3A elections", "key/value INCOMPLETE", "undefined: unknown"]);
+    course.is_incomplete(&[], 1, &["3A elections", "key/value INCOMPLETE", "undefined: unknown"]);
 }
 
 #[test]

@@ -44,8 +44,7 @@ impl Course {
 
     #[track_caller]
     fn gets_no_verdict(&self, cause: &str) {
-        let said = self.check(&["--time-limit", "10s"]);
-        said.expect(6, &["3D snapshots INCOMPLETE", NO_VERDICT, cause]);
+        let said = self.is_incomplete(&[], 10, &["3D snapshots INCOMPLETE", NO_VERDICT, cause]);
         assert!(!said.text.contains("make `go build` work"), "{}", said.text);
     }
 }
@@ -239,10 +238,11 @@ fn a_saved_last_applied_is_no_verdict_if_a_service_can_ask_for_earlier_commands(
 
 #[test]
 fn a_flood_without_faults_is_named() {
-    Course::correct()
-        .edit(RAFT, "100 * time.Millisecond", "10 * time.Microsecond")
-        .check(&["--stage", "3B", "--time-limit", "1s"])
-        .expect(6, &["flood the network. The last call is AppendEntries"]);
+    Course::correct().edit(RAFT, "100 * time.Millisecond", "10 * time.Microsecond").is_incomplete(
+        &["--stage", "3B"],
+        1,
+        &["flood the network. The last call is AppendEntries"],
+    );
 }
 
 #[test]
@@ -251,8 +251,7 @@ fn a_snapshot_that_is_saved_inside_of_other_data_is_no_verdict() {
     Course::correct()
         .edit(RAFT, "rf.persister.Save(data, rf.snapshot)", save)
         .edit(RAFT, "ReadSnapshot()", "ReadSnapshot()[min(2, 2*s.Base):]")
-        .check(&["--stage", "3D", "--time-limit", "10s"])
-        .expect(6, &[NO_VERDICT, "inside of other data"]);
+        .is_incomplete(&["--stage", "3D"], 10, &[NO_VERDICT, "inside of other data"]);
 }
 
 /// Returns the subject with a `CondInstallSnapshot`, to which it sends every snapshot that arrives.
@@ -288,8 +287,7 @@ fn refusing() -> Course {
 
 #[test]
 fn a_method_that_refuses_every_snapshot_may_be_one_that_no_tester_calls() {
-    let said = refusing().check(&["--stage", "3D", "--time-limit", "10s"]);
-    said.expect(6, &[NO_VERDICT, "CondInstallSnapshot refuses"]);
+    refusing().is_incomplete(&["--stage", "3D"], 10, &[NO_VERDICT, "CondInstallSnapshot refuses"]);
 }
 
 #[test]
@@ -344,8 +342,11 @@ fn a_loop_that_waits_until_after_its_deadline_is_named_as_what_stops_the_test() 
         func wait(end time.Time) {\nfor !time.Now().After(end) {\ntime.Sleep(time.Until(end))\n}\n}";
     let course =
         Course::correct().edit(RAFT, "isFree && isUpToDate", "(isFree || true) && isUpToDate");
-    let said = course.with_hook(waits).check(&["--stage", "3A", "--time-limit", "3s"]);
-    said.expect(6, &["SUSPECTED election-safety", "wait (hook.go:", "runs without a pause there"]);
+    course.with_hook(waits).is_incomplete(
+        &["--stage", "3A"],
+        3,
+        &["SUSPECTED election-safety", "wait (hook.go:", "runs without a pause there"],
+    );
 }
 
 #[test]
@@ -642,7 +643,7 @@ fn a_copy_that_does_not_build_is_no_verdict() {
 fn files_are_written_again_only_with_force() {
     let folder =
         Course::correct().edit(RAFT, "go rf.ticker()", "").with("old.html", "old").folder();
-    lab(folder.path(), &["--html", "old.html"]).expect(2, &["exists already", "--force"]);
+    lab(folder.path(), &["--html", "old.html"]).expect(2, &["already exists", "--force"]);
     lab(folder.path(), &["--force"]).expect(2, &["--html"]);
     lab(folder.path(), &["--html", "old.html", "--json", "-", "--force"])
         .expect(0, &["\"solutions\""]);

@@ -73,7 +73,7 @@ fn the_written_test_fails_until_the_mistake_is_repaired() {
     let late = "case m.Term < r.Term && m.Index > 0:";
     let folder = subject().edit(RAFT, "case m.Term < r.Term:", late).folder();
     let args = ["--write-test", "raft/raftcheck_test.go", NO_HURRY[0], NO_HURRY[1]];
-    lab(folder.path(), &args).expect(1, &["The test is written"]);
+    lab(folder.path(), &args).expect(1, &["Wrote the Go test"]);
     let test = || go(&folder.path().join("raft"), &["test", "-vet=off", "-run", "TestRaftcheck"]);
     test().expect(1, &["election-safety"]);
     subject().write_to(folder.path());

@@ -251,7 +251,7 @@ fn unknown_names_are_refused() {
     let reason = refused(named("election-22"), 400);
     assert!(reason.contains("did you mean election-2"), "{reason}");
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/configs/election-2.toml");
-    assert!(refused(named(path), 400).contains("there is no configuration"));
+    assert!(refused(named(path), 400).contains("unknown configuration"));
     let property = json!({ "start": election(), "property": "x" });
     refused(post("/api/witness", &property), 400);
     let settings = post("/api/trace", &json!({ "text": corpus("vote-survives-a-crash") })).1;
