@@ -185,37 +185,37 @@ pub enum Answer {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {
     /// There are no bytes.
-    #[error("a command or answer is not empty")]
+    #[error("cannot decode an empty command or response")]
     Empty,
     /// The bytes have another format.
-    #[error("format {found} is unknown; this program knows format {FORMAT}")]
+    #[error("unknown encoding format {found}; this release supports format {FORMAT}")]
     OtherFormat {
         /// The format's version.
         found: u8,
     },
     /// The bytes are not a valid encoding.
-    #[error("the encoding is broken: {0}")]
+    #[error("invalid command or response encoding: {0}")]
     Malformed(#[from] postcard::Error),
     /// Further bytes follow the encoding.
-    #[error("{count} bytes follow the end")]
+    #[error("{count} trailing bytes after the encoded command or response")]
     Trailing {
         /// The number of these bytes.
         count: usize,
     },
     /// The key is empty or too long.
-    #[error("a key has 1 to {MAX_KEY} bytes, not {length}")]
+    #[error("a key must be 1 to {MAX_KEY} bytes long, not {length}")]
     KeyLength {
         /// The key's length, in bytes.
         length: usize,
     },
     /// The value, or the suffix, is too long.
-    #[error("a value has at most {MAX_VALUE} bytes, not {length}")]
+    #[error("a value must be at most {MAX_VALUE} bytes long, not {length}")]
     ValueLength {
         /// The value's length, in bytes.
         length: usize,
     },
     /// The serial is 0.
-    #[error("a session's requests are numbered from 1")]
+    #[error("a session's serial numbers must start at 1")]
     SerialZero,
 }
 

@@ -4,12 +4,13 @@
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use raft_kv::api::Outcome;
 use raft_kv::client::{Address, Client, Error, Expected, Options, Swapped};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::Instant;
 
 /// The action of a server at its next request.
 #[derive(Clone, Debug)]
@@ -148,6 +149,20 @@ async fn nobody() -> Address {
     address(listener.local_addr().expect("its address"))
 }
 
+/// Replaces the clock with one that advances a small step per turn of the runtime. The client and the servers share
+/// the test's thread, so a stall of that thread cannot cause a timeout.
+///
+/// Pausing alone would not do: an idle runtime jumps to its next timer while a reply is still in a socket.
+fn simulate_time() {
+    const STEP: Duration = Duration::from_micros(50);
+    tokio::time::pause();
+    tokio::spawn(async {
+        loop {
+            tokio::time::advance(STEP).await;
+        }
+    });
+}
+
 fn options() -> Options {
     let request_timeout = Duration::from_millis(200);
     Options { request_timeout, deadline: Duration::from_secs(3), tls: None }
@@ -173,6 +188,7 @@ fn header<'a>(request: &'a str, name: &str) -> Option<&'a str> {
 
 #[tokio::test]
 async fn follows_a_redirection_and_stays_with_the_leader() {
+    simulate_time();
     let leader = Server::start([written(), found()]).await;
     let follower = Server::start([redirect(&leader)]).await;
     let mut client = client(&[&follower, &leader]);
@@ -187,6 +203,7 @@ async fn follows_a_redirection_and_stays_with_the_leader() {
 
 #[tokio::test]
 async fn goes_on_when_nobody_listens() {
+    simulate_time();
     let server = Server::start([written()]).await;
     let servers = vec![nobody().await, nobody().await, server.address.clone()];
     let mut client = Client::new(servers, options()).expect("a client");
@@ -195,6 +212,7 @@ async fn goes_on_when_nobody_listens() {
 
 #[tokio::test]
 async fn waits_as_long_as_it_is_told() {
+    simulate_time();
     let server = Server::start([busy(1, NO_LEADER), busy(0, NO_LEADER), written()]).await;
     let started = Instant::now();
     client(&[&server]).put(b"k", "abc").await.expect("a put");
@@ -204,6 +222,7 @@ async fn waits_as_long_as_it_is_told() {
 
 #[tokio::test]
 async fn gives_up_and_says_that_nothing_was_done() {
+    simulate_time();
     let server = Server::start([busy(60, NO_LEADER), busy(60, NO_LEADER)]).await;
     let started = Instant::now();
     let error = impatient(&server).put(b"k", "abc").await.expect_err("no leader");
@@ -218,6 +237,7 @@ async fn gives_up_and_says_that_nothing_was_done() {
 
 #[tokio::test]
 async fn a_write_without_a_session_is_not_repeated_in_doubt() {
+    simulate_time();
     for act in [Act::Drop, Act::Hang, busy(0, LOST), busy(0, "a proxy is down")] {
         let server = Server::start([act.clone(), written()]).await;
         let error = client(&[&server]).put(b"k", "abc").await.expect_err("doubt");
@@ -229,6 +249,7 @@ async fn a_write_without_a_session_is_not_repeated_in_doubt() {
 
 #[tokio::test]
 async fn after_a_write_in_doubt_the_next_one_goes_to_another_server() {
+    simulate_time();
     for failure in [Act::Drop, busy(0, LOST)] {
         let (broken, works) = (Server::start([failure]).await, Server::start([written()]).await);
         let mut client = client(&[&broken, &works]);
@@ -241,6 +262,7 @@ async fn after_a_write_in_doubt_the_next_one_goes_to_another_server() {
 
 #[tokio::test]
 async fn every_kind_of_write_is_a_write() {
+    simulate_time();
     let server = Server::start([Act::Drop, Act::Drop, Act::Drop]).await;
     let mut client = client(&[&server]);
     let append = client.append(b"k", "x").await.expect_err("doubt");
@@ -258,6 +280,7 @@ async fn every_kind_of_write_is_a_write() {
 
 #[tokio::test]
 async fn a_write_in_a_session_is_repeated_with_the_same_number() {
+    simulate_time();
     let script = [session(), Act::Drop, busy(0, LOST), Act::Hang, written(), written()];
     let server = Server::start(script).await;
     let mut client = client(&[&server]);
@@ -273,6 +296,7 @@ async fn a_write_in_a_session_is_repeated_with_the_same_number() {
 
 #[tokio::test]
 async fn a_write_in_a_session_stays_unknown_when_later_attempts_fail() {
+    simulate_time();
     let busy = [busy(60, NO_LEADER), busy(60, NO_LEADER)];
     let server = Server::start([session(), Act::Drop].into_iter().chain(busy)).await;
     let mut in_time = impatient(&server);
@@ -291,6 +315,7 @@ async fn a_write_in_a_session_stays_unknown_when_later_attempts_fail() {
 /// The change may have been done, and may still be done when a later attempt is refused.
 #[tokio::test]
 async fn a_change_of_a_member_in_doubt_stays_unknown_whatever_later_servers_say() {
+    simulate_time();
     for first in [Act::Drop, Act::Hang, busy(0, LOST)] {
         let server = Server::start([first.clone()]).await;
         server.then([busy(60, NO_LEADER), busy(60, NO_LEADER)]);
@@ -313,6 +338,7 @@ async fn a_change_of_a_member_in_doubt_stays_unknown_whatever_later_servers_say(
 
 #[tokio::test]
 async fn a_change_of_a_member_in_doubt_is_repeated_until_it_succeeds() {
+    simulate_time();
     let members = r#"{"voters":[1,2],"learners":[]}"#;
     let done = Act::Answer("200 OK", String::new(), members);
     let server = Server::start([busy(0, LOST), busy(0, NO_LEADER), done]).await;
@@ -322,6 +348,7 @@ async fn a_change_of_a_member_in_doubt_is_repeated_until_it_succeeds() {
 
 #[tokio::test]
 async fn a_read_is_repeated_whatever_happens() {
+    simulate_time();
     let script = [Act::Drop, Act::Hang, busy(0, LOST), busy(0, NO_LEADER), found()];
     let server = Server::start(script).await;
     let found = client(&[&server]).get(b"k").await.expect("a get").expect("a value");
@@ -331,6 +358,7 @@ async fn a_read_is_repeated_whatever_happens() {
 
 #[tokio::test]
 async fn a_refusal_is_final() {
+    simulate_time();
     let refusal = Act::Answer("413 Content Too Large", String::new(), TOO_LARGE);
     let server = Server::start([refusal]).await;
     let error = client(&[&server]).put(b"k", "abc").await.expect_err("a refusal");
@@ -341,6 +369,7 @@ async fn a_refusal_is_final() {
 
 #[tokio::test]
 async fn not_found_and_conflict_are_answers() {
+    simulate_time();
     let server = Server::start([
         Act::Answer("404 Not Found", String::new(), NOT_FOUND),
         Act::Answer("412 Precondition Failed", "etag: \"9\"\r\n".to_owned(), CONFLICT),
@@ -360,6 +389,7 @@ async fn not_found_and_conflict_are_answers() {
 
 #[tokio::test]
 async fn another_kind_of_server_is_told_apart() {
+    simulate_time();
     let server =
         Server::start([Act::Answer("404 Not Found", String::new(), "<h1>404</h1>"), written()])
             .await;
@@ -373,6 +403,7 @@ async fn another_kind_of_server_is_told_apart() {
 
 #[tokio::test]
 async fn servers_that_point_at_each_other_do_not_keep_it_busy() {
+    simulate_time();
     let (a, b) = (Server::start([]).await, Server::start([]).await);
     a.then((0..100).map(|_| redirect(&b)));
     b.then((0..100).map(|_| redirect(&a)));
@@ -385,6 +416,7 @@ async fn servers_that_point_at_each_other_do_not_keep_it_busy() {
 
 #[tokio::test]
 async fn a_connection_that_was_closed_meanwhile_is_no_failure() {
+    simulate_time();
     let (a, b) = (Server::start([written()]).await, Server::start([]).await);
     // The server announces that it closes the connection, so the client must not use it again.
     b.then([Act::Answer("200 OK", "connection: close\r\n".to_owned(), WRITTEN), written()]);
@@ -396,6 +428,7 @@ async fn a_connection_that_was_closed_meanwhile_is_no_failure() {
 
 #[tokio::test]
 async fn one_attempt_without_a_deadline() {
+    simulate_time();
     let servers = vec![nobody().await];
     let options = Options { deadline: Duration::ZERO, ..options() };
     let error = Client::new(servers, options).expect("a client").status().await;
@@ -413,6 +446,7 @@ fn tls_needs_an_authority() {
 
 #[tokio::test]
 async fn tells_what_a_server_has_said_rather_than_that_another_one_is_down() {
+    simulate_time();
     let server = Server::start([busy(60, NO_LEADER), Act::Hang]).await;
     let down = Server::start([Act::Drop, Act::Hang]).await;
     let options = Options { deadline: PATIENCE, ..options() };
@@ -423,7 +457,24 @@ async fn tells_what_a_server_has_said_rather_than_that_another_one_is_down() {
 
 #[tokio::test]
 async fn a_server_that_hangs_may_have_begun_its_snapshot() {
+    simulate_time();
     let server = Server::start([Act::Hang, Act::Hang, Act::Hang]).await;
     let error = impatient(&server).snapshot().await.expect_err("no answer");
     assert_eq!(error.outcome(), Outcome::Unknown);
+}
+
+#[tokio::test]
+async fn the_deadline_covers_all_attempts_and_pauses() {
+    simulate_time();
+    let silent = Server::start(vec![Act::Hang; 4]).await.address;
+    let leaderless = Server::start(vec![busy(60, NO_LEADER); 4]).await.address;
+    let all = vec![nobody().await, leaderless.clone(), silent.clone()];
+    for servers in [vec![silent], vec![leaderless], all] {
+        let options = Options { deadline: PATIENCE, ..options() };
+        let mut client = Client::new(servers, options).expect("a client");
+        let started = Instant::now();
+        let error = client.get(b"k").await.expect_err("no leader");
+        let took = started.elapsed();
+        assert!((PATIENCE..PATIENCE + PATIENCE / 10).contains(&took), "{took:?}: {error}");
+    }
 }

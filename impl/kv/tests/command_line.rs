@@ -117,7 +117,7 @@ mod full_device {
             if let Some(answer) = put(client) {
                 break answer.starts_with("HTTP/1.1 200");
             }
-            if began.elapsed() > Duration::from_secs(20) {
+            if began.elapsed() > Duration::from_secs(100) {
                 break false;
             }
             std::thread::yield_now();

@@ -15,7 +15,7 @@ pub struct Address {
 
 /// The error for a text that is not the address of a server.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is not the address of a server: {reason}, as in http://127.0.0.1:7101")]
+#[error("invalid server address {text:?}: {reason}, as in http://127.0.0.1:7101")]
 pub struct AddressError {
     text: String,
     reason: &'static str,
@@ -55,24 +55,24 @@ impl FromStr for Address {
         let error = |reason| AddressError { text: text.to_owned(), reason };
         let after_scheme = text.split_once("://").map_or(text, |(_, rest)| rest);
         if after_scheme.trim_end_matches('/').contains(['/', '?', '#']) {
-            return Err(error("it must end with the port"));
+            return Err(error("the URL must end with the port"));
         }
         parse(text).map_err(error)
     }
 }
 
 fn parse(text: &str) -> Result<Address, &'static str> {
-    let uri: Uri = text.trim().parse().map_err(|_| "it must be a URL")?;
+    let uri: Uri = text.trim().parse().map_err(|_| "expected a URL")?;
     let secure = match uri.scheme_str() {
         Some("http") => false,
         Some("https") => true,
-        _ => return Err("it must begin with http:// or https://"),
+        _ => return Err("the URL must begin with http:// or https://"),
     };
     if uri.authority().is_some_and(|authority| authority.as_str().contains('@')) {
-        return Err("it must not name a user");
+        return Err("the URL must not contain a user name");
     }
-    let host = uri.host().filter(|host| !host.is_empty()).ok_or("it must name a host")?;
-    let port = uri.port_u16().ok_or("it must end with the port")?;
+    let host = uri.host().filter(|host| !host.is_empty()).ok_or("the URL must contain a host")?;
+    let port = uri.port_u16().ok_or("the URL must end with the port")?;
     Ok(Address { secure, host: host.to_owned(), port })
 }
 

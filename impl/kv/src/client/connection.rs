@@ -3,7 +3,6 @@
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::Instant;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -12,7 +11,7 @@ use hyper::{HeaderMap, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 use tokio_rustls::client::TlsStream;
 
 use super::{Address, Tls};
@@ -41,7 +40,7 @@ pub async fn connect(server: &Address, tls: Option<&Tls>) -> io::Result<Stream> 
     if !server.is_secure() {
         return Ok(Stream::Plain(stream));
     }
-    let no_authority = || io::Error::other("TLS without an authority's certificate");
+    let no_authority = || io::Error::other("TLS requires a CA certificate");
     let tls = tls.ok_or_else(no_authority)?;
     Ok(Stream::Secure(Box::new(tls.wrap(server, stream).await?)))
 }
@@ -128,9 +127,9 @@ impl Connection {
             })?;
             handshake(TokioIo::new(stream)).await.map_err(|error| not_sent(cause(&error)))
         };
-        let opened = timeout_at(end.into(), opening).await;
+        let opened = timeout_at(end, opening).await;
         let (sender, connection) =
-            opened.map_err(|_| not_sent("no connection in time".to_owned()))??;
+            opened.map_err(|_| not_sent("connection timed out".to_owned()))??;
         // The request that waits for the answer gets the error of this task.
         tokio::spawn(async move { drop(connection.await) });
         Ok(Connection { server: server.clone(), sender })
@@ -148,10 +147,10 @@ impl Connection {
         end: Instant,
     ) -> Result<Reply, NoReply> {
         let began = Instant::now();
-        let answered = timeout_at(end.into(), self.try_exchange(request)).await;
+        let answered = timeout_at(end, self.try_exchange(request)).await;
         let in_time = answered.unwrap_or_else(|_| {
             let waited = began.elapsed().as_secs_f64();
-            Err(NoReply::Sent(format!("no answer within {waited:.1} s")))
+            Err(NoReply::Sent(format!("no response within {waited:.1} s")))
         });
         in_time.map_err(|lost| match lost {
             NoReply::NotSent(reason) => NoReply::NotSent(format!("{}: {reason}", self.server)),

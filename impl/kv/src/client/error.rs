@@ -10,13 +10,13 @@ use crate::api::{Failure, Outcome};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The list of servers is empty.
-    #[error("no server is named")]
+    #[error("no server address was given")]
     NoServers,
     /// An address begins with `https://`, but no certificate of an authority is given.
-    #[error("{0} is reached through TLS, but no authority's certificate is given")]
+    #[error("{0} uses TLS, but no CA certificate was given")]
     NoAuthority(Address),
     /// An address begins with `https://`, but the server there does not speak TLS.
-    #[error("{0} does not speak TLS")]
+    #[error("{0} does not have TLS enabled")]
     NotTls(Address),
     /// A certificate or a key cannot be used.
     #[error("cannot use {}: {reason}", path.display())]
@@ -30,7 +30,7 @@ pub enum Error {
     #[error("a key must not be empty")]
     EmptyKey,
     /// The request was not done by any server, and will not be done.
-    #[error("no server took the request within {}: {reason}", seconds(*waited))]
+    #[error("no server accepted the request within {}: {reason}", seconds(*waited))]
     Unavailable {
         /// The time for which the client tried.
         waited: Duration,
@@ -39,14 +39,14 @@ pub enum Error {
     },
     /// The request may have been done, or may still be done later. A write without a session is not
     /// repeated when its outcome is unknown.
-    #[error("nobody knows whether the request was or will be done: {reason}")]
+    #[error("outcome unknown (the request may or may not take effect): {reason}")]
     Unknown {
         /// The failure that says most, of all attempts.
         reason: String,
     },
     /// The server refuses the request, and a retry would not help. An earlier attempt may have been done:
     /// then the outcome in `failure` is unknown.
-    #[error("{server} refuses: {}", failure.message)]
+    #[error("{server} rejected the request: {}", failure.message)]
     Refused {
         /// The server.
         server: Address,
@@ -56,7 +56,7 @@ pub enum Error {
         failure: Failure,
     },
     /// The server's answer is not valid.
-    #[error("{server} does not answer like a server of this store: {reason}")]
+    #[error("unexpected response from {server}, which may not be a raftd server: {reason}")]
     Protocol {
         /// The server.
         server: Address,

@@ -33,7 +33,7 @@ impl Client {
         let answer = self.ask(&Call::read(Method::GET, path(key)?)).await?;
         match answer.reply.status {
             StatusCode::OK => {
-                let version = answer.version()?.ok_or_else(|| answer.odd("it has no ETag"))?;
+                let version = answer.version()?.ok_or_else(|| answer.odd("missing ETag header"))?;
                 Ok(Some(Found { value: answer.reply.body, version }))
             }
             StatusCode::NOT_FOUND if answer.is_not_found() => Ok(None),
@@ -284,7 +284,7 @@ impl Answer {
         let text = value.to_str().unwrap_or_default();
         let digits = text.strip_prefix('"').and_then(|text| text.strip_suffix('"'));
         let version = digits.and_then(|digits| digits.parse().ok());
-        version.map(Some).ok_or_else(|| self.odd(&format!("its ETag is {value:?}")))
+        version.map(Some).ok_or_else(|| self.odd(&format!("invalid ETag {value:?}")))
     }
 
     fn is_not_found(&self) -> bool {
@@ -295,7 +295,7 @@ impl Answer {
     fn into_error(self) -> Error {
         let status = self.reply.status;
         let Some(failure) = self.failure() else {
-            return self.odd(&format!("it answered {status}"));
+            return self.odd(&format!("HTTP status {status}"));
         };
         if self.doubt || failure.outcome == Outcome::Unknown && self.writes {
             return Error::Unknown { reason: format!("{}: {}", self.server, failure.message) };

@@ -1,12 +1,13 @@
 //! The retries of a request: the choice of the server, the pauses between attempts, and the end of
 //! the attempts.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{HOST, HeaderName, HeaderValue, LOCATION, RETRY_AFTER};
 use hyper::{Method, Request, StatusCode};
+use tokio::time::Instant;
 
 use super::connection::{Connection, NoReply, Reply};
 use super::{Address, Client, Error};
@@ -163,7 +164,7 @@ impl Client {
         attempts: &mut Attempts,
     ) -> Result<(), Error> {
         if from.is_secure() && !leader.is_secure() {
-            let reason = format!("it redirects from TLS to {leader}");
+            let reason = format!("insecure redirect from TLS to {leader}");
             return Err(Error::Protocol { server: from.clone(), reason });
         }
         self.target = leader;
@@ -171,7 +172,7 @@ impl Client {
         if attempts.redirections <= REDIRECTIONS {
             return Ok(());
         }
-        let reason = format!("{from}: it points at {}, and so on", self.target);
+        let reason = format!("{from}: too many redirects, most recently to {}", self.target);
         let pause = attempts.next_pause();
         attempts.note(Weight::NoAnswer, reason);
         attempts.wait(pause).await
@@ -212,7 +213,8 @@ impl Client {
     fn request(&self, call: &Call) -> Result<Request<Full<bytes::Bytes>>, NoReply> {
         let mut request = Request::new(Full::new(call.body.clone()));
         *request.method_mut() = call.method.clone();
-        let impossible = |what: &str| NoReply::NotSent(format!("{}: a bad {what}", self.target));
+        let impossible =
+            |what: &str| NoReply::NotSent(format!("{}: invalid request {what}", self.target));
         *request.uri_mut() = call.path.parse().map_err(|_| impossible("path"))?;
         let host = HeaderValue::try_from(self.target.authority());
         request.headers_mut().insert(HOST, host.map_err(|_| impossible("host"))?);
@@ -229,7 +231,8 @@ fn judge(server: &Address, reply: Reply) -> Result<Next, Error> {
     match reply.status {
         StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT => {
             let odd = |reason| Error::Protocol { server: server.clone(), reason };
-            let location = text(LOCATION).ok_or_else(|| odd("it redirects nowhere".to_owned()))?;
+            let location = text(LOCATION)
+                .ok_or_else(|| odd("redirect without a Location header".to_owned()))?;
             Ok(Next::At(Address::of_location(location).map_err(|error| odd(error.to_string()))?))
         }
         status if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {

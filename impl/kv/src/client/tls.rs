@@ -92,7 +92,9 @@ fn read(path: &Path) -> Result<Vec<u8>, Error> {
 fn bad_pem(path: &Path, error: &PemError) -> Error {
     match error {
         PemError::Io(error) => unusable(path, error),
-        PemError::NoItemsFound => unusable(path, "it has nothing of that kind in PEM"),
+        PemError::NoItemsFound => {
+            unusable(path, "the file does not contain the expected PEM certificate or key")
+        }
         error => unusable(path, error),
     }
 }

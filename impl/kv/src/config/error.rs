@@ -49,7 +49,7 @@ impl KeyError {
 pub enum ConfigError {
     /// The file cannot be read.
     #[error("cannot read the configuration {}: {error}", path.display())]
-    #[diagnostic(help("name the file with --config; `raftd run --help` shows what stands in it"))]
+    #[diagnostic(help("pass the file with --config; `raftd run --help` describes its format"))]
     Read {
         /// The file.
         path: PathBuf,
@@ -104,7 +104,7 @@ impl Source<'_> {
     /// Returns the error for a text that the parser rejects.
     pub(super) fn syntax(&self, error: &toml::de::Error) -> ConfigError {
         if let Some(message) = mistaken(self.text, Kind::Server) {
-            let help = "`raftd run --help` shows what stands in the configuration of a server";
+            let help = "`raftd run --help` describes the server configuration format";
             return self.error(message, help.to_owned(), Some(0..0));
         }
         let message = error.message().trim_end().to_owned();
@@ -114,7 +114,7 @@ impl Source<'_> {
         }
         let (help, place) = if message.starts_with("missing field") {
             // The place of this error would be the whole table.
-            ("`raftd run --help` shows an example with every key that is required", None)
+            ("`raftd run --help` shows an example with all required keys", None)
         } else {
             ("`raftd run --help` describes every key", error.span())
         };
@@ -136,9 +136,10 @@ impl Source<'_> {
         let others = of_table(here.name).map(|key| format!("`{}`", key.name));
         let others = others.collect::<Vec<_>>().join(", ");
         let inside = if here.name.is_empty() { "at the" } else { "inside the table" };
-        let message = format!("`{name}` stands {inside} {}, which has only {others}", here.header);
+        let message =
+            format!("`{name}` is not allowed {inside} {}; expected one of {others}", here.header);
         let help = match home.name {
-            "" => format!("move `{name}` up, above the first line with a [table]"),
+            "" => format!("move `{name}` above the first [table] header"),
             _ => format!("move `{name}` into the table {}", home.header),
         };
         Some((message, help))

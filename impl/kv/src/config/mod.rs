@@ -227,8 +227,9 @@ impl TimingConfig {
             if time > Duration::from_secs(most) {
                 let (seconds, outage) = (time.as_secs_f64(), self.election_max.as_secs());
                 let message = format!(
-                    "{seconds} seconds are more than {most}: when a leader fails, clients would wait for up \
-                     to {outage} seconds. Milliseconds are written \"{seconds}ms\""
+                    "{seconds} seconds exceeds the limit of {most}: a leader failure would \
+                     block clients for up to {outage} seconds. For milliseconds, write \
+                     \"{seconds}ms\""
                 );
                 return KeyError::refuse(key, message);
             }
@@ -262,14 +263,17 @@ impl TimingConfig {
 
 pub(crate) fn check_address(key: &str, address: &str) -> Result<(), KeyError> {
     if address.len() > MAX_ADDRESS {
-        return KeyError::refuse(key, format!("an address has at most {MAX_ADDRESS} bytes"));
+        return KeyError::refuse(
+            key,
+            format!("an address must be at most {MAX_ADDRESS} bytes long"),
+        );
     }
     let is_host = |host: &str| !host.is_empty() && !host.contains(char::is_whitespace);
     let port = address.rsplit_once(':').filter(|(host, _)| is_host(host));
     if port.is_some_and(|(_, port)| port.parse::<u16>().is_ok()) {
         return Ok(());
     }
-    KeyError::refuse(key, format!("\"{address}\" is not an address like host:port"))
+    KeyError::refuse(key, format!("invalid address \"{address}\"; expected host:port"))
 }
 
 /// Serde takes a default only from a function.
@@ -327,7 +331,10 @@ impl Config {
     /// Checks the ranges of values, and the rules that relate several keys.
     fn check(&self) -> Result<(), KeyError> {
         if !(1..=MAX_CLUSTER_NAME).contains(&self.cluster.len()) {
-            return KeyError::refuse("cluster", format!("1 to {MAX_CLUSTER_NAME} bytes long"));
+            return KeyError::refuse(
+                "cluster",
+                format!("must be 1 to {MAX_CLUSTER_NAME} bytes long"),
+            );
         }
         self.check_members()?;
         for (key, address) in [
@@ -352,7 +359,9 @@ impl Config {
             }
         }
         if let Some(name) = self.names.iter().find(|name| Host::parse(name).is_none()) {
-            let message = format!("\"{name}\" is not a name or an IP address without a port");
+            let message = format!(
+                "invalid name \"{name}\"; expected a host name or IP address without a port"
+            );
             return KeyError::refuse("names", message);
         }
         if let Some(origin) = self.allowed_origins.iter().find(|text| !is_origin(text)) {
@@ -391,7 +400,7 @@ impl Config {
             for (name, address) in [("peer", &member.peer), ("client", &member.client)] {
                 check_address(&key(name), address)?;
                 if !addresses.insert(address) {
-                    return KeyError::refuse(key(name), format!("{address} is there twice"));
+                    return KeyError::refuse(key(name), format!("duplicate address {address}"));
                 }
             }
         }
@@ -403,7 +412,7 @@ impl Config {
             }
             (Some(_), true) => {
                 let message = format!(
-                    "{} is one of the members that form the cluster; only other servers join it",
+                    "{} is an initial member in [[members]]; [join] is only for new members",
                     self.id
                 );
                 KeyError::refuse("join", message)
@@ -411,8 +420,8 @@ impl Config {
             (None, false) => {
                 let ids: Vec<u64> = ids.into_iter().collect();
                 let message = format!(
-                    "{} is not among the members {ids:?}. A server that joins their cluster needs the \
-                     table [join]",
+                    "{} is not among the members {ids:?}. To join an existing cluster, add a \
+                     [join] table",
                     self.id
                 );
                 KeyError::refuse("id", message)
@@ -533,5 +542,5 @@ fn resolve(key: &str, address: &str) -> Result<SocketAddr, KeyError> {
         KeyError::new(key, format!("cannot resolve \"{address}\": {why}"))
     };
     let mut found = address.to_socket_addrs().map_err(|error| unknown(&error))?;
-    found.next().ok_or_else(|| unknown(&"it has no address"))
+    found.next().ok_or_else(|| unknown(&"no IP address found"))
 }

@@ -14,7 +14,7 @@ use crate::store::StoreError;
 #[derive(Debug, thiserror::Error)]
 pub enum ServerError {
     /// The configuration cannot be used.
-    #[error("bad configuration: {0}")]
+    #[error("invalid configuration: {0}")]
     Config(#[from] KeyError),
     /// The server cannot listen on the address for clients or for health checks.
     #[error("cannot listen for {whom} on {address}: {error}")]
@@ -33,7 +33,7 @@ pub enum ServerError {
     #[error("{0}{commands}", commands = commands_after(.0))]
     Node(#[from] NodeError),
     /// The threads of the runtime or the recorder of metrics cannot be set up.
-    #[error("the system: {0}")]
+    #[error("system error: {0}")]
     System(io::Error),
 }
 
@@ -45,12 +45,14 @@ pub(super) fn lost(thread: JoinError) -> ServerError {
 /// Returns the commands that follow on an error of the node.
 fn commands_after(error: &NodeError) -> &'static str {
     match error {
-        NodeError::NoData { .. } => ". The commands are `raftd init` and `raftctl member replace`",
+        NodeError::NoData { .. } => {
+            ". Use `raftd init` for a new server, or `raftctl member replace` after data loss"
+        }
         NodeError::OpenLog { error: LogStoreError::OtherFounders { .. }, .. } => {
-            ". The command is `raftctl member`"
+            ". Use `raftctl member` to change the membership"
         }
         NodeError::OpenLog { error: LogStoreError::Damaged(_), .. } => {
-            ". The command is `raftctl member replace`"
+            ". Use `raftctl member replace` to replace the server"
         }
         _ => "",
     }

@@ -45,7 +45,7 @@ const METRICS: &[Metric] = &[
     counter(
         "http_refused_requests_total",
         &[],
-        "Requests with a foreign Host or an Origin that is not allowed.",
+        "Requests rejected because of their Host or Origin header.",
     ),
     counter(
         "http_broken_connections_total",
@@ -70,7 +70,12 @@ const METRICS: &[Metric] = &[
         &[],
         "Log lines dropped because standard error was not read.",
     ),
-    gauge("raftd_build_info", Unit::Count, &["version"], "1, with the version of the program."),
+    gauge(
+        "raftd_build_info",
+        Unit::Count,
+        &["version"],
+        "Always 1; the label is the raftd version.",
+    ),
     Metric {
         name: "process_cpu_seconds_total",
         kind: Kind::Counter,

@@ -99,7 +99,7 @@ fn with_empty_store<T>(
     empty.stop_at_unknown_commands();
     let recovery = recover(Box::new(empty));
     if let Err(error) = std::fs::remove_dir_all(&scratch) {
-        tracing::warn!(%error, path = %scratch.display(), "this directory is of no use; remove it");
+        tracing::warn!(%error, path = %scratch.display(), "cannot remove this temporary directory; delete it manually");
     }
     Ok(recovery?)
 }

@@ -169,7 +169,7 @@ impl Server {
             }
             if let Ok(started) = tokio::time::timeout(REPORT, &mut started).await {
                 return started
-                    .map_err(|_| NodeError::Panicked("the start panicked".to_owned()))?;
+                    .map_err(|_| NodeError::Panicked("server startup panicked".to_owned()))?;
             }
         }
     }

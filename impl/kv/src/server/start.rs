@@ -71,7 +71,7 @@ pub(super) async fn check(check: &Scrubber, rate: u64) -> Result<(), ServerError
     while check.verdict().is_ok() {
         let part = check.clone();
         if !spawn_blocking(move || part.advance(STRETCH as usize)).await.map_err(lost)?? {
-            tracing::info!(seconds = began.elapsed().as_secs(), "the file of the store is sound");
+            tracing::info!(seconds = began.elapsed().as_secs(), "store verified");
             metrics::gauge!("raft_store_checked").set(1);
             break;
         }

@@ -36,7 +36,7 @@ fn files(config: &TlsConfig) -> PemFiles {
 
 fn key_error(PemError { file, mut message, is_unreadable }: PemError) -> KeyError {
     if is_unreadable {
-        message += "; `raftctl cert --out DIR` makes certificates for tests";
+        message += "; `raftctl cert --out DIR` generates test certificates";
     }
     KeyError::new(format!("tls.{file}"), message)
 }

@@ -8,15 +8,18 @@ use raft_core::Index;
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// Another process has the file open.
-    #[error("another process is using the key-value store {path}; a server's data belongs to one")]
+    #[error(
+        "another process is using the key-value store {path}; stop it, or use another \
+         data directory"
+    )]
     InUse {
         /// The file.
         path: PathBuf,
     },
     /// The file cannot be opened.
     #[error(
-        "cannot open the key-value store {path}: {source}. If the file is damaged, remove it: the \
-         server makes it again from its snapshot and its log"
+        "cannot open the key-value store {path}: {source}. If the file is corrupt, remove it: \
+         the server rebuilds it from its snapshot and log"
     )]
     Open {
         /// The file.
@@ -26,8 +29,8 @@ pub enum StoreError {
     },
     /// The file is damaged.
     #[error(
-        "the key-value store {path} is damaged. Remove it: the server makes it again from its \
-         snapshot and its log"
+        "the key-value store {path} is corrupt. Remove it: the server rebuilds it from its \
+         snapshot and log"
     )]
     Damaged {
         /// The file.
@@ -35,9 +38,9 @@ pub enum StoreError {
     },
     /// The file was written by a program with another layout of the tables.
     #[error(
-        "the key-value store {path} has layout {found}; this program reads layout {expected}. \
-         Start the release that wrote it, or remove the file: the server makes it again from its \
-         snapshot and its log"
+        "the key-value store {path} has layout {found}; this release reads layout {expected}. \
+         Run the release that wrote it, or remove the file: the server rebuilds it from its \
+         snapshot and log"
     )]
     OtherLayout {
         /// The file.
@@ -49,8 +52,8 @@ pub enum StoreError {
     },
     /// Reading or writing failed.
     #[error(
-        "the key-value store {path} failed: {source}. See that its disk works and has room, then \
-         start the server again"
+        "the key-value store {path} failed: {source}. Check the disk for errors and free \
+         space, then restart the server"
     )]
     Storage {
         /// The file.
@@ -59,7 +62,7 @@ pub enum StoreError {
         source: redb::Error,
     },
     /// An operation on a file or a directory failed.
-    #[error("cannot {action} {path}: {source}. See that the directory exists and is writable")]
+    #[error("cannot {action} {path}: {source}. Check that the directory exists and is writable")]
     File {
         /// The operation, such as `rename`.
         action: &'static str,
@@ -69,7 +72,7 @@ pub enum StoreError {
         source: io::Error,
     },
     /// The caller has skipped or repeated entries.
-    #[error("entry {found} cannot be applied: the next one is {expected}")]
+    #[error("cannot apply entry {found} out of order: expected entry {expected}")]
     Gap {
         /// The index of the first entry in the call.
         found: Index,
@@ -78,8 +81,8 @@ pub enum StoreError {
     },
     /// A snapshot cannot be written.
     #[error(
-        "cannot write a snapshot of {path}: {source}. See that both disks work and have room for \
-         it, and try again"
+        "cannot write a snapshot of {path}: {source}. Check the source and destination disks \
+         for errors and free space, then retry"
     )]
     WriteSnapshot {
         /// The file of the store.
@@ -130,15 +133,15 @@ impl Mismatch {
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// The data cannot be read.
-    #[error("its data cannot be read: {0}")]
+    #[error("cannot read the snapshot data: {0}")]
     Unreadable(#[from] io::Error),
     /// The data is not a snapshot of a key-value store.
-    #[error("this is not a snapshot of a key-value store")]
+    #[error("not a key-value store snapshot")]
     NotASnapshot,
     /// The data was written by a program with another format.
     #[error(
-        "it has format {found}; this program reads format {expected}. Restore it with the release \
-         that wrote it"
+        "the snapshot has format {found}; this release reads format {expected}. Restore it \
+         with the release that wrote it"
     )]
     OtherFormat {
         /// The format of the data.
@@ -147,7 +150,7 @@ pub enum SnapshotError {
         expected: u32,
     },
     /// The data reflects the log up to an unexpected index.
-    #[error("it reflects the log up to {found}, and not up to {expected}")]
+    #[error("the snapshot covers the log up to index {found}, but index {expected} was expected")]
     OtherIndex {
         /// The index in the data.
         found: Index,
@@ -155,13 +158,13 @@ pub enum SnapshotError {
         expected: Index,
     },
     /// The data ends too early.
-    #[error("it is truncated: it ends at byte {offset}. Fetch it again")]
+    #[error("the snapshot is truncated at byte {offset}. Fetch it again")]
     Truncated {
         /// The position of the end, in bytes.
         offset: u64,
     },
     /// The data is damaged.
-    #[error("it is damaged: {reason}, before byte {offset}. Fetch it again")]
+    #[error("the snapshot is corrupt before byte {offset}: {reason}. Fetch it again")]
     Damaged {
         /// The position after the damaged part, in bytes.
         offset: u64,

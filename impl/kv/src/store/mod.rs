@@ -209,8 +209,8 @@ impl KvStore {
             .map_err(|error| failed(error.to_string()))?;
         if found != server {
             return Err(failed(format!(
-                "it belongs to {found}, not to {server}. Remove it: the server makes it again from its \
-                 snapshot and its log"
+                "the store belongs to {found}, not to {server}. Remove it: the server \
+                 rebuilds it from its snapshot and log"
             )));
         }
         self.server = Some(server);
@@ -260,7 +260,7 @@ impl KvStore {
         all.and_then(|all| usage.commit(all, self.applied()))
             .map_err(storage(&self.shared.path))?;
         self.usage.lock().note_sync(self.applied());
-        tracing::debug!(index = %self.applied(), "the store was synced");
+        tracing::debug!(index = %self.applied(), "store synced");
         Ok(())
     }
 
@@ -271,7 +271,7 @@ impl KvStore {
         database.compact().map_err(storage(&self.shared.path))?;
         drop(current);
         self.usage.lock().compacted();
-        tracing::info!("the file of the store was compacted");
+        tracing::info!("store compacted");
         self.commit_durably()
     }
 
@@ -318,8 +318,8 @@ fn refuse_unknown(first: Index, entries: &[Entry]) -> Result<(), String> {
             && let Err(why) = Command::decode(command.as_slice())
         {
             return Err(format!(
-                "entry {} has a command that this release does not accept ({why}). Another release has \
-                 written it: run that one",
+                "entry {} has a command that this release does not accept ({why}). Run the \
+                 release that wrote it",
                 first.plus(place)
             ));
         }
@@ -407,7 +407,10 @@ impl KvReader {
         }
         let Current { database, is_stand_in } = self.shared.current();
         if is_stand_in {
-            return Err(io::Error::other("a snapshot is being restored in its place").into());
+            return Err(io::Error::other(
+                "the store is unavailable while a snapshot is being restored",
+            )
+            .into());
         }
         let table = database.begin_read()?.open_table(state::DATA)?;
         versioned(table.get(key)?.as_ref().map(redb::AccessGuard::value))

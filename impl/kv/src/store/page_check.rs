@@ -35,9 +35,9 @@ impl DamageSignal {
     }
 
     fn raise(&self, mismatch: Mismatch) -> io::Error {
-        tracing::error!("the store is damaged: {mismatch}");
+        tracing::error!("the store is corrupt: {mismatch}");
         if let Err(error) = self.directory.create(DAMAGE_FILE).and_then(|_| self.directory.sync()) {
-            tracing::warn!(%error, "the next start will not know of the damage");
+            tracing::warn!(%error, "cannot record the store corruption for the next startup");
         }
         self.is_raised.send_replace(true);
         io::Error::other(mismatch)

@@ -101,7 +101,7 @@ impl<'r> SnapshotReader<'r> {
                     self.end()?;
                     continue;
                 }
-                _ => return self.damaged("there is no such kind of record"),
+                _ => return self.damaged("unknown record type"),
             };
             bytes += record.bytes();
             batch.push(record);
@@ -113,7 +113,7 @@ impl<'r> SnapshotReader<'r> {
         let key_length = self.u32()? as usize;
         let value_length = self.u32()? as usize;
         if !(1..=MAX_KEY).contains(&key_length) || value_length > MAX_VALUE {
-            return self.damaged("a key or a value is longer or shorter than they can be");
+            return self.damaged("invalid key or value length");
         }
         let key = self.bytes(key_length)?;
         let stored = self.bytes(VERSION_LENGTH + value_length)?;
@@ -122,7 +122,7 @@ impl<'r> SnapshotReader<'r> {
         }
         let version = stored.first_chunk().copied().map_or(0, u64::from_le_bytes);
         if !(1..=self.index.0).contains(&version) {
-            return self.damaged("a version is not in the log that the snapshot reflects");
+            return self.damaged("a key's version is outside the snapshot's index range");
         }
         self.keys += 1;
         self.footprint += footprint(&key, &stored);
@@ -136,18 +136,18 @@ impl<'r> SnapshotReader<'r> {
         let (last_use, last_serial) = (self.u64()?, self.u64()?);
         let [length] = self.array()?;
         if usize::from(length) > MAX_ANSWER {
-            return self.damaged("an answer is longer than it can be");
+            return self.damaged("a session's cached response is too long");
         }
         let last_answer = self.bytes(usize::from(length))?;
         if client <= self.last_client || self.sessions >= MAX_SESSIONS {
-            return self.damaged("the sessions are not in order, or too many");
+            return self.damaged("too many sessions, or sessions out of order");
         }
         if !(client..=self.index.0).contains(&last_use) {
-            return self.damaged("a session's use is not in the log that the snapshot reflects");
+            return self.damaged("a session's last use is outside the snapshot's index range");
         }
         let is_new = last_serial == 0;
         if is_new != last_answer.is_empty() || !is_new && Answer::decode(&last_answer).is_err() {
-            return self.damaged("what a session remembers is no answer");
+            return self.damaged("a session's cached response is invalid");
         }
         self.sessions += 1;
         self.last_client = client;
@@ -156,7 +156,7 @@ impl<'r> SnapshotReader<'r> {
 
     fn end(&mut self) -> Result<(), SnapshotError> {
         if (self.u64()?, self.u64()?) != (self.keys, self.sessions) {
-            return self.damaged("the end counts other records than there are");
+            return self.damaged("the record counts in the trailer do not match");
         }
         match self.array::<1>() {
             Err(SnapshotError::Truncated { .. }) => {
@@ -164,7 +164,7 @@ impl<'r> SnapshotReader<'r> {
                 Ok(())
             }
             Err(error) => Err(error),
-            Ok(_) => self.damaged("something follows the end"),
+            Ok(_) => self.damaged("unexpected data after the trailer"),
         }
     }
 

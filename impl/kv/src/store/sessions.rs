@@ -102,9 +102,11 @@ impl<'t> Sessions<'t> {
     fn make_room(&mut self) -> Result<(), redb::Error> {
         loop {
             let last = self.ranks.last()?.map(|(rank, _)| rank.value());
-            let (count, rank, owner) = last.ok_or_else(|| damaged("sessions without owners"))?;
+            let (count, rank, owner) =
+                last.ok_or_else(|| damaged("the session table has sessions without an owner"))?;
             let oldest = self.oldest(owner)?;
-            let (last_use, client) = oldest.ok_or_else(|| damaged("an owner without sessions"))?;
+            let (last_use, client) =
+                oldest.ok_or_else(|| damaged("the session table has an owner without sessions"))?;
             if u64::MAX - rank != last_use {
                 // The owner has used its oldest session since the rank was stored. Each use causes
                 // at most one such correction.

@@ -96,8 +96,8 @@ impl FrozenState {
             for number in [client.value(), owner, last_use, last_serial] {
                 out.write_all(&number.to_le_bytes())?;
             }
-            let length =
-                u8::try_from(answer.len()).map_err(|_| damaged("an answer in `sessions`"))?;
+            let length = u8::try_from(answer.len())
+                .map_err(|_| damaged("a cached response in `sessions` is too long"))?;
             out.write_all(&[length])?;
             out.write_all(answer)?;
             count += 1;

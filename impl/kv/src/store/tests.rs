@@ -101,7 +101,7 @@ fn damaged(bytes: &[u8]) -> (TempDir, KvStore, Scrubber) {
 #[track_caller]
 fn assert_damaged<T: fmt::Debug, E: fmt::Display>(result: Result<T, E>) {
     let error = result.unwrap_err().to_string();
-    assert!(error.contains("state.redb is damaged. Remove it"), "{error}");
+    assert!(error.contains("state.redb is corrupt. Remove it"), "{error}");
 }
 
 #[test]

@@ -26,7 +26,7 @@ fn with(line: &str, other: &str) -> String {
 #[test]
 fn a_key_behind_the_header_of_another_table() {
     let text = SMALLEST.replace("data = \"data\"\n", "") + "data = \"data\"\n";
-    let words = ["`data`", "inside the table [[members]]", "move `data` up, above the first line"];
+    let words = ["`data`", "inside the table [[members]]", "move `data` above the first [table]"];
     refused(&text, "data =", &words);
     let text = format!("heartbeat = \"10ms\"\n{SMALLEST}");
     refused(&text, "heartbeat", &["`heartbeat`", "top of the file", "into the table [timing]"]);
@@ -63,9 +63,9 @@ fn values_out_of_range_name_their_key() {
     refused(&top("max_connections = 0"), "max_conn", &["max_connections: must be above 0"]);
     refused(&top("request_timeout = \"0s\""), "request", &["request_timeout: must be above 0"]);
     refused(&top("cache_mib = 99999999"), "cache", &["cache_mib: must be at most"]);
-    refused(&top("listen_peers = \"x\""), "listen", &["listen_peers: \"x\" is not an address"]);
-    refused(&top("listen_peers = \" a:1\""), "listen", &["listen_peers: \" a:1\" is not an"]);
-    refused(&top("listen_clients = \":1\""), "listen", &["listen_clients: \":1\" is not an"]);
+    refused(&top("listen_peers = \"x\""), "listen", &["listen_peers: invalid address \"x\""]);
+    refused(&top("listen_peers = \" a:1\""), "listen", &["listen_peers: invalid address \" a:1\""]);
+    refused(&top("listen_clients = \":1\""), "listen", &["listen_clients: invalid address \":1\""]);
     let slow = below("timing", "heartbeat = \"100ms\"");
     refused(
         &slow,
@@ -99,7 +99,7 @@ fn members_that_make_no_sense() {
     let two = format!("{SMALLEST}{second}");
     assert_eq!(read(&two).unwrap().members.len(), 2);
     let text = two.replace(":7202", "");
-    refused(&text, "peer = \"127.0.0.1\"", &["members[2].peer: \"127.0.0.1\" is not an address"]);
+    refused(&text, "peer = \"127.0.0.1\"", &["members[2].peer: invalid address \"127.0.0.1\""]);
     let text = two.replace(":7102", ":70000");
     refused(&text, "70000", &["members[2].client: "]);
     let text = two.replace("id = 2", "id = 0 # none");
@@ -107,7 +107,7 @@ fn members_that_make_no_sense() {
     let text = two.replace("id = 2", "id = 1 # again");
     refused(&text, "# again", &["members[2].id: two members have id 1"]);
     let text = two.replace(":7202\"", ":7201\" # too");
-    refused(&text, "# too", &["members[2].peer: 127.0.0.1:7201 is there twice"]);
+    refused(&text, "# too", &["members[2].peer: duplicate address 127.0.0.1:7201"]);
     let text = two.replace("id = 1\ndata", "id = 7 # who?\ndata");
     refused(&text, "# who?", &["id: 7 is not among the members [1, 2]"]);
 }

@@ -31,7 +31,8 @@ fn a_stranger_with_the_id_of_a_member_is_named_and_costs_no_redundancy() {
     std::fs::write(cluster.config(9), cluster.on_any_ports(&text)).unwrap();
     init(&cluster.config(9));
     let _stranger = Processes(vec![start(&cluster, 9)]);
-    let said = says(&cluster, &["status"], 0, &format!("A stranger at {address} calls itself n3"));
+    let said =
+        says(&cluster, &["status"], 0, &format!("Another server at {address} claims to be n3"));
     assert!(!said.to_lowercase().contains("replace"), "{said}");
 }
 
@@ -128,9 +129,9 @@ fn a_link_between_followers_that_works_one_way_costs_the_redundancy() {
         .unwrap();
     (1..=3).for_each(|id| cluster.start(id));
     let said = wait_for("server 1 to lead", || {
-        says(&cluster, &["transfer", "1"], 0, "n1 leads");
+        says(&cluster, &["transfer", "1"], 0, "n1 is the leader");
         let said = says(&cluster, &["status"], 1, "n2 cannot connect to n3");
-        said.contains("2 of 3 do their part; n3 is not reached by all").then_some(said)
+        said.contains("2 of 3 voters healthy; n3 is not reached by all").then_some(said)
     });
     assert!(said.contains("Only n3 may be restarted"), "{said}");
 }

@@ -1,6 +1,6 @@
 //! A page in a browser cannot make a server do anything, whatever host name the page uses.
 
-use crate::support::cluster::{CALM, Cluster};
+use crate::support::cluster::Cluster;
 use crate::support::http::{ask, await_ok, get, rest, say};
 
 fn status_of(port: u16, headers: &str) -> u16 {
@@ -45,7 +45,7 @@ fn a_request_names_the_server_that_it_is_for() {
         for port in [port, cluster.health_ports[0]] {
             let (status, answer) = ask(port, "GET /readyz HTTP/1.1", &format!("Host: {host}\r\n"));
             assert_eq!(status, 421, "{host}: {answer}");
-            assert!(answer.contains("is not a name of this server"), "{answer}");
+            assert!(answer.contains("unknown host"), "{answer}");
         }
     }
     // A whole URL is checked in addition to the header.
@@ -120,7 +120,7 @@ fn a_page_of_an_allowed_origin_is_served_and_may_read_the_answer() {
 #[test]
 fn a_stored_page_is_not_served_as_a_page() {
     let (cluster, port) = Cluster::single("").ready();
-    cluster.runtime.block_on(cluster.client().put(b"page", "<script>alert(1)</script>")).unwrap();
+    cluster.put(&mut cluster.client(), b"page", "<script>alert(1)</script>");
     let (_, answer) = get(port, "/v1/kv/page");
     assert!(answer.contains("content-type: application/octet-stream\r\n"), "{answer}");
     assert!(answer.contains("x-content-type-options: nosniff\r\n"), "{answer}");
@@ -128,7 +128,7 @@ fn a_stored_page_is_not_served_as_a_page() {
 
 #[test]
 fn a_page_of_an_allowed_origin_reaches_the_leader_without_a_redirection() {
-    let cluster = Cluster::started(&format!("{CALM}allowed_origins = [\"https://app.example\"]"));
+    let cluster = Cluster::with_fixed_leader("allowed_origins = [\"https://app.example\"]");
     let page = "Host: localhost\r\nOrigin: https://app.example\r\n";
     for &port in &cluster.client_ports {
         await_ok(port, "/readyz");

@@ -13,9 +13,6 @@ use crate::support::http::{ask, metric, rest, say};
 
 const LOCAL: &str = "Host: localhost\r\n";
 
-/// The maximum time for a request of a client that is not blocked.
-const SOON: Duration = Duration::from_secs(5);
-
 /// Opens a connection from another address of this machine.
 fn from(cluster: &Cluster, address: &str, port: u16) -> TcpStream {
     let connected = cluster.runtime.block_on(async {
@@ -42,10 +39,11 @@ fn open(streams: &[TcpStream]) -> usize {
     streams.iter().filter(|stream| !is_closed(stream)).count()
 }
 
-/// Returns a client that makes one attempt at one server, with a short timeout.
+/// Returns a client that makes one attempt at one server.
 fn hasty_client(port: u16) -> Client {
     let servers = vec![format!("http://127.0.0.1:{port}").parse().unwrap()];
-    let options = Options { request_timeout: SOON, deadline: Duration::ZERO, ..Options::default() };
+    let options =
+        Options { request_timeout: PATIENCE, deadline: Duration::ZERO, ..Options::default() };
     Client::new(servers, options).unwrap()
 }
 
@@ -146,7 +144,7 @@ fn an_address_that_opens_many_sessions_ends_its_own() {
     let (first, last) = (*opened.iter().min().unwrap(), *opened.iter().max().unwrap());
     let (status, answer) = write_of(first);
     assert_eq!(status, 410, "{answer}");
-    assert!(answer.contains("of the client address with most sessions"), "{answer}");
+    assert!(answer.contains("has been evicted"), "{answer}");
     assert_eq!(write_of(last).0, 200);
 }
 

@@ -78,7 +78,8 @@ fn a_mistake_is_shown_with_its_key_its_file_and_its_line() {
         text.replace("data = \"node-1\"\n", "") + "data = \"node-1\"\n",
     )
     .unwrap();
-    let words = ["`data` stands inside the table [[members]]", "move `data` up", "node-1.toml:17"];
+    let words =
+        ["`data` is not allowed inside the table [[members]]", "move `data` up", "node-1.toml:17"];
     refused(&check(&cluster.config(1)), &words);
     refused(&failing(&cluster.config(1)), &words);
 
@@ -119,7 +120,7 @@ fn certificates_and_keys_that_cannot_be_used_are_named_with_their_keys() {
 fn a_snapshot_that_cannot_be_read_is_named_with_what_to_do() {
     let mut cluster = Cluster::started("");
     let mut client = cluster.client();
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     let leader = cluster.leader();
     let address = cluster.addresses().swap_remove(usize::try_from(leader - 1).unwrap());
     let taken = raftctl(&["--servers", &address.to_string(), "snapshot"]).output().unwrap();

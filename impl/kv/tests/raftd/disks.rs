@@ -51,7 +51,7 @@ fn a_follower_whose_disk_alone_is_full_runs_on_and_is_not_ready() {
     wait_for("the third server", || cluster.status(3)?.leader);
     let (mut client, port) = (cluster.client(), cluster.health_ports[2]);
     for key in 0..60 {
-        cluster.runtime.block_on(client.put(&[key], vec![0; 1_000_000])).unwrap();
+        cluster.put(&mut client, &[key], vec![0; 1_000_000]);
     }
     wait_for("the reason", || {
         crate::support::http::get(port, "/readyz").1.find("the disk is full")
@@ -83,7 +83,7 @@ fn an_idle_server_gives_the_room_of_deleted_values_back() {
     let (cluster, _) = Cluster::single("").ready();
     let mut client = cluster.client();
     for key in 0..12 {
-        cluster.runtime.block_on(client.put(&[key], vec![0; 1_000_000])).unwrap();
+        cluster.put(&mut client, &[key], vec![0; 1_000_000]);
     }
     for key in 0..11 {
         cluster.runtime.block_on(client.delete(&[key])).unwrap();

@@ -9,7 +9,7 @@ fn with_data() -> Cluster {
     let mut client = cluster.client();
     for number in 0..50 {
         let key = format!("key/{number}");
-        cluster.runtime.block_on(client.put(key.as_bytes(), vec![b'v'; 2000])).unwrap();
+        cluster.put(&mut client, key.as_bytes(), vec![b'v'; 2000]);
     }
     let last = cluster.status(cluster.leader()).unwrap().last_index;
     wait_for("server 1 to catch up", || (cluster.status(1)?.applied_index >= last).then_some(()));
@@ -95,7 +95,7 @@ fn two_servers_with_one_id() {
     process.kill().unwrap();
     process.wait().unwrap();
     let mut client = cluster.client();
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     assert!(cluster.is_running(3));
 }
 
@@ -175,7 +175,7 @@ fn a_state_that_is_damaged_is_refused_and_one_that_is_gone_is_made_again() {
     let mut client = cluster.client();
     for number in 0..50 {
         let key = format!("key/{number}");
-        cluster.runtime.block_on(client.put(key.as_bytes(), vec![b'v'; 2000])).unwrap();
+        cluster.put(&mut client, key.as_bytes(), vec![b'v'; 2000]);
     }
     let last = cluster.status(cluster.leader()).unwrap().last_index;
     wait_for("server 1 to catch up", || (cluster.status(1)?.applied_index >= last).then_some(()));

@@ -18,7 +18,7 @@ fn frame(frame: &Frame) -> Vec<u8> {
 
 fn goes_on(cluster: &mut Cluster) {
     let mut client = cluster.client();
-    cluster.runtime.block_on(client.put(b"still", "here")).unwrap();
+    cluster.put(&mut client, b"still", "here");
     for id in 1..=3 {
         assert!(cluster.is_running(id), "{}", cluster.log(id));
         assert!(!cluster.log(id).contains("panicked"), "{}", cluster.log(id));

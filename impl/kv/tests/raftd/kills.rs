@@ -132,7 +132,7 @@ fn a_follower_that_was_away_for_long_gets_a_snapshot() {
     let mut client = cluster.client();
     for number in 0..100 {
         let key = format!("key/{number}");
-        cluster.runtime.block_on(client.put(key.as_bytes(), value.clone())).unwrap();
+        cluster.put(&mut client, key.as_bytes(), value.clone());
     }
     let leader = cluster.leader();
     let compacted = || {
@@ -160,7 +160,7 @@ fn a_follower_that_was_away_for_long_gets_a_snapshot() {
 fn a_server_that_is_told_to_stop_stops_cleanly() {
     let mut cluster = Cluster::started("");
     let mut client: Client = cluster.client();
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     for id in 1..=3 {
         assert_eq!(cluster.terminate(id), Some(0), "{}", cluster.log(id));
     }

@@ -21,34 +21,34 @@ fn refused(cluster: &Cluster, arguments: &[&str], code: i32, words: &str) {
 fn a_server_joins_and_votes_and_another_one_leaves() {
     let mut cluster = Cluster::started("");
     let mut client = cluster.client();
-    cluster.runtime.block_on(client.put(b"key", "before")).unwrap();
+    cluster.put(&mut client, b"key", "before");
     let [peer, address] = joins(&cluster, 4);
     let add = ["add", "4", "--peer", &peer, "--client", &address];
 
     refused(&cluster, &["promote", "4"], 2, "n4 is not a member");
     refused(&cluster, &["remove", "4"], 2, "n4 is not a member");
-    assert!(member(&cluster, &add).starts_with("n4 receives the log."));
-    assert!(member(&cluster, &add).starts_with("n4 receives the log."), "it can be repeated");
+    assert!(member(&cluster, &add).starts_with("n4 is a learner."));
+    assert!(member(&cluster, &add).starts_with("n4 is a learner."), "it can be repeated");
     refused(&cluster, &["promote", "4", "--patience", "300ms"], 1, "n4 has not caught up yet");
     let [taken, other] = [format!("127.0.0.1:{}", cluster.peer_ports[0]), "host:1".to_owned()];
     let same = ["add", "5", "--peer", &peer, "--client", &other];
-    refused(&cluster, &same, 2, "n4 has that address");
+    refused(&cluster, &same, 2, "n4 already uses that address");
     let of_founder = ["add", "5", "--peer", &taken, "--client", &other];
-    refused(&cluster, &of_founder, 2, "n1 has that address");
+    refused(&cluster, &of_founder, 2, "n1 already uses that address");
 
     let _four = Processes(vec![start(&cluster, 4)]);
-    assert_eq!(member(&cluster, &["promote", "4"]), "n4 votes. The voters are n1 n2 n3 n4.\n");
-    assert_eq!(member(&cluster, &["promote", "4"]), "n4 votes. The voters are n1 n2 n3 n4.\n");
+    assert_eq!(member(&cluster, &["promote", "4"]), "n4 is a voter. The voters are n1 n2 n3 n4.\n");
+    assert_eq!(member(&cluster, &["promote", "4"]), "n4 is a voter. The voters are n1 n2 n3 n4.\n");
     let listed = member(&cluster, &["list"]);
     assert!(
-        listed.lines().any(|line| line.contains("n4 votes") && line.contains(&address)),
+        listed.lines().any(|line| line.contains("n4 voter") && line.contains(&address)),
         "{listed}"
     );
 
     // The leader hands over before it leaves.
     let leader = cluster.leader();
     let left = member(&cluster, &["remove", &leader.to_string()]);
-    assert!(left.starts_with(&format!("n{leader} has left")), "{left}");
+    assert!(left.starts_with(&format!("n{leader} was removed")), "{left}");
     member(&cluster, &["remove", &leader.to_string()]);
     let back = ["add", &leader.to_string(), "--peer", "host:2", "--client", "host:3"];
     refused(&cluster, &back, 2, "an id is used once");
@@ -61,7 +61,7 @@ fn a_server_joins_and_votes_and_another_one_leaves() {
     let mut client = client_of(&address);
     let found = cluster.runtime.block_on(client.get(b"key")).unwrap().unwrap();
     assert_eq!(found.value, "before");
-    cluster.runtime.block_on(client.put(b"key", "after")).unwrap();
+    cluster.put(&mut client, b"key", "after");
 }
 
 #[test]
@@ -79,14 +79,14 @@ fn the_only_voter_stays_and_can_be_replaced() {
     let replace = ["replace", &leader, "4", "--peer", &peer, "--client", &address];
     assert!(member(&cluster, &replace).contains("The voters are n4."));
     let mut client = client_of(&address);
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
 }
 
 #[test]
 fn a_cluster_goes_on_with_one_server_after_it_has_lost_the_others() {
     let mut cluster = Cluster::started("");
     let mut client = cluster.client();
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     let last = cluster.status(cluster.leader()).unwrap().commit_index;
     wait_for("server 3 to have it", || (cluster.status(3)?.commit_index >= last).then_some(()));
     let running = failing_recovery(&cluster.config(3));
@@ -94,9 +94,11 @@ fn a_cluster_goes_on_with_one_server_after_it_has_lost_the_others() {
     (1..=3).for_each(|id| cluster.kill(id));
 
     let asked = offline("recover", &cluster.config(3), &[]);
-    assert!(asked.contains("Nothing was changed.") && asked.contains("removes for good: n1 n2."));
+    assert!(
+        asked.contains("Nothing was changed.") && asked.contains("permanently removes: n1 n2.")
+    );
     let done = offline("recover", &cluster.config(3), &["--lose-what-is-missing"]);
-    assert!(done.contains("is the only member now."), "{done}");
+    assert!(done.contains("is now the only member."), "{done}");
     cluster.start(3);
     let mut client = client_of(&format!("127.0.0.1:{}", cluster.client_ports[2]));
     let found = cluster.runtime.block_on(client.get(b"key")).unwrap().unwrap();
@@ -117,7 +119,7 @@ fn a_change_waits_for_a_majority_of_the_new_voters() {
     let four = Processes(vec![start(&cluster, 4)]);
     member(&cluster, &["add", "4", "--peer", &peer, "--client", &address]);
     wait_for("server 4 to have the log", || {
-        let members = cluster.status(leader)?.members;
+        let members = cluster.status(cluster.leader())?.members;
         members.iter().any(|member| member.id == 4 && member.lag == Some(0)).then_some(())
     });
     cluster.kill(stays);
@@ -127,7 +129,8 @@ fn a_change_waits_for_a_majority_of_the_new_voters() {
     let replace =
         ["member", "replace", &leaves, "4", "--peer", &peer, "--client", &address, "--force"];
     std::thread::scope(|scope| {
-        let change = scope.spawn(|| cluster.raftctl(&replace));
+        let change =
+            scope.spawn(|| cluster.raftctl(&[&["--timeout", "70s"][..], &replace].concat()));
         wait_for("the change to begin", || {
             let members = cluster.status(leader)?.members;
             members.iter().any(|member| member.vote == Vote::Leaves).then_some(())
@@ -138,7 +141,7 @@ fn a_change_waits_for_a_majority_of_the_new_voters() {
         let _back = Processes(vec![start(&cluster, stays)]);
         let output = change.join().unwrap();
         assert_exit(&output, 0);
-        cluster.runtime.block_on(cluster.client().put(b"key", "of the new voters")).unwrap();
+        cluster.put(&mut cluster.client(), b"key", "of the new voters");
     });
 }
 
@@ -153,10 +156,10 @@ fn a_server_that_works_is_not_removed_while_another_one_of_three_is_down() {
         let healthy = healthy.to_string();
         refused(&cluster, &["remove", &healthy], 2, &format!("n{down} does not answer"));
         refused(&cluster, &["remove", &healthy], 2, &format!("Remove n{down} instead"));
-        cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+        cluster.put(&mut client, b"key", "value");
     }
-    assert!(member(&cluster, &["remove", &down.to_string()]).contains("has left"));
-    cluster.runtime.block_on(client.put(b"key", "of two")).unwrap();
+    assert!(member(&cluster, &["remove", &down.to_string()]).contains("was removed"));
+    cluster.put(&mut client, b"key", "of two");
 }
 
 /// Tells the cluster that a follower is reached at another port. Returns the output.
@@ -213,7 +216,7 @@ fn every_backup_has_the_latest_state_also_with_a_server_down() {
     let folder = cluster.path("backups");
     std::fs::create_dir(&folder).unwrap();
     for _ in 0..3 {
-        let written = cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+        let written = cluster.put(&mut client, b"key", "value");
         let output = cluster.raftctl(&["backup", folder.to_str().unwrap()]);
         assert_exit(&output, 0);
         let file = String::from_utf8(output.stdout).unwrap();
@@ -225,7 +228,7 @@ fn every_backup_has_the_latest_state_also_with_a_server_down() {
 /// `without`. Returns the path of the backup.
 fn begin_again(cluster: &mut Cluster, without: Option<u64>) -> String {
     let mut client = cluster.client();
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     let output = cluster.raftctl(&["backup", cluster.path("backups").to_str().unwrap()]);
     assert_exit(&output, 0);
     let backup = String::from_utf8(output.stdout).unwrap().trim().to_owned();
@@ -262,7 +265,7 @@ fn a_new_cluster_begins_with_the_backup_of_another_one() {
     assert_eq!(found.value.as_ref(), b"value");
     // A key keeps its version.
     assert!(backup.contains(&format!("snapshot-{}-", found.version)), "{backup}");
-    cluster.runtime.block_on(client.put(b"key", "later")).unwrap();
+    cluster.put(&mut client, b"key", "later");
 
     // A server that joins could have the wrong one.
     joins(&cluster, 4);

@@ -51,7 +51,7 @@ fn servers_with_another_list_of_members_do_not_take_over() {
     cluster.kill(3);
     let options = Options { deadline: PATIENCE, ..Options::default() };
     let mut client = Client::new(cluster.addresses()[..2].to_vec(), options).unwrap();
-    cluster.runtime.block_on(client.put(b"key", "acknowledged")).unwrap();
+    cluster.put(&mut client, b"key", "acknowledged");
 
     // Server 3 has voted in a cluster of three, so it refuses to start in a cluster of five.
     configure_five(&cluster);
@@ -87,14 +87,14 @@ fn servers_with_another_list_of_members_do_not_take_over() {
         cluster.status(1)?.members.into_iter().find(|member| member.id == 3)?.refused
     });
     assert_eq!(why, "the founding members differ: n3 has 1 2 3 4 5, n1 has 1 2 3");
-    assert!(cluster.status(1).unwrap().leader.is_some_and(|leader| leader < 3));
+    assert!(wait_for("a leader", || cluster.status(1)?.leader) < 3);
 }
 
 #[test]
 fn the_status_shows_that_a_server_with_new_data_is_refused() {
     let mut cluster = Cluster::started("");
     let mut client = cluster.client();
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     wait_for("every server to do its part", || {
         cluster.raftctl(&["status"]).status.success().then_some(())
     });
@@ -106,11 +106,11 @@ fn the_status_shows_that_a_server_with_new_data_is_refused() {
         let output = cluster.raftctl(&["status"]);
         let said = stdout(&output);
         // A leader that was just elected has not heard from its follower yet.
-        let is_settled = said.contains("3 of 3 agree") && said.contains("2 of 3 do their part");
+        let is_settled = said.contains("3 of 3 agree") && said.contains("2 of 3 voters healthy");
         (output.status.code() == Some(1) && is_settled).then_some(said)
     });
-    assert!(said.contains("REDUNDANCY LOST: 2 of 3 do their part; n3 is refused."), "{said}");
-    assert!(said.contains("refuses n3: n3 has been here with another data directory"), "{said}");
+    assert!(said.contains("REDUNDANCY LOST: 2 of 3 voters healthy; n3 is refused."), "{said}");
+    assert!(said.contains("rejects n3: n3 has been here with another data directory"), "{said}");
     assert!(said.lines().all(|line| line.chars().count() <= 100), "{said}");
     let leader = cluster.leader();
     let sees = |server: u64, other: u64| {

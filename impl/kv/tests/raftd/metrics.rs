@@ -6,7 +6,7 @@ use std::net::TcpStream;
 
 use raft_kv::server::metrics::all;
 
-use crate::support::cluster::{CALM, Cluster, wait_for};
+use crate::support::cluster::{Cluster, wait_for};
 use crate::support::prometheus::{Exposition, parse};
 
 /// Sends a request, and returns the whole answer.
@@ -47,7 +47,7 @@ fn port(cluster: &Cluster, id: u64) -> u16 {
 
 #[test]
 fn metrics_are_exposed_as_they_are_documented_and_by_the_rules() {
-    let cluster = Cluster::started(CALM);
+    let cluster = Cluster::with_fixed_leader("");
     let leader = cluster.leader();
     let leads = port(&cluster, leader);
     ask(leads, "PUT /v1/kv/key", b"value");
@@ -75,7 +75,7 @@ fn metrics_are_exposed_as_they_are_documented_and_by_the_rules() {
 
 #[test]
 fn requests_are_counted_by_route_method_and_outcome_and_a_client_cannot_make_up_labels() {
-    let cluster = Cluster::started(CALM);
+    let cluster = Cluster::with_fixed_leader("");
     let leader = cluster.leader();
     let leads = port(&cluster, leader);
     // Requests during the start have no route either.
@@ -112,7 +112,7 @@ fn requests_are_counted_by_route_method_and_outcome_and_a_client_cannot_make_up_
 
 #[test]
 fn connections_are_counted_while_they_are_open() {
-    let cluster = Cluster::started(CALM);
+    let cluster = Cluster::with_fixed_leader("");
     let leads = port(&cluster, cluster.leader());
     let idle = |wanted: u32| {
         let open = sum(&metrics(leads), "http_connections", &[("state", "idle")]);
@@ -135,7 +135,7 @@ fn connections_are_counted_while_they_are_open() {
 #[test]
 fn a_follower_that_is_away_lags_and_comes_back_with_a_snapshot() {
     let snapshots = "snapshots = { log_mib = 1, mib_per_second = 64 }";
-    let mut cluster = Cluster::started(&format!("{CALM}{snapshots}"));
+    let mut cluster = Cluster::with_fixed_leader(snapshots);
     let leader = cluster.leader();
     let leads = port(&cluster, leader);
     let away = if leader == 3 { 2 } else { 3 };
@@ -144,7 +144,7 @@ fn a_follower_that_is_away_lags_and_comes_back_with_a_snapshot() {
     let mut put = |keys: std::ops::Range<u32>| {
         for key in keys {
             let key = key.to_be_bytes();
-            cluster.runtime.block_on(client.put(&key, vec![b'v'; 100_000])).unwrap();
+            cluster.put(&mut client, &key, vec![b'v'; 100_000]);
         }
     };
     put(0..8);

@@ -41,7 +41,7 @@ fn servers_that_have_joined_find_each_other_through_a_founder() {
     drop(joined);
     move_all(&cluster, &there, &[1, 4, 5]);
     let _moved = Processes([1, 4, 5].map(|id| start(&cluster, id)).into());
-    says(&there, &["transfer", "4"], 0, "n4 leads");
+    says(&there, &["transfer", "4"], 0, "n4 is the leader");
     says(&there, &["put", "key", "value"], 0, "");
     let said = says(&there, &["status"], 0, "n5 has moved");
     for command in said.lines().filter_map(|line| line.trim().strip_prefix("raftctl member ")) {

@@ -5,7 +5,6 @@ use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use std::time::{Duration, Instant};
 
 use crate::support::cluster::{Cluster, Ports, signal, wait_for};
 use crate::support::programs::{RAFTCTL, RAFTD, assert_exit, raftctl, raftd, stderr, stdout};
@@ -149,11 +148,7 @@ fn the_keys_of_certificates_are_for_their_owner() {
 
 #[test]
 fn a_client_waits_as_long_as_it_is_told_whatever_it_meets() {
-    const TIMEOUT: Duration = Duration::from_secs(3);
-    /// The additional time for the start of a process on a busy machine. It is shorter than the
-    /// timeout. A client that waited for the whole timeout twice, to connect and for an answer,
-    /// would take longer.
-    const MARGIN: Duration = Duration::from_secs(2);
+    // `the_deadline_covers_all_attempts_and_pauses` checks the exact duration, in simulated time.
     let mut cluster = Cluster::new("");
     cluster.start(1);
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -179,16 +174,15 @@ fn a_client_waits_as_long_as_it_is_told_whatever_it_meets() {
     for servers in servers {
         for command in commands {
             let mut program = raftctl(&[]);
-            program.args(["--timeout", "3s", "--servers", servers, "--ca"]).arg(&authority);
+            program.args(["--timeout", "1s", "--servers", servers, "--ca"]).arg(&authority);
             program.args(command).stdout(Stdio::null()).stderr(Stdio::piped());
             let what = format!("{command:?} of {servers}");
-            running.push((what, Instant::now(), program.spawn().unwrap()));
+            running.push((what, program.spawn().unwrap()));
         }
     }
     wait_for("all of them to end", || {
-        running.retain_mut(|(what, began, child)| {
+        running.retain_mut(|(what, child)| {
             let Some(status) = child.try_wait().unwrap() else { return true };
-            assert!(began.elapsed() < TIMEOUT + MARGIN, "{what} took {:?}", began.elapsed());
             let code = status.code();
             assert!(matches!(code, Some(1 | 3 | 4)), "{what} ended with {code:?}");
             false

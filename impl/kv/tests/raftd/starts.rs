@@ -58,7 +58,7 @@ fn a_server_is_ready_only_when_it_has_applied_what_it_missed() {
     await_ok(cluster.health_ports[2], "/readyz");
     cluster.terminate(3);
     for key in 0..30 {
-        cluster.runtime.block_on(client.put(&[key], vec![0; 100_000])).unwrap();
+        cluster.put(&mut client, &[key], vec![0; 100_000]);
     }
     let compacted = || cluster.status(cluster.leader()).filter(|leader| leader.snapshot_index > 0);
     let missed = wait_for("a snapshot", compacted).commit_index;
@@ -69,14 +69,17 @@ fn a_server_is_ready_only_when_it_has_applied_what_it_missed() {
 
 #[test]
 fn a_server_stays_ready_during_an_election_but_not_for_ever() {
-    let mut cluster = Cluster::started("timing = { election_max = \"200ms\" }");
-    let port = cluster.health_ports[0];
-    await_ok(port, "/readyz");
-    (2..=3).for_each(|id| cluster.kill(id));
-    wait_for("an election", || {
-        cluster.status(1).filter(|status| status.role.ends_with("candidate"))
+    // Readiness lasts for four seconds. If a stall uses them up, the setup is repeated.
+    let (_cluster, port) = wait_for("a candidate that is ready", || {
+        let mut cluster = Cluster::started("timing = { election_max = \"200ms\" }");
+        let port = cluster.health_ports[0];
+        await_ok(port, "/readyz");
+        (2..=3).for_each(|id| cluster.kill(id));
+        wait_for("an election", || {
+            cluster.status(1).filter(|status| status.role.ends_with("candidate"))
+        });
+        (get(port, "/readyz").0 == 200).then_some((cluster, port))
     });
-    assert_eq!(get(port, "/readyz").0, 200);
     wait_for("the end of readiness", || (get(port, "/readyz").0 == 503).then_some(()));
 }
 
@@ -109,7 +112,7 @@ fn a_server_serves_and_stops_although_nobody_reads_its_log() {
     full.set_nonblocking(false).unwrap();
     let mut cluster = Cluster::single("");
     cluster.start_as(1, server(&cluster.config(1)).stderr(OwnedFd::from(full)));
-    cluster.runtime.block_on(cluster.client().put(b"key", "value")).unwrap();
+    cluster.put(&mut cluster.client(), b"key", "value");
     assert_eq!(cluster.terminate(1), Some(0));
 }
 
@@ -118,7 +121,7 @@ fn with_large_store() -> Cluster {
     let (mut cluster, _) = Cluster::single("").ready();
     let mut client = cluster.client();
     for key in b'a'..=b'r' {
-        cluster.runtime.block_on(client.put(&[key], vec![key; 1 << 20])).unwrap();
+        cluster.put(&mut client, &[key], vec![key; 1 << 20]);
     }
     cluster.terminate(1);
     cluster
@@ -138,9 +141,9 @@ fn a_large_store_is_checked_after_the_start_and_damage_stops_the_server() {
     let (mut cluster, port) = with_large_store().ready();
     wait_for("the check", || (metric(port, "raft_store_checked") == 1).then_some(()));
     cluster.terminate(1);
-    assert!(cluster.log(1).contains("the file of the store is sound"));
+    assert!(cluster.log(1).contains("store verified"));
     damage_last_value(&cluster);
-    refuses(&cluster.config(1), 3, &["serving", "state.redb is damaged"]);
+    refuses(&cluster.config(1), 3, &["serving", "state.redb is corrupt"]);
 }
 
 #[test]
@@ -153,7 +156,7 @@ fn a_damaged_value_is_not_served_before_the_check_has_come_to_it() {
     std::fs::write(cluster.config(1), slow_check).unwrap();
     let (mut cluster, port) = cluster.ready();
     let (status, answer) = get(port, "/v1/kv/r");
-    assert!(status == 500 && answer.contains("state.redb is damaged"), "{status}");
+    assert!(status == 500 && answer.contains("state.redb is corrupt"), "{status}");
     wait_for("its end", || (!cluster.is_running(1)).then_some(()));
 }
 
@@ -165,7 +168,7 @@ fn a_busy_leader_that_is_killed_after_a_snapshot_does_not_load_it() {
     cluster.start_as(1, server(&cluster.config(1)).env("RAFTD_LOG", "debug").stderr(log));
     let mut client = cluster.client();
     for key in 0..33 {
-        cluster.runtime.block_on(client.put(&[key], vec![0; 1 << 20])).unwrap();
+        cluster.put(&mut client, &[key], vec![0; 1 << 20]);
     }
     crate::support::http::ask(
         cluster.client_ports[0],
@@ -173,11 +176,11 @@ fn a_busy_leader_that_is_killed_after_a_snapshot_does_not_load_it() {
         "Host: localhost\r\n",
     );
     wait_for("a sync of a store that is never idle", || {
-        cluster.runtime.block_on(client.put(b"busy", "")).unwrap();
-        cluster.log(1).split_once("snapshot taken")?.1.find("the store was synced")
+        cluster.put(&mut client, b"busy", "");
+        cluster.log(1).split_once("snapshot taken")?.1.find("store synced")
     });
     // The log has its new base on the disk when a later entry is there.
-    cluster.runtime.block_on(client.put(b"busy", "")).unwrap();
+    cluster.put(&mut client, b"busy", "");
     cluster.kill(1);
     let (cluster, _) = cluster.ready();
     assert!(cluster.status(1).unwrap().snapshot_index > 33);

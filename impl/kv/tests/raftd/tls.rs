@@ -4,7 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use raft_kv::client::{Client, Options, Tls};
 
-use crate::support::cluster::{Cluster, wait_for};
+use crate::support::cluster::{Cluster, PATIENCE, wait_for};
 use crate::support::http::{ask, await_ok, get, rest, say};
 use crate::support::programs::{assert_exit, raftctl, stderr};
 
@@ -31,7 +31,8 @@ fn client(cluster: &Cluster) -> Client {
     let tls = Tls::read(&pki.join("ca.pem"), Some((&identity.0, &identity.1))).unwrap();
     let ports = cluster.client_ports.iter();
     let servers = ports.map(|port| format!("https://127.0.0.1:{port}").parse().unwrap()).collect();
-    Client::new(servers, Options { tls: Some(tls), ..Options::default() }).unwrap()
+    Client::new(servers, Options { tls: Some(tls), deadline: PATIENCE, ..Options::default() })
+        .unwrap()
 }
 
 #[test]
@@ -41,7 +42,7 @@ fn a_cluster_with_certificates_serves_those_who_have_one() {
     (1..=3).for_each(|id| configure(&cluster, id, id));
     (1..=3).for_each(|id| cluster.start(id));
     let mut client = client(&cluster);
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     let found = cluster.runtime.block_on(client.get(b"key")).unwrap().unwrap();
     assert_eq!(found.value, "value");
 }
@@ -65,16 +66,16 @@ fn who_speaks_in_the_clear_to_a_server_with_certificates_is_told() {
     (1..=3).for_each(|id| configure(&cluster, id, id));
     (1..=3).for_each(|id| cluster.start(id));
     let mut client = client(&cluster);
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     let port = cluster.client_ports[0];
     for beginning in ["GET /v1/status HTTP/1.1\r\nHost: localhost\r\n\r\n", "PUT "] {
         let answer = rest(say(port, beginning.as_bytes()));
         assert!(answer.starts_with("HTTP/1.1 400"), "{answer}");
-        assert!(answer.contains("this port speaks HTTPS"), "{answer}");
+        assert!(answer.contains("sent to an HTTPS port"), "{answer}");
     }
     let (said, code) = put_over(&cluster, "http");
     assert_eq!(code, Some(2), "{said}");
-    assert!(said.contains("this port speaks HTTPS") && said.contains("https://"), "{said}");
+    assert!(said.contains("sent to an HTTPS port") && said.contains("https://"), "{said}");
     // Health checks are served without TLS, on a separate port.
     assert_eq!(ask(cluster.health_ports[0], "GET /livez HTTP/1.1", "Host: localhost\r\n").0, 200);
 }
@@ -85,7 +86,7 @@ fn who_speaks_tls_to_a_server_without_certificates_is_told() {
     certificates(&cluster);
     let (said, code) = put_over(&cluster, "https");
     assert_eq!(code, Some(2), "{said}");
-    assert!(said.contains("does not speak TLS") && said.contains("http://"), "{said}");
+    assert!(said.contains("does not have TLS enabled") && said.contains("http://"), "{said}");
 }
 
 #[test]
@@ -97,7 +98,7 @@ fn a_server_with_the_certificate_of_another_one_is_refused() {
     configure(&cluster, 3, 2);
     (1..=3).for_each(|id| cluster.start(id));
     let mut client = client(&cluster);
-    cluster.runtime.block_on(client.put(b"key", "value")).unwrap();
+    cluster.put(&mut client, b"key", "value");
     wait_for("a word about it", || {
         cluster.log(1).contains("the certificate does not name n3").then_some(())
     });
@@ -128,7 +129,7 @@ fn new_files_count_for_clients_and_for_peers_without_a_restart() {
     certificates(&cluster);
     await_line(&cluster, 1, "read again");
     cluster.start(2);
-    cluster.runtime.block_on(client(&cluster).put(b"key", "value")).unwrap();
+    cluster.put(&mut client(&cluster), b"key", "value");
     assert_eq!(cluster.runtime.block_on(client(&cluster).status()).unwrap().id, 1);
 }
 
@@ -165,7 +166,7 @@ fn a_certificate_that_peers_would_refuse_does_not_replace_one_that_works() {
         std::fs::copy(from, to).unwrap();
     }
     await_line(&cluster, 1, "allow both serverAuth and clientAuth");
-    cluster.runtime.block_on(client(&cluster).put(b"key", "value")).unwrap();
+    cluster.put(&mut client(&cluster), b"key", "value");
 }
 
 #[test]

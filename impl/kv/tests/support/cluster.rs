@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use raft_kv::api::Status;
-use raft_kv::client::{Client, Options};
+use bytes::Bytes;
+use raft_kv::api::{Status, Written};
+use raft_kv::client::{Client, Error, Options};
 pub(crate) use raft_testing::Ports;
 use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 use tempfile::TempDir;
@@ -15,8 +16,8 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::programs::{assert_exit, assert_failure, raftctl, raftd};
 
-/// The maximum time for each step of these tests.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+/// The hang guard for each step of these tests. It is below the default `keep_alive`, which a test relies on.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(70);
 
 /// Long election timeouts, with which the leader does not change even on a busy machine.
 pub(crate) const CALM: &str = "timing = { election_min = \"2s\", election_max = \"4s\" }\n";
@@ -70,6 +71,23 @@ impl Cluster {
         cluster.leader();
         // Two servers are enough for a leader; the third one may not listen yet.
         (1..=3).for_each(|id| wait_for("every server to answer", || cluster.status(id).map(drop)));
+        cluster
+    }
+
+    /// Starts three servers, of which server 1 stays the leader however long any of them stalls: it does not check
+    /// its quorum, and the election timers of the others never expire.
+    pub(crate) fn with_fixed_leader(extra: &str) -> Cluster {
+        let leader = "stability = { check_quorum = false }";
+        let follower = "timing = { election_min = \"1h\", election_max = \"2h\" }";
+        let mut cluster = Cluster::new(extra);
+        for (id, line) in [(1, leader), (2, follower), (3, follower)] {
+            let text = format!("{line}\n{}", cluster.config_text(id, "test"));
+            std::fs::write(cluster.config(id), text).unwrap();
+            cluster.start(id);
+        }
+        for id in 1..=3 {
+            wait_for("a commit", || cluster.status(id).filter(|status| status.applied_index > 0));
+        }
         cluster
     }
 
@@ -195,11 +213,19 @@ impl Cluster {
         Client::new(self.addresses(), options).unwrap()
     }
 
+    /// Writes a key. Retries if the outcome is unknown, because a stall can cause an election at any time.
+    pub(crate) fn put(&self, client: &mut Client, key: &[u8], value: impl Into<Bytes>) -> Written {
+        let value: Bytes = value.into();
+        wait_for("a write", || match self.runtime.block_on(client.put(key, value.clone())) {
+            Err(Error::Unknown { .. }) => None,
+            result => Some(result.unwrap()),
+        })
+    }
+
     pub(crate) fn status(&self, id: u64) -> Option<Status> {
         let address = self.addresses().swap_remove(Cluster::place(id));
-        let second = Duration::from_secs(1);
         let options =
-            Options { request_timeout: second, deadline: Duration::ZERO, ..Options::default() };
+            Options { request_timeout: PATIENCE, deadline: Duration::ZERO, ..Options::default() };
         let mut client = Client::new(vec![address], options).unwrap();
         self.runtime.block_on(client.status()).ok()
     }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use raft_kv::client::{Client, Options};
 
-use super::cluster::{Cluster, init, wait_for};
+use super::cluster::{Cluster, PATIENCE, init, wait_for};
 use super::programs::{assert_exit, flat, raftd, stdout};
 
 /// Writes the configuration of a server that joins, and creates its data. Returns its addresses.
@@ -22,7 +22,7 @@ pub(crate) fn joins(cluster: &Cluster, id: u64) -> [String; 2] {
 /// Runs `raftctl member`, which has to succeed. Returns what it prints.
 #[track_caller]
 pub(crate) fn member(cluster: &Cluster, arguments: &[&str]) -> String {
-    let output = cluster.raftctl(&[&["member"], arguments].concat());
+    let output = cluster.raftctl(&[&["--timeout", "70s", "member"], arguments].concat());
     assert_exit(&output, 0);
     String::from_utf8(output.stdout).unwrap()
 }
@@ -46,5 +46,6 @@ pub(crate) fn offline(command: &str, config: &Path, options: &[&str]) -> String 
 }
 
 pub(crate) fn client_of(address: &str) -> Client {
-    Client::new(vec![format!("http://{address}").parse().unwrap()], Options::default()).unwrap()
+    let options = Options { deadline: PATIENCE, ..Options::default() };
+    Client::new(vec![format!("http://{address}").parse().unwrap()], options).unwrap()
 }

@@ -17,7 +17,12 @@ use super::proxy::{Link, Mode};
 use super::server::Server;
 
 /// The longest time that anything may take here before the test fails.
-const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+
+/// Election timeouts above [`PATIENCE`]. No stall causes an election, and a test that waits for one fails.
+const ENDLESS_TIMEOUTS: &str = "[timing]\nelection_min = \"3m\"\nelection_max = \"4m\"\n";
+
+pub(crate) const WITHOUT_CHECK_QUORUM: &str = "[stability]\ncheck_quorum = false\n";
 
 /// The shortest time between two polls of the servers, which are other processes and notify the test of
 /// nothing. Polls without a limit take a core from the servers. Nothing else depends on it.
@@ -59,6 +64,49 @@ impl Cluster {
     /// Starts some servers, and waits until all follow a leader. Prepares `spares` more, with higher ids, which can
     /// [join](Cluster::join) them.
     pub(crate) fn with_spares(servers: u64, spares: u64, extra: &str) -> Cluster {
+        Cluster::configured(servers, spares, extra, extra)
+    }
+
+    /// Starts three servers. Server 1 leads and does not check its quorum, and the others start no election.
+    pub(crate) fn with_fixed_leader(spares: u64) -> Cluster {
+        Cluster::configured(3, spares, WITHOUT_CHECK_QUORUM, ENDLESS_TIMEOUTS)
+    }
+
+    /// Starts three servers whose leader changes only by leadership transfer. This takes two elections.
+    pub(crate) fn without_election_timeouts(spares: u64) -> Cluster {
+        let mut cluster = Cluster::with_fixed_leader(spares);
+        cluster.transfer(2);
+        cluster.wait_until_even();
+        cluster.restart_with(1, ENDLESS_TIMEOUTS);
+        cluster.wait_until_even();
+        cluster
+    }
+
+    /// Restarts all servers with the default timeouts, which also limit the shutdown of a leader without
+    /// followers. This takes one election.
+    pub(crate) fn restore_election_timeouts(&mut self) {
+        for id in self.ids() {
+            self.restart_with(id, "");
+        }
+    }
+
+    /// Kills a server, and starts it with other `extra` lines in its configuration.
+    pub(crate) fn restart_with(&mut self, id: u64, extra: &str) {
+        self.kill(id);
+        self.server(id).configure(&self.config(id, extra));
+        self.start(id);
+    }
+
+    /// Transfers the leadership. Retries, because a transfer can time out on a busy machine.
+    pub(crate) fn transfer(&mut self, to: u64) {
+        let transferred = self.wait_for("a leadership transfer", |cluster| {
+            cluster.runtime.block_on(cluster.client_of(to).transfer(Some(to))).ok()
+        });
+        assert_eq!(transferred.leader, to);
+    }
+
+    /// Starts a cluster with the lines `first` in the configuration of server 1, and `rest` in the others.
+    fn configured(servers: u64, spares: u64, first: &str, rest: &str) -> Cluster {
         let runtime = Runtime::new().expect("the system has threads");
         let ids: Vec<u64> = (1..=servers + spares).collect();
         let founders: Vec<u64> = (1..=servers).collect();
@@ -84,7 +132,7 @@ impl Cluster {
             directory: directory.expect("there is room for a directory"),
         };
         for id in ids {
-            let config = cluster.config(id, extra);
+            let config = cluster.config(id, if id == 1 { first } else { rest });
             cluster.servers.push(Server::new(id, cluster.directory.path(), &config));
         }
         for id in cluster.ids() {
@@ -242,7 +290,7 @@ impl Cluster {
     /// Creates a client of one server. Its requests do not go through a link.
     pub(crate) fn client_of(&self, id: u64) -> Client {
         let port = self.client_ports[place(id)];
-        client([port].into_iter(), Duration::from_secs(2), Duration::from_secs(3))
+        client([port].into_iter(), PATIENCE, PATIENCE)
     }
 
     /// Returns the status that a server reports, if it answers. The request does not go through a
@@ -252,7 +300,7 @@ impl Cluster {
             return None;
         }
         let port = self.client_ports[place(id)];
-        let mut client = client([port].into_iter(), Duration::from_millis(500), Duration::ZERO);
+        let mut client = client([port].into_iter(), PATIENCE, Duration::ZERO);
         self.runtime.block_on(client.status()).ok()
     }
 

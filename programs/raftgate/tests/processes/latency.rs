@@ -7,17 +7,9 @@ use std::time::{Duration, Instant};
 use raft_kv::client::Client;
 use tokio::task::JoinHandle;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, PATIENCE};
 
 const WRITERS: u64 = 16;
-
-/// Lines of a configuration with election timeouts that are long enough to tell a write that waits for one from
-/// a write on a busy machine.
-pub(crate) const LONG_ELECTION_TIMEOUTS: &str =
-    "[timing]\nelection_min = \"1500ms\"\nelection_max = \"2s\"\n";
-
-/// A write that takes longer has waited for one of the [`LONG_ELECTION_TIMEOUTS`].
-const LONGEST: Duration = Duration::from_secs(1);
 
 /// Clients that write all the time, and measure how long each write takes.
 pub(crate) struct Writers {
@@ -26,7 +18,7 @@ pub(crate) struct Writers {
 }
 
 impl Writers {
-    /// Starts clients of a cluster with [`LONG_ELECTION_TIMEOUTS`].
+    /// Starts clients of a [`Cluster::without_election_timeouts`], in which a write that waits for an election hangs.
     pub(crate) fn start(cluster: &Cluster) -> Writers {
         let stop = Arc::new(AtomicBool::new(false));
         let write = |number: u64| {
@@ -43,7 +35,7 @@ impl Writers {
         let longest = ends.map(|end| end.expect("writers do not panic")).max();
         let longest = longest.expect("there are writers");
         println!("The longest write took {longest:?}.");
-        assert!(longest < LONGEST, "a write took {longest:?}, as long as an election");
+        assert!(longest < PATIENCE, "a write took {longest:?}, as long as an election");
     }
 }
 
@@ -51,12 +43,15 @@ impl Writers {
 async fn write_all_the_time(mut client: Client, number: u64, stop: Arc<AtomicBool>) -> Duration {
     let (key, mut longest, mut began) =
         (format!("writer-{number}"), Duration::ZERO, Instant::now());
-    while !stop.load(Ordering::Relaxed) {
+    while longest < PATIENCE {
         // A connection that breaks in the middle of a write leaves its outcome unknown, and a client gives up
         // before an election is over. So a write is repeated until it succeeds.
         let written = client.put(key.as_bytes(), "value").await;
         longest = longest.max(began.elapsed());
         if written.is_ok() {
+            if stop.load(Ordering::Relaxed) {
+                break;
+            }
             began = Instant::now();
         }
     }

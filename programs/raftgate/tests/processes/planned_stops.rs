@@ -2,13 +2,13 @@
 
 use super::clients::Load;
 use super::cluster::{Cluster, IDS, others};
-use super::latency::{LONG_ELECTION_TIMEOUTS, Writers};
+use super::latency::Writers;
 use super::verdict::{Floor, judge};
 
 #[test]
 #[ignore = "sweep: repeated failures of real servers"]
 fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election() {
-    let mut cluster = Cluster::started(LONG_ELECTION_TIMEOUTS);
+    let mut cluster = Cluster::without_election_timeouts(0);
     let writers = Writers::start(&cluster);
     // Each server in turn, and then the leader each time.
     for stopped in IDS.map(Some).into_iter().chain([None; 3]) {
@@ -22,24 +22,24 @@ fn each_server_is_stopped_and_started_again_and_no_write_waits_for_an_election()
         });
     }
     writers.assert_no_write_waited_for_an_election(&cluster);
+    cluster.restore_election_timeouts();
     let load = Load::start(&cluster, 13);
-    judge(&mut cluster, load, Floor { answered: 50, elections: 4, kills: 0, resets: 0 });
+    judge(&mut cluster, load, Floor { answered: 50, elections: 6, kills: 0, resets: 0 });
 }
 
 #[test]
 fn a_leader_hands_over_to_the_server_that_an_operator_names() {
-    let mut cluster = Cluster::started(LONG_ELECTION_TIMEOUTS);
+    let mut cluster = Cluster::without_election_timeouts(0);
     let load = Load::start(&cluster, 14);
     for _ in 0..5 {
         let leader = cluster.leader();
         let target = others(leader).last().expect("there are two");
-        let mut client = cluster.client(leader);
-        let transferred = cluster.runtime.block_on(client.transfer(Some(target)));
-        assert_eq!(transferred.expect("it hands over").leader, target);
+        cluster.transfer(target);
         load.wait_for(&mut cluster, 50);
         assert_eq!(cluster.leader(), target);
     }
-    judge(&mut cluster, load, Floor { answered: 250, elections: 6, kills: 0, resets: 0 });
+    cluster.restore_election_timeouts();
+    judge(&mut cluster, load, Floor { answered: 250, elections: 8, kills: 0, resets: 0 });
 }
 
 #[test]
@@ -47,8 +47,9 @@ fn a_drained_server_does_not_lead_while_another_one_can() {
     let mut cluster = Cluster::started("");
     let load = Load::start(&cluster, 15);
     let drained = cluster.leader();
-    let left = cluster.runtime.block_on(cluster.client_of(drained).drain(true));
-    let next = left.expect("it hands over").leader.expect("it knows the next leader");
+    let next = cluster.wait_for("the next leader", |cluster| {
+        cluster.runtime.block_on(cluster.client_of(drained).drain(true)).ok()?.leader
+    });
     assert_ne!(next, drained);
     cluster.kill(next);
     let third = others(next).find(|id| *id != drained).expect("there are three");

@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::clients::Load;
 use super::cluster::Cluster;
-use super::latency::{LONG_ELECTION_TIMEOUTS, Writers};
+use super::latency::Writers;
 use super::program::raftctl;
 use super::verdict::{Floor, judge};
 
@@ -67,7 +67,7 @@ fn every_server_is_replaced_and_some_server_is_killed_meanwhile() {
 #[test]
 #[ignore = "sweep: repeated failures of real servers"]
 fn every_server_is_replaced_and_no_write_waits_for_an_election() {
-    let mut cluster = Cluster::with_spares(3, 3, LONG_ELECTION_TIMEOUTS);
+    let mut cluster = Cluster::without_election_timeouts(3);
     let load = Load::start(&cluster, 16);
     let writers = Writers::start(&cluster);
     for (old, new) in REPLACEMENTS {
@@ -78,5 +78,6 @@ fn every_server_is_replaced_and_no_write_waits_for_an_election() {
         cluster.leave(old);
     }
     writers.assert_no_write_waited_for_an_election(&cluster);
-    judge(&mut cluster, load, Floor { answered: 300, elections: 2, kills: 0, resets: 0 });
+    cluster.restore_election_timeouts();
+    judge(&mut cluster, load, Floor { answered: 300, elections: 4, kills: 0, resets: 0 });
 }

@@ -32,12 +32,17 @@ impl Server {
     pub(crate) fn new(id: u64, directory: &Path, config: &str) -> Server {
         let (directory, process) = (directory.to_owned(), Process::Down);
         let server = Server { id, directory, process, kills: 0, stops: 0 };
-        std::fs::write(server.path("toml"), config).expect("there is room for a configuration");
+        server.configure(config);
         let made =
             Command::new(raftd()).arg("init").arg("--config").arg(server.path("toml")).output();
         let made = made.expect("raftd can be started");
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         server
+    }
+
+    /// Replaces the configuration, from the next start on.
+    pub(crate) fn configure(&self, config: &str) {
+        std::fs::write(self.path("toml"), config).expect("there is room for a configuration");
     }
 
     fn path(&self, extension: &str) -> PathBuf {

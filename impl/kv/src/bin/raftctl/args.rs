@@ -424,10 +424,12 @@ fn size(text: &str) -> Result<u64, String> {
         "ki" | "kib" => 1 << 10,
         "mi" | "mib" => 1 << 20,
         "gi" | "gib" => 1 << 30,
-        _ => return Err("it must be a number of bytes, such as 4096, 100MB or 64KiB".to_owned()),
+        _ => return Err("expected a size in bytes, such as 4096, 100MB or 64KiB".to_owned()),
     };
-    let number: u64 = number.parse().map_err(|_| "it must begin with a number".to_owned())?;
-    number.checked_mul(factor).ok_or_else(|| "it is too large".to_owned())
+    let number: u64 = number
+        .parse()
+        .map_err(|_| "expected a size that starts with a number, such as 100MB".to_owned())?;
+    number.checked_mul(factor).ok_or_else(|| "the size is too large".to_owned())
 }
 
 /// Parses the id of a server, such as `2` or `n2`.
@@ -436,15 +438,15 @@ fn server_id(text: &str) -> Result<u64, String> {
     let digits = text.strip_prefix(['n', 'N']).unwrap_or(text);
     match digits.parse() {
         Ok(id) if id > 0 => Ok(id),
-        _ => Err("it must be the id of a server, such as 2 or n2".to_owned()),
+        _ => Err("expected a server id, such as 2 or n2".to_owned()),
     }
 }
 
 fn value_size(text: &str) -> Result<usize, String> {
     const LARGEST: u64 = 16 << 20;
     match size(text)? {
-        size if size > LARGEST => Err("a value has at most 16 MiB".to_owned()),
-        size => usize::try_from(size).map_err(|_| "it is too large".to_owned()),
+        size if size > LARGEST => Err("the value size must be at most 16 MiB".to_owned()),
+        size => usize::try_from(size).map_err(|_| "the size is too large".to_owned()),
     }
 }
 

@@ -61,7 +61,7 @@ async fn fresh_snapshot(
             Err(Error::Refused { failure, .. }) if failure.error == "no_snapshot" => {}
             answer => drop(answer?),
         }
-        progress.show("the leader takes a snapshot", None);
+        progress.show("waiting for the leader to take a snapshot", None);
         tokio::time::sleep(PAUSE).await;
     }
 }

@@ -119,11 +119,11 @@ fn summary(folder: &Path, nodes: u16, hosts: &[String]) -> String {
     format!(
         "\
 In {folder}, each with its .key:
-    ca.pem        the authority, for --ca
+    ca.pem        the CA certificate, for --ca
     node-1.pem{last}, for {}
     client.pem    for clients, --client-cert
 
-For tests only: the authority's key lies beside the others, and nothing expires.
+For tests only: the CA key is stored with the other keys, and the certificates never expire.
 ",
         hosts.join(", ")
     )

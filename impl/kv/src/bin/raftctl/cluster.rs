@@ -218,8 +218,10 @@ pub(crate) fn set_other_clusters_aside(seen: &mut [ServerReply]) {
         if let Ok(Status { id, cluster, .. }) = &server.status
             && cluster != ours
         {
-            let reason =
-                format!("the server there is n{id} of cluster \"{cluster}\", not of \"{ours}\"");
+            let reason = format!(
+                "this address belongs to n{id} of cluster \"{cluster}\", not to \
+                     cluster \"{ours}\""
+            );
             *server = ServerReply::new(
                 server.address.clone(),
                 Err(Error::Unavailable { waited: Duration::ZERO, reason }),
@@ -391,4 +393,22 @@ pub(crate) fn in_words(deficient: &BTreeMap<u64, &'static str>) -> String {
 pub(crate) fn leader(seen: &[ServerReply]) -> Option<&ServerReply> {
     let agreement = Agreement::of(seen).filter(Agreement::is_majority)?;
     seen.iter().find(|server| server.status.is_ok() && server.id == Some(agreement.leader.id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_timeout_option_is_the_deadline_of_the_client() {
+        let timeout = Duration::from_secs(3);
+        let args = ClusterArgs {
+            servers: Some(vec![DEV[0].parse().expect("an address")]),
+            ca: None,
+            client_cert: None,
+            client_key: None,
+            timeout: Some(timeout),
+        };
+        assert_eq!(Cluster::new(args).expect("valid options").options.deadline, timeout);
+    }
 }

@@ -30,21 +30,21 @@ pub(crate) enum Failure {
     #[error("{error}")]
     InDoubt { error: Error, look: &'static str },
     /// Of the two steps of a replacement, only the first one was done.
-    #[error("n{new} was added, and has not taken the place of n{old}: {error}")]
+    #[error("n{new} was added, but has not replaced n{old}: {error}")]
     HalfReplaced { old: u64, new: u64, error: Error },
     #[error("no backup was saved: {0}")]
     NoBackup(String),
-    #[error("the states were not compared: {0}")]
+    #[error("consistency check not completed: {0}")]
     NotCompared(&'static str),
     #[error("RAFTCTL_SERVERS: {0}")]
     Variable(AddressError),
-    #[error("{} exists already", path.display())]
+    #[error("{} already exists", path.display())]
     Exists { path: PathBuf },
     #[error("cannot read {}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
     #[error("cannot write {}: {source}", path.display())]
     Write { path: PathBuf, source: std::io::Error },
-    #[error("{} is damaged; make another backup", path.display())]
+    #[error("{} is corrupt; take another backup", path.display())]
     Damaged { path: PathBuf },
     #[error(transparent)]
     File(#[from] FileError),
@@ -54,25 +54,25 @@ pub(crate) enum Failure {
     NoEffect { option: &'static str, mode: &'static str },
     #[error("cannot read standard input: {0}")]
     Input(std::io::Error),
-    #[error("cannot print: {0}")]
+    #[error("cannot write to standard output: {0}")]
     Output(std::io::Error),
     /// The reader of the output has closed the pipe.
-    #[error("nobody reads the output")]
+    #[error("standard output was closed")]
     Closed,
-    #[error("cannot start: {0}")]
+    #[error("cannot start the async runtime: {0}")]
     Runtime(std::io::Error),
-    #[error("there is no leader that a majority agrees on")]
+    #[error("no leader is recognized by a majority of voters")]
     NoLeader,
-    #[error("no server that answers knows a server n{id}")]
+    #[error("no reachable server lists n{id} as a member")]
     NoServer { id: u64 },
-    #[error("cannot make a certificate: {0}")]
+    #[error("cannot generate a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
-    #[error("a client of the benchmark cannot connect: {0}")]
+    #[error("a benchmark client cannot connect: {0}")]
     Connect(String),
-    #[error("filling stops after {done} of {wanted} keys: {reason}")]
+    #[error("--fill failed after {done} of {wanted} keys: {reason}")]
     Fill { done: u64, wanted: u64, reason: String },
     #[cfg(not(feature = "etcd"))]
-    #[error("this raftctl was built without the client of etcd")]
+    #[error("this raftctl was built without etcd support")]
     NoEtcd,
 }
 
@@ -116,36 +116,37 @@ impl Failure {
 
     fn help(&self) -> Option<&'static str> {
         Some(match self {
-            Failure::Exists { .. } => "name another one, or say --force to overwrite it",
-            Failure::NoEffect { .. } => "leave it out; nothing was done",
+            Failure::Exists { .. } => "choose another path, or pass --force to overwrite it",
+            Failure::NoEffect { .. } => "remove the option; nothing was done",
             Failure::NoLeader | Failure::NoServer { .. } => {
-                "`raftctl status` shows what the servers say"
+                "run `raftctl status` to see the state of each server"
             }
             Failure::NoBackup(_) => {
-                "the leader may have taken a snapshot for it; run the same command again"
+                "retry the backup; the leader may already have taken a snapshot"
             }
             Failure::InDoubt { look, .. } => look,
             Failure::HalfReplaced { .. } => {
-                "`raftctl member list` shows the members; run the same command again to go on"
+                "`raftctl member list` shows the members; rerun the command to resume"
             }
-            Failure::Client(Error::NoAuthority(_)) => "name the authority's certificate with --ca",
-            Failure::Client(Error::NotTls(_)) => "name it with http:// instead of https://",
+            Failure::Client(Error::NoAuthority(_)) => "pass the CA certificate with --ca",
+            Failure::Client(Error::NotTls(_)) => "use http:// instead of https://",
             Failure::Client(Error::Refused { failure, .. }) if failure.error == "https_only" => {
-                "name it with https:// instead of http://, and its authority with --ca"
+                "use https:// instead of http://, and pass the CA certificate with --ca"
             }
             Failure::Client(Error::Refused { failure, .. })
                 if ["no_majority", "not_there"].contains(&failure.error.as_str()) =>
             {
-                "this was not done; --force does it all the same"
+                "the change was rejected; pass --force to skip this safety check"
             }
             Failure::Client(Error::Unavailable { .. }) => {
-                "nothing was done; `raftctl status` shows who answers, --servers says whom to ask"
+                "the request had no effect; check `raftctl status` and the addresses in --servers"
             }
             Failure::Client(Error::Unknown { .. }) => {
-                "read the key before you write it again, or write with --session"
+                "read the key before retrying, or use --session for automatic, \
+                 exactly-once retries"
             }
             Failure::Client(Error::Protocol { .. }) => {
-                "is that the address for clients, and the right one?"
+                "check that --servers lists raftd client addresses, not peer addresses"
             }
             #[cfg(not(feature = "etcd"))]
             Failure::NoEtcd => {

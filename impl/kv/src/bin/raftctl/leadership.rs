@@ -9,12 +9,12 @@ use crate::output;
 
 /// What shows whether a command has taken effect.
 const HOW_TO_CHECK: &str =
-    "`raftctl status` shows who leads and who drains; the same command can be run again";
+    "`raftctl status` shows the leader and any drained servers; the command is safe to retry";
 
 pub(crate) async fn transfer(cluster: &Cluster, args: &TransferArgs) -> Result<Exit, Failure> {
     let transferred = cluster.client()?.transfer(args.to).await;
     let leader = transferred.map_err(|error| Failure::of_operator(error, HOW_TO_CHECK))?.leader;
-    output::print(&format!("n{leader} leads\n"))?;
+    output::print(&format!("n{leader} is the leader\n"))?;
     Ok(Exit::Fine)
 }
 
@@ -29,8 +29,9 @@ pub(crate) async fn drain(cluster: &Cluster, args: &DrainArgs) -> Result<Exit, F
     let drained = client.drain(!args.undo).await;
     let leader = drained.map_err(|error| Failure::of_operator(error, HOW_TO_CHECK))?.leader;
     let leader =
-        leader.map_or_else(|| "no leader is known".to_owned(), |id| format!("n{id} leads"));
-    let state = if args.undo { "may lead again" } else { "leaves the leadership to the others" };
+        leader.map_or_else(|| "no leader is known".to_owned(), |id| format!("n{id} is the leader"));
+    let state =
+        if args.undo { "is no longer draining" } else { "is draining and will avoid leadership" };
     output::print(&format!("n{id} {state}; {leader}\n"))?;
     Ok(Exit::Fine)
 }

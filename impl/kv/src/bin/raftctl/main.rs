@@ -39,7 +39,7 @@ fn main() -> ExitCode {
 
 fn run(args: Args) -> Result<Exit, Failure> {
     if let Command::Cert(cert) = &args.command {
-        args.cluster.refuse_without_effect("when certificates are made")?;
+        args.cluster.refuse_without_effect("with `raftctl cert`")?;
         return cert::run(cert);
     }
     let cluster = Cluster::new(args.cluster)?;

@@ -17,8 +17,8 @@ use crate::output;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// What shows whether a change has taken effect.
-const HOW_TO_CHECK: &str = "`raftctl member list` shows the members; the same command can be run again, and changes \
-                    nothing if they are as it asks";
+const HOW_TO_CHECK: &str =
+    "`raftctl member list` shows the members; the command is idempotent and safe to retry";
 
 /// The JSON report of `member list`.
 #[derive(Serialize)]
@@ -38,7 +38,7 @@ pub(crate) async fn run(cluster: &Cluster, args: MemberArgs) -> Result<Exit, Fai
             let members = client.add_member(server, &addresses.into()).await.map_err(failed)?;
             let learns = members.learners.contains(&server);
             let state = if learns {
-                format!("receives the log. `raftctl member promote {server}` lets it vote")
+                format!("is a learner. Run `raftctl member promote {server}` to make it a voter")
             } else {
                 "is a member at that address".to_owned()
             };
@@ -47,12 +47,12 @@ pub(crate) async fn run(cluster: &Cluster, args: MemberArgs) -> Result<Exit, Fai
         MemberCommand::Promote { server, patience } => {
             let promoted = promote(cluster, &mut client, server, None, patience.patience).await;
             let members = promoted.map_err(failed)?;
-            output::print(&format!("n{server} votes. {}\n", voters(&members)))?;
+            output::print(&format!("n{server} is a voter. {}\n", voters(&members)))?;
         }
         MemberCommand::Remove { server } => {
             let members = client.remove_member(server).await.map_err(failed)?;
             output::print(&format!(
-                "n{server} has left, and can be stopped. {}\n",
+                "n{server} was removed and can be stopped. {}\n",
                 voters(&members)
             ))?;
         }
@@ -65,7 +65,7 @@ pub(crate) async fn run(cluster: &Cluster, args: MemberArgs) -> Result<Exit, Fai
             })?;
             let voters = voters(&members);
             output::print(&format!(
-                "n{new} votes in the place of n{old}, which can be stopped. {voters}\n"
+                "n{new} replaced n{old}, which can now be stopped. {voters}\n"
             ))?;
         }
     }
@@ -124,9 +124,9 @@ async fn catching_up(cluster: &Cluster, server: u64) -> String {
     match member {
         Some(Member { replication, lag: Some(lag), .. }) => {
             let (state, lag) = (word(*replication), output::count(*lag));
-            format!("n{server} catches up: it is {state}, and lacks {lag} entries")
+            format!("waiting for n{server} to catch up: {state}, lag of {lag} entries")
         }
-        _ => format!("n{server} catches up"),
+        _ => format!("waiting for n{server} to catch up"),
     }
 }
 
@@ -137,20 +137,20 @@ async fn list(cluster: &Cluster, json: &JsonArgs) -> Result<Exit, Failure> {
     let status = status.ok_or(Failure::NoLeader)?;
     let changing = status.changing_members;
     results.write(&Json { leader: status.id, changing, members: &status.members })?;
-    let mut table = output::table(&["id", "", "state", "for servers", "for clients"], &[]);
+    let mut table = output::table(&["id", "", "state", "peer address", "client address"], &[]);
     for member in &status.members {
         let vote = match member.vote {
-            Vote::Votes => "votes",
-            Vote::Learns => "learns",
-            Vote::Leaves => "leaves",
+            Vote::Votes => "voter",
+            Vote::Learns => "learner",
+            Vote::Leaves => "leaving",
         };
-        let state = if member.id == status.id { "leads" } else { word(member.replication) };
+        let state = if member.id == status.id { "leader" } else { word(member.replication) };
         let Member { id, peer_address, client_address, .. } = member;
         table.add_row([&format!("n{id}"), vote, state, peer_address, client_address]);
     }
     out.print(&output::lines(&table));
     if changing {
-        out.print("\nA change of the members is under way.\n");
+        out.print("\nA membership change is in progress.\n");
     }
     out.finish()?;
     Ok(Exit::Fine)

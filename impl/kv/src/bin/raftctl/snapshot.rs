@@ -10,7 +10,7 @@ use crate::status::reason;
 
 /// What shows whether a snapshot was taken.
 const HOW_TO_CHECK: &str =
-    "`raftctl status` shows the snapshot of each server; the same command can be run again";
+    "`raftctl status` shows each server's snapshot index; the command is safe to retry";
 
 pub(crate) async fn run(cluster: &Cluster, args: &SnapshotArgs) -> Result<Exit, Failure> {
     let began = Instant::now();
@@ -22,7 +22,11 @@ pub(crate) async fn run(cluster: &Cluster, args: &SnapshotArgs) -> Result<Exit, 
     }
     for server in servers {
         if let Err(error) = &server.status {
-            complain(format_args!("{} takes none: {}", server.name(), reason(server, error)));
+            complain(format_args!(
+                "cannot request a snapshot from {}: {}",
+                server.name(),
+                reason(server, error)
+            ));
             exit = Exit::Unavailable;
             continue;
         }
@@ -31,7 +35,7 @@ pub(crate) async fn run(cluster: &Cluster, args: &SnapshotArgs) -> Result<Exit, 
         let started =
             client.snapshot().await.map_err(|error| Failure::of_operator(error, HOW_TO_CHECK))?;
         let name = server.name();
-        output::print(&format!("{name} takes a snapshot up to index {}\n", started.index))?;
+        output::print(&format!("{name} is taking a snapshot up to index {}\n", started.index))?;
     }
     Ok(exit)
 }

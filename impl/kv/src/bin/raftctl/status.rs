@@ -75,12 +75,12 @@ fn may_restart(seen: &[ServerReply], agreement: Option<Agreement>) -> Vec<u64> {
 /// Says which servers may be restarted now.
 fn advice(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
     let Some(Agreement { leader, .. }) = agreement.filter(Agreement::is_majority) else {
-        return "Stop no server now. Start those that are down.\n".to_owned();
+        return "Do not stop any server now. Start the servers that are down.\n".to_owned();
     };
     let spare = may_restart(seen, agreement);
     let names: Vec<String> = spare.iter().map(|id| format!("n{id}")).collect();
     wrapped(&match spare.len() {
-        0 => "Stop no server now: reads and writes could end.".to_owned(),
+        0 => "Do not stop any server now: the cluster could lose quorum.".to_owned(),
         all if all == leader.members.len() => "Any one server may be restarted now.".to_owned(),
         _ => format!(
             "Only {} may be restarted now: the others are needed for a majority.",
@@ -113,8 +113,8 @@ fn followers(seen: &[ServerReply], leader: &Status) -> String {
         let state = deficient.get(&member.id).copied();
         let vote = match member.vote {
             Vote::Votes => "",
-            Vote::Learns => ", learns",
-            Vote::Leaves => ", leaves",
+            Vote::Learns => ", learner",
+            Vote::Leaves => ", leaving",
         };
         table.add_row(vec![
             format!("n{}", member.id),
@@ -124,7 +124,7 @@ fn followers(seen: &[ServerReply], leader: &Status) -> String {
             state.unwrap_or_else(|| word(member.replication)).to_owned() + vote,
         ]);
     }
-    format!("\nThe others, as n{} sees them:\n{}", leader.id, output::lines(&table))
+    format!("\nFollowers, as seen by n{}:\n{}", leader.id, output::lines(&table))
 }
 
 /// Formats the time since an event.
@@ -161,7 +161,8 @@ fn table(seen: &[ServerReply]) -> String {
         }
         table.add_row(row);
     }
-    let legend = base.map(|base| format!("Indexes with + count from {}.\n", output::count(base)));
+    let legend =
+        base.map(|base| format!("Indexes with + are relative to {}.\n", output::count(base)));
     output::lines(&table) + &legend.unwrap_or_default()
 }
 
@@ -190,30 +191,29 @@ fn summary(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
         }
     }
     for Refused { server, by, reason } in refusals(seen) {
-        out += &wrapped(&format!("n{by} refuses n{server}: {reason}"));
+        out += &wrapped(&format!("n{by} rejects n{server}: {reason}"));
     }
     out.extend(alarms(seen).map(|alarm| wrapped(&alarm.message)));
     out.extend(crate::cluster::leader(seen).and_then(equal_states));
     let Some(Agreement { leader: leading, agreeing, servers }) = agreement else {
-        return out + "NO LEADER: no server that answers leads.\n";
+        return out + "NO LEADER: no reachable server is the leader.\n";
     };
     let (leader, term) = (leading.id, leading.term);
     for status in statuses(seen).filter(|status| status.role == "leader" && status.id != leader) {
-        let _ = writeln!(out, "n{} believes to lead the older term {}", status.id, status.term);
+        let _ = writeln!(out, "n{} is a stale leader from term {}", status.id, status.term);
     }
     if statuses(seen).any(|status| status.id == leader && status.changing_members) {
-        out += "A change of the members is under way.\n";
+        out += "A membership change is in progress.\n";
     }
     for status in statuses(seen) {
         if let Some(target) = status.transfer_to {
-            let _ = writeln!(out, "n{} is handing the leadership over to n{target}.", status.id);
+            let _ = writeln!(out, "n{} is transferring leadership to n{target}.", status.id);
         }
         if status.draining {
-            let _ =
-                writeln!(out, "n{} is draining: it leaves the leadership to others.", status.id);
+            let _ = writeln!(out, "n{} is draining and will avoid leadership.", status.id);
         }
         if status.in_contact == Some(false) && status.leader.is_some() {
-            let _ = writeln!(out, "n{} has not heard from its leader lately.", status.id);
+            let _ = writeln!(out, "n{} has not heard from its leader recently.", status.id);
         }
     }
     let verdict = if agreeing > servers / 2 { "" } else { "NO MAJORITY: " };
@@ -222,7 +222,7 @@ fn summary(seen: &[ServerReply], agreement: Option<Agreement>) -> String {
     if !lost.is_empty() {
         let sound = servers.saturating_sub(lost.len());
         let lost = in_words(&lost);
-        let _ = writeln!(out, "REDUNDANCY LOST: {sound} of {servers} do their part; {lost}.");
+        let _ = writeln!(out, "REDUNDANCY LOST: {sound} of {servers} voters healthy; {lost}.");
     }
     out
 }
@@ -353,7 +353,7 @@ mod tests {
         ];
         let agreement = Agreement::of(&two).expect("a leader");
         assert!(agreement.is_majority() && agreement.leader.id == 2);
-        assert!(summary(&two, Some(agreement)).contains("n1 believes to lead the older term 3"));
+        assert!(summary(&two, Some(agreement)).contains("n1 is a stale leader from term 3"));
         assert_eq!(Agreement::of(&[silent(1)]), None);
     }
 
@@ -376,9 +376,9 @@ mod tests {
         seen[2].status.as_mut().expect("it answers").in_contact = Some(false);
         let (text, redundant) = told(&seen);
         let lines = [
-            "n1 is handing the leadership over to n2.",
-            "n2 is draining: it leaves the leadership to others.",
-            "n3 has not heard from its leader lately.",
+            "n1 is transferring leadership to n2.",
+            "n2 is draining and will avoid leadership.",
+            "n3 has not heard from its leader recently.",
         ];
         assert!(text.contains(&lines.join("\n")) && redundant, "{text}");
     }
@@ -409,16 +409,16 @@ mod tests {
  n2 http://127.0.0.1:7102 follower    3 n1     123456789 123456789 123456789 123456000 123.5 MB
  n3 http://127.0.0.1:7103 follower    3 n1     123456789 123456789 123456789 123456000 123.5 MB
 
-The others, as n1 sees them:
+Followers, as seen by n1:
  id last heard       match     lag state
  n2      12 ms 123,456,789       0 current
  n3     83.4 s 123,000,000 456,789 refused
 
 Version 0 runs on n1, n2, n3.
-n1 refuses n3: n3 has been here with another data directory: either two servers have one id, or n3
+n1 rejects n3: n3 has been here with another data directory: either two servers have one id, or n3
     has lost its data, and then it could vote twice
 n1 leads term 3; 3 of 3 agree.
-REDUNDANCY LOST: 2 of 3 do their part; n3 is refused.
+REDUNDANCY LOST: 2 of 3 voters healthy; n3 is refused.
 Only n3 may be restarted now: the others are needed for a majority.
 ";
 
@@ -436,7 +436,7 @@ Only n3 may be restarted now: the others are needed for a majority.
             let mut seen = sound();
             member(&mut seen, 1, 2).replication = state;
             let (text, redundant) = told(&seen);
-            let words = format!("REDUNDANCY LOST: 2 of 3 do their part; {words}.");
+            let words = format!("REDUNDANCY LOST: 2 of 3 voters healthy; {words}.");
             assert!(!redundant && text.contains(&words), "{text}");
         }
     }
@@ -450,7 +450,7 @@ Only n3 may be restarted now: the others are needed for a majority.
             ..member(&mut seen, 1, 3).clone()
         };
         let (text, redundant) = told(&seen);
-        assert!(redundant && text.contains("behind, learns\n"), "{text}");
+        assert!(redundant && text.contains("behind, learner\n"), "{text}");
         assert!(text.contains("n1 leads term 3; 2 of 2 agree."), "{text}");
     }
 
@@ -462,7 +462,7 @@ Only n3 may be restarted now: the others are needed for a majority.
         status.members[0].refuses = Some("n4 was removed from the cluster".to_owned());
         seen.push(removed);
         let (text, redundant) = told(&seen);
-        assert!(redundant && text.contains("n1 refuses n4: n4 was removed"), "{text}");
+        assert!(redundant && text.contains("n1 rejects n4: n4 was removed"), "{text}");
         seen[2] = silent(3);
         let (text, redundant) = told(&seen);
         assert!(!redundant && text.contains("n3 is unreachable."), "{text}");
@@ -473,8 +473,8 @@ Only n3 may be restarted now: the others are needed for a majority.
         let mut seen = sound();
         member(&mut seen, 2, 3).refused = Some("why".to_owned());
         let (text, redundant) = told(&seen);
-        assert!(!redundant && text.contains("n2 refuses n3: why\n"), "{text}");
-        assert!(text.contains("2 of 3 do their part; n3 is refused."), "{text}");
+        assert!(!redundant && text.contains("n2 rejects n3: why\n"), "{text}");
+        assert!(text.contains("2 of 3 voters healthy; n3 is refused."), "{text}");
     }
 
     #[test]
@@ -486,8 +486,8 @@ Only n3 may be restarted now: the others are needed for a majority.
             member(&mut seen, sound, 3).refuses = differ();
         }
         let (text, redundant) = told(&seen);
-        assert!(!redundant && text.contains("n3 refuses n2: the members differ\n"), "{text}");
-        assert!(text.contains("2 of 3 do their part; n3 is refused."), "{text}");
+        assert!(!redundant && text.contains("n3 rejects n2: the members differ\n"), "{text}");
+        assert!(text.contains("2 of 3 voters healthy; n3 is refused."), "{text}");
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::output;
 
 pub(crate) async fn get(cluster: &Cluster, args: GetArgs) -> Result<Exit, Failure> {
     let Some(found) = cluster.client()?.get(&bytes(args.key)).await? else {
-        complain("There is no such key.");
+        complain("Key not found.");
         return Ok(Exit::No);
     };
     if args.version {
@@ -48,7 +48,7 @@ pub(crate) async fn delete(cluster: &Cluster, args: DeleteArgs) -> Result<Exit, 
     if client.delete(&bytes(args.key)).await?.existed {
         return Ok(Exit::Fine);
     }
-    complain("There is no such key.");
+    complain("Key not found.");
     Ok(Exit::No)
 }
 
@@ -64,7 +64,7 @@ pub(crate) async fn cas(cluster: &Cluster, args: CasArgs) -> Result<Exit, Failur
         Swapped::Conflict { present: Some(version) } => {
             complain(format_args!("Conflict: the key has version {version}."));
         }
-        Swapped::Conflict { present: None } => complain("Conflict: there is no such key."),
+        Swapped::Conflict { present: None } => complain("Conflict: the key does not exist."),
     }
     Ok(Exit::No)
 }

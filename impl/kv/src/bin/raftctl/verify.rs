@@ -24,7 +24,7 @@ pub(crate) async fn run(cluster: &Cluster, args: &VerifyArgs) -> Result<Exit, Fa
     let mut table = output::table(&["id", "bytes-checksum", ""], &[]);
     for StateDigest { id, digest, differs } in &comparison.servers {
         let remark = match digest {
-            None => "does not answer, is far behind, or is of a release without digests",
+            None => "unreachable, far behind, or on a release without consistency checks",
             Some(_) if *differs => "differs",
             Some(_) => "",
         };
@@ -34,7 +34,8 @@ pub(crate) async fn run(cluster: &Cluster, args: &VerifyArgs) -> Result<Exit, Fa
     let (verdict, exit) = if servers.iter().any(|server| server.differs) {
         (
             format!(
-                "DIFFERENT: the states at index {index} differ. `raftctl status` says what to do."
+                "DIFFERENT: server states differ at index {index}. Run `raftctl status` for \
+                 the remedy."
             ),
             Exit::No,
         )
@@ -59,7 +60,7 @@ async fn compare(
     loop {
         let started = client.compare_states().await.map_err(|error| match error {
             Error::Refused { status: 404, .. } => {
-                Failure::NotCompared("the server is of a release that cannot do that")
+                Failure::NotCompared("the server's release does not support it; upgrade the server")
             }
             error => error.into(),
         })?;
@@ -70,9 +71,11 @@ async fn compare(
             let is_late = began.elapsed() >= patience;
             match comparison.filter(|comparison| comparison.index >= started.index) {
                 Some(comparison) if comparison.complete || is_late => return Ok(comparison),
-                None if is_late => return Err(Failure::NotCompared("--patience is over")),
+                None if is_late => {
+                    return Err(Failure::NotCompared("timed out; retry with a longer --patience"));
+                }
                 _ if status.role != "leader" => break,
-                _ => progress.show("the servers read their states", None),
+                _ => progress.show("waiting for the servers to checksum their states", None),
             }
         }
     }

@@ -102,9 +102,9 @@ fn screen(seen: &[ServerReply]) -> String {
             let Agreement { leader, agreeing, servers, .. } = agreement;
             let (leader, lost) = (leader.id, in_words(&deficient(seen, leader)));
             let lost = if lost.is_empty() { lost } else { format!("; {lost}") };
-            format!("n{leader} leads; {agreeing} of {servers} agree{lost}. Ctrl-C ends.")
+            format!("n{leader} leads; {agreeing} of {servers} agree{lost}. Ctrl-C quits.")
         }
-        _ => "No leader that a majority agrees on. Ctrl-C ends.".to_owned(),
+        _ => "No leader is recognized by a majority. Ctrl-C quits.".to_owned(),
     };
     format!("{}\n {agreement}\n", output::lines(&table))
 }

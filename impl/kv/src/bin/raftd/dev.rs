@@ -60,8 +60,8 @@ enum DevError {
     #[error("{0}")]
     Ports(String),
     #[error(
-        "cannot listen on 127.0.0.1:{port}: {error}. Stop what is there, or choose other ports with \
-             --client-port, --peer-port and --health-port"
+        "cannot listen on 127.0.0.1:{port}: {error}. Stop the process using that port, or \
+         choose other ports with --client-port, --peer-port and --health-port"
     )]
     Taken { port: u16, error: io::Error },
     #[error("{0}")]
@@ -112,8 +112,8 @@ impl Ports {
         for (name, base) in bases {
             if base == 0 || base.checked_add(last).is_none() {
                 return Err(DevError::Ports(format!(
-                    "{name} {base}: the ports of {} servers from there on are not all between 1 and \
-                     65535",
+                    "{name} {base}: the consecutive ports for {} servers must all be between \
+                     1 and 65535",
                     args.nodes
                 )));
             }
@@ -122,7 +122,8 @@ impl Ports {
             for (other_name, other) in &bases[..place] {
                 if base.abs_diff(*other) <= last {
                     return Err(DevError::Ports(format!(
-                        "{other_name} {other} and {name} {base}: the ports of {} servers overlap",
+                        "{other_name} {other} and {name} {base}: the port ranges for {} \
+                         servers overlap",
                         args.nodes
                     )));
                 }
@@ -178,18 +179,18 @@ async fn supervise(args: &Args) -> Result<ExitCode, DevError> {
             died = any_ends(&mut servers) => {
                 let (place, status) = died?;
                 let server = &mut servers[place];
-                writeln!(out, "node {} ended ({status})", place + 1);
+                writeln!(out, "node {} exited ({status})", place + 1);
                 if let Some(failed) = status.code().filter(|code| *code != 0) {
                     code = u8::try_from(failed).unwrap_or(code);
-                    writeln!(out, "its reason is above; the other servers go on");
+                    writeln!(out, "see the error above; the other servers keep running");
                     server.child = None;
                 } else if args.no_restart {
-                    writeln!(out, "start it again with: raftd run --config {}", server.config.display());
+                    writeln!(out, "restart it with: raftd run --config {}", server.config.display());
                     server.child = None;
                 } else {
                     tokio::time::sleep(PAUSE).await;
                     server.child = Some(server.spawn(args)?);
-                    writeln!(out, "node {} runs again, {}", place + 1, server.process());
+                    writeln!(out, "node {} restarted, {}", place + 1, server.process());
                 }
                 if servers.iter().all(|server| server.child.is_none()) {
                     return Ok(ExitCode::from(code));
@@ -259,8 +260,8 @@ fn same_cluster(path: &Path, members: &[Member], health: &str) -> io::Result<()>
         return Ok(());
     }
     Err(io::Error::other(format!(
-        "{} is there, with other servers or ports than these options; choose another --data, or the \
-         options with which it was made",
+        "{} already exists with different servers or ports; choose another --data directory, \
+         or use the original options",
         path.display()
     )))
 }
@@ -276,7 +277,7 @@ fn announce(out: &mut Output, ports: &[Ports], servers: &[Server]) {
     writeln!(out, "Try it:");
     writeln!(out, "  curl -L -X PUT http://127.0.0.1:{port}/v1/kv/greeting -d hello");
     writeln!(out, "  curl -L http://127.0.0.1:{port}/v1/kv/greeting");
-    writeln!(out, "  raftctl status      and kill -9 any of the processes meanwhile");
+    writeln!(out, "  raftctl status      # then kill -9 any server and run it again");
     writeln!(out);
 }
 
@@ -317,7 +318,7 @@ impl Server {
         let Some(mut child) = self.child.take() else { return Ok(()) };
         drop(child.stdin.take());
         if tokio::time::timeout(STOP_TIMEOUT, child.wait()).await.is_err() {
-            writeln!(out, "a server does not stop; killing it");
+            writeln!(out, "a server did not shut down in time; killing it");
             child.kill().await?;
         }
         Ok(())

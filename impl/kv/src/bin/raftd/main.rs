@@ -151,7 +151,7 @@ fn peer(text: &str) -> Result<(NodeId, String), &'static str> {
             !host.is_empty() && port.parse::<u16>().is_ok() && address.len() <= MAX_ADDRESS;
         is_sound.then(|| (NodeId(id), address.to_owned()))
     });
-    parsed.ok_or("it must be a server and its address, such as 5=10.0.0.5:7201")
+    parsed.ok_or("expected ID=HOST:PORT, such as 5=10.0.0.5:7201")
 }
 
 fn main() -> ExitCode {
@@ -199,7 +199,7 @@ fn run_one(args: RunArgs, format: LogFormat) -> Ended {
     let settings = Settings::read(&file).map_err(|error| bad_config(error, format))?;
     // The server needs file descriptors for its files and for thousands of connections.
     if let Err(error) = rlimit::increase_nofile_limit(1 << 16) {
-        tracing::warn!(%error, "the limit on open files stays as it is");
+        tracing::warn!(%error, "cannot raise the open file limit; keeping the current limit");
     }
     let mut server = Server::new(settings);
     (server.peers, server.trace_log) = (args.peers, args.trace_log);
@@ -215,7 +215,7 @@ fn init(file: &Path, backup: Option<&Path>, format: LogFormat) -> Ended {
     server::create_data(&config, backup).map_err(|error| failed(error, file, format))?;
     let Config { cluster, id, data, .. } = &config;
     let data = data.display();
-    say(&format!("OK: {data} is the data of server {id} of cluster \"{cluster}\" now\n"), format)
+    say(&format!("OK: initialized {data} for server {id} of cluster \"{cluster}\"\n"), format)
 }
 
 fn recover(file: &Path, perform: bool, format: LogFormat) -> Ended {
@@ -228,15 +228,15 @@ fn recover(file: &Path, perform: bool, format: LogFormat) -> Ended {
     let has = format!("n{id} has the log up to term {}, index {}", last.term, last.index);
     let text = if perform {
         format!(
-            "{has}, and is the only member now.\nRemoved for good: {removed}. Do not start them again. \
-                 `raftctl member add` adds new servers.\n"
+            "{has}, and is now the only member.\nPermanently removed: {removed}. Never \
+             restart them. Add new servers with `raftctl member add`.\n"
         )
     } else {
         format!(
-            "{has}.\nNothing was changed. If a majority of the cluster is gone for good, and no other server \
-             that is left has a later term, or the same term and a higher index, repeat this with \
-             --lose-what-is-missing.\nThat makes n{id} the only member, loses every acknowledged write that it \
-             does not have, and removes for good: {removed}.\n"
+            "{has}.\nNothing was changed. If a majority is permanently lost, and no other \
+             survivor has a higher term\n(or the same term and a higher index), rerun with \
+             --lose-what-is-missing.\nThat makes n{id} the only member, loses every \
+             acknowledged write missing from its log,\nand permanently removes: {removed}.\n"
         )
     };
     say(&text, format)
@@ -246,9 +246,11 @@ fn salvage(file: &Path, perform: bool, format: LogFormat) -> Ended {
     let config = Config::read(file).map_err(|error| bad_config(error, format))?;
     let salvage = server::salvage(&config, perform).map_err(|error| failed(error, file, format))?;
     let next = if perform {
-        "It is the only member now. Do not start the others again; `raftctl member add` adds new servers."
+        "This server is now the only member. Never restart the others; add new servers \
+         with\n`raftctl member add`."
     } else {
-        "Nothing was changed. Repeat this with --lose-what-is-missing at the server that keeps the most."
+        "Nothing was changed. Rerun with --lose-what-is-missing on the server that keeps the \
+         most entries."
     };
     say(&format!("A salvage of n{} {salvage}.\n{next}\n", config.id), format)
 }

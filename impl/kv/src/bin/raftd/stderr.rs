@@ -61,7 +61,10 @@ fn pass_on() {
         let Queue { lines, dropped, .. } =
             std::mem::replace(&mut *waited.unwrap_or_else(PoisonError::into_inner), emptied);
         if dropped > 0 {
-            tracing::warn!(lines = dropped, "standard error was not read; lines are missing here");
+            tracing::warn!(
+                lines = dropped,
+                "dropped log lines because standard error was not being read"
+            );
         }
         // One write for each line, because other processes may write to the same pipe.
         for line in lines.split_inclusive(|byte| *byte == b'\n') {

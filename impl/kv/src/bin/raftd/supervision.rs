@@ -39,7 +39,9 @@ impl Signals {
         let (Ok(mut terminate), Ok(mut interrupt)) =
             (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
         else {
-            tracing::warn!("signals cannot be awaited; SIGTERM ends the server at once");
+            tracing::warn!(
+                "cannot install signal handlers; SIGTERM will skip the graceful shutdown"
+            );
             return std::future::pending().await;
         };
         self.end_at_once.store(false, Ordering::SeqCst);

@@ -39,7 +39,9 @@ impl Header {
     /// Returns the state before an operation, which counts as failed until it has set the next one.
     fn begin(&mut self) -> io::Result<Header> {
         match std::mem::replace(self, Header::Failed) {
-            Header::Failed => Err(io::Error::other("an earlier sync has failed")),
+            Header::Failed => {
+                Err(io::Error::other("cannot use the store file after a failed fsync"))
+            }
             before => Ok(before),
         }
     }

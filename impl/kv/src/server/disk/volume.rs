@@ -78,7 +78,8 @@ impl Volume {
         let waiting = *self.waiting.locked();
         if let Some(seconds @ 1..) = waiting.map(|since| since.elapsed().as_secs()) {
             return format!(
-                "starting: restoring the backup with a majority of the founders, for {seconds} s"
+                "starting: restoring the backup with a majority of the initial members, \
+                 {seconds} s so far"
             );
         }
         let steps = ["opening the store", "reading the log", "loading the snapshot"];

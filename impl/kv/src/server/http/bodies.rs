@@ -35,7 +35,7 @@ impl Bodies {
     /// Takes room for some bytes, until the result is dropped.
     pub(crate) fn room(&self, bytes: usize) -> Result<SemaphorePermit<'_>, Refusal> {
         let room = self.0.try_acquire_many(u32::try_from(bytes).unwrap_or(u32::MAX));
-        room.map_err(|_| Refusal::overloaded("too many bytes are being received"))
+        room.map_err(|_| Refusal::overloaded("too many request bytes in flight; retry later"))
     }
 
     /// Reads a body. A refusal ends the connection, because the rest of the body is still on its way.
@@ -57,7 +57,7 @@ impl Bodies {
             Err(_) => Err(Refusal::new(
                 StatusCode::REQUEST_TIMEOUT,
                 "slow_body",
-                format!("the body did not arrive within {} s", TIMEOUT.as_secs()),
+                format!("the request body did not arrive within {} s", TIMEOUT.as_secs()),
             )),
         }
     }
@@ -67,7 +67,8 @@ impl Bodies {
         let mut collected = Vec::new();
         let mut room = self.room(0)?;
         while let Some(frame) = body.frame().await {
-            let broken = |error| Refusal::bad_request(format!("the body is broken: {error}"));
+            let broken =
+                |error| Refusal::bad_request(format!("cannot read the request body: {error}"));
             let Ok(data) = frame.map_err(broken)?.into_data() else { continue };
             if collected.len() + data.len() > MAX_VALUE {
                 return Err(Refusal::too_large("a value", MAX_VALUE));

@@ -4,7 +4,7 @@
 //! the leader has to refuse it. Therefore the server follows its own redirection in the place of the page.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -15,6 +15,7 @@ use http_body_util::Full;
 use hyper::StatusCode;
 use hyper::header::{CONNECTION, HOST, LOCATION, ORIGIN, TRANSFER_ENCODING};
 use hyper::http::request::Parts;
+use tokio::time::Instant;
 
 use super::bodies::Bodies;
 use super::reply::Refusal;
@@ -58,10 +59,12 @@ pub(crate) async fn for_pages(
             Box::pin(forwarder.ask(&leader, &head, body.clone(), end)).await.map_err(|lost| {
                 match lost {
                     NoReply::Sent(why) if !head.method.is_safe() => Refusal::unknown(&why),
-                    NoReply::Sent(why) | NoReply::NotSent(why) => {
-                        Refusal::overloaded(&format!("the leader is not reached: {why}"))
-                    }
-                    NoReply::NotTls => Refusal::overloaded("the leader does not speak TLS"),
+                    NoReply::Sent(why) | NoReply::NotSent(why) => Refusal::overloaded(&format!(
+                        "cannot forward the request to the leader: {why}"
+                    )),
+                    NoReply::NotTls => Refusal::overloaded(
+                        "cannot forward the request: the leader does not have TLS enabled",
+                    ),
                 }
             })?;
     }

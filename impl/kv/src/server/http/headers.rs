@@ -11,7 +11,7 @@ use crate::command::{ClientId, RequestId};
 /// that ignored the condition could overwrite the value that the condition protects.
 pub(crate) fn unconditional(headers: &HeaderMap) -> Result<(), Refusal> {
     if headers.contains_key(IF_MATCH) || headers.contains_key(IF_NONE_MATCH) {
-        let message = "only POST /v1/kv/{key}/cas takes If-Match and If-None-Match";
+        let message = "If-Match and If-None-Match are only supported by POST /v1/kv/{key}/cas";
         return Err(Refusal::bad_request(message));
     }
     Ok(())
@@ -24,8 +24,10 @@ fn header<'h>(headers: &'h HeaderMap, name: &str) -> Result<Option<&'h str>, Ref
     match (values.next().map(HeaderValue::to_str), values.next()) {
         (None, _) => Ok(None),
         (Some(Ok(value)), None) => Ok(Some(value.trim())),
-        (Some(Err(_)), None) => Err(Refusal::bad_request(format!("the header {name} is no text"))),
-        (_, Some(_)) => Err(Refusal::bad_request(format!("the header {name} is there twice"))),
+        (Some(Err(_)), None) => {
+            Err(Refusal::bad_request(format!("the {name} header must be ASCII text")))
+        }
+        (_, Some(_)) => Err(Refusal::bad_request(format!("duplicate {name} header"))),
     }
 }
 
@@ -34,14 +36,15 @@ fn header<'h>(headers: &'h HeaderMap, name: &str) -> Result<Option<&'h str>, Ref
 pub(crate) fn request_id(headers: &HeaderMap) -> Result<Option<RequestId>, Refusal> {
     let number = |name: &str| -> Result<Option<u64>, Refusal> {
         let Some(value) = header(headers, name)? else { return Ok(None) };
-        let wrong = |_| Refusal::bad_request(format!("the header {name} must be a number"));
+        let wrong = |_| Refusal::bad_request(format!("the {name} header must be a number"));
         value.parse().map_err(wrong).map(Some)
     };
     match (number(CLIENT_HEADER)?, number(SERIAL_HEADER)?) {
         (None, None) => Ok(None),
         (Some(client), Some(serial)) => Ok(Some(RequestId { client: ClientId(client), serial })),
         _ => {
-            let message = format!("{CLIENT_HEADER} and {SERIAL_HEADER} belong together");
+            let message =
+                format!("the {CLIENT_HEADER} and {SERIAL_HEADER} headers must be sent together");
             Err(Refusal::bad_request(message))
         }
     }
@@ -54,7 +57,7 @@ pub(crate) fn expected_version(headers: &HeaderMap) -> Result<Option<u64>, Refus
         (None, Some("*" | "\"*\"")) => Ok(None),
         (Some(tag), None) => {
             let version = tag.strip_prefix("W/").unwrap_or(tag).trim_matches('"').trim().parse();
-            let wrong = |_| Refusal::bad_request("If-Match must be a version, as ETag gave it");
+            let wrong = |_| Refusal::bad_request("If-Match must be a version from an ETag header");
             version.map_err(wrong).map(Some)
         }
         _ => Err(Refusal::bad_request(

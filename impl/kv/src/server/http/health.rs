@@ -83,7 +83,8 @@ impl Health {
             Ok(Some(status)) => Ok(status),
             Ok(None) => Err(Refusal::overloaded("the server is stopping")),
             Err(_) => {
-                let message = format!("the node has not answered for {} s", LIFE_SIGN.as_secs());
+                let message =
+                    format!("the Raft node did not respond within {} s", LIFE_SIGN.as_secs());
                 Err(Refusal::overloaded(&message))
             }
         }
@@ -111,7 +112,8 @@ impl Health {
             )))
         } else if self.node.awaits_space() {
             Err(Refusal::overloaded(&format!(
-                "the disk is full: applied up to index {applied_index}, and the others have gone on"
+                "the disk is full: stuck behind the cluster at applied index {applied_index}; \
+                 free disk space"
             )))
         } else if self.node.has_caught_up() {
             Ok("ok\n")

@@ -110,7 +110,7 @@ impl Port {
         sleep(LAST_CALL).await;
         self.stage.send_replace(Stage::Closed);
         if timeout(patience, self.stage.closed()).await.is_err() {
-            tracing::warn!("clients that are still sending or reading are cut off");
+            tracing::warn!("shutdown timed out; closing the remaining client connections");
         }
     }
 }
@@ -137,7 +137,7 @@ async fn accept(socket: TcpListener, listener: HttpListener) {
         let (stream, client) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!(%error, "cannot accept clients for the moment");
+                tracing::warn!(%error, "cannot accept a client connection; retrying");
                 sleep(Duration::from_millis(100)).await;
                 continue;
             }
@@ -271,20 +271,23 @@ impl HttpListener {
 
 /// Returns the answer to a request that arrived just after its connection was closed to make room.
 fn too_late() -> Response {
-    Refusal::overloaded("this connection was idle for longest and is closed")
+    Refusal::overloaded("connection limit reached: closing this longest-idle connection; reconnect")
         .closing()
         .into_response()
 }
 
 fn no_room(full: Full) -> Refusal {
     Refusal::overloaded(match full {
-        Full::Address => "requests are under way on all connections that one address may have",
-        Full::Server => "requests are under way on all connections that there is room for",
+        Full::Address => {
+            "too many active connections from this address (max_connections_per_address); \
+             retry later"
+        }
+        Full::Server => "too many active connections (max_connections); retry later",
     })
 }
 
 fn not_in_the_clear() -> Refusal {
-    let message = "this port speaks HTTPS, and this request came in the clear";
+    let message = "plain HTTP request sent to an HTTPS port; use https://";
     Refusal::new(StatusCode::BAD_REQUEST, "https_only", message)
 }
 

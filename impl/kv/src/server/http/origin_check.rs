@@ -88,10 +88,10 @@ fn host(headers: &HeaderMap) -> Result<&str, Refusal> {
     let mut hosts = headers.get_all(HOST).iter();
     match (hosts.next(), hosts.next()) {
         (Some(host), None) => {
-            host.to_str().map_err(|_| Refusal::bad_request("the header Host is not a host"))
+            host.to_str().map_err(|_| Refusal::bad_request("invalid Host header"))
         }
-        (None, _) => Err(Refusal::bad_request("the header Host is missing")),
-        (Some(_), Some(_)) => Err(Refusal::bad_request("there is more than one header Host")),
+        (None, _) => Err(Refusal::bad_request("missing Host header")),
+        (Some(_), Some(_)) => Err(Refusal::bad_request("duplicate Host header")),
     }
 }
 

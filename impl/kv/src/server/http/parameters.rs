@@ -20,12 +20,15 @@ const REFUSED: &[(&[&str], &str)] = &[
     ),
     (
         &["dir", "recursive", "recurse", "keys", "separator", "prefix", "range_end"],
-        "a request is for one key",
+        "range and prefix requests are not supported",
     ),
-    (&["wait", "waitIndex", "stream", "index"], "there is no watch"),
+    (&["wait", "waitIndex", "stream", "index"], "watches are not supported"),
     (&["rev", "revision", "prev_kv"], "only the latest value is kept"),
-    (&["value", "ignore_value", "flags"], "the body is the value, and nothing else is stored"),
-    (&["dc", "ns", "partition"], "a cluster has one space of keys"),
+    (
+        &["value", "ignore_value", "flags"],
+        "send the value as the request body; nothing else is stored",
+    ),
+    (&["dc", "ns", "partition"], "a cluster has a single keyspace"),
 ];
 
 /// Names that ask for nothing with this value. Libraries for those systems send them so.
@@ -49,7 +52,7 @@ pub(crate) fn refuse_foreign(uri: &Uri) -> Result<(), Refusal> {
         }
         if let Some((_, advice)) = REFUSED.iter().find(|(all, _)| all.iter().any(|it| is_named(it)))
         {
-            return Err(Refusal::bad_request(format!("there is no parameter `{name}`: {advice}")));
+            return Err(Refusal::bad_request(format!("unsupported parameter `{name}`: {advice}")));
         }
     }
     Ok(())

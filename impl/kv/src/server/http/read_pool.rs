@@ -38,7 +38,9 @@ impl ReadPool {
         read: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Refusal> {
         if self.0.locked().reads.len() >= WAITING {
-            return Err(Refusal::overloaded("too many reads wait for the disk"));
+            return Err(Refusal::overloaded(
+                "too many reads are waiting for the disk; retry later",
+            ));
         }
         let (done, mut result) = oneshot::channel();
         self.0.locked().reads.push_back(Box::new(move || {
@@ -55,7 +57,7 @@ impl ReadPool {
             self.add_thread(THREADS);
             result.await
         };
-        let message = "the read has panicked; the server's log says why";
+        let message = "the read panicked; see the server's log";
         found.map_err(|_| Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, "storage", message))
     }
 

@@ -44,7 +44,8 @@ impl Refusal {
     /// Creates the refusal of a request whose host is not a name of this server.
     pub(crate) fn misdirected(host: &str) -> Refusal {
         let message = format!(
-            "\"{host}\" is not a name of this server; add it to `names` in its configuration if it is"
+            "unknown host \"{host}\"; to accept it, add it to `names` in the server's \
+             configuration"
         );
         Refusal::new(StatusCode::MISDIRECTED_REQUEST, "not_this_host", message)
     }
@@ -52,14 +53,15 @@ impl Refusal {
     /// Creates the refusal of a request from a web page whose origin is not allowed.
     pub(crate) fn foreign_origin(origin: &str) -> Refusal {
         let message = format!(
-            "pages of {origin} may not send requests; `allowed_origins` in the configuration says \
-             which may"
+            "origin {origin} is not allowed; to accept it, add it to `allowed_origins` in the \
+             server's configuration"
         );
         Refusal::new(StatusCode::FORBIDDEN, "foreign_origin", message)
     }
 
     pub(crate) fn no_leader() -> Refusal {
-        let message = "no leader is known here; an election takes less than a second as a rule";
+        let message =
+            "no leader is known to this server; retry, as elections usually take under a second";
         let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "no_leader", message);
         // Another server may know it already. The header counts whole seconds.
         refusal.with(RETRY_AFTER, HeaderValue::from_static("0"))
@@ -76,13 +78,13 @@ impl Refusal {
     }
 
     pub(crate) fn too_large(what: &str, limit: usize) -> Refusal {
-        let message = format!("{what} has at most {limit} bytes");
+        let message = format!("{what} must be at most {limit} bytes long");
         Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", message)
     }
 
     /// Creates a redirection to the leader.
     pub(crate) fn elsewhere(location: &str) -> Refusal {
-        let message = format!("this server does not lead; {location} does");
+        let message = format!("this server is not the leader; retry at {location}");
         let refusal = Refusal::new(StatusCode::TEMPORARY_REDIRECT, "not_leader", message);
         match HeaderValue::from_str(location) {
             Ok(value) => refusal.with(LOCATION, value),
@@ -149,10 +151,12 @@ impl IntoResponse for Refusal {
 pub(crate) fn not_applied(error: ProposeError) -> Refusal {
     match error {
         ProposeError::NotLeader { .. } | ProposeError::Superseded => Refusal::no_leader(),
-        ProposeError::Overloaded => Refusal::overloaded("too much is under way"),
+        ProposeError::Overloaded => Refusal::overloaded("too many requests in flight; retry later"),
         ProposeError::Stopped => Refusal::overloaded("the server is stopping"),
         ProposeError::TooLarge => Refusal::too_large("a value", MAX_VALUE),
-        ProposeError::Unknown => Refusal::unknown("the server stopped leading or stopped"),
+        ProposeError::Unknown => Refusal::unknown(
+            "the server lost leadership or shut down; the write may still take effect",
+        ),
     }
 }
 
@@ -161,10 +165,12 @@ pub(crate) fn not_applied(error: ProposeError) -> Refusal {
 pub(crate) fn not_read(error: ReadError) -> Refusal {
     match error {
         ReadError::NotLeader { .. } => Refusal::no_leader(),
-        ReadError::Overloaded => Refusal::overloaded("too many reads, or a leader just elected"),
-        ReadError::TimedOut => {
-            Refusal::overloaded("no majority confirmed in time that this server still leads")
-        }
+        ReadError::Overloaded => Refusal::overloaded(
+            "too many reads in flight, or the leader was just elected; retry later",
+        ),
+        ReadError::TimedOut => Refusal::overloaded(
+            "read timed out waiting for a majority to confirm leadership; retry",
+        ),
         ReadError::Stopped => Refusal::overloaded("the server is stopping"),
     }
 }
@@ -229,7 +235,7 @@ pub(crate) fn applied(answer: Answer) -> Result<Response, Refusal> {
         }
         Answer::Conflict { present } => {
             let message = match present {
-                Some(version) => format!("the key's version is {version}"),
+                Some(version) => format!("version mismatch: the key's version is {version}"),
                 None => "the key does not exist".to_owned(),
             };
             let refusal = Refusal::new(StatusCode::PRECONDITION_FAILED, "conflict", message);
@@ -241,21 +247,20 @@ pub(crate) fn applied(answer: Answer) -> Result<Response, Refusal> {
         Answer::UnknownSession => Err(Refusal::new(
             StatusCode::GONE,
             "unknown_session",
-            "the session was never opened, or has ended: of the client address with most sessions, the \
-             one unused for longest makes room for a new one. This request was not applied, an \
-             earlier attempt of it may have been",
+            "the session was never opened or has been evicted; open a new session. This \
+             attempt was not applied, but an earlier attempt may have been",
         )
         .perhaps_done()),
         Answer::StaleSerial => Err(Refusal::new(
             StatusCode::CONFLICT,
             "stale_serial",
-            "the session has gone on to a higher serial; this request was not applied, an earlier \
-             attempt of it may have been",
+            "the session has already used a higher serial number. This attempt was not \
+             applied, but an earlier attempt may have been",
         )
         .perhaps_done()),
         Answer::TooLarge => Err(Refusal::too_large("a value", MAX_VALUE)),
         Answer::BadCommand => {
-            Err(Refusal::bad_request("the servers do not understand the command"))
+            Err(Refusal::bad_request("the state machine rejected the command as invalid"))
         }
     }
 }

@@ -139,12 +139,16 @@ impl Service {
         }
         let proposal = self.node.propose(Bytes::from(command));
         let Ok(answer) = tokio::time::timeout(self.config.request_timeout, proposal).await else {
-            return Err(Refusal::unknown("the command was not committed in time; it still may be"));
+            return Err(Refusal::unknown(
+                "timed out waiting for the write to commit; it may still take effect",
+            ));
         };
         match answer {
             Ok(answer) => match Answer::decode(answer.as_slice()) {
                 Ok(answer) => reply::applied(answer),
-                Err(_) => Err(Refusal::unknown("the state machine's answer makes no sense")),
+                Err(_) => Err(Refusal::unknown(
+                    "cannot decode the state machine's response; the write may have taken effect",
+                )),
             },
             Err(ProposeError::NotLeader { leader }) => Err(self.elsewhere(leader, uri)),
             Err(error) => Err(reply::not_applied(error)),
@@ -154,7 +158,7 @@ impl Service {
     /// Waits until the node has done what an operator asks for, but not longer than a request may take.
     async fn in_time<T>(&self, done: impl Future<Output = T>) -> Result<T, Refusal> {
         let done = tokio::time::timeout(self.config.request_timeout, done).await;
-        done.map_err(|_| Refusal::unknown("this was not done in time; it still may be"))
+        done.map_err(|_| Refusal::unknown("the request timed out; it may still take effect"))
     }
 
     /// Returns the addresses of a member: those in the cluster's configuration if it has joined later or has
@@ -190,7 +194,9 @@ impl Service {
     ) -> Result<T, Refusal> {
         let Some(readers) = &self.readers else { return Ok(read()) };
         let done = timeout_at(end, readers.run(read)).await;
-        done.map_err(|_| Refusal::overloaded("the disk has not answered in time"))?
+        done.map_err(|_| {
+            Refusal::overloaded("disk read timed out; retry, and check the server's disk")
+        })?
     }
 
     /// Returns the time by which a request that arrives now has to be answered.
@@ -216,14 +222,14 @@ async fn read(State(service): Shared, uri: Uri) -> Reply {
         Ok(Err(ReadError::NotLeader { leader })) => return Err(service.elsewhere(leader, &uri)),
         Ok(Err(error)) => return Err(reply::not_read(error)),
         Err(_) => {
-            let message = "no majority confirmed in time that this server still leads";
+            let message = "read timed out waiting for a majority to confirm leadership; retry";
             return Err(Refusal::overloaded(message));
         }
     }
     let reader = service.reader.clone();
     match service.on_disk(end, move || reader.get(key.as_slice())).await? {
         Ok(Some(found)) => Ok(reply::value(found.version, found.value)),
-        Ok(None) => Err(Refusal::new(StatusCode::NOT_FOUND, "not_found", "there is no such key")),
+        Ok(None) => Err(Refusal::new(StatusCode::NOT_FOUND, "not_found", "key not found")),
         Err(error) => Err(storage(&error)),
     }
 }
@@ -284,7 +290,8 @@ async fn part_of_snapshot(State(service): Shared, uri: Uri) -> Reply {
     let mut segments = uri.path().split('/').skip(3);
     let name = segments.next().and_then(|name| name.parse().ok()).ok_or_else(no_snapshot)?;
     let offset = segments.next().and_then(|offset| offset.parse().ok());
-    let offset = offset.ok_or_else(|| Refusal::bad_request("an offset is a number of bytes"))?;
+    let offset = offset
+        .ok_or_else(|| Refusal::bad_request("the snapshot offset must be a number of bytes"))?;
     let data = service.config.data.clone();
     match service.on_disk(service.deadline(), move || backup::part(&data, name, offset)).await? {
         Ok(part) => Ok(reply::stored(part)),
@@ -294,7 +301,7 @@ async fn part_of_snapshot(State(service): Shared, uri: Uri) -> Reply {
 }
 
 fn no_snapshot() -> Refusal {
-    Refusal::new(StatusCode::NOT_FOUND, "no_snapshot", "there is no such snapshot here")
+    Refusal::new(StatusCode::NOT_FOUND, "no_snapshot", "snapshot not found on this server")
 }
 
 fn storage(error: &dyn std::error::Error) -> Refusal {
@@ -314,7 +321,7 @@ fn server_in(uri: &Uri, segment: usize) -> Result<NodeId, Refusal> {
     let id = uri.path().split('/').nth(segment);
     let id = id.and_then(|id| id.strip_prefix(['n', 'N']).unwrap_or(id).parse().ok());
     let id = id.filter(|id| *id > 0).map(NodeId);
-    id.ok_or_else(|| Refusal::bad_request("a server has an id of at least 1"))
+    id.ok_or_else(|| Refusal::bad_request("a server id must be a positive integer"))
 }
 
 async fn hand_over(service: &Service, uri: &Uri, to: Option<NodeId>) -> Reply {
@@ -330,7 +337,7 @@ async fn add_member(State(service): Shared, request: Request) -> Reply {
     let server = server_in(&head.uri, 3)?;
     let body = service.body(&head.headers, body).await?;
     let new: NewMember = serde_json::from_slice(body.as_slice())
-        .map_err(|error| Refusal::bad_request(format!("the body: {error}")))?;
+        .map_err(|error| Refusal::bad_request(format!("invalid request body: {error}")))?;
     for (name, address) in
         [("peer_address", &new.peer_address), ("client_address", &new.client_address)]
     {
@@ -344,8 +351,8 @@ async fn add_member(State(service): Shared, request: Request) -> Reply {
     if let Some(other) = service.node.members().membership.members().iter().find(|id| is_taken(id))
     {
         let message = format!(
-            "{other} has that address. If {server} takes its place on the same machine, run `raftctl member \
-             remove {}` first, and then this command again",
+            "{other} already uses that address. To replace it with {server} on the same \
+             machine, run `raftctl member remove {}` first, then retry",
             other.0
         );
         return Err(Refusal::new(StatusCode::CONFLICT, "bad_members", message));
@@ -389,7 +396,7 @@ fn is_forced(uri: &Uri) -> Result<bool, Refusal> {
     let mut parameters = uri.query().unwrap_or_default().split('&');
     let force = parameters.find_map(|parameter| parameter.strip_prefix("force="));
     let force = force.map_or(Ok(false), str::parse);
-    force.map_err(|_| Refusal::bad_request("`force` is true or false"))
+    force.map_err(|_| Refusal::bad_request("`force` must be true or false"))
 }
 
 /// Leaves the leadership to other servers from now on, and hands it over if this server leads.
@@ -417,7 +424,8 @@ async fn end_drain(State(service): Shared) -> Reply {
 
 async fn status(State(service): Shared) -> Reply {
     let node = timeout_at(service.deadline(), service.node.status()).await;
-    let node = node.map_err(|_| Refusal::overloaded("the node has not answered in time"))?;
+    let node = node
+        .map_err(|_| Refusal::overloaded("the Raft node did not respond in time; retry later"))?;
     let node = node.ok_or_else(|| Refusal::overloaded("the server is stopping"))?;
     let status =
         describe(&service.config, &node, service.began.elapsed(), |id| service.address(id));
@@ -442,12 +450,12 @@ async fn verify(State(service): Shared, uri: Uri) -> Reply {
 }
 
 async fn nothing_here(uri: Uri) -> Refusal {
-    let message = format!("there is nothing at {}", uri.path());
+    let message = format!("no such endpoint: {}", uri.path());
     Refusal::new(StatusCode::NOT_FOUND, "no_such_path", message)
 }
 
 async fn not_like_this(uri: Uri) -> Refusal {
-    let message = format!("{} does not take this method", uri.path());
+    let message = format!("method not allowed for {}", uri.path());
     Refusal::new(StatusCode::METHOD_NOT_ALLOWED, "no_such_method", message)
 }
 
@@ -462,12 +470,14 @@ fn key(uri: &Uri) -> Result<Bytes, Refusal> {
         escape.get(..2).is_some_and(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))
     };
     if !escapes.into_iter().all(sound) {
-        return Err(Refusal::bad_request("in a path, % is written %25"));
+        return Err(Refusal::bad_request(
+            "invalid percent-encoding in the path; write a literal % as %25",
+        ));
     }
     let key: Vec<u8> = percent_encoding::percent_decode_str(encoded).collect();
     match key.len() {
-        0 => Err(Refusal::bad_request("a key has at least one byte")),
+        0 => Err(Refusal::bad_request("a key must not be empty")),
         1..=MAX_KEY => Ok(Bytes::from(key)),
-        _ => Err(Refusal::bad_request(format!("a key has at most {MAX_KEY} bytes"))),
+        _ => Err(Refusal::bad_request(format!("a key must be at most {MAX_KEY} bytes long"))),
     }
 }

@@ -82,28 +82,31 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
         Alarm::WentBack => (
             AlarmKind::WentBack,
             format!(
-                "{id} has come back with an older copy of its data. The leader sends it what it has lost. A disk \
-             that goes back can lose acknowledged writes: replace {id}, unless the cause is gone."
+                "{id} restarted with an older copy of its data. The leader resends the \
+                 missing entries. A disk that rolls back can lose acknowledged writes: \
+                 replace {id} unless the cause is fixed."
             ),
         ),
         Alarm::Differs(index) => (
             AlarmKind::Differs,
             format!(
-                "{id} has another state than the majority at index {index}, and serves no clients. Keep its data \
-             for an investigation, and replace {id}."
+                "The state of {id} diverged from the majority at index {index}, so it no \
+                 longer serves clients. Keep its data for investigation, and replace {id}."
             ),
         ),
         Alarm::Disputed(index) => (
             AlarmKind::Differs,
             format!(
-                "{id} has another state than another server at index {index}, and no majority agrees on one. \
-             Start all servers, and run `raftctl verify`."
+                "The state of {id} differs from another server's at index {index}, and no \
+                 state has a majority. Start all servers, and run `raftctl verify`."
             ),
         ),
         Alarm::NotReached(address) => {
             (AlarmKind::NotReached, format!("n{here} cannot connect to {id} at {address}."))
         }
-        Alarm::Refused(origin) => (AlarmKind::Refused, format!("The refused {id} is at {origin}.")),
+        Alarm::Refused(origin) => {
+            (AlarmKind::Refused, format!("The rejected server {id} is at {origin}."))
+        }
         Alarm::Stranger { origin, reason } => {
             // The advice after the reason is meant for the operators of that server.
             let reason = [": ", ". ", "; "]
@@ -112,23 +115,27 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
             (
                 AlarmKind::Stranger,
                 format!(
-                    "A stranger at {origin} calls itself {id}, and is refused ({reason}). It is not the member \
-                 {id}, and does no harm. Stop it, or correct its configuration."
+                    "Another server at {origin} claims to be {id} and is rejected ({reason}). \
+                     The real member {id} is unaffected. Stop that server, or correct its \
+                     configuration."
                 ),
             )
         }
         Alarm::Moved(Address { peer, client }) => (
             AlarmKind::Moved,
             format!(
-                "{id} has moved, and the log has its former address. To correct that:\n\
-             raftctl member add {} --peer {peer} --client {client}",
+                "{id} has moved, but the log still has its old address. To update it, \
+                 run:\nraftctl member add {} --peer {peer} --client {client}",
                 id.0
             ),
         ),
         Alarm::LowSpace(space) => (AlarmKind::LowSpace, low_space(id, space)),
         Alarm::Slow => (
             AlarmKind::Slow,
-            format!("{id} applies entries too slowly, and gets no more for now. Look at its disk."),
+            format!(
+                "{id} is applying entries too slowly, so replication to it is paused. \
+                 Check its disk."
+            ),
         ),
         Alarm::SlowDisk(time) => (AlarmKind::Slow, slow(id, "log", time)),
         Alarm::SlowStateMachine(time) => (AlarmKind::Slow, slow(id, "key-value store", time)),
@@ -140,16 +147,23 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
         ),
         Alarm::SnapshotFailed(why) => (
             AlarmKind::SnapshotFailed,
-            format!("{id} could not write a snapshot ({why}). It tries again, and its log grows."),
+            format!(
+                "{id} could not write a snapshot ({why}). Its log grows until a retry \
+                 succeeds. Check its disk."
+            ),
         ),
         Alarm::SnapshotDamaged(what) => (
             AlarmKind::SnapshotDamaged,
-            format!("{id} has lost a snapshot ({what}), and replaces it. Look at its disk."),
+            format!(
+                "{id} has a corrupt or missing snapshot ({what}) and is replacing it. \
+                 Check its disk."
+            ),
         ),
         Alarm::LogFull => (
             AlarmKind::LogFull,
             format!(
-                "The log of {id} is full. As leader it refuses writes until its next snapshot."
+                "The log of {id} is full. As leader, it rejects writes until its next \
+                 snapshot completes."
             ),
         ),
         Alarm::SplitBrain(address) => (
@@ -161,7 +175,7 @@ pub(crate) fn alarm(here: u64, id: NodeId, alarm: Alarm) -> Option<api::Alarm> {
         ),
         Alarm::Fenced(reason) => (AlarmKind::Fenced, format!("{id} is fenced: {reason}.")),
         Alarm::DiskDamaged(what) => {
-            (AlarmKind::DiskDamaged, format!("At {id}, {what}. Inspect its disk."))
+            (AlarmKind::DiskDamaged, format!("Disk corruption on {id}: {what}. Check its disk."))
         }
         _ => return None,
     };
@@ -178,7 +192,8 @@ fn low_space(id: NodeId, space: Space) -> String {
     let (free, reserve) = (space.free / 1_000_000, space.reserve / 1_000_000);
     let state = if space.is_short() { "is full" } else { "is nearly full" };
     format!(
-        "The disk of {id} {state}: {free} MB are free, and its reserve is {reserve} MB. Writes are refused \
-         unless a majority has more than its reserve. Delete keys, or enlarge the disk."
+        "The disk of {id} {state}: {free} MB free, with a reserve of {reserve} MB. Writes are \
+         rejected unless a majority has more free space than its reserve. Delete keys, or \
+         enlarge the disk."
     )
 }

@@ -17,8 +17,9 @@ pub(crate) fn own() -> Release {
 /// Refuses an operation that would stop a member.
 pub(crate) fn admit(node: &NodeHandle, own: NodeId, operation: &Operation) -> Result<(), Refusal> {
     let Some(member) = node.member_below(operation.level(), own) else { return Ok(()) };
-    let message =
-        format!("{member} is down, or its release does not know this request; start or upgrade it");
+    let message = format!(
+        "{member} is down, or its release does not support this request; start or upgrade it"
+    );
     Err(Refusal::new(StatusCode::CONFLICT, "not_upgraded", message))
 }
 

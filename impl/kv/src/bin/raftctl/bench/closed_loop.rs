@@ -85,7 +85,7 @@ async fn client<W: Worker>(mut worker: W, shared: Arc<Shared>, mut rng: SmallRng
         let result = timeout(PATIENCE, worker.ask(operation)).await;
         let ended = Instant::now();
         let counts = begun >= window.begin;
-        match result.unwrap_or_else(|_| Err("no answer in 5 s".to_owned())) {
+        match result.unwrap_or_else(|_| Err("request timed out after 5 s".to_owned())) {
             Ok(done) => {
                 shared.answered.fetch_add(1, Ordering::Relaxed);
                 let latencies = if reads { &mut tally.gets } else { &mut tally.puts };

@@ -104,7 +104,7 @@ async fn connect(server: &str) -> Result<Client, Error> {
 
 /// Asks the servers one after the other until one of them is the leader.
 async fn find_leader(servers: &[String]) -> Result<String, String> {
-    let mut reason = "no server leads".to_owned();
+    let mut reason = "no server is the leader".to_owned();
     for server in servers {
         let status = async { connect(server).await?.status().await };
         match status.await {

@@ -54,7 +54,7 @@ pub(super) fn fill<T: Target>(target: &T, args: &BenchArgs, bytes: u64) -> Resul
 fn sentence(args: &BenchArgs, wanted: u64, time: Duration, errors: u64) -> String {
     let errors = match errors {
         0 => String::new(),
-        errors => format!("; {} were written again after errors", output::count(errors)),
+        errors => format!("; {} writes were retried after errors", output::count(errors)),
     };
     format!(
         "Filled with {} keys of {} in {:.1} s, {:.0}/s{errors}.",
@@ -88,5 +88,5 @@ async fn client<W: Worker>(mut worker: W, shared: Arc<Shared>, wanted: u64) -> R
 
 async fn write<W: Worker>(worker: &mut W, key: u64) -> Result<(), String> {
     let answered = timeout(PATIENCE, worker.ask(Operation::Put(key))).await;
-    answered.unwrap_or_else(|_| Err("no answer in time".to_owned())).map(drop)
+    answered.unwrap_or_else(|_| Err("request timed out".to_owned())).map(drop)
 }

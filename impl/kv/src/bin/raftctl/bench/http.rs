@@ -135,13 +135,15 @@ impl HttpWorker {
                 200 => return Ok(Done { missing: false, redirections }),
                 404 if is_get => return Ok(Done { missing: true, redirections }),
                 307 => {
-                    let location = head.location.ok_or("307 without a location")?;
-                    self.turn_to(leader(&location).ok_or("307 to a strange location")?);
+                    let location = head.location.ok_or("307 redirect without a Location header")?;
+                    self.turn_to(
+                        leader(&location).ok_or("307 redirect with an invalid Location header")?,
+                    );
                 }
                 status => return Err(self.refusal(status, head.body)),
             }
         }
-        Err("redirected without end".to_owned())
+        Err("too many redirects".to_owned())
     }
 
     /// Sends a request and reads the whole answer. The connection is kept only after a whole
@@ -201,7 +203,7 @@ async fn read(stream: &mut Stream, answer: &mut Vec<u8>) -> io::Result<Head> {
         }
         let length = head.as_ref().map_or(0, |head| head.length);
         if answer.len() > LONGEST || head.is_some() && answer.len() > length {
-            return Err(odd("more than an answer"));
+            return Err(odd("unexpected data after the response"));
         }
         match head {
             Some(head) if answer.len() == length => return Ok(head),

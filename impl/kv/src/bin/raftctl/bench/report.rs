@@ -200,8 +200,8 @@ impl Measurement {
         if let Some(Cost { micros_per_operation, cores }) = self.client_cpu {
             let _ = writeln!(
                 out,
-                "{clients} clients cost {micros_per_operation:.1} us of CPU for each request, \
-                 {cores:.2} cores in all."
+                "{clients} clients used {micros_per_operation:.1} us of CPU per request, \
+                 {cores:.2} cores in total."
             );
         }
         for (error, count) in &self.errors {
@@ -214,7 +214,10 @@ impl Measurement {
         };
         remark(self.warm_up_errors, "errors during the warm-up");
         remark(self.redirections, "redirections");
-        remark(self.reads_of_missing_keys, "reads found nothing; --fill writes keys first");
+        remark(
+            self.reads_of_missing_keys,
+            "reads of missing keys; use --fill to write the keys first",
+        );
         out
     }
 }

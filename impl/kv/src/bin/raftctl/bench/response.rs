@@ -17,19 +17,22 @@ pub(super) struct Head {
 pub(super) fn parse(bytes: &[u8]) -> Result<Option<Head>, &'static str> {
     let mut headers = [httparse::EMPTY_HEADER; 64];
     let mut response = httparse::Response::new(&mut headers);
-    let parsed = response.parse(bytes).map_err(|_| "not HTTP/1.1")?;
+    let parsed = response.parse(bytes).map_err(|_| "the response is not HTTP/1.1")?;
     let httparse::Status::Complete(body) = parsed else { return Ok(None) };
-    let status = response.code.filter(|_| response.version == Some(1)).ok_or("not HTTP/1.1")?;
+    let status = response
+        .code
+        .filter(|_| response.version == Some(1))
+        .ok_or("the response is not HTTP/1.1")?;
     let header = |name| {
         let found =
             response.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
         std::str::from_utf8(found.value).ok()
     };
     if header("transfer-encoding").is_some() {
-        return Err("a body in chunks");
+        return Err("chunked responses are not supported");
     }
     let content = header("content-length").and_then(|length| length.parse::<usize>().ok());
-    let length = body + content.ok_or("no length of the body")?;
+    let length = body + content.ok_or("the response has no valid Content-Length")?;
     let close = header("connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
     Ok(Some(Head { status, length, body, close, location: header("location").map(str::to_owned) }))
 }
