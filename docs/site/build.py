@@ -3,7 +3,7 @@
 
     docs/site/build.py
 
-Needs git, Rust and Python 3.10 with pip. Installs mdBook into target/tools unless version 0.5 is in PATH.
+Needs git, Rust and Python 3.10 with pip. Installs mdBook into target/mdbook unless version 0.5 is in PATH.
 Exits with 1 if a link of a page is broken.
 
 Pages live beside their code, and link by relative paths so that they work on GitHub. The site keeps those paths.
@@ -47,9 +47,9 @@ def mdbook() -> Path:
     installed = shutil.which("mdbook")
     if installed and " v0.5." in run(installed, "--version"):
         return Path(installed)
-    print(f"Installing mdBook and the other tools into {TARGET / 'tools'}", file=sys.stderr)
-    run(ROOT / ".ci/tools.py", TARGET / "tools")
-    return TARGET / "tools/bin/mdbook"
+    print(f"Installing mdBook into {TARGET / 'mdbook'}", file=sys.stderr)
+    run(ROOT / ".ci/tools.py", TARGET / "mdbook", "mdbook=0.5.2")
+    return TARGET / "mdbook/bin/mdbook"
 
 
 @functools.cache

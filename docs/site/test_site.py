@@ -14,10 +14,19 @@ QUERIES = {
     "linearizable read": ["impl/checked-raft/CALLS", "impl/API"],
     "compaction": ["impl/STORAGE", "impl/checked-raft/STORAGE"],
     "backpressure": ["impl/checked-raft/CALLS"],
-    "TLS": ["impl/TLS"],
+    "TLS": ["impl/TLS", "impl/checked-raft/TLS"],
     "Kubernetes": ["impl/KUBERNETES", "impl/checked-raft/OPERATING"],
     "counterexample": ["docs/notation"],
     "symmetry": ["specs/any-network"],
+    "split brain": ["impl/checked-raft/OPERATING"],
+    "exactly once": ["impl/checked-raft/CALLS"],
+    "add node": ["impl/MEMBERS", "impl/checked-raft/OPERATING"],
+    "corruption": ["impl/checked-raft/DISK_FAULTS"],
+    "slow disk": ["impl/checked-raft/SLOW_SERVERS"],
+    "invariant": ["docs/your-own-invariant", "docs/query-language"],
+    "migrate": ["impl/checked-raft/MIGRATING"],
+    "changelog": ["docs/release-notes"],
+    "troubleshooting": ["docs/troubleshooting"],
 }
 
 

@@ -1,16 +1,17 @@
 //! The service in the repository's README runs, and its test prints the report that is shown there.
+//! `.ci/readme` builds the same code in a new crate.
 
-use std::error::Error;
-use std::path::PathBuf;
+#![expect(unreachable_pub, reason = "the example is the root of a library")]
 
 use checked_raft::proptest::strategy::Just;
 use checked_raft::{Check, block_on};
 use raft_testing::{Ports, repository};
 
 use checked_raft::{Config, Service, State};
+use std::error::Error;
 
 #[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
-struct Counter {
+pub struct Counter {
     #[serde(skip)] // A bug, for the test below to find.
     total: u64,
 }
@@ -29,20 +30,18 @@ impl State for Counter {
     }
 }
 
-async fn serve(
-    id: u64,
-    directory: PathBuf,
-    members: [(u64, String); 3],
-) -> Result<Service<Counter>, Box<dyn Error>> {
-    // On each server; `members` lists ids and addresses.
-    let service = Service::<Counter>::start(Config::new("counter", id, directory, members))?;
+#[rustfmt::skip]
+// Call this on each server. `members` lists ids and addresses.
+pub async fn serve(id: u64, dir: &str, members: Vec<(u64, String)>) -> Result<Service<Counter>, Box<dyn Error>> {
+    let service = Service::<Counter>::start(Config::new("counter", id, dir, members))?;
     service.submit_as("order-17", 5).await?; // Durable, and applied once per idempotency key.
     assert_eq!(service.query(()).await?, 5); // A linearizable read.
     Ok(service)
 }
 
 #[expect(dead_code, reason = "it would store its run among the sources, so the test uses `Check`")]
-fn check() {
+// #[test]
+fn survives_faults() {
     checked_raft::check::<Counter>(1..10_u64, checked_raft::proptest::strategy::Just(()));
 }
 
@@ -67,7 +66,8 @@ fn the_code_of_the_readme_is_the_code_of_this_file() {
 fn three_servers_that_submit_the_same_order_count_it_once() {
     let (home, ports) = (tempfile::tempdir().unwrap(), Ports::reserve());
     let members = [1, 2, 3].map(|id| (u64::from(id), format!("127.0.0.1:{}", ports.at(id))));
-    let server = |id: u64| serve(id, home.path().join(id.to_string()), members.clone());
+    let dir = |id: u64| format!("{}/{id}", home.path().display());
+    let server = async |id: u64| serve(id, &dir(id), members.to_vec()).await;
     block_on(async { tokio::try_join!(server(1), server(2), server(3)) }).unwrap();
 }
 
