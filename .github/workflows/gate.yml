@@ -1,7 +1,7 @@
-# The gate before a merge: the checks of the smoke tier, shared by several machines, and one report. Every night,
+# The gate before a merge: the checks of the merge tier, built once and run in shards, and one report. Every night,
 # those of the nightly tier.
 #
-# `.ci/run` runs the commands of the jobs `checks` and `report` as they stand here. What they need from GitHub
+# `.ci/run` runs the commands of the jobs `build`, `checks` and `report` as they stand here. What they need from GitHub
 # comes in variables: an expression within a command would be pasted into it, whatever it contains.
 name: gate
 
@@ -24,9 +24,49 @@ env:
   TIER: ${{ github.event_name == 'schedule' && 'nightly' || 'merge' }}
   SINCE: ${{ github.event.pull_request.base.sha }}
   PROGRAMS: target/debug
+  # A later Rust has new warnings, which are errors here.
+  RUST: 1.95.0
 
 jobs:
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/cache@v5
+        with:
+          path: |
+            ~/.cargo/registry
+            target
+          key: build-${{ hashFiles('Cargo.toml', 'Cargo.lock') }}
+          restore-keys: build-
+      - uses: actions-rust-lang/setup-rust-toolchain@v1
+        with:
+          toolchain: ${{ env.RUST }}
+          cache: false
+          rustflags: ""
+      - run: .ci/build
+      # The archive includes the sources with their exact modification times. After a new checkout, Cargo would
+      # consider the build out of date.
+      - name: Pack the built tree
+        run: tar --create --format posix --file "$RUNNER_TEMP/tree.tar" .
+      - uses: actions/upload-artifact@v7
+        with:
+          name: tree
+          path: ${{ runner.temp }}/tree.tar
+          compression-level: 1
+          retention-days: 1
+      - name: The program, for the report
+        uses: actions/upload-artifact@v7
+        with:
+          name: gate-program
+          path: target/debug/raftgate
+
   checks:
+    needs: build
     runs-on: ubuntu-latest
     timeout-minutes: 110
     strategy:
@@ -37,24 +77,25 @@ jobs:
       SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
       REPORT: report/shard-${{ matrix.shard }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v8
         with:
-          fetch-depth: 0
-          persist-credentials: false
-      # Programs that were built, and checks that passed. Cargo builds again what is older than the checkout, and
-      # a check runs again if something has changed that it reads.
+          name: tree
+          path: ${{ runner.temp }}
+      - name: Unpack the built tree
+        run: tar --extract --file "$RUNNER_TEMP/tree.tar"
+      # Tools, and the results of checks that passed. A check runs again if one of its inputs has changed.
       - uses: actions/cache@v5
         with:
           path: |
             ~/.cargo/registry
             target/*
+            !target/debug
             !target/lean
           key: gate-${{ env.TIER }}-${{ matrix.shard }}-${{ github.sha }}
           restore-keys: gate-${{ env.TIER }}-${{ matrix.shard }}-
       - uses: actions-rust-lang/setup-rust-toolchain@v1
         with:
-          # A later Rust has new warnings, which are errors here.
-          toolchain: 1.95.0
+          toolchain: ${{ env.RUST }}
           components: clippy, rustfmt
           cache: false
           rustflags: ""
@@ -62,7 +103,7 @@ jobs:
         with:
           python-version: "3.12"
       # These two steps are `.ci/run`, for one shard.
-      - name: Tools and build
+      - name: Tools
         run: .ci/prepare
       - name: Checks
         run: >
@@ -73,12 +114,6 @@ jobs:
         with:
           name: gate-${{ matrix.shard }}
           path: report
-      - name: The program, for the report
-        if: ${{ !cancelled() && matrix.shard == 1 }}
-        uses: actions/upload-artifact@v7
-        with:
-          name: gate-program
-          path: target/debug/raftgate
 
   report:
     runs-on: ubuntu-latest
@@ -208,21 +243,16 @@ jobs:
 
   # The pages, in the Chrome of the runner.
   pages:
+    needs: build
     runs-on: ubuntu-latest
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v8
         with:
-          persist-credentials: false
-      - uses: actions/cache@v5
-        with:
-          path: |
-            ~/.cargo/registry
-            target
-          key: pages-${{ github.sha }}
-          restore-keys: pages-
-      - name: Build
-        run: cargo build --locked --bin raftcheck --bin raftgate
+          name: tree
+          path: ${{ runner.temp }}
+      - name: Unpack the built tree
+        run: tar --extract --file "$RUNNER_TEMP/tree.tar"
       # Ubuntu's own Python refuses packages.
       - name: Playwright
         run: |

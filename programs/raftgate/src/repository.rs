@@ -19,8 +19,8 @@ pub(crate) fn root() -> Result<PathBuf, Failure> {
         .map_err(|source| Failure::Read { path: PathBuf::from("."), source })?;
     let root = here.ancestors().find(|folder| folder.join(PLAN).is_file());
     root.map(Path::to_owned).ok_or_else(|| Failure::Input {
-        what: format!("there is no {PLAN} in {} or above", here.display()),
-        advice: "run it in a clone of the repository; nothing was checked".to_owned(),
+        what: format!("cannot find {PLAN} in {} or any parent directory", here.display()),
+        advice: "run raftgate in a clone of the repository; nothing was checked".to_owned(),
     })
 }
 
@@ -33,6 +33,7 @@ pub(crate) fn target(root: &Path) -> PathBuf {
 pub(crate) fn git(root: &Path, arguments: &[&str]) -> Result<String, Failure> {
     output(Command::new("git").current_dir(root).args(arguments)).map_err(|reason| Failure::Input {
         what: format!("git {}: {reason}", arguments.join(" ")),
-        advice: "name a commit, a branch or a tag; nothing was checked".to_owned(),
+        advice: "--since needs a git clone, and a commit, branch or tag of it; nothing was checked"
+            .to_owned(),
     })
 }

@@ -1,5 +1,6 @@
 //! `raftgate run`: the checks of a tier, before a push, before a merge, every night.
 
+mod affected;
 mod cache;
 mod changed;
 mod content_key;
@@ -31,6 +32,7 @@ use raft_support::process::output;
 use raft_support::text_width::wrap;
 use raft_view::exit_code::Exit;
 
+use self::affected::LocalChange;
 use self::cache::Cache;
 use self::content_key::FileKeys;
 use self::plan::{Check, Plan, Tier};
@@ -55,14 +57,14 @@ pub(crate) struct Args {
     #[arg(long, value_enum, value_name = "TIER", default_value = "smoke")]
     tier: Tier,
     /// List the Raft rules changed since this commit, and test their mutants first. Except in the quick tier, also
-    /// report changed lines of raft-core where a mutation survives the tests. The merge tier adds the nightly checks
-    /// for the changed directories
+    /// report changed lines of raft-core where a mutation survives the tests. The merge tier runs only the checks and
+    /// tests that the change can affect, and adds the nightly checks for the changed directories
     #[arg(long, value_name = "COMMIT")]
     since: Option<String>,
     /// Seed for the randomized checks of the nightly and deep tiers [default: a new seed, which is printed]
     #[arg(long, value_name = "N")]
     seed: Option<u32>,
-    /// Also rerun checks that passed before
+    /// Also run checks that passed before, or that the change since --since cannot affect
     #[arg(long)]
     no_cache: bool,
     /// Run only shard I of N
@@ -100,6 +102,8 @@ const CHANGED_LINES: &str = "mistakes in the changed lines";
 /// The time that it may take, with the installation of cargo-mutants.
 const CHANGED_LINES_BUDGET: Duration = Duration::from_mins(15);
 
+const UNAFFECTED: &str = "Not run, because the change cannot affect them";
+
 pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let began = Instant::now();
     let root = root()?;
@@ -108,10 +112,12 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     let state = target(&root).join("raftgate");
     let cache = Cache::new(state.join("passed"));
     let seed = args.seed.unwrap_or_else(rand::random);
-    let (planned, key) = planned(args, &plan, &root, &cache, change.as_ref(), seed)?;
+    let Selection { planned, unaffected, key } =
+        select(args, &plan, &root, &cache, change.as_ref(), seed)?;
     let mut out = Output::stdout();
     if args.list {
         print_list(&mut out, &planned);
+        print_names(&mut out, UNAFFECTED, &unaffected);
         out.finish()?;
         return Ok(Exit::Fine);
     }
@@ -125,7 +131,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         print_change(&mut out, change);
     }
     if plan.of_tier(args.tier).iter().any(|check| seed::is_in(&check.command)) {
-        writeln!(out, "The seed of this run is {seed}. `--seed {seed}` repeats it.\n");
+        writeln!(out, "Random seed: {seed}. Reproduce this run with `--seed {seed}`.\n");
     }
     let deadline = plan.budget(args.tier).map(|budget| Instant::now() + budget);
     let interrupt = Interrupt::listen();
@@ -147,11 +153,13 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
         checks,
     };
     report::write(&root.join(&args.report), &results)?;
-    writeln!(out, "\n{}", wrap(&results.headline(), ""));
+    writeln!(out);
+    print_names(&mut out, UNAFFECTED, &unaffected);
     if args.tier == Tier::Merge && args.shard.is_none() {
         print_left_out(&mut out, &plan, &results);
     }
     writeln!(out, "The report is in {}.", args.report.display());
+    writeln!(out, "{}", wrap(&results.headline(), ""));
     out.finish()?;
     Ok(verdict.exit())
 }
@@ -160,7 +168,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 /// Returns only if that fails. Builds with the profile of the tests: after a change, that takes seconds,
 /// and the release profile minutes.
 fn run_as_built(root: &Path) -> Failure {
-    let advice = "the messages of cargo are above; nothing was checked";
+    let advice = "see cargo's output above; nothing was checked";
     let failed = |what: String| Failure::input(what, advice);
     let is_of_gate = std::env::current_exe().is_ok_and(|it| it.ends_with("gate/raftgate"));
     let (profile, folder) = if is_of_gate { ("gate", "gate") } else { ("dev", "debug") };
@@ -170,35 +178,45 @@ fn run_as_built(root: &Path) -> Failure {
     build.args(PROGRAMS.iter().flat_map(|program| ["--bin", program]));
     match build.current_dir(root).stdin(Stdio::null()).status() {
         Ok(status) if status.success() => {}
-        Ok(_) => return failed("the programs cannot be built".to_owned()),
-        Err(error) => return failed(format!("cargo cannot be started: {error}")),
+        Ok(_) => return failed("cannot build raftcheck and raftgate".to_owned()),
+        Err(error) => return failed(format!("cannot run cargo: {error}")),
     }
     let programs = target(root).join(folder);
     let arguments = std::env::args_os().skip(1);
     let mut again = Command::new(programs.join("raftgate"));
     let error = again.args(arguments).arg("--built").arg("--programs").arg(&programs).exec();
-    failed(format!("{} cannot be started: {error}", programs.join("raftgate").display()))
+    failed(format!("cannot run {}: {error}", programs.join("raftgate").display()))
 }
 
-/// Returns the checks to decide, those that fail soonest first, and a key for all of them.
-fn planned(
+/// The checks of one run.
+struct Selection {
+    /// The checks to decide, those that fail soonest first.
+    planned: Vec<Planned>,
+    /// The names of the checks that the change cannot affect.
+    unaffected: Vec<String>,
+    /// The key of the whole tier, which all shards share.
+    key: String,
+}
+
+fn select(
     args: &Args,
     plan: &Plan,
     root: &Path,
     cache: &Cache,
     change: Option<&Change>,
     seed: u32,
-) -> Result<(Vec<Planned>, String), Failure> {
+) -> Result<Selection, Failure> {
     let mut keys = FileKeys::below(root);
     let build = keys
         .of(&["Cargo.toml", "Cargo.lock"].map(PathBuf::from).into())
         .map_err(|source| Failure::Read { path: root.join("Cargo.lock"), source })?;
     let build = content_key::of_texts([build, toolchain()]);
     let mut key_of = |check: &Check| {
-        let reads = keys.of(&check.reads).map_err(|error| Failure::Input {
-            what: format!("the sources of {:?} in {PLAN}: {error}", check.name),
-            advice: "nothing was checked".to_owned(),
-        })?;
+        let reads =
+            keys.of(&check.inputs().cloned().collect()).map_err(|error| Failure::Input {
+                what: format!("the sources of {:?} in {PLAN}: {error}", check.name),
+                advice: "nothing was checked".to_owned(),
+            })?;
         Ok::<_, Failure>(content_key::of_texts(check.command.iter().chain([&reads, &build])))
     };
     let mut of_tier = plan.of_tier(args.tier);
@@ -214,20 +232,32 @@ fn planned(
         checks.extend(change.and_then(of_changed_rules));
         checks.extend(change.filter(|_| args.tier != Tier::Quick).and_then(of_changed_lines));
     }
-    let decided = |mut check: Check| {
+    let mut look_up = |check: Check| {
         // Only now, because the shards of a run need the same key, and may have different seeds.
-        check.command = check.command.iter().map(|word| seed::put_into(word, seed)).collect();
+        let check = check.expanded(seed);
         let key = key_of(&check)?;
-        let may_skip = !args.no_cache && !check.reads.is_empty();
+        let may_skip = !args.no_cache && check.inputs().next().is_some();
         let passed = cache.get(&check.name, &key).filter(|_| may_skip);
-        Ok(Planned { last: cache.time(&check.name), check, key, passed })
+        Ok::<_, Failure>(Planned { last: cache.time(&check.name), check, key, passed })
     };
-    let mut planned = checks.into_iter().map(decided).collect::<Result<Vec<_>, Failure>>()?;
+    let local = change.filter(|_| args.tier == Tier::Merge && !args.no_cache);
+    let local = local.and_then(|change| LocalChange::new(root, &change.files, plan));
+    let (mut planned, mut unaffected) = (Vec::new(), Vec::new());
+    for check in checks {
+        let whole = look_up(check.clone())?;
+        // A check of another tier is here only because the change asks for it.
+        let may_narrow = whole.passed.is_none() && check.tiers.contains(&Tier::Merge);
+        match local.as_ref().filter(|_| may_narrow).map(|local| local.narrow(check)) {
+            None => planned.push(whole),
+            Some(Some(part)) => planned.push(look_up(part)?),
+            Some(None) => unaffected.push(whole.check.name),
+        }
+    }
     planned.sort_by_key(|planned| {
         let is_later = planned.check.name != CHANGED_RULES;
         (is_later, planned.passed.is_none(), planned.last.unwrap_or(planned.check.budget))
     });
-    Ok((planned, content_key::of_texts(all)))
+    Ok(Selection { planned, unaffected, key: content_key::of_texts(all) })
 }
 
 /// Returns the checks of a shard. All shards get about the same sum of budgets.
@@ -254,7 +284,7 @@ fn of_changed_rules(change: &Change) -> Option<Check> {
     (!change.mutants.is_empty()).then(|| Check {
         name: CHANGED_RULES.to_owned(),
         about: format!(
-            "The checks notice if one of these rules is missing: {}.",
+            "The model checker detects the removal of each of these rules: {}.",
             change.rules.join(", ")
         ),
         budget: CHANGED_RULES_BUDGET,
@@ -269,7 +299,7 @@ fn of_changed_rules(change: &Change) -> Option<Check> {
 fn of_changed_lines(change: &Change) -> Option<Check> {
     change.files.iter().any(|file| file.starts_with(CORE)).then(|| Check {
         name: CHANGED_LINES.to_owned(),
-        about: "The tests of raft-core notice a mistake in each changed line of it.".to_owned(),
+        about: "The tests of raft-core catch a bug injected into each changed line.".to_owned(),
         budget: CHANGED_LINES_BUDGET,
         command: ["raftgate", "mutate", "--since", &change.since].map(str::to_owned).to_vec(),
         ..Check::default()
@@ -298,11 +328,14 @@ fn print_change(out: &mut Output, change: &Change) {
 /// Names the checks that a change of other folders would have added to the merge tier.
 fn print_left_out(out: &mut Output, plan: &Plan, results: &Results) {
     let optional = plan.checks.iter().filter(|check| !check.merge_if_changed.is_empty());
-    let is_left_out = |name: &&str| results.checks.iter().all(|it| it.name != *name);
-    let names: Vec<&str> = optional.map(|check| check.name.as_str()).filter(is_left_out).collect();
+    let is_left_out = |name: &String| results.checks.iter().all(|it| it.name != *name);
+    let names: Vec<_> = optional.map(|check| check.name.clone()).filter(is_left_out).collect();
+    print_names(out, "Nightly only, unless --since finds a change in their directories", &names);
+}
+
+fn print_names(out: &mut Output, label: &str, names: &[String]) {
     if !names.is_empty() {
-        let sentence = "Left to the night, unless --since shows a change of their folders";
-        writeln!(out, "{}", wrap(&format!("{sentence}: {}.", names.join(", ")), ""));
+        writeln!(out, "{}", wrap(&format!("{label}: {}.", names.join(", ")), ""));
     }
 }
 
@@ -310,7 +343,7 @@ fn print_list(out: &mut Output, planned: &[Planned]) {
     for Planned { check, passed, last, .. } in planned {
         let will = match (passed, last) {
             (Some(_), _) => "passed before, unchanged".to_owned(),
-            (None, Some(last)) => format!("runs; took {:.0} s last", last.as_secs_f64()),
+            (None, Some(last)) => format!("runs; took {:.0} s last time", last.as_secs_f64()),
             (None, None) => "runs".to_owned(),
         };
         writeln!(out, "{:40} {will}; budget {} s", check.name, check.budget.as_secs());

@@ -15,12 +15,12 @@ use crate::repository::{CORE, git};
 /// Returns what has changed since a commit.
 pub(crate) fn since(root: &Path, reference: &str) -> Result<Change, Failure> {
     let diff = git(root, &["diff", "--unified=0", "--no-color", "--no-ext-diff", reference, "--"])?;
-    let untracked = git(root, &["ls-files", "--others", "--exclude-standard"])?;
-    let hunks = hunks(&diff);
-    let mut files: BTreeSet<String> = hunks.iter().map(|(file, _)| file.clone()).collect();
-    files.extend(untracked.lines().map(str::to_owned));
+    // The text of a diff does not have the usual header for binary, renamed or empty files.
+    let names = git(root, &["diff", "--name-only", "--no-renames", "-z", reference, "--"])?
+        + &git(root, &["ls-files", "--others", "--exclude-standard", "-z"])?;
+    let files: BTreeSet<String> = names.split_terminator('\0').map(str::to_owned).collect();
     let (mut functions, mut rules) = (BTreeSet::new(), BTreeSet::new());
-    for (file, lines) in hunks {
+    for (file, lines) in hunks(&diff) {
         let Some(name) = file.strip_prefix(CORE) else { continue };
         let text = std::fs::read_to_string(root.join(&file)).unwrap_or_default();
         for function in functions_at(&text, &lines) {

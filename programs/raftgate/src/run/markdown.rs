@@ -17,7 +17,7 @@ pub(crate) fn summary(results: &Results) -> String {
         for (what, names) in [
             ("Functions of raft-core", &change.functions),
             ("Their rules", &change.rules),
-            ("Mutants that take these rules out", &change.mutants),
+            ("Mutants that remove these rules", &change.mutants),
         ] {
             if !names.is_empty() {
                 let _ = writeln!(out, "- {what}: `{}`", names.join("`, `"));
@@ -28,7 +28,7 @@ pub(crate) fn summary(results: &Results) -> String {
     out.push_str("| check | status | time | budget |\n| --- | --- | ---: | ---: |\n");
     for check in &results.checks {
         let time =
-            if check.unchanged { "before".to_owned() } else { format!("{:.1} s", check.seconds) };
+            if check.unchanged { "cached".to_owned() } else { format!("{:.1} s", check.seconds) };
         let (name, status) = (escape(&check.name), check.status.name());
         let _ = writeln!(out, "| {name} | {status} | {time} | {:.0} s |", check.budget_seconds);
     }

@@ -44,7 +44,7 @@ pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
 }
 
 fn refuse(what: String) -> Failure {
-    let advice = "name the results of all shards of one run, each once; nothing was written";
+    let advice = "pass the results.json of each shard of one run exactly once; nothing was written";
     Failure::input(what, advice)
 }
 
@@ -53,13 +53,13 @@ fn parse(text: &str) -> Result<Results, String> {
         return Err(other);
     }
     let value: serde_json::Value =
-        serde_json::from_str(text).map_err(|error| format!("it is not JSON: {error}"))?;
+        serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?;
     match value.get("schema").and_then(serde_json::Value::as_u64) {
         Some(SCHEMA) => {}
         Some(other) => {
-            return Err(format!("schema {other}, and this program reads schema {SCHEMA}"));
+            return Err(format!("unsupported schema {other}; this raftgate reads schema {SCHEMA}"));
         }
-        None => return Err("it has no schema, so it is no file of results".to_owned()),
+        None => return Err("not a results file: the key `schema` is missing".to_owned()),
     }
     serde_json::from_value(value).map_err(|error| error.to_string())
 }
@@ -67,28 +67,28 @@ fn parse(text: &str) -> Result<Results, String> {
 /// Puts the results of all shards of a run together.
 fn merge(all: Vec<Results>) -> Result<Results, String> {
     let mut all = all.into_iter();
-    let Some(first) = all.next() else { return Err("there are no results".to_owned()) };
+    let Some(first) = all.next() else { return Err("no results files were given".to_owned()) };
     let Some(shard) = first.shard else {
-        return Err("these are the results of a whole run, and not of a shard".to_owned());
+        return Err("the first file has the results of a whole run, not of a shard".to_owned());
     };
     let (mut merged, mut indexes) = (first, BTreeSet::from([shard.index]));
     for other in all {
         let other_shard = other.shard.ok_or("one of the files has the results of a whole run")?;
         if (other.tier, other_shard.count) != (merged.tier, shard.count) {
             let name = |Shard { index, count }: Shard, tier: Tier| {
-                format!("shard {index} of {count} of the tier {}", tier.name())
+                format!("shard {index} of {count} of the {} tier", tier.name())
             };
             let (one, another) = (name(shard, merged.tier), name(other_shard, other.tier));
-            return Err(format!("they do not belong together: {one}, and {another}"));
+            return Err(format!("the results are from different runs: {one}, and {another}"));
         }
         if other.key != merged.key {
             return Err(format!(
-                "they do not belong together: shards {} and {} have checked different sources",
+                "the results are from different runs: shards {} and {} have checked different sources",
                 shard.index, other_shard.index
             ));
         }
         if !indexes.insert(other_shard.index) {
-            return Err(format!("shard {} is there twice", other_shard.index));
+            return Err(format!("shard {} was given twice", other_shard.index));
         }
         merged.seconds = merged.seconds.max(other.seconds);
         merged.change = merged.change.or(other.change);
@@ -136,7 +136,7 @@ mod tests {
         let other = |change: fn(&mut Results)| {
             let mut other = shard(2, 2);
             change(&mut other);
-            merge(vec![shard(1, 2), other]).expect_err("they do not belong together")
+            merge(vec![shard(1, 2), other]).expect_err("the results are from different runs")
         };
         assert!(other(|r| r.tier = Tier::Nightly).contains("nightly"));
         assert!(other(|r| r.key = "l".to_owned()).contains("different sources"));

@@ -37,7 +37,7 @@ pub(crate) fn page(results: &Results) -> String {
             (ledgers(results))
         }
         footer {
-            p { "Made from " code { "results.json" } " beside this page, which has the same data." }
+            p { "Generated from " code { "results.json" } " beside this page, which has the same data." }
         }
     };
     let (style, script) = ([STYLE, &log_figure::style()], [log_figure::SCRIPT, SCRIPT]);
@@ -73,7 +73,7 @@ fn facts(results: &Results) -> Markup {
         p.quiet {
             @if let Some(commit) = &results.commit {
                 "Commit " code { (commit.trim_end_matches('+')) }
-                @if commit.ends_with('+') { " with further changes" }
+                @if commit.ends_with('+') { " with uncommitted changes" }
                 ". "
             }
             (format!("{:.0} s", results.seconds))
@@ -90,9 +90,9 @@ fn navigation(results: &Results) -> Markup {
             ul {
                 @if results.change.is_some() { li { a href="#changed" { "What has changed" } } }
                 @if has_failed { li { a href="#failed" { "What did not pass" } } }
-                li { a href="#proved" { "What was proved" } }
+                li { a href="#proved" { "What was model-checked" } }
                 li { a href="#checks" { "All checks" } }
-                li { a href="#ledgers" { "Ledgers" } }
+                li { a href="#ledgers" { "Output" } }
             }
         }
     }
@@ -101,13 +101,13 @@ fn navigation(results: &Results) -> Markup {
 fn changed(change: &Change) -> Markup {
     let lists = [
         ("Functions of raft-core", &change.functions),
-        ("Rules that they ask", &change.rules),
-        ("Mutants that take these rules out, tried first", &change.mutants),
+        ("Rules that they evaluate", &change.rules),
+        ("Mutants that remove these rules, tested first", &change.mutants),
     ];
     html! {
         section id="changed" {
             h2 { "What has changed since " code { (change.since) } }
-            p { "Files that differ: " (change.files.len()) "." }
+            p { "Changed files: " (change.files.len()) "." }
             @for (what, names) in lists {
                 @if !names.is_empty() {
                     p { (what) ": " @for name in names { code { (name) } " " } }
@@ -126,7 +126,7 @@ fn failed(check: &CheckResult) -> Markup {
     html! {
         article {
             h3 { span.status.(colour(check.status)) { (check.status.name()) } " " (check.name) }
-            p { "What it says if it passes: " (check.about) }
+            p { "Expected: " (check.about) }
             @if let Some(because) = &check.because { p { strong { (because) } } }
             p { "Again: " code { (check.command) } }
             @for run in &check.counterexamples { (counterexample(run)) }
@@ -166,7 +166,7 @@ fn counterexample(run: &Counterexample) -> Markup {
                 summary { "Sequence diagram" }
                 div.picture tabindex="0" { (PreEscaped(&run.svg)) }
             }
-            p { "The trace: " code { "raftcheck replay " (run.trace) } }
+            p { "Replay it with " code { "raftcheck replay " (run.trace) } }
         }
     }
 }
@@ -240,7 +240,7 @@ fn baseline_change(change: &Value) -> Markup {
     };
     html! {
         h4 { (text(&change["name"])) ", " (text(&change["network"])) " network" }
-        @if change["is_new"] == true { p { "It is not in the baseline." } }
+        @if change["is_new"] == true { p { "This configuration is not in the baseline." } }
         @if cause.is_object() {
             p { "A local transition that differs:" }
             dl.servers {
@@ -304,14 +304,14 @@ fn proved(results: &Results) -> Markup {
     };
     html! {
         section id="proved" {
-            h2 { "What was proved" }
+            h2 { "What was model-checked" }
             @if configs.is_empty() {
-                p { "Nothing: no configuration was explored to its end and holds." }
+                p { "Nothing: no configuration was fully explored with the verdict HOLDS." }
             } @else {
                 p {
                     "In every state that these configurations can reach within their bounds on terms, "
                     "commands, crashes, snapshots and reads, the properties of the paper's Figure 3 hold. "
-                    (any) " of " (configs.len()) " have any network: messages are lost, repeated and "
+                    (any) " of " (configs.len()) " have an unbounded network: messages are lost, duplicated and "
                     "reordered without bounds. Nothing is proved beyond the bounds; "
                     code { "raftcheck list" } " says what they leave out."
                 }
@@ -328,14 +328,14 @@ fn checks(results: &Results) -> Markup {
                 td { (check.name) }
                 td { span.status.(colour(check.status)) { (check.status.name()) } }
                 td.number {
-                    @if check.unchanged { "before" } @else { (format!("{:.1} s", check.seconds)) }
+                    @if check.unchanged { "cached" } @else { (format!("{:.1} s", check.seconds)) }
                 }
                 td.number { (format!("{:.0} s", check.budget_seconds)) }
                 td { (check.about) br; code { (check.command) } }
             }
         }
     };
-    let header = ["check", "status", "time", "budget", "what it says, and the command"];
+    let header = ["check", "status", "time", "budget", "claim and command"];
     html! { section id="checks" { h2 { "All checks" } (table(&header, 2..4, &rows)) } }
 }
 
@@ -345,7 +345,7 @@ fn ledgers(results: &Results) -> Markup {
         |check: &&CheckResult| check.status == Status::Passed && !check.output.is_empty();
     html! {
         section id="ledgers" {
-            h2 { "Ledgers" }
+            h2 { "Output" }
             p { "The output of every check that passed: counts, coverage, mutants, conformance, seeds." }
             @for check in results.checks.iter().filter(is_shown) {
                 details {

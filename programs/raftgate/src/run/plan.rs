@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
 use super::crates::Crates;
+use super::seed;
 use crate::failure::Failure;
 use crate::files::{Mistake, parse_toml, read_settings};
 use crate::repository::PLAN;
@@ -72,8 +73,25 @@ pub(crate) struct Check {
     pub(crate) command: Vec<String>,
     /// Whether the program takes `--json FILE`.
     pub(crate) reports: bool,
-    /// The files and folders that can change its result. Without any, the check is never skipped.
+    /// The files and directories that can change its result, besides those of `tests`.
     pub(crate) reads: BTreeSet<PathBuf>,
+    /// The crates whose tests it runs, each with the files that those tests depend on.
+    pub(crate) tests: BTreeMap<String, BTreeSet<PathBuf>>,
+}
+
+impl Check {
+    /// Returns everything that can change its result. A check without inputs is never skipped.
+    pub(crate) fn inputs(&self) -> impl Iterator<Item = &PathBuf> {
+        self.reads.iter().chain(self.tests.values().flatten())
+    }
+
+    /// Replaces `{tests}` and `{seed}` in the command.
+    pub(crate) fn expanded(mut self, seed: u32) -> Check {
+        let tests = self.tests.keys().join(" ");
+        let command = self.command.join(" ").replace("{tests}", &tests);
+        self.command = command.split_whitespace().map(|word| seed::put_into(word, seed)).collect();
+        self
+    }
 }
 
 /// The file, word for word.
@@ -174,22 +192,36 @@ impl CheckInFile {
     ) -> Result<Check, Mistake> {
         let mut reads = BTreeSet::new();
         for name in &self.reads {
-            let unknown = || format!("no such sources; there are {}", sources.keys().join(", "));
+            let unknown =
+                || format!("unknown sources; expected one of: {}", sources.keys().join(", "));
             let files = sources.get(name.get_ref()).ok_or_else(|| (name.span(), unknown()))?;
             reads.extend(files.iter().cloned());
         }
-        let mut command = self.command.get_ref().clone();
-        if let Some(tests) = &self.tests {
-            reads.extend(files_of(tests, crates, Crates::files_of_tests)?);
-            command = command.replace("{tests}", &tests.get_ref().join(" "));
+        let mut tests = BTreeMap::new();
+        if let Some(names) = &self.tests {
+            for name in names.get_ref() {
+                let files = files_of(names, crates, |crates, _| crates.files_of_tests(&[name]))?;
+                tests.insert(name.clone(), files);
+            }
         }
-        let command: Vec<String> = command.split_whitespace().map(str::to_owned).collect();
+        let command = self.command.get_ref().split_whitespace().map(str::to_owned).collect_vec();
         if command.is_empty() {
-            return Err((self.command.span(), "there is no command".to_owned()));
+            return Err((self.command.span(), "the command is empty".to_owned()));
         }
         let CheckInFile { name, about, tiers, merge_if_changed, waits, budget, reports, .. } = self;
         let (name, budget) = (name.into_inner(), duration(&budget)?);
-        Ok(Check { name, about, tiers, merge_if_changed, waits, budget, command, reports, reads })
+        Ok(Check {
+            name,
+            about,
+            tiers,
+            merge_if_changed,
+            waits,
+            budget,
+            command,
+            reports,
+            reads,
+            tests,
+        })
     }
 }
 
@@ -209,9 +241,10 @@ fn known<'n>(
     crates: Option<&Crates>,
 ) -> Result<Vec<&'n str>, Mistake> {
     let known = |name: &'n String| match crates {
-        Some(crates) if !crates.names().contains(name.as_str()) => {
-            Err((names.span(), format!("no crate {name}; there are {}", crates.names().join(", "))))
-        }
+        Some(crates) if !crates.names().contains(name.as_str()) => Err((
+            names.span(),
+            format!("unknown crate {name}; expected one of: {}", crates.names().join(", ")),
+        )),
         _ => Ok(name.as_str()),
     };
     names.get_ref().iter().map(known).collect()
@@ -276,7 +309,7 @@ reads = ["core"]
         let tests = plan.of_tier(Tier::Merge).into_iter().find(|it| it.name == "tests").unwrap();
         let crates = Crates::of_workspace(&repository("")).unwrap();
         let all: Vec<&str> = crates.names().collect();
-        assert!(tests.reads.is_superset(&crates.files_of_tests(&all).unwrap()));
+        assert_eq!(tests.tests.keys().collect_vec(), all);
     }
 
     #[test]

@@ -63,7 +63,7 @@ fn read_by_checks(name: &str, plan: &Plan) -> Vec<PathBuf> {
     let checks = || plan.checks.iter().filter(|check| check.command[0] == name);
     let is_named =
         |path: &Path| checks().flat_map(|check| &check.command).any(|word| Path::new(word) == path);
-    checks().flat_map(|check| &check.reads).filter(|path| !is_named(path)).cloned().collect()
+    checks().flat_map(Check::inputs).filter(|path| !is_named(path)).cloned().collect()
 }
 
 /// Returns the time of the last change of a file, or of the files in a folder; none if there is none.

@@ -193,7 +193,7 @@ impl Results {
         let unchanged = self.checks.iter().filter(|check| check.unchanged).count();
         let skipped = match unchanged {
             0 => String::new(),
-            unchanged => format!(", {unchanged} of them before, and nothing they read has changed"),
+            unchanged => format!(" ({unchanged} cached)"),
         };
         // The worst status comes first.
         let statuses = self.checks.iter().map(|check| check.status);
@@ -203,7 +203,7 @@ impl Results {
             .map(|(count, status)| format!("; {count} {}", status.name().to_lowercase()))
             .join("");
         let (verdict, tier) = (self.verdict.name(), self.tier.name());
-        format!("{verdict}: {passed} of {all} checks of the tier {tier} passed{skipped}{others}.")
+        format!("{verdict}: {passed} of {all} checks of the {tier} tier passed{skipped}{others}.")
     }
 }
 

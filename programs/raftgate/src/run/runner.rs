@@ -119,7 +119,7 @@ impl Runner<'_> {
     /// Returns why a check cannot begin.
     fn obstacle(&self, check: &Check) -> Option<(Status, String)> {
         if self.time_left().is_some_and(|left| left.is_zero()) {
-            let because = "the budget of the tier was used up".to_owned();
+            let because = "the tier exceeded its time budget in specs/gate.toml".to_owned();
             return Some((Status::Incomplete, because));
         }
         if self.interrupt.requested() {
@@ -128,8 +128,8 @@ impl Runner<'_> {
         let source = self.programs.newer_source(&self.root, check, self.plan)?;
         let (program, source) = (&check.command[0], source.display());
         let because = format!(
-            "{program} is older than {source}; build it again with `cargo build --bin {program}`, or leave \
-             out --programs"
+            "{program} is older than {source}; rebuild it with `cargo build --bin {program}`, or omit \
+             --programs"
         );
         Some((Status::Unusable, because))
     }
@@ -152,7 +152,7 @@ impl Runner<'_> {
             counterexamples: Vec::new(),
         };
         if let Some((status, because)) = self.obstacle(check) {
-            (result.status, result.because) = (status, Some(format!("not begun: {because}")));
+            (result.status, result.because) = (status, Some(format!("not started: {because}")));
             return Ok(result);
         }
         let files = self.files(&check.name)?;
@@ -185,9 +185,13 @@ impl Runner<'_> {
                 result.status = Status::of_exit_code(code, is_ours);
             }
             Ended::OutOfBudget if budget < check.budget => {
-                result.because = Some("the budget of the tier was used up".to_owned());
+                result.because =
+                    Some("the tier exceeded its time budget in specs/gate.toml".to_owned());
             }
-            Ended::OutOfBudget => result.because = Some("its budget was used up".to_owned()),
+            Ended::OutOfBudget => {
+                result.because =
+                    Some("the check exceeded its time budget in specs/gate.toml".to_owned())
+            }
             Ended::Interrupted => result.because = Some("interrupted".to_owned()),
         }
         if let Ok(text) = std::fs::read_to_string(&files.report) {
@@ -221,7 +225,7 @@ fn print(out: &mut Output, result: &CheckResult) {
     let CheckResult { name, status, seconds, .. } = result;
     let status = status.name();
     if result.unchanged {
-        writeln!(out, "{status:10} {:>8}  {name}", "before");
+        writeln!(out, "{status:10} {:>8}  {name}", "cached");
         return;
     }
     writeln!(out, "{status:10} {seconds:>6.1} s  {name}");
@@ -232,7 +236,7 @@ fn print(out: &mut Output, result: &CheckResult) {
         for line in result.last_lines() {
             writeln!(out, "    | {line}");
         }
-        writeln!(out, "    Again: {}", result.command);
+        writeln!(out, "    Rerun: {}", result.command);
     }
 }
 

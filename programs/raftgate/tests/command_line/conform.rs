@@ -106,7 +106,7 @@ fn a_difference_ends_with_3_and_what_is_saved_leads_to_it_again() {
     let before = fs::read(&saved).expect("it is there");
     let refused = conform(&["--trace", &trace, "--save", &saved]);
     assert_eq!(refused.status.code(), Some(2));
-    assert!(stderr(&refused).contains("exists already"));
+    assert!(stderr(&refused).contains("already exists"));
     assert_eq!(fs::read(&saved).expect("it is there"), before);
 }
 
@@ -123,7 +123,7 @@ fn what_cannot_be_read_ends_with_2_and_a_reason() {
         (&["--trace", "nowhere.jsonl"], "nowhere.jsonl"),
         (&["--trace", &path], "truncated"),
         (&["--trace", &path, "election-2"], "cannot be used with"),
-        (&["--configs", &empty], "there is no *.toml in it"),
+        (&["--configs", &empty], "contains no *.toml file"),
         (&["--threads", "0"], "--threads"),
     ];
     for (arguments, reason) in cases {

@@ -40,7 +40,7 @@ fn it_runs_what_is_chosen_and_says_what_came_of_it() {
     let before = std::fs::read(&file).expect("a file");
     let output = lab(&[&arguments[..], &[file.to_str().expect("a path")]].concat());
     assert_eq!(output.status.code(), Some(2));
-    assert!(stderr(&output).contains("exists already"));
+    assert!(stderr(&output).contains("already exists"));
     assert_eq!(std::fs::read(&file).expect("a file"), before);
 }
 

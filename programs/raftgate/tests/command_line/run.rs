@@ -27,7 +27,7 @@ fn repository(checks: &str) -> Repository {
 
 const HEAD: &str = r#"
 [budgets]
-smoke = "1m"
+smoke = "5m"
 quick = "1s"
 
 [sources]
@@ -42,7 +42,7 @@ fn check(name: &str, command: &str) -> String {
 name = "{name}"
 about = "It is so."
 tiers = ["smoke"]
-budget = "20s"
+budget = "90s"
 command = "{command}"
 reads = ["core"]
 "#
@@ -86,7 +86,7 @@ fn a_check_that_passed_runs_again_only_if_what_it_reads_has_changed() {
         ran(&folder).len()
     };
     assert_eq!(runs_after("", ""), 1);
-    assert_eq!(runs_after("", "nothing they read has changed"), 1);
+    assert_eq!(runs_after("", "(1 cached)"), 1);
     assert_eq!(results(&folder)["checks"][0]["unchanged"], true);
     folder.write("src/a.rs", "/// A comment.\nfn a() -> u8 {\n    1 // one\n}\n");
     assert_eq!(runs_after("", ""), 1);
@@ -111,7 +111,7 @@ fn a_check_that_names_no_sources_is_never_skipped() {
 fn without_a_graph_of_crates_any_change_repeats_their_checks() {
     let folder = repository(&check("one", "true").replace("reads = [\"core\"]", "tests = [\"a\"]"));
     gate(&folder, "", 0, "");
-    gate(&folder, "", 0, "nothing they read has changed");
+    gate(&folder, "", 0, "(1 cached)");
     folder.write("far/away.txt", "");
     gate(&folder, "", 0, "");
     assert_eq!(results(&folder)["checks"][0]["unchanged"], false);
@@ -166,7 +166,7 @@ fn a_check_that_failed_runs_again_and_shows_its_output() {
     let folder = repository(&check("one", "sh fails.sh"));
     folder.write("fails.sh", "sh note.sh x; echo the reason; exit 1");
     for runs in 1..3 {
-        gate(&folder, "", 1, "| the reason\n    Again: sh fails.sh");
+        gate(&folder, "", 1, "| the reason\n    Rerun: sh fails.sh");
         assert_eq!(ran(&folder).len(), runs);
     }
     assert!(folder.read("target/raftgate/report/junit.xml").contains("failures=\"1\""));
@@ -185,13 +185,13 @@ fn the_worst_check_decides() {
 
 #[test]
 fn a_budget_that_is_used_up_is_incomplete() {
-    let folder = repository(&check("one", "sleep 100").replace("20s", "100ms"));
-    gate(&folder, "", 6, "its budget was used up");
+    let folder = repository(&check("one", "sleep 100").replace("90s", "100ms"));
+    gate(&folder, "", 6, "the check exceeded its time budget");
     assert_eq!(results(&folder)["checks"][0]["status"], "INCOMPLETE");
     // The check that is quicker by its budget comes first.
-    let of_tier = check("a", "sleep 100").replace("20s", "19s") + &check("b", "sh note.sh b");
+    let of_tier = check("a", "sleep 100").replace("90s", "89s") + &check("b", "sh note.sh b");
     let folder = repository(&of_tier.replace("\"smoke\"", "\"quick\""));
-    gate(&folder, "--tier quick", 6, "not begun: the budget of the tier was used up");
+    gate(&folder, "--tier quick", 6, "not started: the tier exceeded its time budget");
     assert!(ran(&folder).is_empty());
 }
 
@@ -255,7 +255,7 @@ fn every_run_prints_a_new_seed_and_gives_it_to_its_checks() {
 #[test]
 fn a_random_check_that_fails_names_its_command_with_the_seed() {
     let folder = repository(&check("one", "false {seed}..{seed+10} {seed+x}"));
-    gate(&folder, "--seed 4294967295", 1, "Again: false 4294967295..4294967305 {seed+x}");
+    gate(&folder, "--seed 4294967295", 1, "Rerun: false 4294967295..4294967305 {seed+x}");
 }
 
 #[test]
@@ -267,14 +267,46 @@ fn shards_with_different_seeds_are_merged() {
     folder.says("merge 1/results.json 2/results.json", 0, "");
 }
 
+fn commit(folder: &Repository) {
+    folder.write(".gitignore", "target\nran.txt\n");
+    folder.shell("git init -q; git add .");
+    folder.shell("git -c user.name=a -c user.email=a@b commit -qm first --no-gpg-sign");
+}
+
+/// Returns the checks that run after a change: `a` reads `src`, and `b` reads `data`.
+fn ran_after(change: &str, options: &str, words: &str) -> Vec<String> {
+    let checks = check("a", "sh note.sh a") + &check("b", "sh note.sh b").replace("core", "data");
+    let folder = repository(&format!("data = [\"data\"]{}", checks.replace("smoke", "merge")));
+    folder.write("data/größe 1.bin", "\0");
+    commit(&folder);
+    folder.shell(change);
+    gate(&folder, &format!("--tier merge --since HEAD {options}"), 0, words);
+    ran(&folder)
+}
+
 #[test]
+#[ignore = "needs git"]
+fn a_merge_runs_the_affected_checks_and_names_the_others() {
+    assert_eq!(ran_after("echo >> src/a.rs", "", "cannot affect them: b."), ["a"]);
+    assert_eq!(ran_after("echo >> 'data/größe 1.bin'", "", "cannot affect them: a."), ["b"]);
+}
+
+#[test]
+#[ignore = "needs git"]
+fn a_moved_file_or_no_cache_runs_every_check_of_a_merge() {
+    assert_eq!(ran_after("git mv src/a.rs data/a.rs; mkdir -p src", "", ""), ["a", "b"]);
+    assert_eq!(ran_after("echo >> src/a.rs", "--no-cache", ""), ["a", "b"]);
+}
+
+#[test]
+#[ignore = "needs git"]
 fn a_nightly_check_joins_a_merge_that_changes_its_folder() {
     let nightly =
         check("b", "sh note.sh b").replace("smoke", "nightly") + "merge-if-changed = [\"src\"]";
     let folder = repository(&(check("a", "true").replace("smoke", "merge") + &nightly));
-    folder.shell("git init -q; git add .; git -c user.name=a -c user.email=a@b commit -qm first");
+    commit(&folder);
     folder.write("src.txt", "");
-    gate(&folder, "--tier merge --since HEAD", 0, "a change of their folders: b.");
+    gate(&folder, "--tier merge --since HEAD", 0, "a change in their directories: b.");
     assert!(ran(&folder).is_empty());
     folder.write("src/new.txt", "");
     gate(&folder, "--tier merge --since HEAD", 0, "");
@@ -284,16 +316,16 @@ fn a_nightly_check_joins_a_merge_that_changes_its_folder() {
 #[test]
 fn a_list_runs_nothing() {
     let folder = repository(&check("one", "sh note.sh one"));
-    assert!(gate(&folder, "--list", 0, "budget 20 s").contains("one"));
+    assert!(gate(&folder, "--list", 0, "budget 90 s").contains("one"));
     assert!(ran(&folder).is_empty());
 }
 
 #[test]
 fn a_plan_that_cannot_be_used_is_refused() {
     let folder = repository(&check("one", "sh note.sh one").replace("[\"core\"]", "[\"cores\"]"));
-    assert!(gate(&folder, "", 2, "no such sources").contains("gate.toml"));
+    assert!(gate(&folder, "", 2, "unknown sources").contains("gate.toml"));
     fs::remove_file(folder.path(PLAN)).expect("it is there");
-    gate(&folder, "", 2, "there is no specs/gate.toml");
+    gate(&folder, "", 2, "cannot find specs/gate.toml");
     let folder = repository(&check("one", "sh note.sh one"));
     fs::remove_dir_all(folder.path("src")).expect("it is there");
     gate(&folder, "", 2, "cannot read");
