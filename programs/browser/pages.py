@@ -402,7 +402,7 @@ def stepper_shows_a_violation_in_every_scheme(browser):
         for scheme in SCHEMES:
             page = browser.open_stepper(stepper, scheme=scheme, route=("**/api/view", breaks))
             choose(page, "n1 election timeout")
-            page.get_by_role("button", name="broken at step 1", exact=True).wait_for()
+            page.get_by_role("button", name="violated at step 1", exact=True).wait_for()
             equal(page.locator("#run tr.violation").count(), 1)
             browser.look(page, f"stepper-{scheme}-violation")
 
@@ -563,7 +563,7 @@ def stepper_restores_a_link(browser):
         shows(page, "Step 2 of 3")
         page.context.grant_permissions(["clipboard-read", "clipboard-write"])
         page.get_by_role("button", name="Copy link").click()
-        status(page, "The link is copied.")
+        status(page, "Link copied.")
         link = page.evaluate("navigator.clipboard.readText()")
         equal(link, page.url)
         text = page.locator("main").inner_text()
@@ -586,9 +586,9 @@ def stepper_says_what_is_wrong_with_a_link(browser):
     with Stepper(browser.programs, "election-2") as stepper:
         impossible = "W3siaGVhcnRiZWF0Ijp7InNlcnZlciI6OX19XQ"
         for link, reason in (
-            ("#configuration=election-2&actions=%%%", "The link is damaged."),
+            ("#configuration=election-2&actions=%%%", "The link is corrupt."),
             ("#trace=e30", "The link cannot be shown: "),
-            ("#configuration=nothing", "there is no configuration \"nothing\""),
+            ("#configuration=nothing", "unknown configuration \"nothing\""),
             (f"#configuration=election-2&actions={impossible}", "step 1 is not possible"),
         ):
             page = browser.open_stepper(stepper, link)
@@ -682,7 +682,7 @@ def stepper_chooses_a_configuration(browser):
         wait(note, lambda text: "are the script" in text, "shows the script")
         check(page.locator(".choice").count() > 0, "the run goes on after the script")
         page.keyboard.press("k")
-        status(page, "you choose from its end on")
+        status(page, "you choose the steps after it")
         equal(page.locator(".choice").count(), 0)
         equal(page.wrong, [])
 

@@ -91,7 +91,9 @@ pub enum NodeError {
     #[error("snapshot: {0}")]
     Snapshot(#[from] SnapshotError),
     /// A thread or task of the node panicked. Contains its name and the panic message.
-    #[error("{0}; this is a bug. The server stops; nothing acknowledged is lost")]
+    #[error(
+        "{0}; this is a bug in the state machine or the library. The server stops; nothing acknowledged is lost"
+    )]
     Panicked(String),
     /// The state of the node, or of its disk, is inconsistent.
     #[error(

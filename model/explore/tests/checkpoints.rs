@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::doorbell::{DOORBELL, Doorbell};
-use crate::loopback::addresses;
 use crate::system::{CONSISTENT, TwoPhaseCommit};
 use Start::{Beginning, Checkpoint, Either};
 use raft_explore::any_network::{
@@ -15,6 +14,7 @@ use raft_explore::any_network::{
 };
 use raft_explore::control::{Control, StopReason};
 use raft_explore::{Relevance, System};
+use raft_testing::Ports;
 
 const CORRECT: TwoPhaseCommit = TwoPhaseCommit { participants: 4, enough: 4 };
 
@@ -195,7 +195,7 @@ fn a_limit_of_the_disk_stops_the_search_and_the_checkpoint_before_stays() {
 }
 
 fn together(most_expanded: u64, folder: &Path, start: Start) -> Vec<Result> {
-    let addresses = addresses(2);
+    let addresses = Ports::for_this_thread(2);
     std::thread::scope(|scope| {
         let start_process = |process| {
             let hosts = Some(Hosts::new(addresses.clone(), process).expect("it exists"));

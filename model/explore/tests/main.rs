@@ -3,8 +3,6 @@
 mod checkpoints;
 #[path = "support/doorbell.rs"]
 mod doorbell;
-#[path = "support/loopback.rs"]
-mod loopback;
 mod processes;
 mod refusals;
 #[path = "support/restaurant.rs"]

@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use crate::doorbell::{DOORBELL, Doorbell};
-use crate::loopback::addresses;
 use crate::system::{Action, CONSISTENT, TwoPhaseCommit};
 use raft_explore::any_network::{
     AllToAll, Hosts, HostsError, Options, Outcome, PeerError, Scale, SearchError, search,
@@ -15,6 +14,7 @@ use raft_explore::any_network::{
 };
 use raft_explore::control::{Control, StopReason};
 use raft_explore::{Relevance, RunStep, System};
+use raft_testing::Ports;
 
 const CORRECT: TwoPhaseCommit = TwoPhaseCommit { participants: 4, enough: 4 };
 
@@ -43,7 +43,7 @@ fn together<S: System + Copy + 'static>(
     options: Options,
     count: usize,
 ) -> Vec<Outcome<S>> {
-    let addresses = addresses(count);
+    let addresses = Ports::for_this_thread(count);
     let start = |process| {
         let hosts = Hosts::new(addresses.clone(), process).expect("the process exists");
         thread::spawn(move || run(system, options, 1, hosts))
@@ -151,7 +151,7 @@ fn all_processes_know_that_a_claim_about_messages_is_wrong() {
 
 /// Starts two processes, each with its identity and options. Both must refuse the other.
 fn refuse_each_other([first, second]: [(u64, Options); 2]) {
-    let addresses = addresses(2);
+    let addresses = Ports::for_this_thread(2);
     let start = |process, (identity, options)| {
         let hosts = Hosts::new(addresses.clone(), process).expect("the process exists");
         thread::spawn(move || run(CORRECT, options, identity, hosts))
@@ -175,7 +175,7 @@ fn processes_that_reduce_otherwise_are_refused_by_both() {
 
 #[test]
 fn a_process_that_counts_the_processes_otherwise_is_refused() {
-    let addresses = addresses(3);
+    let addresses = Ports::for_this_thread(3);
     let first = Hosts::new(addresses[..2].to_vec(), 0).expect("the process exists");
     let second = Hosts::new(addresses, 1).expect("the process exists");
     let control = Arc::new(Control::default());
@@ -222,7 +222,7 @@ fn join(address: &str) -> TcpStream {
 
 #[test]
 fn a_stray_connection_is_ignored_and_a_lost_process_is_reported() {
-    let addresses = addresses(2);
+    let addresses = Ports::for_this_thread(2);
     let hosts = Hosts::new(addresses.clone(), 0).expect("the process exists");
     let process = thread::spawn(move || run(CORRECT, Options::default(), 1, hosts).err());
     let mut stray = connect(&addresses[0]);
@@ -234,7 +234,7 @@ fn a_stray_connection_is_ignored_and_a_lost_process_is_reported() {
 
 #[test]
 fn a_process_that_gave_up_before_it_was_greeted_does_not_count() {
-    let addresses = addresses(2);
+    let addresses = Ports::for_this_thread(2);
     let hosts = |process| Hosts::new(addresses.clone(), process).expect("the process exists");
     let (first, second) = (hosts(0), hosts(1));
     let process = thread::spawn(move || run(CORRECT, Options::default(), 1, first));
@@ -249,7 +249,7 @@ fn a_process_that_gave_up_before_it_was_greeted_does_not_count() {
 #[test]
 fn a_block_that_is_no_block_ends_the_search() {
     for block in [vec![0xff; 8], [4u64.to_le_bytes().to_vec(), vec![0xff; 4]].concat()] {
-        let addresses = addresses(2);
+        let addresses = Ports::for_this_thread(2);
         let hosts = Hosts::new(addresses.clone(), 0).expect("the process exists");
         let process = thread::spawn(move || run(CORRECT, Options::default(), 1, hosts).err());
         let mut peer = join(&addresses[0]);
@@ -261,7 +261,7 @@ fn a_block_that_is_no_block_ends_the_search() {
 
 #[test]
 fn waiting_for_the_others_can_be_stopped() {
-    let hosts = Hosts::new(addresses(2), 0).expect("the process exists");
+    let hosts = Hosts::new(Ports::for_this_thread(2), 0).expect("the process exists");
     let control = Control::default();
     control.stop(StopReason::TimeLimit);
     let error = run_until(CORRECT, Options::default(), 1, hosts, &control).err();
@@ -273,7 +273,7 @@ fn waiting_for_the_others_can_be_stopped() {
 
 #[test]
 fn a_process_says_for_which_one_it_waits() {
-    let (addresses, control) = (addresses(2), Arc::new(Control::default()));
+    let (addresses, control) = (Ports::for_this_thread(2), Arc::new(Control::default()));
     let hosts = Hosts::new(addresses.clone(), 0).expect("the process exists");
     let search = Arc::clone(&control);
     let process =
@@ -292,7 +292,7 @@ fn a_process_says_for_which_one_it_waits() {
 #[test]
 fn a_list_without_this_process_is_refused() {
     let refused = HostsError::NoSuchProcess { process: 2, addresses: 2 };
-    assert_eq!(Hosts::new(addresses(2), 2).err(), Some(refused));
+    assert_eq!(Hosts::new(Ports::for_this_thread(2), 2).err(), Some(refused));
     assert!(matches!(Hosts::new(vec![String::new(); 2_000], 0), Err(HostsError::TooMany(2_000))));
     for other in ["# comment", "host", "host:", ":7400", "host:70000"] {
         let error = Hosts::new(vec![other.to_owned()], 0).err();

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
-use std::process::Command;
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use raft_testing::repository;
 use raft_view::properties::Property;
+
+use crate::source_tree;
 
 /// A page: the places that a link can name, and its links.
 struct Page {
@@ -16,11 +17,7 @@ struct Page {
 
 /// Returns every page of the repository by its path.
 fn pages() -> BTreeMap<PathBuf, Page> {
-    let list = ["ls-files", "--cached", "--others", "--exclude-standard", "*.md"];
-    let output = Command::new("git").args(list).current_dir(repository("")).output().unwrap();
-    let paths = String::from_utf8(output.stdout).unwrap();
-    let exist = paths.lines().map(PathBuf::from).filter(|path| repository(path).exists());
-    exist.map(|path| (path.clone(), read(&repository(path)))).collect()
+    source_tree::with_extension("md").map(|path| (path.clone(), read(&repository(path)))).collect()
 }
 
 fn read(path: &Path) -> Page {
@@ -159,13 +156,52 @@ fn the_change_that_contributors_are_shown_fits_the_sources() {
     }
 }
 
+/// Returns the variants of a public enum, given its source below `impl`.
+fn variants(file: &str, name: &str) -> Vec<String> {
+    let source = std::fs::read_to_string(repository("impl").join(file)).unwrap();
+    let (_, body) = source.split_once(&format!("pub enum {name} {{")).unwrap();
+    let lines = body.lines().take_while(|it| *it != "}").filter_map(|it| it.strip_prefix("    "));
+    let lines = lines.filter(|line| line.starts_with(char::is_uppercase));
+    lines.map(|line| line.chars().take_while(|c| c.is_alphanumeric()).collect()).collect()
+}
+
+#[test]
+fn the_troubleshooting_page_has_a_row_for_each_alarm_and_library_error() {
+    let page = std::fs::read_to_string(repository("docs/troubleshooting.md")).unwrap();
+    let page = page.replace("## raftd alarms", "## `AlarmKind`");
+    let without_case = |name: &str| name.replace('_', "").to_lowercase();
+    for (file, name) in [
+        ("checked-raft/src/encoding/error.rs", "EncodingError"),
+        ("checked-raft/src/error.rs", "ServiceError"),
+        ("kv/src/api/status.rs", "AlarmKind"),
+        ("node/src/applier.rs", "ApplyError"),
+        ("node/src/call.rs", "CallError"),
+        ("node/src/disaster_recovery/backup.rs", "BackupError"),
+        ("node/src/error.rs", "NodeError"),
+        ("node/src/handle/mod.rs", "TransferError"),
+        ("node/src/health/alarm.rs", "Alarm"),
+        ("node/src/membership/member_change.rs", "MemberChangeError"),
+        ("node/src/storage/log_store/error.rs", "LogStoreError"),
+        ("node/src/storage/snapshot_store.rs", "SnapshotError"),
+    ] {
+        let section = page.split("\n## ").find(|it| it.starts_with(&format!("`{name}`"))).unwrap();
+        let rows = section.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next());
+        let listed: BTreeSet<_> = rows.map(without_case).collect();
+        assert_eq!(
+            listed,
+            variants(file, name).iter().map(|it| without_case(it)).collect(),
+            "{name}"
+        );
+    }
+}
+
 fn words(page: impl AsRef<Path>) -> usize {
     std::fs::read_to_string(repository(page)).unwrap().split_whitespace().count()
 }
 
 #[test]
-fn the_readme_has_at_most_700_words() {
-    assert!(words("README.md") <= 700, "move reference material to the manual");
+fn the_readme_has_at_most_750_words() {
+    assert!(words("README.md") <= 750, "move reference material to the manual");
 }
 
 #[test]

@@ -7,6 +7,8 @@ use std::process::Command;
 use raft_cli::cargo::cargo;
 use raft_testing::{assert_exit, parse_json, repository, stdout};
 
+use crate::source_tree;
+
 /// A folder at the top, and another one on which it depends.
 type Edge = (String, String);
 
@@ -49,12 +51,13 @@ fn former_paths() -> Vec<(String, String)> {
 
 /// Returns the folders into which Rust sources, Go modules and symbolic links lead.
 fn edges_of_files() -> Vec<Edge> {
-    let files = output_of(Command::new("git"), "ls-files");
-    let folders: BTreeSet<String> = files.lines().map(top).collect();
+    let files = source_tree::files();
+    let files = files.iter().map(|file| file.to_str().unwrap());
+    let folders: BTreeSet<String> = files.clone().map(top).collect();
     let former = former_paths();
     let is_former = |file: &str| former.iter().any(|(path, _)| Path::new(file).starts_with(path));
     let mut edges = Vec::new();
-    for file in files.lines().filter(|file| !is_former(file)) {
+    for file in files.filter(|file| !is_former(file)) {
         let path = repository(file);
         let is_source = path.extension().is_some_and(|it| it == "rs" || it == "mod");
         let text = match path.read_link() {
@@ -147,13 +150,15 @@ fn every_crate_is_listed_as_internal_or_has_the_metadata_for_users() {
 
 #[test]
 fn a_library_that_is_not_built_as_a_test_contains_none() {
-    let with_tests = output_of(Command::new("git"), "grep -lF cfg(test) -- */src/*.rs");
+    let sources = source_tree::with_extension("rs").map(repository);
+    let with_tests: Vec<_> =
+        sources.filter(|it| std::fs::read_to_string(it).unwrap().contains("cfg(test)")).collect();
     let workspace = workspace();
     let packages = workspace["packages"].as_array().unwrap().iter();
     let targets = packages.flat_map(|it| it["targets"].as_array().unwrap());
     for library in targets.filter(|it| it["kind"][0] == "lib" && it["test"] == false) {
         let folder = Path::new(library["src_path"].as_str().unwrap()).parent().unwrap();
-        let never_run = with_tests.lines().find(|file| repository(file).starts_with(folder));
+        let never_run = with_tests.iter().find(|file| file.starts_with(folder));
         assert_eq!(never_run, None, "move its tests to the folder `tests`");
     }
 }

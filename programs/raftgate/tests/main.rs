@@ -4,3 +4,4 @@ mod command_line;
 mod documentation;
 mod layout;
 mod processes;
+mod source_tree;

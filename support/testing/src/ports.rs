@@ -1,5 +1,6 @@
 //! Ports on loopback for the servers of a test.
 
+use std::cell::Cell;
 use std::net::{SocketAddr, TcpListener};
 
 use socket2::{Domain, Socket, Type};
@@ -35,6 +36,16 @@ impl Ports {
             (0..Ports::COUNT - 1).all(|number| is_port_free(ports.at(number))).then_some(ports)
         };
         wait_for("free ports", || blocks.clone().find_map(take))
+    }
+
+    /// Returns loopback addresses that stay reserved until this thread ends or calls this again.
+    #[doc(hidden)]
+    pub fn for_this_thread(count: usize) -> Vec<String> {
+        thread_local!(static HELD: Cell<Option<Ports>> = const { Cell::new(None) });
+        let ports = Ports::reserve();
+        let addresses = (0..).take(count).map(|it| format!("127.0.0.1:{}", ports.at(it))).collect();
+        HELD.set(Some(ports));
+        addresses
     }
 
     /// Returns the port with this number in the block.

@@ -106,7 +106,7 @@ fn certificates_and_keys_that_cannot_be_used_are_named_with_their_keys() {
     assert!(stdout(&sound).contains("with TLS"));
 
     with_tls(&cluster, "pki/node-1.pem");
-    let words = ["tls.key: ", "pki/node-1.pem cannot be used: there is no private key in it"];
+    let words = ["tls.key: ", "pki/node-1.pem cannot be used: no private key found"];
     refused(&check(&cluster.config(1)), &words);
     with_tls(&cluster, "pki/node-2.key");
     let words =
@@ -136,13 +136,14 @@ fn a_snapshot_that_cannot_be_read_is_named_with_what_to_do() {
         let output = failing(&cluster.config(leader));
         let said = stderr(&output);
         assert_eq!(output.status.code(), Some(3), "{said}");
-        for word in ["the snapshot that the log builds on", name, why, "Bring that file back"] {
+        for word in ["the snapshot that the log builds on", name, why, "Put the original file back"]
+        {
             assert!(said.contains(word), "\"{word}\" is not in: {said}");
         }
     };
     refuses("No such file");
     std::fs::write(&snapshot, &bytes[1..]).unwrap();
-    refuses("is damaged");
+    refuses("is corrupt");
 }
 
 #[test]

@@ -90,7 +90,7 @@ fn two_servers_with_one_id() {
     let mut process = server(&cluster.path("twin.toml")).stderr(log).spawn().unwrap();
     wait_for("a word about it", || {
         let said = std::fs::read_to_string(cluster.path("twin.log")).ok()?;
-        said.contains("another data directory").then_some(())
+        said.contains("a different data directory").then_some(())
     });
     process.kill().unwrap();
     process.wait().unwrap();
@@ -138,7 +138,7 @@ fn data_that_is_gone() {
     refuses(
         &cluster.config(1),
         3,
-        &["there is no data in", "replace it by a server with a new id"],
+        &["there is no data in", "replace it with a server that has a new id"],
     );
     assert!(!cluster.path("node-1").exists(), "nothing is created");
 }
@@ -150,7 +150,7 @@ fn data_that_is_there_already() {
     let output = raftd(&["init", "--config"]).arg(config).output().unwrap();
     assert_eq!(output.status.code(), Some(3));
     let said = stderr(&output);
-    assert!(said.contains("already. Nothing was changed"), "{said}");
+    assert!(said.contains("already contains data. Nothing was changed"), "{said}");
 }
 
 #[test]
@@ -159,14 +159,14 @@ fn a_log_that_is_gone() {
     for name in ["log-a", "log-b", "acknowledged"] {
         std::fs::remove_file(cluster.path("node-1").join(name)).unwrap();
     }
-    refuses(&cluster.config(1), 3, &["log-a", "the log is gone or unreadable, and there was one"]);
+    refuses(&cluster.config(1), 3, &["log-a", "the log is missing or unreadable"]);
 }
 
 #[test]
 fn a_witness_that_is_gone() {
     let cluster = with_data();
     std::fs::remove_file(cluster.path("node-1/acknowledged")).unwrap();
-    refuses(&cluster.config(1), 3, &["\"acknowledged\" is gone or damaged"]);
+    refuses(&cluster.config(1), 3, &["\"acknowledged\" is missing or corrupt"]);
 }
 
 #[test]

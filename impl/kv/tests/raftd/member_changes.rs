@@ -51,7 +51,7 @@ fn a_server_joins_and_votes_and_another_one_leaves() {
     assert!(left.starts_with(&format!("n{leader} was removed")), "{left}");
     member(&cluster, &["remove", &leader.to_string()]);
     let back = ["add", &leader.to_string(), "--peer", "host:2", "--client", "host:3"];
-    refused(&cluster, &back, 2, "an id is used once");
+    refused(&cluster, &back, 2, "ids cannot be reused");
     wait_for("the others to refuse it", || {
         let members = cluster.status(leader)?.members;
         let reasons = members.into_iter().filter_map(|member| member.refuses);
@@ -73,7 +73,7 @@ fn the_only_voter_stays_and_can_be_replaced() {
         member(&cluster, &["remove", &id.to_string()]);
     }
     let leader = leader.to_string();
-    refused(&cluster, &["remove", &leader], 2, "is the only server that votes");
+    refused(&cluster, &["remove", &leader], 2, "is the only voter");
     let [peer, address] = joins(&cluster, 4);
     let _four = Processes(vec![start(&cluster, 4)]);
     let replace = ["replace", &leader, "4", "--peer", &peer, "--client", &address];
@@ -90,7 +90,7 @@ fn a_cluster_goes_on_with_one_server_after_it_has_lost_the_others() {
     let last = cluster.status(cluster.leader()).unwrap().commit_index;
     wait_for("server 3 to have it", || (cluster.status(3)?.commit_index >= last).then_some(()));
     let running = failing_recovery(&cluster.config(3));
-    assert!(running.contains("another process is using it"), "{running}");
+    assert!(running.contains("another process is using the log"), "{running}");
     (1..=3).for_each(|id| cluster.kill(id));
 
     let asked = offline("recover", &cluster.config(3), &[]);
@@ -176,7 +176,7 @@ fn a_server_that_answers_moves_only_to_where_it_answers() {
     let refused = move_to(&cluster, moves, &format!("127.0.0.1:{}", cluster.spare_ports()[0]));
     let said = flat(&stderr(&refused));
     assert_eq!(refused.status.code(), Some(2), "{said}");
-    assert!(said.contains(&flat("answers at its present address, and not at")), "{said}");
+    assert!(said.contains(&flat("answers at its current address, but not at")), "{said}");
     let port = cluster.peer_ports[usize::try_from(moves - 1).unwrap()];
     assert!(move_to(&cluster, moves, &format!("localhost:{port}")).status.success());
 }
@@ -252,7 +252,7 @@ fn a_founder_without_the_backup_of_the_others_is_refused() {
     wait_for("a refusal", || {
         let status = cluster.raftctl(&["status"]);
         let status = String::from_utf8(status.stdout).unwrap();
-        status.contains("the founding members began with different backups").then_some(())
+        status.contains("were restored from different backups").then_some(())
     });
 }
 

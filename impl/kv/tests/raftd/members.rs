@@ -59,10 +59,7 @@ fn servers_with_another_list_of_members_do_not_take_over() {
     let refused = failing(&cluster.config(3));
     let said = stderr(&refused);
     assert_eq!(refused.status.code(), Some(2), "{said}");
-    assert!(
-        said.contains("members 1 2 3 have formed, the configuration names 1 2 3 4 5"),
-        "{said}"
-    );
+    assert!(said.contains("members 1 2 3, but the configuration lists 1 2 3 4 5"), "{said}");
     let after = contents(&cluster.path("node-3"));
     assert_eq!(after.len(), before.len(), "no file comes or goes");
     for ((path, then), (again, now)) in before.iter().zip(&after) {
@@ -86,7 +83,7 @@ fn servers_with_another_list_of_members_do_not_take_over() {
     let why = wait_for("server 1 to say so", || {
         cluster.status(1)?.members.into_iter().find(|member| member.id == 3)?.refused
     });
-    assert_eq!(why, "the founding members differ: n3 has 1 2 3 4 5, n1 has 1 2 3");
+    assert_eq!(why, "the initial members differ: n3 has 1 2 3 4 5, n1 has 1 2 3");
     assert!(wait_for("a leader", || cluster.status(1)?.leader) < 3);
 }
 
@@ -110,7 +107,10 @@ fn the_status_shows_that_a_server_with_new_data_is_refused() {
         (output.status.code() == Some(1) && is_settled).then_some(said)
     });
     assert!(said.contains("REDUNDANCY LOST: 2 of 3 voters healthy; n3 is refused."), "{said}");
-    assert!(said.contains("rejects n3: n3 has been here with another data directory"), "{said}");
+    assert!(
+        said.contains("rejects n3: n3 previously connected with a different data directory"),
+        "{said}"
+    );
     assert!(said.lines().all(|line| line.chars().count() <= 100), "{said}");
     let leader = cluster.leader();
     let sees = |server: u64, other: u64| {

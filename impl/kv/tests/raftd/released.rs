@@ -106,7 +106,7 @@ fn opens_whole(release: &str) -> Cluster {
 #[test]
 fn the_data_of_the_first_release_is_converted_once_and_whole() {
     let log = opens_whole("5aadfdf").log(1);
-    assert_eq!(log.matches("converted the log from layout 2 to 5").count(), 1, "{log}");
+    assert_eq!(log.matches("converted the log from format version 2 to 5").count(), 1, "{log}");
 }
 
 #[test]

@@ -60,7 +60,9 @@ fn a_founder_that_comes_late_gets_the_numbers_of_the_others_and_not_those_of_an_
 
     create_from(&mut cluster, &[1, 2], "test", &backup);
     cluster.start(1);
-    wait_for("a refusal", || cluster.log(1).contains("cannot join it").then_some(()));
+    wait_for("a refusal", || {
+        cluster.log(1).contains("cannot join the restored peer").then_some(())
+    });
     cluster.start(2);
     assert!(put(&cluster, "key").abs_diff(first) > 500_000);
 }

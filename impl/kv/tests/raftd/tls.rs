@@ -100,7 +100,7 @@ fn a_server_with_the_certificate_of_another_one_is_refused() {
     let mut client = client(&cluster);
     cluster.put(&mut client, b"key", "value");
     wait_for("a word about it", || {
-        cluster.log(1).contains("the certificate does not name n3").then_some(())
+        cluster.log(1).contains("the peer's certificate does not name n3").then_some(())
     });
 }
 
@@ -127,7 +127,7 @@ fn new_files_count_for_clients_and_for_peers_without_a_restart() {
     await_line(&cluster, 1, "serving");
     // Of another authority. The second server and the client know only these.
     certificates(&cluster);
-    await_line(&cluster, 1, "read again");
+    await_line(&cluster, 1, "reloaded the TLS certificates");
     cluster.start(2);
     cluster.put(&mut client(&cluster), b"key", "value");
     assert_eq!(cluster.runtime.block_on(client(&cluster).status()).unwrap().id, 1);
@@ -138,7 +138,7 @@ fn a_client_of_the_former_authority_is_refused() {
     let cluster = single();
     std::fs::rename(cluster.path("pki"), cluster.path("former")).unwrap();
     certificates(&cluster);
-    await_line(&cluster, 1, "read again");
+    await_line(&cluster, 1, "reloaded the TLS certificates");
     let is_served = |folder: &str| {
         let [certificate, key] =
             ["client.pem", "client.key"].map(|file| cluster.path(folder).join(file));
@@ -154,7 +154,7 @@ fn a_client_of_the_former_authority_is_refused() {
 fn sighup_has_the_certificates_read_again() {
     let cluster = single();
     cluster.signal(1, "HUP");
-    await_line(&cluster, 1, "read again");
+    await_line(&cluster, 1, "reloaded the TLS certificates");
 }
 
 #[test]

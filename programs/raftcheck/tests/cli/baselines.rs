@@ -142,10 +142,14 @@ fn rules_that_no_configuration_exercises_are_listed() {
         stdout(&output)
     };
     let text = coverage("--write");
-    for gap in ["read-needs-quorum was never asked", "no read of a leader"] {
+    for gap in
+        ["read-needs-quorum was never evaluated", "no transition covers read in the role leader"]
+    {
         assert!(text.contains(&format!("NOT EXERCISED: {gap}\n")), "{text}");
     }
-    for exercised in ["one-vote-per-term was never asked", "no election timeout of a follower"] {
+    for exercised in
+        ["one-vote-per-term was never evaluated", "covers election timeout in the role follower"]
+    {
         assert!(!text.contains(exercised), "{text}");
     }
     assert!(coverage("--check").contains("rules.md is up to date."));

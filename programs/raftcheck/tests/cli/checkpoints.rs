@@ -91,7 +91,11 @@ fn a_checkpoint_that_is_not_as_it_was_written_is_refused() {
         fs::write(&file, damaged).expect("the folder is ours");
         let output = check(folder, &["--resume", "saved"]);
         assert_exit(&output, 2);
-        assert!(stderr(&output).contains("is damaged or no checkpoint"), "{}", stderr(&output));
+        assert!(
+            stderr(&output).contains("is corrupt or is not a checkpoint"),
+            "{}",
+            stderr(&output)
+        );
         assert_eq!(fs::read(&file).expect("it stays"), damaged);
     }
 }
@@ -121,7 +125,7 @@ fn a_disk_limit_ends_a_check_and_leaves_no_part_of_a_checkpoint() {
         &["--checkpoint", "saved", "--checkpoint-every", "10ms", "--disk-limit", "20KB"],
     );
     assert_exit(&output, 6);
-    assert!(stdout(&output).contains("the checkpoint does not fit"), "{}", stdout(&output));
+    assert!(stdout(&output).contains("the checkpoint exceeds"), "{}", stdout(&output));
     let names = fs::read_dir(folder.join("saved")).expect("it was made");
     let names = names.map(|entry| entry.expect("an entry").file_name());
     let whole = |name: &std::ffi::OsString| {
@@ -140,7 +144,7 @@ fn folders_are_neither_overwritten_nor_invented() {
     let folder = folder.path();
     let before = fs::read(stopped(folder)).expect("it exists");
     for (arguments, error) in [
-        (["--checkpoint", "saved"], "saved has a checkpoint already"),
+        (["--checkpoint", "saved"], "saved already contains a checkpoint"),
         (["--resume", "absent"], "absent has no checkpoint of process 0 of 1"),
         (["--resume", "."], "has no checkpoint of process 0 of 1"),
     ] {

@@ -29,8 +29,12 @@ fn a_correct_raft_holds_within_its_bounds_and_the_limits_of_its_driver() {
 #[test]
 fn a_violation_has_a_table_with_marks_and_the_sentence_of_the_paper() {
     let output = generous().check("--crashes 0");
-    let parts =
-        ["step action n1 n2 n3", "vote? t1 log start", "X election-safety is broken", "one leader"];
+    let parts = [
+        "step action n1 n2 n3",
+        "vote? t1 log start",
+        "X election-safety is violated",
+        "one leader",
+    ];
     assert_says(&output, 1, &parts);
     let text = stdout(&output);
     for mark in ["X  ", ">  "] {
@@ -74,9 +78,9 @@ fn a_panic_is_shown_with_its_text() {
 #[test]
 fn a_cluster_that_does_not_recover_is_shown_with_its_attempt() {
     let python = Python::with("self.commit_up_to(min(commit, index))", "");
-    assert_says(&python.check(""), 1, &["X can-recover is broken", "The attempt", "At its end"]);
+    assert_says(&python.check(""), 1, &["X can-recover is violated", "The attempt", "At its end"]);
     assert_exit(&python.run("replay raftcheck-traces/driver-can-recover.jsonl --svg r.svg"), 1);
-    assert!(python.read("r.svg").contains("breaks can-recover"));
+    assert!(python.read("r.svg").contains("violates can-recover"));
     assert_exit(&python.check("--except Can_Recover"), 0);
 }
 
@@ -89,18 +93,14 @@ fn a_raft_that_never_elects_is_vacuous() {
 #[test]
 fn a_view_without_the_votes_is_refused_with_both_paths() {
     let python = Python::with("\"votes\": sorted(raft.votes)", "");
-    assert_says(
-        &python.check("--servers 4"),
-        6,
-        &["forgets something", "path A", "path B", "vote t1"],
-    );
+    assert_says(&python.check("--servers 4"), 6, &["omits state", "path A", "path B", "vote t1"]);
 }
 
 #[test]
 fn a_counter_in_the_view_is_named() {
     let python = Python::at_heartbeat("self.beats = getattr(self, 'beats', 0) + 1")
         .and("\"more\": {", "\"more\": {\"beats\": getattr(raft, 'beats', 0), ");
-    assert_says(&python.check(""), 6, &["never repeats", "beats`"]);
+    assert_says(&python.check(""), 6, &["grows without bound", "beats`"]);
 }
 
 #[test]
@@ -119,9 +119,9 @@ fn the_json_report_has_the_run() {
 fn a_trace_replays_into_pictures_and_a_page_that_no_text_can_end() {
     let python = with_trace().and("return f\"vote? t", "return f\"</script> t");
     let output = python.run(&format!("replay {TRACE} --svg r.svg --mermaid r.mmd --html r.html"));
-    assert_says(&output, 1, &["X election-safety is broken"]);
+    assert_says(&output, 1, &["X election-safety is violated"]);
     for name in ["r.svg", "r.mmd", "r.html"] {
-        assert!(python.read(name).contains("breaks election-safety"), "{name}");
+        assert!(python.read(name).contains("violates election-safety"), "{name}");
     }
     let arrows = python.read("r.svg").matches("class=\"message\"").count();
     assert_eq!(arrows, 1 + python.read("r.mmd").matches("->>").count(), "one is in the legend");
@@ -148,7 +148,7 @@ fn a_damaged_trace_is_refused() {
     let text = python.read(TRACE);
     let of_core = include_str!("../../../../specs/corpus/vote-survives-a-crash.jsonl");
     for (damaged, message) in [
-        (text.split_inclusive('\n').take(3).collect(), "and 2 follow"),
+        (text.split_inclusive('\n').take(3).collect(), "but 2 follow"),
         (text.replace("\"version\":1", "\"version\":2"), "has version 2"),
         (text.replace("election_timeout", "nap"), "line 2: unknown variant `nap`"),
         (text.replace("\"server\":", "\"server\":9"), "step 1 is not possible"),
@@ -177,7 +177,7 @@ fn members_in_a_file_of_bounds_mean_one_change() {
     for members in ["members = [{ voters = [1] }]", "[[members]]\nvoters = [1]"] {
         python.write("bounds", format!("servers = 2\n{members}\n"));
         // This Raft has no changes.
-        let claim = "up to 1 term and 1 change of the members; new members 1.";
+        let claim = "up to 1 term and 1 membership change; new members 1.";
         assert_says(&python.check("--bounds bounds"), 5, &[claim]);
     }
 }
@@ -190,7 +190,7 @@ fn a_file_is_drawn_again_only_with_force() {
     assert_says(&python.run(&format!("replay {TRACE} --force")), 2, &["--force has no effect"]);
     assert_eq!(python.read("run.html"), "old");
     assert_exit(&python.run(&format!("replay {TRACE} --html run.html --force")), 1);
-    assert!(python.read("run.html").contains("breaks election-safety"));
+    assert!(python.read("run.html").contains("violates election-safety"));
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn wrong_bounds_and_options_without_effect_are_refused() {
         ("--bounds typo.toml", "typo.toml:2:1: unknown field `crashs`"),
         ("--bounds small.toml", "this is a bounded configuration"),
         ("--bounds long.toml", "longer than 1 MiB"),
-        ("--bounds many.toml", "sets of members is 257"),
+        ("--bounds many.toml", "member sets is 257"),
         ("--servers 9", "servers is 9"),
         ("--crashes 255", "0 to 254, or any"),
         ("--members 1,x", "1,2+3"),

@@ -106,7 +106,7 @@ fn a_script_by_hand_runs_and_its_mistakes_are_named() {
     assert_says(
         &hunt(&python, "--from run.txt"),
         2,
-        &["run.txt: step 2 is not possible", "can get `vote?"],
+        &["run.txt: step 2 is not possible", "can receive `vote?"],
     );
     python.write("run.txt", "n1 dances\n");
     assert_says(&python.run("replay run.txt"), 2, &["run.txt", "line 1"]);
@@ -116,7 +116,7 @@ fn a_script_by_hand_runs_and_its_mistakes_are_named() {
 fn a_driver_names_a_check_of_its_own() {
     let broken = r#"return {"broken": {"check": "term-is-low", "text": "it is 3"} if self.raft.term == 3 else None, "view""#;
     let python = Python::with(r#"return {"view""#, broken);
-    assert_says(&hunt(&python, "--first --time 5m"), 1, &["X term-is-low is broken", "it is 3"]);
+    assert_says(&hunt(&python, "--first --time 5m"), 1, &["X term-is-low is violated", "it is 3"]);
 }
 
 #[test]
@@ -125,19 +125,19 @@ fn a_driver_can_ask_for_order_and_name_the_voters_of_its_snapshot() {
         r#""role": raft.role,"#,
         r#""role": raft.role, "snapshot": {"index": 0, "term": 0, "voters": self.servers},"#,
     );
-    assert_says(&hunt_enough(&python, ""), 0, &["The network keeps the order"]);
+    assert_says(&hunt_enough(&python, ""), 0, &["Long runs deliver messages in order"]);
 }
 
 #[test]
 fn a_driver_that_does_not_start_ends_the_hunt_with_2() {
     let output = raftcheck(&["hunt", "exit 3"], Python::correct().path());
-    assert_says(&output, 2, &["the driver ended before its greeting"]);
+    assert_says(&output, 2, &["the driver exited before its handshake"]);
 }
 
 #[test]
 fn a_hunt_that_is_too_short_ends_with_6() {
     let output = hunt(&forgetful(), "--time 1ms");
-    assert_says(&output, 6, &["INCOMPLETE: next to nothing was tried"]);
+    assert_says(&output, 6, &["INCOMPLETE: too little was tested"]);
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn a_command_needs_quotes_and_may_be_named_as_for_a_check() {
     let python = Python::correct();
     let unquoted = raftcheck(&["hunt", "python3", "driver.py", "--bug", "x"], python.path());
     assert_says(&unquoted, 2, &["python3 driver.py --bug x", "put the whole command in quotes"]);
-    assert_says(&python.run("hunt --time 1ms"), 6, &["next to nothing"]);
+    assert_says(&python.run("hunt --time 1ms"), 6, &["too little was tested"]);
 }
 
 #[test]
@@ -178,7 +178,7 @@ fn a_long_panic_is_cut_short_and_its_picture_is_well_formed() {
     let python = Python::at_heartbeat(r#"raise Exception("\uffff" + "x " * 500_000)"#);
     python.write("run.txt", "n1 election timeout\nn2 <- n1 vote?\nn1 <- n2 vote\n");
     let output = python.run("replay run.txt --svg run.svg");
-    assert_says(&output, 1, &["bytes are left out"]);
+    assert_says(&output, 1, &["bytes omitted"]);
     assert!(output.stdout.len() < 10_000);
     let svg = python.read("run.svg");
     assert!(svg.contains('\u{fffd}') && !svg.contains('\u{ffff}'));
@@ -213,5 +213,5 @@ fn damage_after_two_mistakes_is_blamed_on_neither_and_both_are_marked() {
         &[headline, "> 3 n3 CRASH", "> 9 n2 <- n3 vote?", "X 10 n3 <- n2 vote"],
     );
     assert!(!stdout(&output).contains("which breaks"));
-    assert!(python.read("run.mmd").contains("n2: > breaks another obligation"));
+    assert!(python.read("run.mmd").contains("n2: > violates another obligation"));
 }

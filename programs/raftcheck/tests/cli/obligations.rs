@@ -51,7 +51,7 @@ fn a_broken_obligation_is_shown_with_its_step_its_rules_and_its_damage() {
         "before  n1 ",
         "input   n1 <- n2 vote?",
         "no    one-vote-per-term",
-        "X election-safety is broken",
+        "X election-safety is violated",
         "VIOLATED: ",
     ];
     assert!(parts.map(|part| text.rfind(part).expect(part)).is_sorted(), "{text}");

@@ -50,7 +50,7 @@ fn the_run_of_a_mutant_is_shown() {
     let folder = tempfile::tempdir().unwrap();
     let output = raftcheck(&["mutants", "EL-04", "--show"], folder.path());
     let text = stdout(&output);
-    assert!(text.contains("leader-completeness is broken at step 10."), "{text}");
+    assert!(text.contains("leader-completeness is violated at step 10."), "{text}");
     assert!(text.contains("X   10  n2 <- n3 vote t2 "), "{text}");
 }
 

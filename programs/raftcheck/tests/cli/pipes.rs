@@ -41,12 +41,12 @@ fn assert_diagnosis(script: &str, parts: &[&str]) {
 #[test]
 fn a_wrong_greeting_is_explained() {
     for (script, message) in [
-        ("./no-such-driver", "ended before its greeting (exit status: 127)"),
+        ("./no-such-driver", "exited before its handshake (exit status: 127)"),
         ("echo broken build >&2", "standard error ends with: broken build"),
         ("echo Listening", "not a JSON object it wrote: Listening"),
         (r#"echo '{"colour":1,"protocol":2}'"#, "speaks protocol 2; this program speaks 1"),
-        (r#"printf '{\n  "protocol": 1\n}\n'"#, "in one line, without indentation"),
-        (r#"printf '{"protocol":1}'"#, "greeting does not end with a newline"),
+        (r#"printf '{\n  "protocol": 1\n}\n'"#, "on one line, without indentation"),
+        (r#"printf '{"protocol":1}'"#, "handshake does not end with a newline"),
         (r#"echo '{"name":"mine"}'"#, "missing field `protocol`"),
         (r#"echo '{"protocol":1,"nam":""}'"#, "unknown field `nam`"),
     ] {
@@ -60,7 +60,7 @@ fn a_wrong_answer_is_explained_with_its_request() {
         ("echo became leader", "print everything else to standard error"),
         ("echo '{}'", "missing field `view` or `panic`"),
         (r#"echo '{"view":{"votedFor":1}}'"#, "unknown field `votedFor`"),
-        (r#"echo '{"view":{"voted_for":-1}}'"#, "expected a whole number from 0 on"),
+        (r#"echo '{"view":{"voted_for":-1}}'"#, "expected a non-negative integer"),
         (
             r#"echo '{"view":{"role":2}}'"#,
             "in `view.role`, invalid type: integer `2`, expected its name",
@@ -70,7 +70,7 @@ fn a_wrong_answer_is_explained_with_its_request() {
         (r#"printf '{"view":{}}\n{}\n' > two; cat two"#, "another line"),
         ("cat /dev/zero", "longer than 4 MiB"),
         ("seq 100000 >&2; exit 3", "99999 100000"),
-        ("sleep 600 & exit 3", "ended before its answer (exit status: 3)"),
+        ("sleep 600 & exit 3", "exited before its response (exit status: 3)"),
     ] {
         assert_says(&check(&format!("{GREETS} {script}"), &[LONG_TIMEOUT]), 2, &[message, REQUEST]);
     }
@@ -79,11 +79,11 @@ fn a_wrong_answer_is_explained_with_its_request() {
 #[test]
 fn silence_is_explained_by_its_cause() {
     for (script, message) in [
-        (format!("{GREETS} sleep 600"), "gave no answer in 500ms"),
+        (format!("{GREETS} sleep 600"), "sent no response within 500ms"),
         (format!("{GREETS} printf '{{}}'; cat"), "does not end with a newline"),
-        (r#"printf '{"protocol":1}'; cat"#.to_owned(), "greeting does not end with a newline"),
-        (format!("{GREETS} cat; echo '{{}}'"), "answer came only after its input was closed"),
-        (format!("cat; {GREETS}"), "greeting came only after its input was closed"),
+        (r#"printf '{"protocol":1}'; cat"#.to_owned(), "handshake does not end with a newline"),
+        (format!("{GREETS} cat; echo '{{}}'"), "response came only after its input was closed"),
+        (format!("cat; {GREETS}"), "handshake came only after its input was closed"),
     ] {
         assert_diagnosis(&script, &[message]);
     }
@@ -133,7 +133,7 @@ fn an_exit_is_a_panic_if_the_driver_says_so() {
 #[test]
 fn a_kill_is_never_a_panic() {
     let python = exits_at_heartbeat("os.kill(os.getpid(), signal.SIGKILL)");
-    assert_says(&python.check(""), 2, &["ended before its answer"]);
+    assert_says(&python.check(""), 2, &["exited before its response"]);
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! Explorations by two processes.
 
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Output};
 
@@ -10,10 +9,8 @@ use crate::support::{checkpoints, counts, folder_with, raftcheck, start};
 
 /// Writes a file with two free addresses.
 fn hosts(folder: &Path) {
-    let listeners = [0, 1].map(|_| TcpListener::bind("127.0.0.1:0").expect("there is a free port"));
-    let lines =
-        listeners.map(|listener| format!("{}\n", listener.local_addr().expect("it is bound")));
-    std::fs::write(folder.join("hosts"), lines.concat()).expect("the folder is ours");
+    std::fs::write(folder.join("hosts"), raft_testing::Ports::for_this_thread(2).join("\n") + "\n")
+        .expect("the folder is ours");
 }
 
 fn begin(folder: &Path, config: &str, process: &str, more: &[&str]) -> Child {
@@ -105,7 +102,7 @@ fn processes_with_different_configurations_refuse_each_other() {
     let second = begin(folder, "election-3", "1", &[]);
     for output in [end(first), end(second)] {
         assert_exit(&output, 2);
-        assert!(stderr(&output).contains("explores something else"), "{}", stderr(&output));
+        assert!(stderr(&output).contains("runs a different search"), "{}", stderr(&output));
     }
 }
 

@@ -65,8 +65,8 @@ fn steps_are_equal_only_if_tlc_has_compared_all_of_them() {
     let end = "Model checking completed. No error has been found.";
     let rows = |all: u8| format!("<<\"compared\", [all |-> {all}, different |-> 0]>>\n");
     assert_says(&steps(&(rows(14) + end)), 0, "EQUAL: each of 14 distinct");
-    assert_says(&steps(&(rows(13) + end)), 2, "does not account for 14 transitions");
-    assert_says(&steps(&(rows(14) + "Error: no memory")), 2, "TLC has failed: Error: no memory");
+    assert_says(&steps(&(rows(13) + end)), 2, "do not match the 14 exported transitions");
+    assert_says(&steps(&(rows(14) + "Error: no memory")), 2, "TLC failed: Error: no memory");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn a_replay_ends_where_raft_core_leaves_the_counterexample() {
 
 #[test]
 fn output_of_tlc_without_a_readable_trace_is_refused() {
-    assert_says(&replay("TLC2 Version 2.15"), 2, "it has no trace");
+    assert_says(&replay("TLC2 Version 2.15"), 2, "no trace found");
     assert_says(&replay(&COUNTEREXAMPLE.replace("n2", "s2")), 2, "state 1 is not Init");
     assert_says(&replay(&COUNTEREXAMPLE.replace("Receive", "Get")), 2, "state 3 has an unknown");
 }
@@ -121,13 +121,13 @@ fn an_export_is_compared_later_unless_a_part_is_missing() {
     assert_exit(&raftcheck(&["tla", "small.toml", "--export", "out"], folder.path()), 0);
     assert_says(&compare(), 3, "DIFFERENT: 1 of 14");
     fs::remove_dir_all(folder.path().join("out/1")).expect("it was written");
-    assert_says(&compare(), 2, "not a whole export");
+    assert_says(&compare(), 2, "not a complete export");
 }
 
 #[test]
 fn a_queued_disk_is_refused() {
     let output = tla("", &["persistence-2", "--export", "out"], folder_with_servers(1).path());
-    assert_says(&output, 2, "does not cover persistence-2: it has a queued disk");
+    assert_says(&output, 2, "does not cover persistence-2, which has a queued disk");
 }
 
 #[test]

@@ -77,7 +77,7 @@ fn a_retry_that_runs_twice_is_drawn_with_the_answer_that_cannot_be() {
         "to C0 is lost *",
         "X C1 Get -> \"[1][1]\" |--|",
         "The service is at fault",
-        "a retry that runs twice",
+        "a retried call is executed twice",
     ];
     is_found(&with_append().edit(SERVER, IS_NEW, "true"), &says);
 }
@@ -85,20 +85,14 @@ fn a_retry_that_runs_twice_is_drawn_with_the_answer_that_cannot_be() {
 #[test]
 fn an_answer_that_is_matched_by_its_index_alone_is_found() {
     let course = with_append().edit(SERVER, "got.ticket == ticket", "true");
-    is_found(
-        &course,
-        &["matched by its index alone", "Start is called in (*KVServer).Do (server.go:"],
-    );
+    is_found(&course, &["by log index alone", "Start is called in (*KVServer).Do (server.go:"]);
 }
 
 #[test]
 fn a_read_that_bypasses_the_log_is_found() {
     let read = "if _, leads := kv.rf.GetState(); leads && op.Kind == \"Get\" {\n\
         kv.mu.Lock(); defer kv.mu.Unlock(); *reply = Reply{true, kv.Values[op.Key]}; return }\nticket, results :=";
-    is_found(
-        &with_append().edit(SERVER, "ticket, results :=", read),
-        &["a read that bypasses the log"],
-    );
+    is_found(&with_append().edit(SERVER, "ticket, results :=", read), &["a read bypasses the log"]);
 }
 
 #[test]
@@ -111,7 +105,7 @@ fn a_table_of_duplicates_that_is_not_in_the_snapshot_is_found() {
 fn a_command_that_is_executed_wrongly_is_found() {
     is_found(
         &with_append().edit(SERVER, "] += ", "] = "),
-        &["VIOLATED linearizable", "the same commands on each applyCh"],
+        &["VIOLATED linearizable", "the same commands on every applyCh"],
     );
 }
 
@@ -124,13 +118,13 @@ fn a_clerk_that_gives_up_is_not_taken_for_a_read_that_bypasses_the_log() {
             "\t\ttime.Sleep(",
             "\t\tif tries++; tries > 60 && kind == \"Get\" { return \"\" }\n\t\ttime.Sleep(",
         );
-    is_found(&course, &["a clerk that gives up"]);
+    is_found(&course, &["the clerk gives up"]);
 }
 
 #[test]
 fn a_retry_that_is_refused_needs_err_maybe() {
     let course = without_err_maybe().edit(SERVER_1, "op == kv.Last[op.Clerk]", "false");
-    is_found(&course, &["-> ErrVersion", "has to return ErrMaybe"]);
+    is_found(&course, &["-> ErrVersion", "must then return ErrMaybe"]);
 }
 
 #[test]
@@ -138,7 +132,7 @@ fn a_clerk_that_gives_up_with_err_maybe_is_found() {
     let gives_up = "if op.Writes { return Reply{Err: \"ErrMaybe\"}, true }\nck.leader = ";
     is_found(
         &with_versions().edit(CLERK_1, "ck.leader = ", gives_up),
-        &["-> ErrMaybe", "a clerk that gives up"],
+        &["-> ErrMaybe", "the clerk gives up"],
     );
 }
 
@@ -160,14 +154,14 @@ fn a_put_with_a_version_must_not_create_a_key() {
         .edit(SERVER_1, "case op.Version !=", "case exists && op.Version !=")
         .edit(SERVER_1, ") Do(", ") Put(")
         .edit(CLERK_1, "KVServer.Do", "KVServer.Put");
-    is_found(&course, &["version 1) -> OK", "is refused."]);
+    is_found(&course, &["version 1) -> OK", "is rejected."]);
 }
 
 #[test]
 #[ignore = "left to the night for its time"]
 fn an_index_alone_is_found_in_rsm() {
     let course = with_versions().edit(RSM, "got.ticket == ticket", "true");
-    is_found(&course, &["matched by its index alone", "Submit (rsm.go:"]);
+    is_found(&course, &["by log index alone", "Submit (rsm.go:"]);
 }
 
 #[test]
@@ -175,10 +169,7 @@ fn an_index_alone_is_found_in_rsm() {
 fn a_read_that_bypasses_rsm_is_found() {
     let read = "if _, leads := kv.rsm.Raft.GetState(); leads && !op.Writes { *reply = kv.DoOp(*op).(Reply); return }\n\
         *reply, _ =";
-    is_found(
-        &with_versions().edit(SERVER_1, "*reply, _ =", read),
-        &["a read that bypasses the log"],
-    );
+    is_found(&with_versions().edit(SERVER_1, "*reply, _ =", read), &["a read bypasses the log"]);
 }
 
 #[test]
@@ -249,7 +240,7 @@ fn a_deadlock_is_confirmed_in_real_time() {
 fn a_loop_without_a_pause_does_not_hide_a_mistake() {
     let spins = "end := time.Now().Add(time.Second)\nfor len(results) == 0 && time.Now().Before(end) {\n}\nselect {";
     let course = with_append().edit(SERVER, "select {", spins).edit(SERVER, IS_NEW, "true");
-    is_found(&course, &["a retry that runs twice"]);
+    is_found(&course, &["a retried call is executed twice"]);
 }
 
 #[test]
@@ -260,7 +251,7 @@ fn a_panic_of_the_service_is_shown_with_its_line() {
         &course,
         &[
             "VIOLATED no-panic: panic: too late in (*KVServer).Do (server.go:",
-            "the same commands on each applyCh",
+            "the same commands on every applyCh",
         ],
     );
 }
@@ -286,10 +277,10 @@ fn correct_services_get_no_alarm() {
         let has_ended = |limit: &&str| {
             let text = check(&course, &["--time-limit", limit]).text;
             assert!(
-                text.contains("key/value HOLDS") || text.contains("A longer --time-limit"),
+                text.contains("key/value HOLDS") || text.contains("Raise --time-limit"),
                 "{text}"
             );
-            text.contains("12 fates): all 36 runs") && text.contains("does not exist: 1 run")
+            text.contains("12 fault cases): all 36 runs") && text.contains("does not exist: 1 run")
         };
         assert!(["1s", "4s", "30s", "10m"].iter().any(has_ended));
     }
@@ -309,16 +300,15 @@ fn correct_services_hold_with_their_bounds() {
 fn a_service_without_snapshots_is_not_accused() {
     let course = with_append().edit(SERVER, "maxraftstate >= 0", "false");
     check(&course, &["--time-limit", "90s"])
-        .expect(0, &["key/value HOLDS", "Snapshots are not yet written"]);
+        .expect(0, &["key/value HOLDS", "Snapshots are not yet implemented"]);
 }
 
 #[test]
 fn a_service_that_gives_raft_no_command_is_not_yet_written() {
     let server = with_append().edit(SERVER, "kv.rf.Start(ticket)", "0, 0, false");
-    check(&server, &NO_HURRY)
-        .expect(0, &["key/value not yet", "No call of a clerk leads to a command"]);
+    check(&server, &NO_HURRY).expect(0, &["key/value not yet", "No clerk call adds a command"]);
     let skeleton = server.with(CLERK, "package kvraft\nfunc MakeClerk() {}\n");
-    check(&skeleton, &NO_HURRY).expect(0, &["key/value not yet", "Its clerk calls no server"]);
+    check(&skeleton, &NO_HURRY).expect(0, &["key/value not yet", "The clerk sends no RPC"]);
 }
 
 #[test]
@@ -340,7 +330,7 @@ fn a_service_may_take_its_ids_from_the_tester() {
         func init() { if id := tester.Randstring(20); len(id) != 20 || id == tester.Randstring(20) { panic(id) } }\n";
     let course = with_versions().with("src/kvraft1/ids.go", ids);
     let text = check(&course, &["--time-limit", "1s"]).text;
-    assert!(text.contains("one call in trouble"), "{text}");
+    assert!(text.contains("one disrupted call"), "{text}");
 }
 
 #[test]

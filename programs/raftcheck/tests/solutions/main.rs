@@ -107,7 +107,7 @@ fn a_test_that_stalls_names_the_lock_that_is_held_in_a_sleep() {
     );
     course
         .check(&["--stage", "3A"])
-        .expect(6, &["SUSPECTED", "The lock that is taken in ticker (raft.go:"]);
+        .expect(6, &["SUSPECTED", "The lock acquired in ticker (raft.go:"]);
 }
 
 #[test]

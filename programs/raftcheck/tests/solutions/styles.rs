@@ -10,7 +10,7 @@ const API: &str = "src/raft/api.go";
 const SNAPSHOT: &str = "ApplyMsg{SnapshotValid: true, Snapshot: rf.snapshot, SnapshotIndex: rf.base, SnapshotTerm: rf.log[0].Term}";
 const COMMAND: &str = "CommandValid: true, CommandIndex: rf.lastApplied, Command:";
 
-const NO_VERDICT: &str = "This is no verdict about the solution.";
+const NO_VERDICT: &str = "No verdict: raftcheck cannot check the solution";
 
 impl Course {
     /// Gives `ApplyMsg` other fields, and says how a snapshot and a command fill them.
@@ -152,7 +152,7 @@ fn a_message_that_is_not_understood_is_no_verdict() {
 fn a_panic_in_the_harness_is_no_verdict() {
     Course::correct()
         .edit(RAFT, "Start(command any)", "Start(command int)")
-        .gets_no_verdict("only commands of the type int");
+        .gets_no_verdict("only commands of type int");
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn heartbeats_by_a_clock_of_the_package_are_no_verdict() {
     Course::correct()
         .with_hook(clock)
         .edit(RAFT, "\t\t\trf.broadcast()", "if hours.Load() > 0 { rf.broadcast() }")
-        .gets_no_verdict("share the goroutine that is started at hook.go:4");
+        .gets_no_verdict("share the goroutine started at hook.go:4");
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn a_saved_last_applied_is_no_verdict_if_a_service_can_ask_for_earlier_commands(
     Course::with_mistake("saves-last-applied")
         .with("src/raft/replay.go", method)
         .check(&["--stage", "3C"])
-        .expect(6, &[NO_VERDICT, "earlier commands by Replay"]);
+        .expect(6, &[NO_VERDICT, "earlier commands through Replay"]);
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn a_flood_without_faults_is_named() {
     Course::correct().edit(RAFT, "100 * time.Millisecond", "10 * time.Microsecond").is_incomplete(
         &["--stage", "3B"],
         1,
-        &["flood the network. The last call is AppendEntries"],
+        &["flood the network. The last RPC is AppendEntries"],
     );
 }
 
@@ -251,7 +251,7 @@ fn a_snapshot_that_is_saved_inside_of_other_data_is_no_verdict() {
     Course::correct()
         .edit(RAFT, "rf.persister.Save(data, rf.snapshot)", save)
         .edit(RAFT, "ReadSnapshot()", "ReadSnapshot()[min(2, 2*s.Base):]")
-        .is_incomplete(&["--stage", "3D"], 10, &[NO_VERDICT, "inside of other data"]);
+        .is_incomplete(&["--stage", "3D"], 10, &[NO_VERDICT, "wrapped in other data"]);
 }
 
 /// Returns the subject with a `CondInstallSnapshot`, to which it sends every snapshot that arrives.
@@ -287,7 +287,7 @@ fn refusing() -> Course {
 
 #[test]
 fn a_method_that_refuses_every_snapshot_may_be_one_that_no_tester_calls() {
-    refusing().is_incomplete(&["--stage", "3D"], 10, &[NO_VERDICT, "CondInstallSnapshot refuses"]);
+    refusing().is_incomplete(&["--stage", "3D"], 10, &[NO_VERDICT, "CondInstallSnapshot rejects"]);
 }
 
 #[test]
@@ -314,7 +314,7 @@ fn a_candidate_that_waits_for_votes_with_its_lock_is_no_verdict() {
     Course::correct()
         .edit(RAFT, "args, votes := &VoteArgs", "args := &VoteArgs")
         .edit(RAFT, "rf.termAt(rf.last())}, 1", &format!("rf.termAt(rf.last())}}\n{waits}"))
-        .gets_no_verdict("The lock that is taken in ticker");
+        .gets_no_verdict("The lock acquired in ticker");
 }
 
 #[test]
@@ -345,7 +345,7 @@ fn a_loop_that_waits_until_after_its_deadline_is_named_as_what_stops_the_test() 
     course.with_hook(waits).is_incomplete(
         &["--stage", "3A"],
         3,
-        &["SUSPECTED election-safety", "wait (hook.go:", "runs without a pause there"],
+        &["SUSPECTED election-safety", "wait (hook.go:", "busy-loops in the test"],
     );
 }
 
@@ -627,7 +627,7 @@ fn a_solution_that_needs_the_locks_of_go_is_checked_with_them() {
             "package lib\nimport \"sync\"\nfunc Take(*sync.Mutex) {}\n",
         )
         .is_checked("3A");
-    assert!(text.contains("was checked with those of Go"), "{text}");
+    assert!(text.contains("was checked with Go's own"), "{text}");
 }
 
 #[test]
@@ -636,7 +636,7 @@ fn a_copy_that_does_not_build_is_no_verdict() {
     Course::correct()
         .with("src/raft/server.go", "package raft\nfunc rfsrv() {}\n")
         .with_hook("func hook() { rfsrv() }")
-        .gets_no_verdict("The solution builds, but raftcheck's copy of it does not");
+        .gets_no_verdict("The solution builds, but raftcheck's instrumented copy does not");
 }
 
 #[test]

@@ -141,7 +141,7 @@ fn a_candidate_that_overstates_its_log_is_blamed_and_not_its_voter() {
         "Index: last,\n\t\t\t\tLogTerm: r.RaftLog.term(last)",
         "Index: last,\nLogTerm: r.Term",
     );
-    is_violated(&course, &["asks for votes with", "campaign (raft.go:"]);
+    is_violated(&course, &["requests votes with", "campaign (raft.go:"]);
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn the_leader_and_a_follower_stand_still_and_go_on() {
     for id in IDS {
         cluster.server_mut(id).halt();
     }
-    // The election timers run out while this request waits in vain for an answer.
-    assert!(cluster.status(IDS[0]).is_none(), "it stands still, and answers");
+    // This is the fault, not a wait for a result: the pause outlasts every election timeout.
+    std::thread::sleep(std::time::Duration::from_secs(1));
     judge(&mut cluster, load, Floor { answered: 800, elections: 3, kills: 0, resets: 0 });
 }

@@ -37,7 +37,7 @@ pub(crate) fn judge(cluster: &mut Cluster, load: Load, floor: Floor) -> Validati
     for server in cluster.servers() {
         let (id, said) = (server.id, server.said());
         assert!(!said.contains("panicked"), "n{id} panicked:\n{said}");
-        assert!(!said.contains("the trace log is incomplete"), "n{id}:\n{said}");
+        assert!(!said.contains("cannot write the trace log"), "n{id}:\n{said}");
     }
     let began = Instant::now();
     let verdict = check::<KvModel>(&history, Limit::default());

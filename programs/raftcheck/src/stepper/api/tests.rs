@@ -212,7 +212,7 @@ fn clusters_beyond_all_bounds_are_refused() {
     for servers in ["0", "6", "18446744073709551615"] {
         let text = text.replace("\"servers\":3", &format!("\"servers\":{servers}"));
         let reason = refused(post("/api/trace", &json!({ "text": text })), 400);
-        assert!(reason.starts_with("a cluster has 1 to 5 servers"), "{reason}");
+        assert!(reason.starts_with("a cluster needs 1 to 5 servers"), "{reason}");
     }
     let (_, trace) = post("/api/trace", &json!({ "text": text }));
     let mut start = trace["start"].clone();
@@ -241,7 +241,7 @@ fn actions_that_are_not_possible_are_refused() {
     assert_eq!(reason, "the command of step 1 is longer than 64 bytes");
     let timeouts = vec![json!({ "election_timeout": { "server": 1 } }); MOST_STEPS + 1];
     let reason = refused(view(&election(), &json!(timeouts)), 400);
-    assert_eq!(reason, "the run has 201 steps, and at most 200 are possible");
+    assert_eq!(reason, "the run has 201 steps, but the limit is 200");
 }
 
 /// A name of a file is no configuration, so the page cannot read files.
