@@ -66,6 +66,9 @@ impl Error {
             }
             Error::NoExport(_) => "create an export with `raftcheck tla --export DIR`",
             Error::TooLarge(_) => "lower the bounds of the configuration, or raise --most-states",
+            Error::Unreadable(_) => {
+                "there is no verdict; check that the output is complete and comes from TLC 2.15"
+            }
             _ => return None,
         })
     }

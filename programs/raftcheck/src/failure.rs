@@ -201,6 +201,9 @@ impl Failure {
                 "run this in a clone of the repository, or pass the path of specs/proof \
                 with --proof"
             }
+            Failure::NotMeasured { .. } => {
+                "run `raftcheck check` on this configuration to see whether it holds"
+            }
             Failure::NotEmpty { .. } => "choose another directory; nothing was written",
             Failure::NoEffect { .. } => "remove the option; nothing was done",
             Failure::Trace { source: TraceError::Truncated { .. }, .. } => {
@@ -231,7 +234,7 @@ fn help_with_search(error: &SearchError) -> &'static str {
                 "wait for the other process to exit, or choose another directory"
             }
             CheckpointError::Io { .. } | CheckpointError::NoSpace { .. } => {
-                "the previous checkpoint, if any, is intact"
+                "the previous checkpoint, if any, is intact; fix the cause, then continue with --resume"
             }
         },
         SearchError::Peer(error) => match error {

@@ -98,7 +98,10 @@ mod job {
     }
 
     fn too_large() -> io::Error {
-        io::Error::other("the data exchanged in one search round exceeds MPI's limit of 2 GiB")
+        io::Error::other(
+            "the data exchanged in one search round exceeds MPI's limit of 2 GiB; if this happens again, \
+             connect the processes over TCP with --hosts",
+        )
     }
 }
 

@@ -101,7 +101,9 @@ fn answer(api: &Api, mut request: tiny_http::Request) {
         body: &body,
     };
     let answer = catch_unwind(AssertUnwindSafe(|| api.answer(&asked)));
-    let answer = answer.unwrap_or_else(|_| Answer::error(500, "the model panicked on this run"));
+    let answer = answer.unwrap_or_else(|_| {
+        Answer::error(500, "the model panicked on this run; please report this bug")
+    });
     // Somebody who has gone does not need the answer.
     let _ = request.respond(response(answer));
 }

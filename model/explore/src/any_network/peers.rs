@@ -397,7 +397,11 @@ fn read_block(reader: &mut impl Read) -> io::Result<Vec<u8>> {
     if length > LARGEST_BLOCK {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
-            "received a data block that is too large",
+            format!(
+                "received a data block that is too large ({length} bytes; the limit is {} GiB), so the data is \
+                 probably corrupt; if this happens again, please report this bug",
+                LARGEST_BLOCK >> 30
+            ),
         ));
     }
     read_exactly(reader, length)
